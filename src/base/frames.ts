@@ -129,7 +129,7 @@ export function varintBytes(value: number): Uint8Array {
     rest = Math.floor(rest / 128)
   }
   bytes.push(rest)
-  return Uint8Array.from(bytes)
+  return new Uint8Array(bytes)
 }
 
 /** The pieces as one frame: a varint length and that many bytes. */

@@ -1,9 +1,12 @@
 // A Block is bytes whose hash has been checked: the only ways to make one are to verify bytes against a CID or to compute
 // the CID from them. Whoever holds a Block may store or show it; whoever holds bytes may not.
-import { createHash, hash as hashOnce } from 'node:crypto'
-import { CID } from 'multiformats/cid'
-import * as Digest from 'multiformats/hashes/digest'
+
+import { hash } from 'node:crypto'
+import type { CID } from 'multiformats/cid'
+import { bytesOfText, sameBytes, textOf } from '../base/bytes.ts'
 import { CodedError } from '../base/errors.ts'
+import { varintBytes } from '../base/frames.ts'
+import { cidFrom } from './cid.ts'
 import { limits } from './limits.ts'
 
 export type CoreErrorCode =
@@ -90,8 +93,9 @@ export class Block {
 
   /** A new block: SHA-256, CIDv1 (or v0, for dag-pb only). */
   static of(codec: number, bytes: Uint8Array, version: 0 | 1 = 1, memory?: LentMemory): Block {
-    const digest = Digest.create(sha256Code, sha256(bytes))
-    return new Block(version === 0 ? CID.createV0(digest as never) : CID.createV1(codec, digest), bytes, memory)
+    const multihash = `\x12\x20${sha256Text(bytes)}`
+    const prefix = version === 0 ? '' : `\x01${textOf(varintBytes(codec))}`
+    return new Block(cidFrom(bytesOfText(prefix + multihash)), bytes, memory)
   }
 }
 
@@ -106,8 +110,10 @@ export function digestOf(code: number, bytes: Uint8Array): Uint8Array | undefine
 export function matches(cid: CID, bytes: Uint8Array): boolean {
   requireKnownHash(cid)
   const { code, digest } = cid.multihash
-  const actual = code === identityCode ? bytes : hashed(hashNames.get(code)!, bytes)
-  return equalPrefix(actual, digest, code)
+  // A digest shorter than its hash is a truncation, which would make forgery cheap: it equals nothing.
+  return code === identityCode
+    ? sameBytes(bytes, digest)
+    : hash(hashNames.get(code)!, bytes, 'binary') === textOf(digest)
 }
 
 /** Throws HASH_UNSUPPORTED unless we can check blocks of this CID. */
@@ -135,21 +141,19 @@ export function impliedBytes(cid: CID): Uint8Array | undefined {
   const { code, digest } = cid.multihash
   if (code === identityCode) return digest
   const ofNothing = digestsOfNothing.get(code)
-  return ofNothing && Buffer.compare(ofNothing, digest) === 0 ? nothing : undefined
+  return ofNothing && ofNothing[0] === digest[0] && sameBytes(ofNothing, digest) ? nothing : undefined
 }
 
 export function sha256(bytes: Uint8Array): Uint8Array {
   return hashed('sha256', bytes)
 }
 
-// A digest shorter than its hash is a truncation, which would make forgery cheap: refused.
-function equalPrefix(actual: Uint8Array, expected: Uint8Array, code: number): boolean {
-  if (actual.byteLength !== expected.byteLength && code !== identityCode) return false
-  return Buffer.compare(actual, expected) === 0
+/** The same as text; `binary` has a character for each byte. Text is hashed as UTF-8. */
+export function sha256Text(content: Uint8Array | string, encoding: 'binary' | 'hex' = 'binary'): string {
+  return hash('sha256', content, encoding)
 }
 
+// Asked for a Buffer, Node.js takes three times as long for a short input.
 function hashed(name: string, bytes: Uint8Array): Uint8Array {
-  const digest =
-    typeof hashOnce === 'function' ? hashOnce(name, bytes, 'buffer') : createHash(name).update(bytes).digest()
-  return new Uint8Array(digest.buffer, digest.byteOffset, digest.byteLength)
+  return bytesOfText(hash(name, bytes, 'binary'))
 }

@@ -17,6 +17,14 @@ export function cidFrom(bytes: Uint8Array): CID {
   return CID.decode(bytes)
 }
 
+/** The CID with which some bytes begin, and the rest of them. Shares and throws as `cidFrom` does. */
+export function firstCid(bytes: Uint8Array): [CID, Uint8Array] {
+  const length = 2 + multihashBytes
+  const isUsual = bytes[0] === 1 && bytes[1]! < 0x80 && bytes[2] === sha256Code && bytes[3] === digestBytes
+  if (!isUsual || bytes.byteLength < length) return CID.decodeFirst(bytes)
+  return [shared(1, bytes[1]!, bytes, 2), bytes.subarray(length)]
+}
+
 function shared(version: 0 | 1, codec: number, { buffer, byteOffset }: Uint8Array, prefixBytes: number): CID {
   const at = byteOffset + prefixBytes
   const multihash = new Uint8Array(buffer, at, multihashBytes)

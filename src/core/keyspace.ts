@@ -1,11 +1,11 @@
 // Where keys lie. The hash space is 0 .. 2^64-1 and a key's position in it is the first 8 bytes of its SHA-256; the space is
 // cut into equal partitions, which are the unit of ownership, comparison and hand-off. Pure arithmetic, the same everywhere.
-import { sha256 } from './block.ts'
+import { sha256Text } from './block.ts'
 import { partitionCount } from './limits.ts'
 
 /** First 8 bytes of SHA-256, as a number in 0 .. 2^64-1. A text is hashed as UTF-8. */
 export function positionOf(key: Uint8Array | string): bigint {
-  return Buffer.from(sha256(bytesOf(key))).readBigUInt64BE(0)
+  return BigInt(`0x${sha256Text(key, 'hex').slice(0, 16)}`)
 }
 
 /** Partitions of the last keys: every step of a read or a write asks for that of its key. */
@@ -25,9 +25,5 @@ export function partitionOf(key: Uint8Array | string): number {
 }
 
 function partitionHashed(key: Uint8Array | string): number {
-  return Math.floor((Buffer.from(sha256(bytesOf(key))).readUInt32BE(0) / 2 ** 32) * partitionCount)
-}
-
-function bytesOf(key: Uint8Array | string): Uint8Array {
-  return typeof key === 'string' ? new TextEncoder().encode(key) : key
+  return Math.floor((Number.parseInt(sha256Text(key, 'hex').slice(0, 8), 16) / 2 ** 32) * partitionCount)
 }

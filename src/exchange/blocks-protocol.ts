@@ -13,8 +13,10 @@
 // CIDs in binary form, one after the other, at most `blocksRequestWantsMax`.
 // Server to client, for every CID in the order in which they were asked: a varint that is 0 if the server does not have
 // the block and its size plus 1 if it does; after a want, that many bytes follow.
-import { CID } from 'multiformats/cid'
+
+import type { CID } from 'multiformats/cid'
 import { varintBytes } from '../base/frames.ts'
+import { firstCid } from '../core/cid.ts'
 import { limits } from '../core/limits.ts'
 import { ExchangeError } from './errors.ts'
 
@@ -59,7 +61,7 @@ function* cidsIn(bytes: Uint8Array): Generator<CID> {
 
 function decodeCid(bytes: Uint8Array): [CID, Uint8Array] {
   try {
-    return CID.decodeFirst(bytes)
+    return firstCid(bytes)
   } catch (error) {
     throw new ExchangeError('PEER_BROKEN', 'the peer asked for something that is not a CID', { cause: error })
   }

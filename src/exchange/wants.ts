@@ -3,7 +3,9 @@
 // to do, so that the slowest never decides when a fetch ends. Each want is out with at most two suppliers at a time while
 // blocks come, which bounds what is fetched twice, and with more only when nobody brings anything. Suppliers that are silent
 // do not count.
+
 import type { CID } from 'multiformats/cid'
+import { textOf } from '../base/bytes.ts'
 import type { PeerId } from '../core/peer.ts'
 
 export interface Want {
@@ -176,6 +178,5 @@ function lacks(want: Want | undefined, peer: PeerId): boolean {
 
 /** The same for all CIDs of one block. */
 export function nameOf(cid: CID): string {
-  const { bytes } = cid.multihash
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1')
+  return textOf(cid.multihash.bytes)
 }

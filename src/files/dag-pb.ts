@@ -1,8 +1,10 @@
 // The bytes of dag-pb nodes. Encoding is @ipld/dag-pb's. Decoding is our own, as strict as theirs, because their text
 // decoder drops a byte order mark at the start of a name, and a file must come back under the name that it had.
 // Format: https://ipld.io/specs/codecs/dag-pb/spec/
+
 import { encode } from '@ipld/dag-pb'
 import type { CID } from 'multiformats/cid'
+import { textOf } from '../base/bytes.ts'
 import { cidFrom } from '../core/cid.ts'
 
 export interface Link {
@@ -21,7 +23,7 @@ export interface PackedLink {
 }
 
 export function packed({ name, cid, tsize }: Link): PackedLink {
-  return { name, cid: Buffer.from(cid.bytes).toString('latin1'), tsize }
+  return { name, cid: textOf(cid.bytes), tsize }
 }
 
 export function unpacked({ name, cid, tsize }: PackedLink): Link {

@@ -1,6 +1,8 @@
 // A DAG as a whole, whatever its blocks mean: every block once, and how much that is.
+
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
+import { textOf } from '../base/bytes.ts'
 import { type Block, codecs } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { BlockReader, BlockStore } from '../core/ports.ts'
@@ -169,5 +171,5 @@ export class Seen {
 
 // The codec belongs to the key: the same bytes have links as dag-pb and none as raw.
 function keyOf(cid: CID): string {
-  return cid.code.toString(36) + Buffer.from(cid.multihash.bytes).toString('latin1')
+  return cid.code.toString(36) + textOf(cid.multihash.bytes)
 }

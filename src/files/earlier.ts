@@ -4,7 +4,7 @@
 import { join } from 'node:path'
 import type { Abortable } from '../base/abort.ts'
 import type { Random } from '../base/random.ts'
-import { type Block, sha256 } from '../core/block.ts'
+import { type Block, sha256Text } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { BlockReader, Table, TableOperation } from '../core/ports.ts'
 import { flat, message, row, text } from '../core/shapes.ts'
@@ -150,5 +150,5 @@ class Clearing {
 }
 
 function keyOf(path: string): string {
-  return Buffer.from(sha256(Buffer.from(path))).toString('hex')
+  return sha256Text(path, 'hex')
 }

@@ -2,7 +2,9 @@
 // folder take little more than one of them; what is on its way is reserved for as long as it is fetched, and what has been lost
 // until it has come back. What has been let go counts until it has been collected: whoever finds no room meanwhile waits for
 // that.
+
 import type { CID } from 'multiformats/cid'
+import { textOf } from '../base/bytes.ts'
 import type { HeldBytes, HeldCount, Lease } from '../core/ports.ts'
 import type { Holdings } from './holdings.ts'
 
@@ -198,5 +200,5 @@ function backBytes({ lease, needBytes }: { lease: Lease; needBytes: number }): n
 
 /** Both versions of a CID name the same. Quicker than text for people: there may be very many. */
 function nameOf({ code, multihash }: CID): string {
-  return code + Buffer.from(multihash.bytes).toString('latin1')
+  return code + textOf(multihash.bytes)
 }

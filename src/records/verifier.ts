@@ -1,8 +1,8 @@
 // Checks that writes were signed by their authors, and remembers the verdict on the last ones: a write passes here again with
 // every set that it is in. Of a write no more is kept than its hash.
-import { sameBytes } from '../base/bytes.ts'
+import { sameBytes, textOf } from '../base/bytes.ts'
 import { Lru } from '../base/lru.ts'
-import { sha256 } from '../core/block.ts'
+import { sha256Text } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { Signer } from '../core/ports.ts'
 import { decodeSignedWrite } from './encoding.ts'
@@ -22,11 +22,11 @@ export class Verifier {
 
   /** Throws RECORD_INVALID unless the author signed this write. */
   check(write: Write): void {
-    const hash = hashOf(write)
+    const hash = sha256Text(write.bytes)
     if (this.#verified.get(hash)) return
     const [body, signature, path] = decodeSignedWrite(write.bytes)
     const signed = signedBytesOf(body, path)
-    const name = `${write.author}/${Buffer.from(signature).toString('latin1')}`
+    const name = `${write.author}/${textOf(signature)}`
     const good = this.#signatures.get(name)
     if (!good || !sameBytes(good, signed)) {
       if (!this.#signer.verify(write.author, signed, signature)) throw invalid('a write that its author did not sign')
@@ -37,10 +37,6 @@ export class Verifier {
 
   /** Takes a write that this peer has just signed. */
   trust(write: Write): void {
-    this.#verified.set(hashOf(write), true)
+    this.#verified.set(sha256Text(write.bytes), true)
   }
-}
-
-function hashOf({ bytes }: Write): string {
-  return Buffer.from(sha256(bytes)).toString('latin1')
 }

@@ -1,10 +1,11 @@
 // The part of a simulated disk that holds the blocks of a store, as somebody sees it who takes the disk out and reads every
 // byte: what is durable there and true to its hash, and what is pinned. It can rot, and lose what it had, while the store
 // that runs on it knows nothing; it never repairs anything.
+
 import { CID } from 'multiformats/cid'
+import { textOf } from '../base/bytes.ts'
 import type { Random } from '../base/random.ts'
 import { matches } from '../core/block.ts'
-import { nameOf } from '../store/catalog.ts'
 import { decodeEntry } from '../store/entry.ts'
 import { MemoryDisk } from '../store/memory-disk.ts'
 
@@ -21,7 +22,7 @@ export class BlockDisk {
   }
 
   #holds(cid: CID): boolean {
-    const name = nameOf(cid.multihash.bytes)
+    const name = textOf(cid.multihash.bytes)
     const bytes = this.#bytesOf(name)
     if (!bytes) return false
     const known = this.#true.get(bytes)
@@ -33,11 +34,11 @@ export class BlockDisk {
 
   /** True if the catalog has the block, whatever has become of its bytes. */
   lists(cid: CID): boolean {
-    return this.#map('index').has(nameOf(cid.multihash.bytes))
+    return this.#map('index').has(textOf(cid.multihash.bytes))
   }
 
   isPinned(root: CID): boolean {
-    const look = () => this.#map('pins').has(nameOf(CID.createV1(root.code, root.multihash).bytes))
+    const look = () => this.#map('pins').has(textOf(CID.createV1(root.code, root.multihash).bytes))
     return remembered(this.#sinceChange().pinned, root, look)
   }
 
@@ -52,7 +53,7 @@ export class BlockDisk {
 
   /** These blocks are gone or have rotted, and the catalog believes that they are there. */
   lose(cids: readonly CID[]): void {
-    for (const cid of cids) this.#garble(nameOf(cid.multihash.bytes))
+    for (const cid of cids) this.#garble(textOf(cid.multihash.bytes))
   }
 
   /** Every block is gone, and the catalog believes that they are all there. */

@@ -1,9 +1,11 @@
 // The catalog: one database that says which blocks exist, where their bytes are, and what is pinned. A block exists
 // when the catalog says so, and the catalog says so only after its bytes are on the disk. Every change goes through
 // `change`, which runs alone in a transaction and resolves when the result is durable.
+
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { open } from 'lmdb'
+import { copyOf, textOf } from '../base/bytes.ts'
 import { sentenceOf } from '../base/errors.ts'
 import { asOne } from '../base/leave.ts'
 import { limits } from '../core/limits.ts'
@@ -224,7 +226,7 @@ export class Catalog implements AsyncDisposable {
   }
 
   isHeld(key: Uint8Array): boolean {
-    return this.#held.size > 0 && this.#held.has(nameOf(key))
+    return this.#held.size > 0 && this.#held.has(textOf(key))
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -233,18 +235,20 @@ export class Catalog implements AsyncDisposable {
 }
 
 /** A map whose reads tell damage as what it is. Writes are told by their transaction. */
-class ReadableMap<Value, Key> implements OrderedMap<Value, Key> {
-  readonly #map: OrderedMap<Value, Key>
+class ReadableMap<Key> implements OrderedMap<Uint8Array, Key> {
+  readonly #map: OrderedMap<Uint8Array, Key>
   readonly #directory: string
 
-  constructor(map: OrderedMap<Value, Key>, directory: string) {
+  constructor(map: OrderedMap<Uint8Array, Key>, directory: string) {
     this.#map = map
     this.#directory = directory
   }
 
-  get(key: Key): Value | undefined {
+  /** The bytes are the caller's. */
+  get(key: Key): Uint8Array | undefined {
     try {
-      return this.#map.get(key)
+      const lent = this.#map.getBinaryFast ? this.#map.getBinaryFast(key) : this.#map.get(key)
+      return lent && copyOf(lent)
     } catch (error) {
       throw this.#told(error)
     }
@@ -266,7 +270,9 @@ class ReadableMap<Value, Key> implements OrderedMap<Value, Key> {
     }
   }
 
-  *getRange(options: Parameters<OrderedMap<Value, Key>['getRange']>[0]): Generator<{ key: Key; value: Value }> {
+  *getRange(
+    options: Parameters<OrderedMap<Uint8Array, Key>['getRange']>[0],
+  ): Generator<{ key: Key; value: Uint8Array }> {
     try {
       yield* this.#map.getRange(options)
     } catch (error) {
@@ -274,7 +280,7 @@ class ReadableMap<Value, Key> implements OrderedMap<Value, Key> {
     }
   }
 
-  put(key: Key, value: Value): unknown {
+  put(key: Key, value: Uint8Array): unknown {
     return this.#map.put(key, value)
   }
 
@@ -291,9 +297,4 @@ class ReadableMap<Value, Key> implements OrderedMap<Value, Key> {
 async function reasonOf(error: unknown): Promise<unknown> {
   const { commitError } = error as { commitError?: Promise<never> }
   return commitError ? await commitError.catch((reason) => reason) : error
-}
-
-/** A key as text, for maps in memory. */
-export function nameOf(key: Uint8Array): string {
-  return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1')
 }

@@ -13,13 +13,15 @@
 //
 // On the way it finds out which blocks are held for the cluster: what is reached from a pin that is, which are walked first,
 // and what a lease protects that is to be held. That of others is their owner's alone, or about to go, and no longer counts.
+
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
+import { textOf } from '../base/bytes.ts'
 import { codecs, impliedBytes } from '../core/block.ts'
 import type { BlockReader, HeldCount, LinksOf } from '../core/ports.ts'
 import type { Reporting } from '../core/progress.ts'
 import type { BlockFiles, FileName } from './block-files.ts'
-import { type Catalog, nameOf } from './catalog.ts'
+import type { Catalog } from './catalog.ts'
 import type { Entry } from './entry.ts'
 import type { GcRoots } from './gc-roots.ts'
 
@@ -130,9 +132,9 @@ class Marking {
           continue
         }
         const mark = markOf(this.#collection, leaf)
-        const reached = this.#reached.get(nameOf(key))
+        const reached = this.#reached.get(textOf(key))
         if (entry.mark >= mark || (reached && reached.mark >= mark)) continue
-        this.#reached.set(nameOf(key), { key, mark })
+        this.#reached.set(textOf(key), { key, mark })
         onProgress?.({ phase: 'marking', done: ++this.#count, total: catalog.counts.blocks, unit: 'blocks' })
         if (this.#reached.size >= batchBlocks) await this.write()
       }

@@ -63,7 +63,7 @@ export function decodeEntry(bytes: Uint8Array): Entry {
   const kind = kinds[number()]
   const life = { sizeBytes: number(), generation: number(), mark: number() }
   const rest = () => (at < bytes.byteLength ? heldOf(number()) : {})
-  if (kind === 'inline') return { ...life, kind, ...rest() }
+  if (kind === 'inline') return Object.assign(life, { kind }, rest())
   if (kind === 'file' || kind === 'cloned') {
     const fileId = text.decode(bytes.subarray(at, at + idLength))
     at += idLength

@@ -1,5 +1,5 @@
 // An ordered map in memory, as the database has them: changed through whoever runs its transactions, and read by everybody.
-import { nameOf } from './catalog.ts'
+import { textOf } from '../base/bytes.ts'
 import type { OrderedMap } from './ordered-map.ts'
 
 /** Keys are kept as text that sorts as they do. */
@@ -9,11 +9,11 @@ export interface Keys<Key> {
 }
 
 export const textKeys: Keys<string> = {
-  textOf: (key) => nameOf(Buffer.from(key)),
+  textOf: (key) => textOf(Buffer.from(key)),
   keyOf: (text) => Buffer.from(text, 'latin1').toString(),
 }
 export const binaryKeys: Keys<Uint8Array> = {
-  textOf: nameOf,
+  textOf,
   keyOf: (text) => new Uint8Array(Buffer.from(text, 'latin1')),
 }
 

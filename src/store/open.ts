@@ -281,7 +281,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     const entry = this.#catalog.entry(key)
     if (!entry) throw notFound(cid)
     if (entry.kind === 'reference') return { entry, bytes: await this.#referenced(cid, entry) }
-    const bytes = entry.kind === 'inline' ? copyOf(this.#catalog.inline.get(key)) : await this.#file(cid, key, entry)
+    const bytes = entry.kind === 'inline' ? this.#catalog.inline.get(key) : await this.#file(cid, key, entry)
     if (bytes) return { entry, bytes }
     // Collected, or written anew, between the two looks; or the disk has lost the file.
     const now = this.#catalog.entry(key)
@@ -377,11 +377,6 @@ class StoreLease implements Lease {
 function isSame(now: Entry | undefined, before: Entry): boolean {
   const fileOf = (entry: Entry | undefined) => entry && 'fileId' in entry && entry.fileId
   return now?.kind === before.kind && fileOf(now) === fileOf(before)
-}
-
-// The database lends its memory only until the next read.
-function copyOf(bytes: Uint8Array | undefined): Uint8Array | undefined {
-  return bytes && new Uint8Array(bytes)
 }
 
 function notFound(cid: CID): StoreError {

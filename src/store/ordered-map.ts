@@ -1,8 +1,10 @@
 // What the catalog needs of each map in its database, so that it also runs over a disk in memory.
 
-/** An ordered map in the database. Changed only within a transaction. What `get` lends is good until the next read. */
+/** An ordered map in the database. Changed only within a transaction. */
 export interface OrderedMap<Value = Uint8Array, Key = Uint8Array> {
   get(key: Key): Value | undefined
+  /** The same without a copy: good until the next read. Only `length` says how many bytes they are. */
+  getBinaryFast?(key: Key): Uint8Array | undefined
   put(key: Key, value: Value): unknown
   remove(key: Key): unknown
   doesExist(key: Key): boolean

@@ -2,14 +2,16 @@
 // each block costs more than reading it. And what was compared with its hash within the last minute is not hashed again unless its file has
 // changed since. That is as safe as hashing each time: what was read then is what the system still has in memory, and a slow reader
 // may take minutes for a block that was hashed before it was sent. Whatever is out of the ordinary is left to the usual way.
+
 import type { CID } from 'multiformats/cid'
+import { textOf } from '../base/bytes.ts'
 import type { Clock } from '../base/clock.ts'
 import { Lru } from '../base/lru.ts'
 import { Block, codecs, type LentMemory } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import { times } from '../core/times.ts'
 import { type BlockFiles, cloneName } from './block-files.ts'
-import { type Catalog, nameOf } from './catalog.ts'
+import type { Catalog } from './catalog.ts'
 
 interface Found {
   changedMs: number
@@ -45,7 +47,7 @@ export class PassingReader {
     const [name, offset] =
       entry.kind === 'cloned' ? [cloneName(entry.fileId), entry.offset] : [{ key, fileId: entry.fileId }, 0]
     const changedMs = await this.#files.readInto(memory.bytes, name, offset).catch(() => undefined)
-    const block = changedMs && this.#whole(cid, memory, `${nameOf(key)}${entry.fileId}${offset}`, changedMs)
+    const block = changedMs && this.#whole(cid, memory, `${textOf(key)}${entry.fileId}${offset}`, changedMs)
     if (block) return block
     memory.letGo()
     return undefined

@@ -1,5 +1,6 @@
 // A durable, ordered table inside the catalog, for the state of another component. Tables share one database and are told apart
 // by a prefix, so that opening one costs nothing.
+import { copyOf } from '../base/bytes.ts'
 import { limits } from '../core/limits.ts'
 import type { Table, TableOperation } from '../core/ports.ts'
 import type { Catalog } from './catalog.ts'
@@ -15,8 +16,7 @@ export class CatalogTable implements Table {
   }
 
   get(key: string): Uint8Array | undefined {
-    const value = this.#catalog.tables.get(this.#prefix + key)
-    return value && new Uint8Array(value)
+    return this.#catalog.tables.get(this.#prefix + key)
   }
 
   *range({ from = '', to, limit }: { from?: string; to?: string; limit?: number }): Generator<[string, Uint8Array]> {
@@ -27,7 +27,7 @@ export class CatalogTable implements Table {
       ...(limit !== undefined && { limit }),
     }
     for (const { key, value } of this.#catalog.tables.getRange(bounds))
-      yield [key.slice(this.#prefix.length), new Uint8Array(value)]
+      yield [key.slice(this.#prefix.length), copyOf(value)]
   }
 
   async write(operations: TableOperation[]): Promise<void> {

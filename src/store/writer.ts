@@ -4,13 +4,15 @@
 // disposed of before it has flushed takes its files with it. What is here already is read before it is left as it is: the
 // catalog does not know what has rotted since, and whoever puts a block may have no other copy of it tomorrow. What lies in a
 // clone takes the place of other copies: these cost room, and it does not.
+
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable } from '../base/abort.ts'
+import { textOf } from '../base/bytes.ts'
 import { type Block, impliedBytes, type LentMemory } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { BlockReference, BlockStore, BlockWriter, Clone, CloneRange } from '../core/ports.ts'
 import { type BlockFiles, cloneName, type FileName } from './block-files.ts'
-import { type Catalog, nameOf } from './catalog.ts'
+import type { Catalog } from './catalog.ts'
 import type { Entry } from './entry.ts'
 import { isUnreadable, StoreError, writeError } from './errors.ts'
 
@@ -82,7 +84,7 @@ export class StoreWriter implements BlockWriter {
     this.#throwFailure()
     const key = block.cid.multihash.bytes
     // Somebody else may have put the same meanwhile.
-    if (this.#isComing(nameOf(key), which)) return
+    if (this.#isComing(textOf(key), which)) return
     const sizeBytes = block.bytes.byteLength
     this.#underwayBytes += sizeBytes
     this.#underwayBlocks++
@@ -96,7 +98,7 @@ export class StoreWriter implements BlockWriter {
     if (this.#full()) await this.#room(options)
     this.#throwFailure()
     const key = block.cid.multihash.bytes
-    if (this.#isComing(nameOf(key), which)) return
+    if (this.#isComing(textOf(key), which)) return
     this.#underwayBlocks++
     this.#keep({ kind: 'reference', key, reference }, 0)
   }
@@ -113,7 +115,7 @@ export class StoreWriter implements BlockWriter {
     if (this.#full()) await this.#room(options)
     this.#throwFailure()
     const key = cid.multihash.bytes
-    if (this.#isComing(nameOf(key), { mayRefer: false })) return
+    if (this.#isComing(textOf(key), { mayRefer: false })) return
     this.#underwayBlocks++
     this.#keep({ kind: 'cloned', key, sizeBytes: length, fileId: clone.fileId, offset }, 0)
   }
@@ -122,7 +124,7 @@ export class StoreWriter implements BlockWriter {
     this.#throwFailure()
     if (impliedBytes(cid)) return true
     const key = cid.multihash.bytes
-    const name = nameOf(key)
+    const name = textOf(key)
     if (this.#isComing(name, { mayRefer: true })) return true
     const entry = this.#catalog.entry(key)
     if (!entry || (entry.kind === 'reference' && entry.broken)) return false
@@ -166,7 +168,7 @@ export class StoreWriter implements BlockWriter {
   async #has(block: Block, which: { mayRefer: boolean }, options: Abortable): Promise<boolean> {
     this.#throwFailure()
     const { cid } = block
-    if (impliedBytes(cid) || this.#isComing(nameOf(cid.multihash.bytes), which)) return true
+    if (impliedBytes(cid) || this.#isComing(textOf(cid.multihash.bytes), which)) return true
     const entry = this.#catalog.entry(cid.multihash.bytes)
     if (!entry || (entry.kind === 'reference' && (!which.mayRefer || entry.broken))) return false
     return (await this.#isWhole(block, options)) && this.touch(cid)
@@ -187,8 +189,7 @@ export class StoreWriter implements BlockWriter {
   /** True for bytes that this writer is writing or will write, or for a place where they are. */
   #isComing(name: string, { mayRefer }: { mayRefer: boolean }): boolean {
     if (this.#writing.has(name)) return true
-    const isIt = (kept: Kept | undefined) => kept && kept.kind !== 'touch' && (mayRefer || kept.kind !== 'reference')
-    return [this.#waiting.get(name), this.#committing.get(name)].some(isIt)
+    return brings(this.#waiting.get(name), mayRefer) || brings(this.#committing.get(name), mayRefer)
   }
 
   #full(): boolean {
@@ -204,7 +205,7 @@ export class StoreWriter implements BlockWriter {
   }
 
   #startFile(key: Uint8Array, { bytes, memory }: Block): void {
-    const name = nameOf(key)
+    const name = textOf(key)
     this.#writing.add(name)
     memory?.hold()
     const write = this.#files
@@ -231,7 +232,7 @@ export class StoreWriter implements BlockWriter {
   }
 
   #keep(kept: Kept, sizeBytes: number): void {
-    const name = nameOf(kept.key)
+    const name = textOf(kept.key)
     const before = this.#waiting.get(name)
     if (before) this.#underwayBlocks--
     if (before?.kind === 'touch') this.#catalog.letGo(name)
@@ -253,7 +254,7 @@ export class StoreWriter implements BlockWriter {
     this.#waiting = new Map()
     this.#waitingBytes = 0
     this.#waitingFileBytes = 0
-    for (const kept of batch) if (kept.kind !== 'touch') this.#committing.set(nameOf(kept.key), kept)
+    for (const kept of batch) if (kept.kind !== 'touch') this.#committing.set(textOf(kept.key), kept)
     this.#commits = this.#commits.then(async () => {
       const files = batch.filter((kept) => kept.kind === 'file')
       let unneeded: FileName[] = files
@@ -279,7 +280,7 @@ export class StoreWriter implements BlockWriter {
       await this.#files.remove(unneeded).catch(() => {})
       this.#files.settle(files)
       for (const kept of batch) {
-        const name = nameOf(kept.key)
+        const name = textOf(kept.key)
         if (kept.kind === 'touch') this.#catalog.letGo(name)
         // The bytes of what was put as a reference may come in a later commit.
         else if (this.#committing.get(name) === kept) this.#committing.delete(name)
@@ -336,6 +337,10 @@ export class StoreWriter implements BlockWriter {
   #throwFailure(): void {
     if (this.#failure) throw this.#failure
   }
+}
+
+function brings(kept: Kept | undefined, mayRefer: boolean): boolean {
+  return kept !== undefined && kept.kind !== 'touch' && (mayRefer || kept.kind !== 'reference')
 }
 
 function refreshed(old: Entry, kept: Kept, generation: number): Entry {

@@ -3,6 +3,7 @@
 // records, in which writes that did not see each other stay side by side.
 
 import type { PinInfo } from '../../src/api/pins.ts'
+import { textOf } from '../../src/base/bytes.ts'
 import type { Clock } from '../../src/base/clock.ts'
 import { silentLog } from '../../src/base/log.ts'
 import { seededRandom } from '../../src/base/random.ts'
@@ -21,7 +22,6 @@ import { decodePin, pinKey, pinOf } from '../../src/pins/pin.ts'
 import { openPins } from '../../src/pins/pins.ts'
 import type { PinOptions, PinRecord, PinRecords, Pins, PinsSettings } from '../../src/pins/types.ts'
 import { ringOf, viewOf } from '../../src/placement/ring.ts'
-import { nameOf } from '../../src/store/catalog.ts'
 import { openMemoryStore } from '../../src/store/memory.ts'
 import { MemoryDisk } from '../../src/store/memory-disk.ts'
 import type { Store } from '../../src/store/open.ts'
@@ -168,7 +168,7 @@ export class World implements AsyncDisposable {
 
   /** A small block rots on its disk, and its store knows nothing of it. */
   rot(name: string, { cid }: Block): void {
-    const bytes = this.peer(name).disk.maps.get('inline')?.get(nameOf(cid.multihash.bytes)) as Uint8Array
+    const bytes = this.peer(name).disk.maps.get('inline')?.get(textOf(cid.multihash.bytes)) as Uint8Array
     bytes[0]! ^= 0xff
   }
 

@@ -1,11 +1,12 @@
 // How much of a store is held for the cluster: every block once, whoever else needs it, and no more than is there.
+
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import type { CID } from 'multiformats/cid'
+import { textOf } from '../../src/base/bytes.ts'
 import type { Block } from '../../src/core/block.ts'
-import { nameOf } from '../../src/store/catalog.ts'
 import { decodeEntry, encodeEntry } from '../../src/store/entry.ts'
 import { openMemoryStore } from '../../src/store/memory.ts'
 import { MemoryDisk } from '../../src/store/memory-disk.ts'
@@ -102,7 +103,7 @@ test('a lease tells what counts anew under it, and the store what of that it has
   for (const block of [shared, own, kept]) await writer.put(block)
   await writer.flush()
   assert.equal(lease.newBytes, sizeOf(own, kept))
-  const bytes = disk.maps.get('inline')!.get(nameOf(own.cid.multihash.bytes)) as Uint8Array
+  const bytes = disk.maps.get('inline')!.get(textOf(own.cid.multihash.bytes)) as Uint8Array
   bytes[0]! ^= 0xff
   await assert.rejects(store.get(own.cid), { code: 'CORRUPT' })
   assert.deepEqual([store.lostBytes, store.heldBytes], [sizeOf(own), sizeOf(shared, kept)])
@@ -133,9 +134,9 @@ function writeAsBefore(disk: MemoryDisk): void {
   for (const [name, bytes] of index) index.set(name, encodeEntry({ ...decodeEntry(bytes), held: undefined }))
   const { cid, bytes } = raw('of the older program')
   const entry = { kind: 'inline', sizeBytes: bytes.byteLength, generation: 1, mark: 0 } as const
-  index.set(nameOf(cid.multihash.bytes), encodeEntry(entry))
+  index.set(textOf(cid.multihash.bytes), encodeEntry(entry))
   const inline = disk.maps.get('inline') as Map<string, Uint8Array>
-  inline.set(nameOf(cid.multihash.bytes), bytes)
+  inline.set(textOf(cid.multihash.bytes), bytes)
   meta.set('blocks', index.size)
 }
 

@@ -1,7 +1,7 @@
 // What a disk remembers of its folder, durably: what lay at each path when it was looked at or written, what is still to be done
 // there, and which files were moved out of the way. Rows are found by their folder, so that one look gives all that should be in it,
 // and nothing is kept in memory.
-import { sha256 } from '../../core/block.ts'
+import { sha256Text } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { Table, TableOperation } from '../../core/ports.ts'
 import { cid, count, flag, maybe, message, row, type Shape, type TypeOf, text, word } from '../../core/shapes.ts'
@@ -258,7 +258,7 @@ function hashOf(text: string): string {
     olderHashes = hashes
     hashes = new Map()
   }
-  const hash = olderHashes.get(text) ?? Buffer.from(sha256(Buffer.from(text)).subarray(0, 16)).toString('base64url')
+  const hash = olderHashes.get(text) ?? Buffer.from(sha256Text(text), 'latin1').toString('base64url', 0, 16)
   hashes.set(text, hash)
   return hash
 }

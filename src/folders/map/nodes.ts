@@ -4,7 +4,7 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { Lru } from '../../base/lru.ts'
-import { Block, codecs, sha256 } from '../../core/block.ts'
+import { Block, codecs, sha256Text } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockReader, BlockWriter } from '../../core/ports.ts'
 import { invalid } from '../errors.ts'
@@ -306,7 +306,7 @@ export function inTreeOrder(names: Iterable<string>): string[] {
 }
 
 function digitsOf(name: string): string {
-  return Buffer.from(sha256(Buffer.from(name))).toString('hex')
+  return sha256Text(name, 'hex')
 }
 
 function digitAt(digits: string, level: number): number {
