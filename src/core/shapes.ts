@@ -2,8 +2,9 @@
 // encodes, and checks whatever comes back, field by field, each of bounded length. Pure.
 //
 // Shapes may grow: a field added at the end, and `maybe` there, is passed over by older peers and undefined from them.
-import { decode, encode } from '@ipld/dag-cbor'
+
 import { CID } from 'multiformats/cid'
+import { decodeCbor, encodeCbor } from './cbor.ts'
 import { limits } from './limits.ts'
 import type { PeerId } from './peer.ts'
 
@@ -105,7 +106,7 @@ export function list<T>(what: string, item: Shape<T>, lengthMax: number): Shape<
 export function row<const F extends Fields>(what: string, fields: F): Shape<ObjectOf<F>> {
   const shapes = Object.entries(fields) as [string, Shape<unknown>][]
   return {
-    pack: (value) => shapes.map(([name, shape]) => shape.pack(value[name])),
+    pack: (value) => shapes.map((field) => field[1].pack(value[field[0]])),
     read(values, refuse) {
       if (!Array.isArray(values)) throw refuse(`a bad ${what}`)
       // A plain loop: this reads whatever comes in.
@@ -120,10 +121,16 @@ export function row<const F extends Fields>(what: string, fields: F): Shape<Obje
 export function map<const F extends Fields>(what: string, fields: F): Shape<ObjectOf<F>> {
   const shapes = Object.entries(fields) as [string, Shape<unknown>][]
   return {
-    pack: (value) => Object.fromEntries(shapes.map(([name, shape]) => [name, shape.pack(value[name])])),
+    pack(value) {
+      const packed: Record<string, unknown> = {}
+      for (const field of shapes) packed[field[0]] = field[1].pack(value[field[0]])
+      return packed
+    },
     read(values, refuse) {
       if (!isMap(values)) throw refuse(`a bad ${what}`)
-      return Object.fromEntries(shapes.map(([name, shape]) => [name, shape.read(values[name], refuse)])) as ObjectOf<F>
+      const object: Record<string, unknown> = {}
+      for (const field of shapes) object[field[0]] = field[1].read(values[field[0]], refuse)
+      return object as ObjectOf<F>
     },
   }
 }
@@ -141,12 +148,16 @@ export function flat<const F extends Fields>(
   const each = row(what, fields)
   const width = Object.keys(fields).length
   return {
-    pack: (values) => values.flatMap((value) => each.pack(value)),
+    pack(values) {
+      const packed: unknown[] = []
+      for (const value of values) packed.push(...(each.pack(value) as unknown[]))
+      return packed
+    },
     read(values, refuse) {
       if (!Array.isArray(values) || values.length > lengthMax * width) throw refuse(`a bad ${what}`)
-      return Array.from({ length: Math.ceil(values.length / width) }, (_, at) =>
-        each.read(values.slice(at * width, (at + 1) * width), refuse),
-      )
+      const objects: ObjectOf<F>[] = []
+      for (let at = 0; at < values.length; at += width) objects.push(each.read(values.slice(at, at + width), refuse))
+      return objects
     },
   }
 }
@@ -174,19 +185,7 @@ export function rows<Key extends string, const V extends Variants>(
   key: Key,
   each: V,
 ): Shape<VariantOf<Key, V>> {
-  const shapes = new Map(Object.entries(each).map(([name, fields]) => [name, row(what, fields)]))
-  return {
-    pack(value) {
-      const name = value[key as keyof typeof value] as string
-      return [name, ...(shapes.get(name)!.pack(value as never) as unknown[])]
-    },
-    read(values, refuse) {
-      const [name, ...rest] = Array.isArray(values) ? values : []
-      const found = shapes.get(name)
-      if (!found) throw refuse(`an unknown ${what}`)
-      return { [key]: name, ...found.read(rest, refuse) } as VariantOf<Key, V>
-    },
-  }
+  return variants(what, key, each, row, (values) => (Array.isArray(values) ? values[0] : undefined))
 }
 
 /** One of several objects, each a map that has its word too: `{ type: 'ask', peer }` stays as it is. */
@@ -195,16 +194,25 @@ export function maps<Key extends string, const V extends Variants>(
   key: Key,
   each: V,
 ): Shape<VariantOf<Key, V>> {
-  const shapes = new Map(Object.entries(each).map(([name, fields]) => [name, map(what, fields)]))
+  return variants(what, key, each, map, (values) => (isMap(values) ? values[key] : undefined))
+}
+
+function variants<T>(
+  what: string,
+  key: string,
+  each: Variants,
+  shapeOf: (what: string, fields: Fields) => Shape<ObjectOf<Fields>>,
+  wordIn: (packed: unknown) => unknown,
+): Shape<T> {
+  const shapes = new Map<unknown, Shape<unknown>>()
+  for (const [name, fields] of Object.entries(each))
+    shapes.set(name, shapeOf(what, { [key]: word(what, [name]), ...fields }))
   return {
-    pack(value) {
-      const name = value[key as keyof typeof value] as string
-      return { [key]: name, ...(shapes.get(name)!.pack(value as never) as object) }
-    },
+    pack: (value) => shapes.get(value[key as keyof T])!.pack(value),
     read(values, refuse) {
-      const found = isMap(values) ? shapes.get(values[key] as string) : undefined
+      const found = shapes.get(wordIn(values))
       if (!found) throw refuse(`an unknown ${what}`)
-      return { [key]: (values as Record<string, unknown>)[key], ...found.read(values, refuse) } as VariantOf<Key, V>
+      return found.read(values, refuse) as T
     },
   }
 }
@@ -221,12 +229,12 @@ export function message<T>(
   { bytesMax = Number.POSITIVE_INFINITY, refuse }: { bytesMax?: number; refuse: Refuse },
 ): Message<T> {
   return {
-    encode: (value) => encode(shape.pack(value)),
+    encode: (value) => encodeCbor(shape.pack(value)),
     decode(bytes) {
       if (bytes.byteLength > bytesMax) throw refuse(`${bytes.byteLength} bytes, which is too much`)
       let packed: unknown
       try {
-        packed = decode(bytes)
+        packed = decodeCbor(bytes)
       } catch {
         throw refuse('what is no DAG-CBOR')
       }

@@ -4,8 +4,9 @@
 //
 // Leaves and inner nodes are hashed apart, after RFC 6962, so that no node passes for a write. The two below a node are hashed
 // in the order of their bytes: a path then proves that a write is among those that were signed, which is all that is asked.
-import { encode } from '@ipld/dag-cbor'
+
 import { sha256 } from '../core/block.ts'
+import { encodeCbor } from '../core/cbor.ts'
 import { limits } from '../core/limits.ts'
 import type { Signer } from '../core/ports.ts'
 
@@ -51,7 +52,7 @@ export function signedBytesOf(message: Uint8Array, path: Uint8Array): Uint8Array
 }
 
 function signedBytes(root: Uint8Array): Uint8Array {
-  return encode([domain, root])
+  return encodeCbor([domain, root])
 }
 
 function leafHash(message: Uint8Array): Uint8Array {

@@ -1,0 +1,183 @@
+// DAG-CBOR for what shapes are made of: whole numbers from 0, text, bytes, CIDs, lists, maps, true, false and null. The library makes
+// an object for each token and memory for each piece of bytes, which was a fifth of what a record or a file of a folder costs. It still
+// has the last word: whatever else is in a value, and whatever is wrong with bytes, is left to it.
+// Format: https://ipld.io/specs/codecs/dag-cbor/spec/
+import { decode, encode } from '@ipld/dag-cbor'
+import { CID } from 'multiformats/cid'
+import { copyOf } from '../base/bytes.ts'
+import { cidFrom } from './cid.ts'
+
+/** The upper three bits of the byte with which an item begins. */
+const major = { count: 0, bytes: 0x40, text: 0x60, list: 0x80, map: 0xa0, tag: 0xc0 } as const
+const [falseByte, trueByte, nullByte] = [0xf4, 0xf5, 0xf6]
+const cidTag = 42
+const headBytesMax = 9
+
+/** One for all: most of what an error costs is its stack. */
+const unusual = new Error('this is for the library')
+
+/** Throws for what DAG-CBOR does not have. */
+export function encodeCbor(value: unknown): Uint8Array {
+  try {
+    return copyOf(draft, 0, put(value, 0))
+  } catch {
+    return encode(value)
+  }
+}
+
+/** Nothing in the result shares memory with the bytes. Throws for what is no DAG-CBOR. */
+export function decodeCbor(bytes: Uint8Array): unknown {
+  try {
+    return new Reader(bytes).all()
+  } catch {
+    return decode(bytes)
+  }
+}
+
+/** Where a value is written before its length is known. */
+const draft = Buffer.allocUnsafeSlow(128 * 1024)
+
+/** Each of these gives where the next item begins. */
+function put(value: unknown, at: number): number {
+  if (typeof value === 'string') return putText(value, at)
+  if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return putHead(major.count, value, at)
+  if (value === null) return putHead(nullByte, 0, at)
+  if (typeof value === 'boolean') return putHead(value ? trueByte : falseByte, 0, at)
+  if (Array.isArray(value)) {
+    let next = putHead(major.list, value.length, at)
+    for (let index = 0; index < value.length; index++) next = put(value[index], next)
+    return next
+  }
+  if (value instanceof Uint8Array) return putBytes(value, putHead(major.bytes, value.length, at))
+  if (!(value instanceof CID)) return putMap(value as Record<string, unknown>, at)
+  const start = putHead(major.bytes, value.bytes.length + 1, putHead(major.tag, cidTag, at))
+  draft[start] = 0
+  return putBytes(value.bytes, start + 1)
+}
+
+function putMap(map: Record<string, unknown>, at: number): number {
+  if (Object.getPrototypeOf(map) !== Object.prototype || 'asCID' in map) throw unusual
+  const keys = Object.keys(map).sort((a, b) => a.length - b.length || (a < b ? -1 : 1))
+  let next = putHead(major.map, keys.length, at)
+  for (const key of keys) {
+    // Other keys may be in another order as bytes than as text.
+    if (!/^\w+$/.test(key)) throw unusual
+    next = put(map[key], putText(key, next))
+  }
+  return next
+}
+
+function putText(text: string, at: number): number {
+  const length = Buffer.byteLength(text)
+  const start = putHead(major.text, length, at)
+  if (start + length > draft.length) throw unusual
+  if (length !== text.length) draft.write(text, start)
+  else for (let index = 0; index < length; index++) draft[start + index] = text.charCodeAt(index)
+  return start + length
+}
+
+function putBytes(bytes: Uint8Array, at: number): number {
+  draft.set(bytes, at)
+  return at + bytes.length
+}
+
+function putHead(kind: number, count: number, at: number): number {
+  if (at + headBytesMax > draft.length) throw unusual
+  const width = widthOf(count)
+  draft[at] = kind | (width === 0 ? count : 24 + Math.log2(width))
+  for (let index = width, rest = count; index > 0; index--, rest = Math.floor(rest / 256))
+    draft[at + index] = rest % 256
+  return at + 1 + width
+}
+
+/** Bytes that a number takes after the first of its item: as few as will do. */
+function widthOf(count: number): number {
+  return count < 24 ? 0 : count < 2 ** 8 ? 1 : count < 2 ** 16 ? 2 : count < 2 ** 32 ? 4 : 8
+}
+
+class Reader {
+  readonly #bytes: Buffer
+  #at = 0
+
+  constructor({ buffer, byteOffset, byteLength }: Uint8Array) {
+    this.#bytes = Buffer.from(buffer, byteOffset, byteLength)
+  }
+
+  all(): unknown {
+    const value = this.#item()
+    if (this.#at !== this.#bytes.length) throw unusual
+    return value
+  }
+
+  #item(): unknown {
+    const first = this.#byte()
+    if (first === nullByte) return null
+    if (first === trueByte || first === falseByte) return first === trueByte
+    const count = this.#count(first)
+    switch (first & 0xe0) {
+      case major.count:
+        return count
+      case major.bytes:
+        return copyOf(this.#bytes, this.#skip(count), this.#at)
+      case major.text:
+        return this.#text(count)
+      case major.list:
+        return this.#list(count)
+      case major.map:
+        return this.#map(count)
+      case major.tag:
+        return this.#cid(count)
+      default:
+        throw unusual
+    }
+  }
+
+  #text(length: number): string {
+    return this.#bytes.toString(undefined, this.#skip(length), this.#at)
+  }
+
+  #list(length: number): unknown[] {
+    const list: unknown[] = []
+    for (let index = 0; index < length; index++) list.push(this.#item())
+    return list
+  }
+
+  #map(size: number): Record<string, unknown> {
+    const map: Record<string, unknown> = {}
+    for (let index = 0; index < size; index++) {
+      const key = this.#item()
+      if (typeof key !== 'string' || key in map) throw unusual
+      map[key] = this.#item()
+    }
+    return map
+  }
+
+  #cid(tag: number): CID {
+    const first = this.#byte()
+    const length = this.#count(first)
+    if (tag !== cidTag || (first & 0xe0) !== major.bytes || length === 0 || this.#byte() !== 0) throw unusual
+    return cidFrom(copyOf(this.#bytes, this.#skip(length - 1), this.#at))
+  }
+
+  #count(first: number): number {
+    const small = first & 0x1f
+    if (small < 24) return small
+    const width = 1 << (small - 24)
+    let count = 0
+    for (let index = 0; index < width; index++) count = count * 256 + this.#byte()
+    if (width !== widthOf(count) || count > Number.MAX_SAFE_INTEGER) throw unusual
+    return count
+  }
+
+  #byte(): number {
+    return this.#bytes[this.#skip(1)]!
+  }
+
+  /** Gives where it was before. */
+  #skip(length: number): number {
+    const at = this.#at
+    this.#at += length
+    if (this.#at > this.#bytes.length) throw unusual
+    return at
+  }
+}
