@@ -49,6 +49,8 @@ export interface Environment {
   }): OrderedMap<Value, Key>
   /** Runs the work alone, at some later time; all of its changes are made, or none. */
   transaction<T>(work: () => T): Promise<T>
+  /** The same for work that reads nothing: it runs at once, and its changes are made later, by another thread. */
+  batch?(work: () => void): Promise<unknown>
   /** Resolves when all transactions that have resolved are durable. */
   readonly flushed: Promise<unknown>
   close(): Promise<void>
@@ -150,25 +152,37 @@ export class Catalog implements AsyncDisposable {
   /** Runs `work` in a transaction of its own; resolves when its changes are durable. Throws STORE_FULL, STORE_FAILED, HOME_GONE. */
   async change<T>(work: () => T): Promise<T> {
     const gained = { blocks: 0, inlineBytes: 0, fileBytes: 0, referencedBytes: 0, heldBytes: 0, lostBytes: 0 }
+    const transaction = () => {
+      const before = { ...this.counts }
+      const done = work()
+      for (const name of countNames) gained[name] = this.counts[name] - before[name]
+      this.#putMeta()
+      return done
+    }
+    const undo = () => {
+      for (const name of countNames) this.counts[name] -= gained[name]
+    }
+    return await this.#commit(() => this.#root.transaction(transaction), undo)
+  }
+
+  /** The same for work that only puts and removes rows of tables. The thread that writes need not wait for this one then. */
+  async changeTables(work: () => void): Promise<void> {
+    await this.#commit(() => this.#root.batch?.(work) ?? this.#root.transaction(work))
+  }
+
+  async #commit<T>(transaction: () => Promise<T>, onFailure?: () => void): Promise<T> {
     try {
-      const transaction = () => {
-        const before = { ...this.counts }
-        const done = work()
-        for (const name of countNames) gained[name] = this.counts[name] - before[name]
-        this.#putMeta()
-        return done
-      }
-      const done = await asOne(() => this.#root.transaction(transaction))
+      const done = await asOne(transaction)
       // Durable, but perhaps in a file that nobody will find again.
       this.home.requireCatalog()
       return done
     } catch (error) {
-      for (const name of countNames) this.counts[name] -= gained[name]
+      onFailure?.()
       throw writeError(await reasonOf(error), this.directory)
     }
   }
 
-  // What is there already is not written again: a change of a table alone would take two more pages to the disk.
+  // What is there already is not written again: it would take two more pages to the disk.
   #putMeta(): void {
     const held = { heldSince: this.#heldSince, heldOf: this.knowsHeld ? this.counts.blocks : -1 }
     const version = this.clones.areNone ? formatVersion : withClonesVersion

@@ -34,7 +34,7 @@ export class CatalogTable implements Table {
     const { tables } = this.#catalog
     // Before the transaction: one that fails half-way keeps what came before.
     for (const operation of operations) this.#requireShort('put' in operation ? operation.put : operation.delete)
-    await this.#catalog.change(() => {
+    await this.#catalog.changeTables(() => {
       for (const operation of operations) {
         if ('put' in operation) void tables.put(this.#prefix + operation.put, operation.value)
         else void tables.remove(this.#prefix + operation.delete)
