@@ -488,11 +488,13 @@ export const limits = {
   recordsToldBytes: 16 * MiB,
   /** Ballots that a compare-and-set tries: others that write the same key have their turn. */
   recordBallotsMax: 12,
-  /** The longest record that is remembered as decoded; `recordVerdictsMax` of them take 32 MB. */
+  /** The longest record that is remembered as decoded. */
   recordSetRememberedBytes: 1 * KiB,
   /** Writes that share a signature: more would save little of it, and make every one of them longer by 32 bytes. */
   recordsSignedTogether: 16,
-  /** Signatures remembered as good, and records as decoded: as many writes as come in some seconds. */
+  /** Records remembered as decoded: those that are under way. More would only give the garbage collector more to do. */
+  recordSetsRemembered: 256,
+  /** Signatures remembered as good: as many writes as come in some seconds. */
   recordVerdictsMax: 8_192,
   /** Capacity for which a member has one token: 256 for 100 GB. All members must agree on this and the next two: see placementVersion. */
   tokenCapacityBytes: 390_625_000,

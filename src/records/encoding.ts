@@ -38,7 +38,11 @@ const writeId = text('write id', 64)
 
 const counts = flat('version', { store: storeId, count: count('count') }, limits.recordStoresMax)
 const vector: Shape<Vector> = {
-  pack: (value) => (value.size <= 1 ? [...value] : [...value].sort(([a], [b]) => (a < b ? -1 : 1))).flat(),
+  pack(value) {
+    const packed: (string | number)[] = []
+    for (const store of [...value.keys()].sort()) packed.push(store, value.get(store)!)
+    return packed
+  },
   read: (packed, refuse) => new Map(counts.read(packed, refuse).map(({ store, count }) => [store, count])),
 }
 
@@ -162,7 +166,7 @@ export function decodeSet(key: string, bytes: Uint8Array): SiblingSet {
 }
 
 /** What the last bytes of a key meant: one write or read meets the same bytes in several places, and decoding costs most of it. */
-const lately = new Lru<string, { bytes: Uint8Array; set: SiblingSet }>(limits.recordVerdictsMax)
+const lately = new Lru<string, { bytes: Uint8Array; set: SiblingSet }>(limits.recordSetsRemembered)
 
 function remember(key: string, bytes: Uint8Array, set: SiblingSet): void {
   if (bytes.byteLength <= limits.recordSetRememberedBytes) lately.set(key, { bytes, set })

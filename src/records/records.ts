@@ -1,5 +1,6 @@
 // Records: keys with versioned values, kept by as many owners as the cluster's copies say, readable and writable through
 // any member. This file puts the parts together and is the only one that others open.
+import { copyOf } from '../base/bytes.ts'
 import { sentenceOf } from '../base/errors.ts'
 import { Scope } from '../base/scope.ts'
 import { partitionOf } from '../core/keyspace.ts'
@@ -254,7 +255,7 @@ class OpenRecords implements Records {
     const id = Buffer.from(random.bytes(writeIdBytes)).toString('base64url')
     const atMs = Math.max(0, Math.round(clock.nowMs()))
     // The write is remembered as it is, and the caller may use its bytes for something else.
-    const value = given && new Uint8Array(given)
+    const value = given && copyOf(given)
     return batchSigner.sign({ key, value, id, context, atMs })
   }
 }

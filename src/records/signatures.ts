@@ -5,7 +5,8 @@
 // Leaves and inner nodes are hashed apart, after RFC 6962, so that no node passes for a write. The two below a node are hashed
 // in the order of their bytes: a path then proves that a write is among those that were signed, which is all that is asked.
 
-import { sha256 } from '../core/block.ts'
+import { bytesOfText, newBytes, textOf } from '../base/bytes.ts'
+import { sha256Text } from '../core/block.ts'
 import { encodeCbor } from '../core/cbor.ts'
 import { limits } from '../core/limits.ts'
 import type { Signer } from '../core/ports.ts'
@@ -17,6 +18,9 @@ const hashBytes = 32
 /** The longest path, in bytes. */
 export const pathBytesMax = hashBytes * Math.ceil(Math.log2(limits.recordsSignedTogether))
 
+/** A character for each byte. */
+type Hash = string
+
 export interface Signed {
   signature: Uint8Array
   /** Hashes from beside the leaf to below the root, one after the other. */
@@ -25,14 +29,14 @@ export interface Signed {
 
 /** Signs some messages, at most `limits.recordsSignedTogether`, at once; what belongs to each, in their order. */
 export function signTogether(signer: Signer, messages: readonly Uint8Array[]): Signed[] {
-  const paths: Uint8Array[][] = messages.map(() => [])
+  const paths = messages.map(() => '')
   let nodes = messages.map((message, index) => ({ hash: leafHash(message), leaves: [index] }))
   while (nodes.length > 1) {
     const above: typeof nodes = []
     for (let index = 0; index < nodes.length; index += 2) {
       const [left, right] = [nodes[index]!, nodes[index + 1]]
-      for (const leaf of right ? left.leaves : []) paths[leaf]!.push(right!.hash)
-      for (const leaf of right?.leaves ?? []) paths[leaf]!.push(left.hash)
+      for (const leaf of right ? left.leaves : []) paths[leaf] += right!.hash
+      for (const leaf of right?.leaves ?? []) paths[leaf] += left.hash
       // One that is left over goes up as it is.
       above.push(right ? { hash: nodeHash(left.hash, right.hash), leaves: [...left.leaves, ...right.leaves] } : left)
     }
@@ -41,24 +45,28 @@ export function signTogether(signer: Signer, messages: readonly Uint8Array[]): S
   const [root] = nodes
   if (!root) return []
   const signature = signer.sign(signedBytes(root.hash))
-  return paths.map((path) => ({ signature, path: Buffer.concat(path) }))
+  return paths.map((path) => ({ signature, path: bytesOfText(path) }))
 }
 
-/** What the author of a message signed, if the path is right. Whatever the path is, only messages of the tree lead to its root. */
-export function signedBytesOf(message: Uint8Array, path: Uint8Array): Uint8Array {
+/** The root that the author of a message signed, if the path is right. Whatever the path is, only messages of the tree lead to it. */
+export function rootOf(message: Uint8Array, path: Uint8Array): Hash {
+  const hashes = textOf(path)
   let hash = leafHash(message)
-  for (let at = 0; at < path.byteLength; at += hashBytes) hash = nodeHash(hash, path.subarray(at, at + hashBytes))
-  return signedBytes(hash)
+  for (let at = 0; at < hashes.length; at += hashBytes) hash = nodeHash(hash, hashes.slice(at, at + hashBytes))
+  return hash
 }
 
-function signedBytes(root: Uint8Array): Uint8Array {
-  return encodeCbor([domain, root])
+/** What is signed for a tree. */
+export function signedBytes(root: Hash): Uint8Array {
+  return encodeCbor([domain, bytesOfText(root)])
 }
 
-function leafHash(message: Uint8Array): Uint8Array {
-  return sha256(Buffer.concat([Uint8Array.of(0), message]))
+function leafHash(message: Uint8Array): Hash {
+  const marked = newBytes(1 + message.byteLength)
+  marked.set(message, 1)
+  return sha256Text(marked)
 }
 
-function nodeHash(a: Uint8Array, b: Uint8Array): Uint8Array {
-  return sha256(Buffer.concat(Buffer.compare(a, b) < 0 ? [Uint8Array.of(1), a, b] : [Uint8Array.of(1), b, a]))
+function nodeHash(a: Hash, b: Hash): Hash {
+  return sha256Text(Buffer.from(a < b ? `\x01${a}${b}` : `\x01${b}${a}`, 'latin1'))
 }

@@ -1,20 +1,20 @@
 // Checks that writes were signed by their authors, and remembers the verdict on the last ones: a write passes here again with
 // every set that it is in. Of a write no more is kept than its hash.
-import { sameBytes, textOf } from '../base/bytes.ts'
+import { textOf } from '../base/bytes.ts'
 import { Lru } from '../base/lru.ts'
 import { sha256Text } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { Signer } from '../core/ports.ts'
 import { decodeSignedWrite } from './encoding.ts'
 import { invalid } from './errors.ts'
-import { signedBytesOf } from './signatures.ts'
+import { rootOf, signedBytes } from './signatures.ts'
 import type { Write } from './version.ts'
 
 export class Verifier {
   readonly #signer: Signer
   readonly #verified = new Lru<string, true>(limits.recordVerdictsMax)
   /** Signatures that are good for what they are about, by author: of writes that were signed together the first is checked. */
-  readonly #signatures = new Lru<string, Uint8Array>(limits.recordVerdictsMax)
+  readonly #signatures = new Lru<string, string>(limits.recordVerdictsMax)
 
   constructor(signer: Signer) {
     this.#signer = signer
@@ -25,12 +25,12 @@ export class Verifier {
     const hash = sha256Text(write.bytes)
     if (this.#verified.get(hash)) return
     const [body, signature, path] = decodeSignedWrite(write.bytes)
-    const signed = signedBytesOf(body, path)
+    const root = rootOf(body, path)
     const name = `${write.author}/${textOf(signature)}`
-    const good = this.#signatures.get(name)
-    if (!good || !sameBytes(good, signed)) {
-      if (!this.#signer.verify(write.author, signed, signature)) throw invalid('a write that its author did not sign')
-      this.#signatures.set(name, signed)
+    if (this.#signatures.get(name) !== root) {
+      if (!this.#signer.verify(write.author, signedBytes(root), signature))
+        throw invalid('a write that its author did not sign')
+      this.#signatures.set(name, root)
     }
     this.#verified.set(hash, true)
   }
