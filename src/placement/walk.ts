@@ -31,7 +31,8 @@ export function orderTokens(zones: Uint16Array, tokens: readonly BigUint64Array[
   const ends = starts.slice()
   for (const [member, list] of tokens.entries())
     for (const token of list) keys[ends[partition(token)]!++] = (token << partitionBits) | BigInt(member)
-  for (let index = 0; index < partitionCount; index++) keys.subarray(starts[index], starts[index + 1]).sort()
+  for (let index = 0; index < partitionCount; index++)
+    if (starts[index + 1]! - starts[index]! > 1) keys.subarray(starts[index], starts[index + 1]).sort()
 
   const ring = Uint16Array.from(keys, (key) => Number(BigInt.asUintN(Number(partitionBits), key)))
   return { zones, zoneCount: new Set(zones).size, ring, starts }
@@ -66,7 +67,8 @@ export function ownerRows({ zones, zoneCount, ring, starts }: TokenOrder, width:
     let at = partition * width
     const end = at + width
     while (at < end) {
-      const [given, from] = [Math.min(size, end - at), at]
+      const given = Math.min(size, end - at)
+      const from = at
       for (let index = 0; index < given; index++) rows[at++] = round[index]!
       size = 0
       for (let index = from; index < at; index++) {

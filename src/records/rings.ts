@@ -151,8 +151,9 @@ export class Rings {
 
   // A quorum of the owners by a ring has what any quorum of them ever acknowledged: once these have handed over, all has moved.
   #isSettled(view: View, done: ReadonlySet<PeerId>): boolean {
-    const [before, now] = [ringOf(view), ringOf(this.#present)]
     const known = new Set(this.#known(view.members.map(({ peer }) => peer)))
+    if (known.isSubsetOf(done)) return true
+    const [before, now] = [ringOf(view), ringOf(this.#present)]
     for (let partition = 0; partition < partitionCount; partition++) {
       let [owners, settled] = [0, 0]
       const all = before.owners(partition, this.#copies)
