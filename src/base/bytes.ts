@@ -1,5 +1,5 @@
-// Bytes as values: two arrays that say the same are the same, wherever they lie in memory. What the bytes mean is for whoever
-// compares them.
+// Bytes as values, and the memory in which they lie. Two arrays that say the same are the same, wherever that is. What the bytes mean
+// is for whoever uses them.
 
 export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
   return a.byteLength === b.byteLength && Buffer.compare(a, b) === 0
@@ -46,4 +46,13 @@ export function bytesOfText(text: string): Uint8Array {
   const bytes = newBytes(text.length)
   for (let at = 0; at < text.length; at++) bytes[at] = text.charCodeAt(at)
   return bytes
+}
+
+/**
+ * Gives the memory of large bytes back now, unless others lie in it too; they are empty from then on. For their only owner. The garbage
+ * collector would do it some dozen megabytes later.
+ */
+export function free(bytes: Uint8Array): void {
+  const { byteLength } = bytes
+  if (byteLength > slabBytes && byteLength === bytes.buffer.byteLength) (bytes.buffer as ArrayBuffer).transfer(0)
 }

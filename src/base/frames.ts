@@ -1,6 +1,8 @@
 // Bytes in pieces, read as frames. A ByteReader pulls chunks from a source and hands out exact lengths; a large read is
 // copied once, into the buffer that the caller keeps. Varints are unsigned LEB128, as in all multiformats, up to 2^53-1.
+
 import type { Abortable } from './abort.ts'
+import { free } from './bytes.ts'
 import { BaseError } from './errors.ts'
 
 /** The next pieces of a byte stream; undefined when it has ended. An empty list is allowed. */
@@ -8,13 +10,16 @@ export type PullBytes = (options: Abortable) => Promise<Uint8Array[] | undefined
 
 export class ByteReader {
   readonly #pull: PullBytes
+  readonly #frees: boolean
   #chunks: Uint8Array[] = []
   #head = 0
   #offset = 0
   #buffered = 0
   #ended = false
 
-  constructor(pull: PullBytes) {
+  /** `frees`: nobody else has the pieces, and their memory goes as soon as they are read. */
+  constructor(pull: PullBytes, { frees = false }: { frees?: boolean | undefined } = {}) {
+    this.#frees = frees
     this.#pull = pull
   }
 
@@ -112,6 +117,7 @@ export class ByteReader {
     this.#offset += length
     this.#buffered -= length
     if (this.#offset < this.#chunks[this.#head]!.byteLength) return
+    if (this.#frees) free(this.#chunks[this.#head]!)
     this.#chunks[this.#head] = empty
     this.#head++
     this.#offset = 0

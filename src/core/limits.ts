@@ -155,6 +155,8 @@ export const limits = {
 
   /** Bytes that a socket may have to send: a few large blocks, so that it is never idle. It asks for more when all are gone. */
   socketWriteBytesMax: 1 * MiB,
+  /** What is read from a socket before it is decrypted: more would not stay in the processor's cache. */
+  socketReadBytesMax: 512 * KiB,
 
   /** Bytes on their way on one stream: covers 1 Gbit/s at 30 ms. A paused reader gets this much on top. */
   streamWindowBytes: 4 * MiB,

@@ -74,6 +74,8 @@ export interface BlockStore extends BlockReader {
    * REFERENCE_CHANGED like get.
    */
   unverified(cid: CID, options?: Abortable): Promise<Uint8Array>
+  /** The same in memory that the caller lets go of; undefined where they cannot be had that way. */
+  lendUnverified?(cid: CID): Promise<LentMemory | undefined>
   /** `isHeld`: what is written or touched under it is to be held for the cluster, and counts so (see HeldBytes). */
   lease(reason: string, options?: { isHeld?: boolean }): Lease
   /** A writer whose blocks live at least as long as the lease. */
@@ -147,6 +149,8 @@ export interface Table {
 export interface Channel {
   readonly peer: PeerId
   readonly protocol: string
+  /** True if no memory is shared with the other end: pieces that are read are the reader's, and those of a write that has resolved the writer's. */
+  readonly copies?: boolean
   /** Aborts when the stream breaks, with the reason: for whatever is being done for it. */
   readonly gone: AbortSignal
   /**

@@ -40,11 +40,12 @@ export class BlocksSupplier implements Supplier {
   }
 
   async #receive(): Promise<void> {
-    const reader = new ByteReader(async (options) => {
+    const pull = async (options: Abortable) => {
       const pieces = await this.#channel.read(options)
       for (const { byteLength } of pieces ?? []) this.#events.onBytes?.(byteLength)
       return pieces
-    })
+    }
+    const reader = new ByteReader(pull, { frees: this.#channel.copies })
     try {
       while (!(await reader.atEnd())) {
         const size = await reader.varint()

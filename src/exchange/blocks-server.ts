@@ -1,15 +1,18 @@
 // Serves the block protocol on one stream: reads questions, and answers them in order. Blocks are read some way ahead of
 // the socket, as far as there is room for them, and small answers leave together. A peer that does not read its answers stops
 // being read itself, and is dropped by the stream after a while.
+
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import { varintBytes } from '../base/frames.ts'
+import { limits } from '../core/limits.ts'
 import type { Share } from '../core/peer-budget.ts'
 import type { BlockStore, Channel } from '../core/ports.ts'
 import { decodeQuestion, questionBytesMax } from './blocks-protocol.ts'
 import type { Held } from './held.ts'
 import { Incoming } from './incoming.ts'
+import { Loans } from './loans.ts'
 
 /** Answers are handed to the stream in pieces of about this size. */
 const pieceBytes = 256 * 1024
@@ -34,10 +37,11 @@ export async function serveBlocks(channel: Channel, deps: ServingDeps): Promise<
   const { heard, told } = deps.held
   const incoming = new Incoming(channel, { clock: deps.clock, budget: heard })
   using share = told.share(channel.peer)
-  const answers = new Answers(channel, share)
+  using loans = new Loans(deps.store, channel)
+  const answers = new Answers(channel, share, loans)
   const answer = async (frame: Uint8Array) => {
     const { question, cids } = decodeQuestion(frame)
-    if (question === 'want') return await sendBlocks(cids, deps, answers)
+    if (question === 'want') return await sendBlocks(cids, deps, answers, loans)
     for (const cid of cids) {
       await answers.reserve()
       await answers.add(0, head(deps.store.sizeOf(cid)))
@@ -51,15 +55,22 @@ export async function serveBlocks(channel: Channel, deps: ServingDeps): Promise<
   } catch (error) {
     // Its other streams would only wait as long, one after the other.
     if (codeOf(error) === 'NOT_TAKEN') told.refuse(channel.peer, error)
+    // Nothing more may be sent from memory that is about to be somebody else's.
+    channel.abort(error as Error)
     throw error
   }
 }
 
-async function sendBlocks(cids: Iterable<CID>, { store, onSent }: ServingDeps, answers: Answers): Promise<void> {
+async function sendBlocks(
+  cids: Iterable<CID>,
+  { store, onSent }: ServingDeps,
+  answers: Answers,
+  loans: Loans,
+): Promise<void> {
   const ahead: { size: number | undefined; bytes: Promise<Uint8Array | undefined> }[] = []
   const read = (cid: CID, size: number | undefined) => {
     // What cannot be read any more is missing, for whatever reason.
-    const bytes = size === undefined ? Promise.resolve(undefined) : store.unverified(cid).catch(() => undefined)
+    const bytes = size === undefined ? Promise.resolve(undefined) : loans.read(cid, size).catch(() => undefined)
     ahead.push({ size, bytes })
   }
   const sendFirst = async () => {
@@ -87,13 +98,15 @@ function head(sizeBytes: number | undefined): Uint8Array {
 class Answers {
   readonly #channel: Channel
   readonly #share: Share
+  readonly #loans: Loans
   #pieces: Uint8Array[] = []
   #bytes = 0
   #reserved = 0
   /** The last write, until the other side has taken it. */
   #writing = Promise.resolve()
 
-  constructor(channel: Channel, share: Share) {
+  constructor(channel: Channel, share: Share, loans: Loans) {
+    this.#loans = loans
     this.#channel = channel
     this.#share = share
   }
@@ -136,7 +149,10 @@ class Answers {
     this.#bytes = 0
     this.#reserved = 0
     const before = this.#writing
-    this.#writing = this.#channel.write(pieces).then(() => this.#share.giveBack(reserved))
+    this.#writing = this.#channel.write(pieces).then(() => {
+      this.#share.giveBack(reserved)
+      this.#loans.sent(pieces)
+    })
     // Who waits for it hears of a failure; so does the next one.
     this.#writing.catch(() => {})
     await before
@@ -152,7 +168,7 @@ function gathered(pieces: Uint8Array[]): Uint8Array[] {
     run = []
   }
   for (const piece of pieces) {
-    if (piece.byteLength < 32_768) run.push(piece)
+    if (piece.byteLength <= limits.inlineBytesMax) run.push(piece)
     else {
       endRun()
       result.push(piece)

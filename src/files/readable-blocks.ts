@@ -2,7 +2,7 @@
 // for answering others; what is kept is written to the store, which knows nothing of such pieces.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
-import type { Block } from '../core/block.ts'
+import type { Block, LentMemory } from '../core/block.ts'
 import type { BlockStore, BlockWriter, Lease, Passing } from '../core/ports.ts'
 import type { WrittenPieces } from './written-pieces.ts'
 
@@ -29,6 +29,10 @@ export class ReadableBlocks implements BlockStore {
 
   async unverified(cid: CID, options?: Abortable): Promise<Uint8Array> {
     return (await this.#piece(cid, options))?.bytes ?? (await this.#store.unverified(cid, options))
+  }
+
+  async lendUnverified(cid: CID): Promise<LentMemory | undefined> {
+    return await this.#store.lendUnverified?.(cid)
   }
 
   lease(reason: string, options?: { isHeld?: boolean }): Lease {

@@ -34,6 +34,7 @@ export function unreadBytesOf(stream: Stream): number {
 
 export class StreamChannel implements Channel {
   readonly peer: PeerId
+  readonly copies = true
   readonly #stream: Stream
   readonly #clock: Clock
   readonly #unreadMost: number

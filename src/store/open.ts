@@ -11,7 +11,7 @@ import type { Log } from '../base/log.ts'
 import { isTooMany, whenFree } from '../base/open-files.ts'
 import type { Random } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
-import { Block, codecs, impliedBytes, matches, requireKnownHash } from '../core/block.ts'
+import { Block, codecs, impliedBytes, type LentMemory, matches, requireKnownHash } from '../core/block.ts'
 import type {
   BlockReference,
   BlockStore,
@@ -135,6 +135,10 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
 
   async unverified(cid: CID, options: Abortable = {}): Promise<Uint8Array> {
     return (await this.#read(cid, options)).bytes
+  }
+
+  async lendUnverified(cid: CID): Promise<LentMemory | undefined> {
+    return (await this.#passing.unverified(cid))?.memory
   }
 
   onLost(listener: (cid: CID) => void): () => void {

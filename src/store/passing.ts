@@ -19,6 +19,12 @@ interface Found {
   hashedMs: number
 }
 
+interface Lent {
+  memory: LentMemory
+  place: string
+  changedMs: number
+}
+
 export class PassingReader {
   readonly #catalog: Pick<Catalog, 'entry'>
   readonly #files: Pick<BlockFiles, 'memory' | 'readInto'>
@@ -39,6 +45,14 @@ export class PassingReader {
   async read(cid: CID): Promise<Block | undefined> {
     // Links of other blocks are read where they lie, and kept.
     if (cid.code !== codecs.raw) return undefined
+    const lent = await this.unverified(cid)
+    const block = lent && this.#whole(cid, lent)
+    if (!block) lent?.memory.letGo()
+    return block
+  }
+
+  /** The same for the bytes as they lie on the disk. */
+  async unverified(cid: CID): Promise<Lent | undefined> {
     const key = cid.multihash.bytes
     const entry = this.#catalog.entry(key)
     if (entry?.kind !== 'file' && entry?.kind !== 'cloned') return undefined
@@ -47,13 +61,12 @@ export class PassingReader {
     const [name, offset] =
       entry.kind === 'cloned' ? [cloneName(entry.fileId), entry.offset] : [{ key, fileId: entry.fileId }, 0]
     const changedMs = await this.#files.readInto(memory.bytes, name, offset).catch(() => undefined)
-    const block = changedMs && this.#whole(cid, memory, `${textOf(key)}${entry.fileId}${offset}`, changedMs)
-    if (block) return block
+    if (changedMs) return { memory, place: `${textOf(key)}${entry.fileId}${offset}`, changedMs }
     memory.letGo()
     return undefined
   }
 
-  #whole(cid: CID, memory: LentMemory, place: string, changedMs: number): Block | undefined {
+  #whole(cid: CID, { memory, place, changedMs }: Lent): Block | undefined {
     const nowMs = this.#clock.monotonicMs()
     const found = this.#found.get(place)
     if (found?.changedMs === changedMs && nowMs - found.hashedMs < times.hashedForMs)

@@ -39,18 +39,18 @@ export function socketOf(connection: MultiaddrConnection): Socket {
   return (connection as MultiaddrConnection & { socket: Socket }).socket
 }
 
-/** How a connection that Noise has secured opens what comes, message by message; both methods can be replaced. */
+/** How a connection that Noise has secured opens what comes; both steps can be replaced. */
 export interface NoiseRecords {
+  /** Cuts messages out of what comes. */
+  decoder: { decode(bytes: Uint8Array | Uint8ArrayList): Iterable<Uint8ArrayList> }
   decrypt(message: Uint8ArrayList): Uint8Array | Uint8ArrayList
-  /** Cuts messages out of what comes. A RangeError says that the length of the next one is not there yet. */
-  readonly decoder: { lengthDecoder(bytes: Uint8ArrayList): number }
   readonly handshake: { decrypt(message: Uint8ArrayList): Uint8Array | Uint8ArrayList }
 }
 
 /** Undefined where it works in another way, which is as good, only slower. */
 export function recordsOf({ connection }: SecuredConnection): NoiseRecords | undefined {
   const records = connection as typeof connection & Partial<NoiseRecords>
-  const used = [records.decrypt, records.handshake?.decrypt, records.decoder?.lengthDecoder]
+  const used = [records.decrypt, records.handshake?.decrypt, records.decoder?.decode]
   const isKnown = used.every((method) => typeof method === 'function')
   return isKnown ? (records as typeof connection & NoiseRecords) : undefined
 }
@@ -89,11 +89,27 @@ export async function pingMuxer(connection: Connection, signal: AbortSignal): Pr
 }
 
 /** A frame of the stream multiplexer, as the specification of yamux has it. */
-interface FrameHeader {
+export interface FrameHeader {
   type: number
   flag: number
   streamID: number
   length: number
+}
+
+export interface Frame {
+  header: FrameHeader
+  data?: Uint8ArrayList
+}
+
+interface FrameDecoder {
+  emitFrames(bytes: Uint8Array | Uint8ArrayList): Iterable<Frame>
+}
+
+/** Gives a new muxer another way to cut frames out of what comes. */
+export function decodeFramesWith(muxer: StreamMuxer, decoder: FrameDecoder): void {
+  const decoding = muxer as StreamMuxer & { decoder?: FrameDecoder }
+  expectMethods('yamux', decoding.decoder, ['emitFrames'])
+  decoding.decoder = decoder
 }
 
 /** How a stream sends its frames: it can be replaced. */

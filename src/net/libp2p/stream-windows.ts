@@ -7,10 +7,12 @@
 // It also tells the other side after each piece of data, however small, that it may send as much again: a request and its answer
 // were four messages, each encrypted and sent by itself, and each waking the other side. What is held back until it is worth a
 // message is a small part of what may be on its way, so that nobody waits for it.
+
 import type { StreamMuxerFactory } from '@libp2p/interface'
 import { yamux } from '@libp2p/yamux'
 import { limits } from '../../core/limits.ts'
-import { type FramedStream, onNewStream, roundTripsOf } from './internals.ts'
+import { FrameParts } from './frame-parts.ts'
+import { decodeFramesWith, type FramedStream, onNewStream, roundTripsOf } from './internals.ts'
 
 const leastRoundTripMs = 10
 
@@ -32,6 +34,7 @@ export function yamuxWithWindows(): () => StreamMuxerFactory {
       const timed = roundTripsOf(muxer)
       const measuredMs = timed.getRTT.bind(timed)
       timed.getRTT = () => Math.max(measuredMs(), leastRoundTripMs)
+      decodeFramesWith(muxer, new FrameParts())
       onNewStream(muxer, holdSmallUpdates)
       return muxer
     }

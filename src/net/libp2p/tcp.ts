@@ -4,6 +4,7 @@
 //
 // Each dial takes a random port. A single port for all dials would keep this peer from dialing the same address again for a
 // minute after a connection has closed.
+
 import { createServer, isIP, type Socket } from 'node:net'
 import type { Connection, MultiaddrConnection, Transport, Upgrader, UpgraderOptions } from '@libp2p/interface'
 import { type TCPComponents, type TCPDialOptions, tcp } from '@libp2p/tcp'
@@ -17,6 +18,7 @@ import { Handshakes } from '../connections/limit.ts'
 import { NetError } from '../errors.ts'
 import { dialOver } from './internals.ts'
 import { secureOptimistically } from './optimistic-negotiation.ts'
+import { gatherReads } from './read-gathering.ts'
 import { coalesceWrites } from './write-coalescing.ts'
 
 type Components = TCPComponents & { upgrader: Upgrader }
@@ -121,12 +123,12 @@ export class TcpTransport {
   }
 }
 
-/** An upgrader that saves a round trip of negotiation, and small writes. */
+/** An upgrader that saves a round trip of negotiation, and small writes and reads. */
 function withFewerRoundTrips(upgrader: Upgrader): Upgrader {
   const upgradeInbound = (socket: MultiaddrConnection, options: UpgraderOptions) =>
-    upgrader.upgradeInbound(coalesceWrites(socket), options)
+    upgrader.upgradeInbound(gatherReads(coalesceWrites(socket)), options)
   const upgradeOutbound = (socket: MultiaddrConnection, options: UpgraderOptions) => {
-    coalesceWrites(socket)
+    gatherReads(coalesceWrites(socket))
     return upgrader.upgradeOutbound(
       options.initiator === false ? socket : secureOptimistically(socket, upgrader),
       options,

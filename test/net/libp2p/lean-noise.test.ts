@@ -22,7 +22,7 @@ async function securedPair() {
     (await encrypter()).secureOutbound(dialer),
     (await encrypter()).secureInbound(listener),
   ])
-  return { dialer, from: out.connection, to: inn.connection }
+  return { dialer, listener, from: out.connection, to: inn.connection }
 }
 
 function receive(stream: MessageStream, sizeBytes: number): Promise<Buffer> {
@@ -74,4 +74,40 @@ test('a message that was changed on its way breaks the connection, also one too 
     const [event] = await closed
     assert.ok(event.error)
   }
+})
+
+test('messages are found wherever the wire cuts them', async () => {
+  const { dialer, listener, from, to } = await securedPair()
+  const sizes = fc.array(fc.oneof(fc.integer({ min: 1, max: 40 }), fc.integer({ min: 1, max: 70_000 })), {
+    minLength: 1,
+  })
+  await fc.assert(
+    fc.asyncProperty(sizes, sizes, async (messages, cuts) => {
+      const sealed: Uint8Array[] = []
+      rawStream(dialer).sendData = (data) => {
+        sealed.push(data.slice())
+        return { sentBytes: data.byteLength, canSendMore: true }
+      }
+      const sent = messages.map((sizeBytes, at) => Buffer.alloc(sizeBytes, `message ${at}`))
+      const received = receive(to, Buffer.concat(sent).byteLength)
+      for (const bytes of sent) from.send(bytes)
+      let rest = Buffer.concat(sealed)
+      for (const cut of [1, ...cuts, rest.byteLength]) {
+        rawStream(listener).onData(new Uint8Array(rest.subarray(0, cut)))
+        rest = rest.subarray(cut)
+      }
+      assert.ok((await received).equals(Buffer.concat(sent)))
+    }),
+  )
+})
+
+test('what has to wait for the socket is sent as it was, whatever becomes of its memory', async () => {
+  const { from, to } = await securedPair()
+  const received = receive(to, 5_000)
+  const bytes = Buffer.alloc(5_000, 1)
+  from.writableNeedsDrain = true
+  from.send(bytes)
+  bytes.fill(2)
+  from.dispatchEvent(new Event('drain'))
+  assert.ok((await received).equals(Buffer.alloc(5_000, 1)))
 })

@@ -1,0 +1,50 @@
+// Frames of yamux, handed on in parts as their bytes come. The library keeps a frame until it is whole, and believes whatever length it
+// claims: anybody who could connect could make it keep 4 GiB. Here nothing is kept but a header, and each part counts against the
+// window of its stream at once.
+// Format: https://github.com/libp2p/specs/blob/master/yamux/README.md
+import { Uint8ArrayList } from 'uint8arraylist'
+import { NetError } from '../errors.ts'
+import type { Frame, FrameHeader } from './internals.ts'
+
+const headerBytes = 12
+const dataFrame = 0
+/** SYN and ACK belong to the first part of a frame; FIN and RST to the last. */
+const openingFlags = 0b11
+
+export class FrameParts {
+  readonly #unread = new Uint8ArrayList()
+  /** What is still to come of a frame with data. */
+  #rest: FrameHeader | undefined;
+
+  /** Throws STREAM_BROKEN for what is not yamux. */
+  *emitFrames(bytes: Uint8Array | Uint8ArrayList): Generator<Frame> {
+    this.#unread.append(bytes)
+    while (this.#unread.byteLength >= (this.#rest ? 1 : headerBytes)) {
+      const header = this.#rest ?? this.#header()
+      yield header.type === dataFrame ? this.#part(header) : { header }
+    }
+  }
+
+  #header(): FrameHeader {
+    const unread = this.#unread
+    const number = (from: number, to: number) => {
+      let value = 0
+      for (let at = from; at < to; at++) value = value * 256 + unread.get(at)
+      return value
+    }
+    if (number(0, 1) !== 0) throw new NetError('STREAM_BROKEN', 'the peer speaks an unknown version of yamux')
+    const header = { type: number(1, 2), flag: number(2, 4), streamID: number(4, 8), length: number(8, headerBytes) }
+    unread.consume(headerBytes)
+    return header
+  }
+
+  #part(header: FrameHeader): Frame {
+    const length = Math.min(header.length, this.#unread.byteLength)
+    const data = this.#unread.sublist(0, length)
+    this.#unread.consume(length)
+    this.#rest = undefined
+    if (length === header.length) return { header, data }
+    this.#rest = { ...header, flag: header.flag & ~openingFlags, length: header.length - length }
+    return { header: { ...header, flag: header.flag & openingFlags, length }, data }
+  }
+}
