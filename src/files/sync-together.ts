@@ -1,10 +1,11 @@
 // Making many files durable at once: to sync each by itself takes longer than all else that is done with small ones.
-import { execFile } from 'node:child_process'
-import { dirname } from 'node:path'
+
+import { dirname, resolve } from 'node:path'
 import { codeOf } from '../base/errors.ts'
 import { limits } from '../core/limits.ts'
 import { closeFile, describe, openToRead, openToSync, syncFile } from './disk.ts'
 import { Lanes } from './lanes.ts'
+import { syncDisk } from './sync-disk.ts'
 
 interface Written {
   /** Where the file lies. */
@@ -18,15 +19,12 @@ const togetherLeast = 64
 
 /** Resolves when the bytes of all these files are on the disk; one that is gone needs nothing. Throws what the disk throws. */
 export async function syncTogether(files: readonly Written[]): Promise<void> {
-  if (files.length >= togetherLeast && process.platform === 'linux') {
+  if (files.length >= togetherLeast) {
     // A folder may have other disks mounted inside.
-    const disks = new Map<number | undefined, string>()
-    for (const folder of new Set(files.map(({ at }) => dirname(at)))) disks.set((await describe(folder))?.dev, folder)
-    // Node.js has no call for this.
-    const isDone = await new Promise((resolve) => {
-      execFile('sync', ['--file-system', ...disks.values()], (error) => resolve(error === null))
-    })
-    if (isDone) return
+    const folders = [...new Set(files.map(({ at }) => dirname(at)))].map((folder) => resolve(folder))
+    const found = await Promise.all(folders.map(describe))
+    const disks = new Map(folders.map((folder, at) => [found[at]?.dev, folder]))
+    if ((await Promise.all(Array.from(disks.values(), syncDisk))).every(Boolean)) return
   }
   await using lanes = new Lanes(limits.filesInFlightMax, {})
   for (const file of files)
