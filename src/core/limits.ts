@@ -93,14 +93,20 @@ export const limits = {
   leavesInFlightMax: 32,
   /** Files read or written at the same time: hides the disk's latency, and stays far from the limit of open files. */
   filesInFlightMax: 16,
+  /** Files of one block that are asked for together. */
+  leafGroupFiles: 128,
+  /** A group of them is full with so many bytes too. */
+  leafGroupBytes: 1 * MiB,
+  /** Such groups on their way: they fill the window of a fetch. */
+  leafGroupsInFlight: 8,
   /** Files of users that all operations together have open, to read and to write, each: the store needs others to go on. */
   userFilesOpenMax: openAtMost(100_000, 1 / 8),
   /** Files of a folder that another thread reads at once, if they are small: 2 MiB at most. */
   filesReadTogether: 64,
   /** Small files that are made durable together: a second's worth. */
-  filesPlacedTogether: 2_000,
+  filesPlacedTogether: 1_000,
   /** And their bytes, which wait in memory. */
-  bytesPlacedTogether: 8 * MiB,
+  bytesPlacedTogether: 4 * MiB,
   /** Bytes of files in memory while they are added or written: eight of the largest blocks. */
   fileBytesInFlightMax: 16 * MiB,
   /** Chunks of one file read ahead of the one being hashed: reading from a cached disk is faster than hashing. */

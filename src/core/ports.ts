@@ -31,6 +31,8 @@ export interface BlockReader {
    * again afterwards. A failure or the signal does not end work that has begun. Where it is missing `get` does as well.
    */
   use?(cid: CID, work: (block: Block) => Promise<void>, options?: Using): Promise<void>
+  /** Fetches many DAGs together: one that nobody has makes all of them fail. Missing where nothing is fetched. */
+  bringAll?(roots: readonly CID[], options?: DagOptions): Promise<void>
 }
 
 /** A block whose bytes stay in a user's own file. */
@@ -274,7 +276,9 @@ export interface FetchReport {
   sources: Record<PeerId, number>
 }
 
-export interface DagOptions extends Abortable {
+export interface DagOptions extends Using {
+  /** Is shown raw blocks as they pass, with the very CID that was asked for. Their memory may be used again afterwards. */
+  onLeaf?: ((cid: CID, block: Block) => void) | undefined
   rereads?: boolean
   /** Which links to follow, if not all: others are left out with all that is below them. */
   linksOf?: LinksOf
@@ -289,6 +293,7 @@ export interface FetchSession extends BlockReader, AsyncDisposable {
    * it is read and checked, and fetched if it has rotted or gone.
    */
   fetchDag(root: CID, options?: DagOptions): Promise<void>
+  bringAll(roots: readonly CID[], options?: DagOptions): Promise<void>
   report(): FetchReport
 }
 

@@ -381,6 +381,10 @@ export const times = {
   folderQuietMs: 50,
   /** While many files come, those of so long take their places together, */
   folderGatherMs: 20,
+  /** For so long at most the versions of a folder wait while its files are fetched: the disk may be stuck, or never at rest. */
+  folderDiskFirstMs: 60_000,
+  /** How often they look whether it is their turn. */
+  folderDiskLookMs: 100,
   /** and what is heard of them on the disk is looked at after this. */
   folderHearLaterMs: 1_000,
   /** The thread for many small files ends when there have been none for so long: it takes some megabytes. */

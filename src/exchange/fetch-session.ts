@@ -2,13 +2,13 @@
 // with a window of bytes that may be on their way, so that a fast one brings more and a slow one holds up nobody. Whatever
 // arrives is verified before it is stored or shown; who sends something else is asked no more. Searching for more
 // providers begins with the first block that is wanted and goes on while there is something that nobody brings.
+
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable, linkedController } from '../base/abort.ts'
 import { type Clock, sleep } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import { Block, codecs, type LentMemory, requireKnownHash } from '../core/block.ts'
-import { limits } from '../core/limits.ts'
 import type { PeerId, PeerInfo } from '../core/peer.ts'
 import type {
   BlockStore,
@@ -25,7 +25,7 @@ import { times } from '../core/times.ts'
 import { formatTime } from '../core/units.ts'
 import { Arrivals, type Listener } from './arrivals.ts'
 import { ExchangeError } from './errors.ts'
-import { Frontier } from './frontier.ts'
+import { fetchDags } from './fetch-dags.ts'
 import { hopeless, waiting } from './hopeless.ts'
 import { blockFromHere } from './local.ts'
 import type { Pace, Pacing } from './pacing.ts'
@@ -69,7 +69,8 @@ export class Session implements FetchSession {
   readonly #arrivals = new Arrivals()
   readonly #stop: AbortController
   readonly #detach: () => void
-  #failed = Promise.withResolvers<never>()
+  #failure: { reason: unknown } | undefined
+  readonly #waiting = new Set<(reason: unknown) => void>()
   #searching: Promise<void> | undefined
   #cancelCheck: (() => void) | undefined
   #dispatching = false
@@ -91,7 +92,6 @@ export class Session implements FetchSession {
     })
     this.#silence = new Silence(deps)
     this.#pace = deps.pacing.pace({ background: options.background ?? false, wake: () => this.#feedAll() })
-    this.#failed.promise.catch(() => {})
   }
 
   report(): FetchReport {
@@ -116,48 +116,18 @@ export class Session implements FetchSession {
       resolve(work(block).finally(() => block.memory?.letGo()))
     }
     this.#want(cid, begin, { urgent: true, isKept })
-    await abortable(Promise.race([promise, this.#failed.promise]), signal)
+    await this.#until(promise, signal)
   }
 
-  async fetchDag(root: CID, { signal, rereads = false, linksOf = this.#deps.linksOf }: DagOptions = {}): Promise<void> {
-    const { store, writer } = this.#deps
-    const frontier = new Frontier(root, { linksOf })
-    let open = 0
-    let moved = Promise.withResolvers<void>()
-    const expand = (block: Block) => {
-      if (block.cid.equals(root)) this.#tally.begin(block)
-      frontier.expand(block)
-    }
-    const arrived = (cid: CID) => (block: Block) => {
-      open--
-      if (cid.code !== codecs.raw) expand(block.lasting())
-      if (open === 0 || cid.code !== codecs.raw || open < limits.fetchFrontierMax / 2) moved.resolve()
-    }
-    for (;;) {
-      while (open < limits.fetchFrontierMax) {
-        signal?.throwIfAborted()
-        const cid = frontier.next()
-        if (!cid) break
-        requireKnownHash(cid)
-        const isKept = writer.touch(cid)
-        if (isKept || store.has(cid)) {
-          const isListed = isKept && cid.code === codecs.raw && !rereads
-          const block = isListed ? undefined : await blockFromHere(this.#deps, cid, signal, { isPassing: true })
-          if (block && cid.code !== codecs.raw) expand(block)
-          block?.memory?.letGo()
-          if (block || isListed) {
-            this.#tally.wasHere(store.sizeOf(cid) ?? 0)
-            continue
-          }
-        }
-        open++
-        this.#want(cid, arrived(cid))
-      }
-      if (open === 0) break
-      await abortable(Promise.race([moved.promise, this.#failed.promise]), signal)
-      moved = Promise.withResolvers<void>()
-    }
-    await writer.flush({ signal })
+  fetchDag(root: CID, options: DagOptions = {}): Promise<void> {
+    return this.bringAll([root], options)
+  }
+
+  bringAll(roots: readonly CID[], options: DagOptions = {}): Promise<void> {
+    const { signal, isKept } = options
+    const want = (cid: CID, onArrival: Listener) => this.#want(cid, onArrival, { isKept })
+    const until = (promise: Promise<void>) => this.#until(promise, signal)
+    return fetchDags({ ...this.#deps, tally: this.#tally, want, until }, roots, options)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -171,7 +141,20 @@ export class Session implements FetchSession {
   async #fetch(cid: CID, signal: AbortSignal | undefined): Promise<Block> {
     const { promise, resolve } = Promise.withResolvers<Block>()
     this.#want(cid, (block) => resolve(block.lasting()), { urgent: true })
-    return await abortable(Promise.race([promise, this.#failed.promise]), signal)
+    return await this.#until(promise, signal)
+  }
+
+  // Not a race with one promise of failure: that would keep every block that was ever waited for until the session ends.
+  async #until<T>(awaited: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+    const { promise, resolve, reject } = Promise.withResolvers<T>()
+    awaited.then(resolve, reject)
+    if (this.#failure) reject(this.#failure.reason)
+    this.#waiting.add(reject)
+    try {
+      return await abortable(promise, signal)
+    } finally {
+      this.#waiting.delete(reject)
+    }
   }
 
   #want(cid: CID, onArrival: Listener, { urgent = false, isKept = true }: Using & { urgent?: boolean } = {}): void {
@@ -379,7 +362,8 @@ export class Session implements FetchSession {
   }
 
   #fail(reason: unknown): void {
-    this.#failed.reject(reason)
+    this.#failure ??= { reason }
+    for (const reject of this.#waiting) reject(reason)
     this.#pace.close()
     if (this.#stop.signal.aborted && this.#lines.size === 0) return
     this.#detach()

@@ -7,16 +7,14 @@ import type { LinksOf } from '../core/ports.ts'
 import { ExchangeError } from './errors.ts'
 
 export class Frontier {
-  readonly #root: CID
   readonly #linksOf: LinksOf
   readonly #seen = new Set<string>()
   /** The deepest level last, each in reverse so that the next is at the end. */
   readonly #levels: CID[][]
 
-  constructor(root: CID, { linksOf }: { linksOf: LinksOf }) {
-    this.#root = root
+  constructor(roots: readonly CID[], { linksOf }: { linksOf: LinksOf }) {
     this.#linksOf = linksOf
-    this.#levels = [[root]]
+    this.#levels = [roots.toReversed()]
   }
 
   /** A node is here: what it links to is to be followed next. */
@@ -31,10 +29,7 @@ export class Frontier {
       const cid = this.#levels.at(-1)?.pop()
       if (!cid || cid.code === codecs.raw) return cid
       if (this.#levels.length > limits.dagDepthMax)
-        throw new ExchangeError(
-          'PEER_BROKEN',
-          `the DAG of ${this.#root} is more than ${limits.dagDepthMax} levels deep`,
-        )
+        throw new ExchangeError('PEER_BROKEN', `the DAG above ${cid} is more than ${limits.dagDepthMax} levels deep`)
       const name = cid.toString()
       if (this.#seen.has(name)) continue
       this.#seen.add(name)

@@ -8,14 +8,15 @@ import type { CID } from 'multiformats/cid'
 import { textOf } from '../base/bytes.ts'
 import type { PeerId } from '../core/peer.ts'
 
+/** There are thousands, and nearly none is ever missing or wrong: they share what is empty. */
 export interface Want {
   readonly cid: CID
   /** Suppliers that have been asked and have not answered. */
-  readonly askedOf: Set<PeerId>
+  askedOf: readonly PeerId[]
   /** Suppliers that do not have it. */
-  readonly missingAt: Set<PeerId>
+  missingAt: ReadonlySet<PeerId>
   /** Suppliers that sent something else for it, with what was wrong. They are not asked for it again. */
-  readonly wrongAt: Map<PeerId, string>
+  wrongAt: ReadonlyMap<PeerId, string>
 }
 
 export interface StealOptions {
@@ -27,6 +28,7 @@ export interface StealOptions {
 
 const askersMax = 2
 const nobody: ReadonlySet<PeerId> = new Set()
+const noReasons: ReadonlyMap<PeerId, string> = new Map()
 
 export class Wants {
   readonly #wants = new Map<string, Want>()
@@ -58,7 +60,7 @@ export class Wants {
     const name = nameOf(cid)
     const known = this.#wants.has(name)
     if (!known) {
-      this.#wants.set(name, { cid, askedOf: new Set(), missingAt: new Set(), wrongAt: new Map() })
+      this.#wants.set(name, { cid, askedOf: [], missingAt: nobody, wrongAt: noReasons })
       this.#waiting.add(name)
       if (!urgent) this.#line.push(name)
     }
@@ -96,8 +98,8 @@ export class Wants {
       for (const name of [...names].reverse()) {
         if (stolen.length >= most) return stolen
         const want = this.#wants.get(name)
-        if (!want || want.askedOf.has(peer) || lacks(want, peer)) continue
-        const askers = [...want.askedOf].filter((asked) => !silent.has(asked)).length
+        if (!want || want.askedOf.includes(peer) || lacks(want, peer)) continue
+        const askers = want.askedOf.filter((asked) => !silent.has(asked)).length
         if (askers >= askersMax + moreAskers || (askers > 0 && stolen.length >= few)) continue
         stolen.push(this.#hand(name, peer))
       }
@@ -122,14 +124,15 @@ export class Wants {
     const want = this.#wants.get(name)
     this.#out.get(peer)?.delete(name)
     if (!want) return
-    want.missingAt.add(peer)
-    want.askedOf.delete(peer)
+    want.missingAt = new Set(want.missingAt).add(peer)
+    want.askedOf = want.askedOf.filter((asked) => asked !== peer)
     this.#backInLine(name, want)
   }
 
   /** This supplier sent something else: its copy may have rotted, and what else it has may be good. */
   wrong(peer: PeerId, cid: CID, reason: string): void {
-    this.#wants.get(nameOf(cid))?.wrongAt.set(peer, reason)
+    const want = this.get(cid)
+    if (want) want.wrongAt = new Map(want.wrongAt).set(peer, reason)
   }
 
   /** The supplier has gone: what was out with it goes back to the front of the line. */
@@ -139,14 +142,14 @@ export class Wants {
     for (const name of names) {
       const want = this.#wants.get(name)
       if (!want) continue
-      want.askedOf.delete(peer)
+      want.askedOf = want.askedOf.filter((asked) => asked !== peer)
       this.#backInLine(name, want)
     }
   }
 
   /** Forgets who lacks what, so that everybody may be asked again. */
   askAgain(): void {
-    for (const { missingAt } of this.#wants.values()) missingAt.clear()
+    for (const want of this.#wants.values()) want.missingAt = nobody
   }
 
   /** A want that every one of these suppliers lacks; undefined if there is none. */
@@ -158,7 +161,7 @@ export class Wants {
   #hand(name: string, peer: PeerId): CID {
     const want = this.#wants.get(name)!
     this.#waiting.delete(name)
-    want.askedOf.add(peer)
+    want.askedOf = want.askedOf.concat(peer)
     const out = this.#out.get(peer) ?? new Set()
     out.add(name)
     this.#out.set(peer, out)
@@ -166,7 +169,7 @@ export class Wants {
   }
 
   #backInLine(name: string, want: Want): void {
-    if (want.askedOf.size > 0 || this.#waiting.has(name)) return
+    if (want.askedOf.length > 0 || this.#waiting.has(name)) return
     this.#waiting.add(name)
     this.#urgent.push(name)
   }

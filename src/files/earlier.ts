@@ -1,7 +1,6 @@
 // What earlier copies of content left in a folder and the content no longer has. Of every file that is written here it is noted how it
 // lay on the disk. So whoever wants what is gone at the source to go here too loses only what was written here and has not been touched
 // since: what people put into the folder, or have changed, renamed or got in another way, stays, and they are told of it.
-import { join } from 'node:path'
 import type { Abortable } from '../base/abort.ts'
 import type { Random } from '../base/random.ts'
 import { type Block, sha256Text } from '../core/block.ts'
@@ -11,7 +10,7 @@ import { flat, message, row, text } from '../core/shapes.ts'
 import { describe, type Mark, markAt, readFolder, remove, removeFolder } from './disk.ts'
 import { FilesError } from './errors.ts'
 import { linksIn } from './list.ts'
-import { foldedName } from './names.ts'
+import { foldedName, pathIn } from './names.ts'
 import type { PlacedFiles } from './placed.ts'
 import { isTemporary } from './temporary.ts'
 
@@ -85,8 +84,8 @@ class Clearing {
     if (directory)
       for await (const { name, cid } of linksIn(reader, directory, { signal })) {
         here.add(foldedName(name))
-        const found = await this.#look(join(path, name))
-        if (found?.isFolder) await this.folder(join(path, name), await reader.get(cid, { signal }))
+        const found = await this.#look(pathIn(path, name))
+        if (found?.isFolder) await this.folder(pathIn(path, name), await reader.get(cid, { signal }))
         else if (found && (before.get(name) === found.mark || this.#options.placed.has(found)))
           files.push({ name, mark: found.mark })
       }
@@ -105,7 +104,7 @@ class Clearing {
     const left: { name: string; mark: string }[] = []
     for (const { name } of (await readFolder(path)).entries) {
       if (here.has(foldedName(name)) || isTemporary(name)) continue
-      const inner = join(path, name)
+      const inner = pathIn(path, name)
       const found = await this.#look(inner)
       if (!found) continue
       const isOurs = found.isFolder ? this.#deps.table.get(keyOf(inner)) !== undefined : before.get(name) === found.mark

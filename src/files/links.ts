@@ -1,10 +1,11 @@
 // The links of a block, in order. This is what garbage collection, fetching and replication follow, so it is strict: a
 // block that cannot be read as its codec says has no known links, and that is an error, not an empty list.
-import { decode as decodeCbor } from '@ipld/dag-cbor'
+
 import { decode as decodeJson, encode as encodeJson } from '@ipld/dag-json'
 import { CID } from 'multiformats/cid'
 import { sentenceOf } from '../base/errors.ts'
 import { type Block, codecs } from '../core/block.ts'
+import { decodeCbor } from '../core/cbor.ts'
 import type { LinksOf } from '../core/ports.ts'
 import { decodePb } from './dag-pb.ts'
 import { FilesError } from './errors.ts'

@@ -1,5 +1,6 @@
 // Names from a DAG are a stranger's. Before one becomes a path it must be the name of one entry in one folder, on this
 // system. Pure.
+import { sep } from 'node:path'
 import { limits } from '../core/limits.ts'
 import { FilesError } from './errors.ts'
 
@@ -42,4 +43,9 @@ function shown(name: string): string {
 /** Names with the same folded form are one file on disks that do not tell them apart (macOS, Windows). */
 export function foldedName(name: string): string {
   return name.normalize('NFC').toLowerCase()
+}
+
+/** As `join`, for a folder and names that are in order already: it takes microseconds to find that out. */
+export function pathIn(folder: string, name: string): string {
+  return folder.endsWith(sep) ? folder + name : folder + sep + name
 }

@@ -5,9 +5,8 @@ import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import { type Block, codecs } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
-import type { BlockReader, LinksOf, Passing } from '../core/ports.ts'
+import type { BlockReader, Passing } from '../core/ports.ts'
 import { FilesError } from './errors.ts'
-import { linksOf } from './links.ts'
 import { type UnixfsNode, unixfsOf } from './unixfs.ts'
 import { type Expanded, walk } from './walk.ts'
 
@@ -63,14 +62,6 @@ export function leavesOf(
         : { gives: [{ cid: piece.cid, offset: piece.offset, length: piece.sizeBytes!, bytes: undefined }] },
   }
   return walk<Piece, Leaf>(reader, [{ cid, offset: 0, sizeBytes: undefined, depth: 0 }], rules, options)
-}
-
-/** The links of a block without the pieces of large files: those can be read as they come. */
-export const linksBesidesPieces: LinksOf = (block) => {
-  const links = linksOf(block)
-  return block.cid.code === codecs.dagPb && unixfsOf(block).type === 'file'
-    ? links.filter(({ code }) => code !== codecs.raw)
-    : links
 }
 
 /** The blocks that it takes to read a range of a file, each after the one that links to it. Throws as `readFile` does. */

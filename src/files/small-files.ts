@@ -12,8 +12,8 @@ import { writeWhole } from './temporary.ts'
 export interface Gathered extends SmallFile {
   /** Brings it from its temporary path to its own. Called where something may be in the way, or for one of a few. */
   place: (temporary: string, path: string) => Promise<void>
-  /** Is told how it lies at its path, unless `place` brought it there. */
-  onPlaced?: (place: Place) => void
+  /** Is told when it lies at its path; and how, unless `place` brought it there. */
+  onPlaced?: (place: Place | undefined) => void
 }
 
 export interface SmallFilesDeps {
@@ -79,11 +79,14 @@ async function placeAll(deps: SmallFilesDeps, files: Gathered[]): Promise<void> 
   const left = files.length < manyFiles ? files : await placeTogether(deps, files)
   const failures: unknown[] = []
   await using lanes = new Lanes(limits.filesInFlightMax, {})
-  for (const { path, bytes, onPlaced: _, ...options } of left)
+  for (const { path, bytes, onPlaced, ...options } of left)
     await lanes.start(() =>
-      writeWhole(deps, path, [bytes], options).catch((error) => {
-        failures.push(error)
-      }),
+      writeWhole(deps, path, [bytes], options).then(
+        () => onPlaced?.(undefined),
+        (error) => {
+          failures.push(error)
+        },
+      ),
     )
   await lanes.idle()
   if (failures.length > 0) throw failures[0]

@@ -1,6 +1,7 @@
 // Files under way. A file is written beside its target under a temporary name that says which process writes it, made
 // durable, and renamed: the target is whole or absent, whatever happens. What a killed process left is recognized by its
 // name and removed by the next one that writes to the folder.
+
 import { basename, dirname, join } from 'node:path'
 import { codeOf } from '../base/errors.ts'
 import type { Random } from '../base/random.ts'
@@ -16,6 +17,7 @@ import {
   setOpen,
   syncFile,
 } from './disk.ts'
+import { pathIn } from './names.ts'
 import { NewFile } from './new-file.ts'
 
 /** Temporary files that this process is writing now. */
@@ -110,12 +112,12 @@ export function temporaryPath(path: string, random: Random): string {
   const suffix = `.potluck-${process.pid}-${Buffer.from(random.bytes(8)).toString('hex')}`
   let name = basename(path)
   while (Buffer.byteLength(name) + suffix.length + 1 > limits.nameBytesMax) name = [...name].slice(0, -8).join('')
-  return join(dirname(path), `.${name}${suffix}`)
+  return pathIn(dirname(path), `.${name}${suffix}`)
 }
 
 /** True for a file that is, or was, on its way to another name. */
 export function isTemporary(path: string): boolean {
-  return pattern.test(basename(path))
+  return path.includes('.potluck-') && pattern.test(basename(path))
 }
 
 /**

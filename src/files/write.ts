@@ -2,27 +2,25 @@
 // checked, folders are entered only if they are folders and not links, links are made last and never followed, and a
 // file takes its place by a rename, which replaces a link and not what it points to. A link may point anywhere: it is
 // data, and writes nothing. Doing it again continues: what is there with the right content is left alone.
-import type { Stats } from 'node:fs'
+
 import { dirname, join, resolve } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import { codeOf } from '../base/errors.ts'
 import type { Random } from '../base/random.ts'
-import { type Block, matches } from '../core/block.ts'
+import type { Block } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { BlockReader } from '../core/ports.ts'
 import type { Reporting } from '../core/progress.ts'
+import { hasContent, requireReplaceable } from './already-there.ts'
 import {
   type Attributes,
-  closeFile,
   describe,
   makeFolder,
   makeFolders,
   makeLink,
   markAt,
   moveNew,
-  openToRead,
-  readAt,
   readLink,
   remove,
   rename,
@@ -31,16 +29,17 @@ import {
 import { diskError, FilesError } from './errors.ts'
 import { fillFrom } from './fill.ts'
 import { Lanes } from './lanes.ts'
+import { isGrouped, type LeafFile, LeafGroups } from './leaf-groups.ts'
 import { linksIn } from './list.ts'
-import { foldedName, requireEntryName } from './names.ts'
+import { foldedName, pathIn, requireEntryName } from './names.ts'
 import type { NewFile } from './new-file.ts'
 import type { PlacedFiles, Place as PlaceOnDisk } from './placed.ts'
-import { fileOf, type Leaf, leavesOf } from './read.ts'
+import { fileOf, type Leaf } from './read.ts'
 import { Slots } from './slots.ts'
 import { SmallFiles } from './small-files.ts'
 import { fillWhole, removeLeftovers, temporaryPath, type WholeOptions, writeWhole } from './temporary.ts'
 import { attributesOf, type UnixfsNode, unixfsOf } from './unixfs.ts'
-import { type HalfWritten, halfKey, type PiecesOfFile, type WrittenPieces } from './written-pieces.ts'
+import { type HalfWritten, halfKey, type PiecesOfFile, type WholeFiles, type WrittenPieces } from './written-pieces.ts'
 
 export interface WriteOptions extends Abortable, Reporting {
   /** Replace files and links that are there with other content. Folders are never replaced, and extra files stay. */
@@ -67,7 +66,7 @@ export interface Written {
 interface WriteDeps {
   reader: BlockReader
   random: Random
-  /** Where pieces of large files are noted. With it they are not stored as well, and what is interrupted is gone on with. */
+  /** Where pieces of files are noted. With it they are not stored as well, and what is interrupted is gone on with. */
   pieces?: WrittenPieces | undefined
 }
 
@@ -78,10 +77,12 @@ interface WriteDeps {
  */
 export async function writeTo(deps: WriteDeps, cid: CID, targetPath: string, options: WriteOptions): Promise<Written> {
   const small = new SmallFiles({ ...deps, replaces: options.overwrite ?? false })
+  await using whole = deps.pieces?.below(cid, resolve(targetPath))
   try {
     await using lanes = new Lanes(limits.filesInFlightMax, options)
     const root = await deps.reader.get(cid, { signal: lanes.signal })
-    return await new Writing({ ...deps, small }, lanes, options).run(root, resolve(targetPath))
+    await using writing = new Writing({ ...deps, small, whole }, lanes, options)
+    return await writing.run(root, resolve(targetPath))
   } catch (error) {
     await small.place().catch(() => {})
     throw error
@@ -99,11 +100,13 @@ interface Place {
   fresh: boolean
 }
 
-class Writing {
+class Writing implements AsyncDisposable {
   readonly #reader: BlockReader
   readonly #random: Random
   readonly #small: SmallFiles
   readonly #pieces: WrittenPieces | undefined
+  readonly #whole: WholeFiles | undefined
+  readonly #groups: LeafGroups
   /** Files that an earlier run has begun. */
   readonly #begun: ReadonlyMap<string, HalfWritten>
   readonly #lanes: Lanes
@@ -120,7 +123,7 @@ class Writing {
   #folds: boolean | undefined
 
   constructor(
-    { reader, random, small, pieces }: WriteDeps & { small: SmallFiles },
+    { reader, random, small, pieces, whole }: WriteDeps & { small: SmallFiles; whole: WholeFiles | undefined },
     lanes: Lanes,
     options: WriteOptions,
   ) {
@@ -131,6 +134,14 @@ class Writing {
     this.#random = random
     this.#lanes = lanes
     this.#options = options
+    this.#whole = whole
+    const isThere = (file: LeafFile) => this.#keeps(file)
+    const write = (file: LeafFile, block: Block) => this.#file(block, file.path, file)
+    this.#groups = new LeafGroups({ reader, isKept: !pieces, isThere, write }, lanes)
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#groups[Symbol.asyncDispose]()
   }
 
   async run(root: Block, path: string): Promise<Written> {
@@ -150,6 +161,7 @@ class Writing {
       await this.#entry(root, node, path, { fresh: false })
     }
     await this.#fillFolders()
+    await this.#groups.idle()
     await this.#small.place()
     for (const { path, target } of this.#symlinks) await this.#symlink(path, target)
     // Those above come first, and one that nobody may enter would hide what is in it.
@@ -164,6 +176,7 @@ class Writing {
         const fresh = await this.#enter(folder.path)
         await this.#fill(await this.#reader.get(folder.cid, { signal: this.#lanes.signal }), folder.path, { fresh })
       } else {
+        await this.#groups.send()
         // Files under way may still turn out to be folders.
         await this.#lanes.idle()
         if (this.#folders.length === 0) return
@@ -200,7 +213,8 @@ class Writing {
     const there = new Set(fresh ? [] : (await this.#removeLeftovers(path)).map(foldedName))
     const names = new Set<string>()
     const folded = new Set<string>()
-    for await (const { name, cid } of linksIn(this.#reader, directory, { signal: this.#lanes.signal })) {
+    for await (const link of linksIn(this.#reader, directory, { signal: this.#lanes.signal })) {
+      const { name, cid, tsize } = link
       requireEntryName(name, process.platform)
       // Two entries of one name, or of names that this disk does not tell apart: one would be lost.
       if (names.has(name))
@@ -210,10 +224,13 @@ class Writing {
         throw new FilesError('NAME_INVALID', `'${join(path, name)}' and another file would be one file on this disk`)
       names.add(name)
       folded.add(alike)
-      await this.#lanes.start(async () => {
-        const block = await this.#reader.get(cid, { signal: this.#lanes.signal })
-        await this.#entry(block, unixfsOf(block), join(path, name), { fresh: !there.has(alike) })
-      })
+      const entry = { cid, path: pathIn(path, name), sizeBytes: tsize, fresh: !there.has(alike) }
+      if (!isGrouped(link))
+        await this.#lanes.start(async () => {
+          const block = await this.#reader.get(cid, { signal: this.#lanes.signal })
+          await this.#entry(block, unixfsOf(block), entry.path, entry)
+        })
+      else if (this.#groups.add(entry)) await this.#groups.send()
     }
   }
 
@@ -262,7 +279,10 @@ class Writing {
         this.#kept++
         this.#done(sizeBytes, path)
       } else if (links.length === 0) {
-        const onPlaced = (place: PlaceOnDisk) => this.#options.placed?.add(place)
+        const onPlaced = (place: PlaceOnDisk | undefined) => {
+          if (place) this.#options.placed?.add(place)
+          this.#whole?.add({ cid: root.cid, path, sizeBytes })
+        }
         await this.#small.write({ path, bytes: data, ...attributes, ...put, onPlaced })
         this.#done(sizeBytes, path)
       } else {
@@ -319,7 +339,7 @@ class Writing {
   async #isThere(root: CID, path: string, sizeBytes: number): Promise<boolean> {
     const stats = await describe(path)
     if (!stats) return false
-    if (stats.isFile() && stats.size === sizeBytes && (await this.#isSame(root, path))) return true
+    if (await hasContent(this.#reader, { cid: root, path, sizeBytes }, stats, this.#lanes)) return true
     if (stats.isDirectory()) throw new FilesError('TARGET_EXISTS', `cannot write '${path}': a folder is in its place`)
     await requireReplaceable(path, stats)
     if (this.#options.overwrite) return false
@@ -329,20 +349,13 @@ class Writing {
     )
   }
 
-  // Raw leaves are compared by hash, without fetching them: an interrupted download costs only what is missing.
-  async #isSame(root: CID, path: string): Promise<boolean> {
-    const { signal } = this.#lanes
-    const descriptor = await openToRead(path)
-    try {
-      for await (const leaf of leavesOf(this.#reader, root, { skipRaw: true, signal })) {
-        if (leaf.length > limits.blockBytesMax) return false
-        const own = await readAt(descriptor, path, leaf.offset, leaf.length)
-        if (!own || !(leaf.bytes ? Buffer.compare(own, leaf.bytes) === 0 : matches(leaf.cid, own))) return false
-      }
-      return true
-    } finally {
-      await closeFile(descriptor, path)
-    }
+  async #keeps(file: LeafFile): Promise<boolean> {
+    if (!(await hasContent(this.#reader, file, await describe(file.path), this.#lanes))) return false
+    if (this.#pieces?.sizeOf(file.cid) === undefined) this.#whole?.add(file)
+    this.#kept++
+    this.#files++
+    this.#done(file.sizeBytes, file.path)
+    return true
   }
 
   async #symlink(path: string, target: Uint8Array): Promise<void> {
@@ -372,15 +385,4 @@ class Writing {
       note: path,
     })
   }
-}
-
-// A device, a pipe or a socket is no content that another could replace: programs of the whole machine may depend on it. Nor is
-// a link to an open file of whoever looks, such as /dev/stdout.
-async function requireReplaceable(path: string, stats: Stats): Promise<void> {
-  const isOpenFile = stats.isSymbolicLink() && /^\/(proc|dev)\//.test(Buffer.from(await readLink(path)).toString())
-  if ((stats.isFile() || stats.isSymbolicLink()) && !isOpenFile) return
-  throw new FilesError(
-    'SPECIAL_FILE',
-    `cannot write '${path}': a device, pipe or socket is there, and is never replaced`,
-  )
 }

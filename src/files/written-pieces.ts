@@ -1,4 +1,4 @@
-// Pieces of large files that `get` has written. They lie in the user's files alone, not in the store as well, or whatever people fetch
+// Pieces of files that `get` has written. They lie in the user's files alone, not in the store as well, or whatever people fetch
 // would take its size twice. It is noted where they lie, so that they are found again: by a `get` that goes on after it was
 // interrupted, by whoever reads or pins the same content here, and by others who ask for it. Nobody may rely on them, since people change
 // and delete their files. Each is compared with its hash whenever it is read, so that nothing else of a file is ever shown to anybody.
@@ -8,7 +8,7 @@ import { codeOf } from '../base/errors.ts'
 import { readVarint, varintBytes } from '../base/frames.ts'
 import type { Random } from '../base/random.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
-import { Block } from '../core/block.ts'
+import { Block, codecs } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { Table, TableOperation } from '../core/ports.ts'
 import { cid, count, message, row, text } from '../core/shapes.ts'
@@ -47,7 +47,10 @@ interface Place {
   length: number
 }
 
-/** Keys: `file/ID` for a file, `piece/MULTIHASH` for where in which file a piece lies. */
+/**
+ * Keys: `file/ID` for a file, `piece/MULTIHASH` for where in which file a piece lies. Files of one piece share the note of a folder, and
+ * the rest of their path is with the piece.
+ */
 const [files, afterFiles] = ['file/', 'file0']
 const [pieces, afterPieces] = ['piece/', 'piece0']
 const idCharacters = 12
@@ -61,6 +64,7 @@ export interface WrittenPiecesDeps {
 export class WrittenPieces implements Worker {
   readonly name = 'files of get'
   readonly #deps: WrittenPiecesDeps
+  readonly #dropping = new Set<string>()
   #hasAny: boolean
 
   constructor(deps: WrittenPiecesDeps) {
@@ -88,6 +92,11 @@ export class WrittenPieces implements Worker {
     return new PiecesOfFile(this.#deps, file, earlier)
   }
 
+  /** Files of one piece that are written below a folder. */
+  below(root: CID, path: string): WholeFiles {
+    return new WholeFiles(path, () => this.begin({ root, path, target: path }))
+  }
+
   /** Length of a piece; undefined if it was not written here. It may be gone. */
   sizeOf(cid: CID): number | undefined {
     return this.#placeOf(cid)?.length
@@ -101,8 +110,14 @@ export class WrittenPieces implements Worker {
     const bytes = await readPiece(place).catch((error) => (codeOf(error) === 'NOT_FOUND_PATH' ? nothing : undefined))
     if (!bytes) return undefined
     const block = Block.matching(cid, bytes)
-    if (!block) await this.#write([{ delete: keyOf(cid) }])
+    if (!block) this.#drop(keyOf(cid))
     return block
+  }
+
+  // Nobody waits for the disk here: who fetches a folder again that was deleted comes by for each of its files.
+  #drop(key: string): void {
+    this.#dropping.add(key)
+    void this.#write([{ delete: key }]).then(() => this.#dropping.delete(key))
   }
 
   status(): string {
@@ -154,12 +169,14 @@ export class WrittenPieces implements Worker {
   #placeOf(cid: CID): Place | undefined {
     if (!this.#hasAny) return undefined
     const { table } = this.#deps
-    const value = table.get(keyOf(cid))
+    const key = keyOf(cid)
+    const value = this.#dropping.has(key) ? undefined : table.get(key)
     const note = value && table.get(files + idIn(value))
     if (!note) return undefined
     const offset = readVarint(value, idCharacters)
     const length = readVarint(value, offset.next)
-    return { path: decode(note).path, offset: offset.value, length: length.value }
+    const rest = Buffer.from(value.subarray(length.next)).toString()
+    return { path: decode(note).path + rest, offset: offset.value, length: length.value }
   }
 
   // A note that could not be written costs the next one who wants the piece some time.
@@ -194,8 +211,13 @@ export class PiecesOfFile {
     return this.#isBegun || this.#pieces > 0
   }
 
-  wrote({ cid, offset, length }: { cid: CID; offset: number; length: number }): void {
-    const value = Buffer.concat([Buffer.from(this.#fileId), varintBytes(offset), varintBytes(length)])
+  wrote({ cid, offset, length }: { cid: CID; offset: number; length: number }, restOfPath = ''): void {
+    const value = Buffer.concat([
+      Buffer.from(this.#fileId),
+      varintBytes(offset),
+      varintBytes(length),
+      Buffer.from(restOfPath),
+    ])
     this.#waiting.push({ put: keyOf(cid), value })
     this.#pieces++
     const nowMs = this.#deps.clock.monotonicMs()
@@ -222,6 +244,39 @@ export class PiecesOfFile {
     const note: Note = { ...this.#file, pieces: this.#pieces, wroteMs: Math.round(this.#deps.clock.nowMs()) }
     const operations = [{ put: files + this.#fileId, value: encode(note) }, ...waiting]
     this.#noting = this.#noting.then(() => this.#deps.table.write(operations)).catch(() => {})
+  }
+}
+
+/** Files of one piece each. Some hundred have one note, and are forgotten together. */
+export class WholeFiles implements AsyncDisposable {
+  readonly #folder: string
+  readonly #begin: () => PiecesOfFile
+  #some: PiecesOfFile | undefined
+  #count = 0
+  #noted: Promise<unknown> = Promise.resolve()
+
+  constructor(folder: string, begin: () => PiecesOfFile) {
+    this.#folder = folder
+    this.#begin = begin
+  }
+
+  /** It lies at its path now. */
+  add({ cid, path, sizeBytes }: { cid: CID; path: string; sizeBytes: number }): void {
+    // Other blocks have more in them than the file, and a root is in the store.
+    if (cid.code !== codecs.raw || path === this.#folder) return
+    this.#some ??= this.#begin()
+    this.#some.wrote({ cid, offset: 0, length: sizeBytes }, path.slice(this.#folder.length))
+    if (++this.#count % limits.folderNotesTogether === 0) this.#note()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#note()
+    await this.#noted
+  }
+
+  #note(): void {
+    this.#noted = Promise.all([this.#noted, this.#some?.end()])
+    this.#some = undefined
   }
 }
 

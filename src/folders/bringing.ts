@@ -1,13 +1,12 @@
 // Fetching content of a folder from the machines that may have it. Many files are fetched in one session, which opens with the
 // first and closes when nothing has been asked for a while.
-import { encode } from '@ipld/dag-cbor'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
-import { Block, codecs } from '../core/block.ts'
+import { type Block, codecs } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerInfo } from '../core/peer.ts'
-import type { BlockReader, BlockStore, Fetcher, FetchSession, Lease } from '../core/ports.ts'
+import type { BlockReader, BlockStore, DagOptions, Fetcher, FetchSession, Lease } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { Lanes } from '../files/lanes.ts'
 
@@ -55,19 +54,9 @@ export class Bringing implements BlockReader {
   }
 
   /** The same for many, which travel together: one that nobody has makes all of them fail. */
-  async bringAll(all: readonly CID[], options: Abortable = {}): Promise<void> {
-    const { store } = this.#deps
-    const cids = all.filter((cid) => cid.code !== codecs.raw || !store.has(cid))
-    if (cids.length === 0) return
-    using lease = store.lease('contents of a folder')
-    await using writer = store.writer(lease)
-    for (let at = 0; at < cids.length; at += limits.folderFetchedTogether) {
-      // A block that links to all of them, for this alone.
-      const all = Block.of(codecs.dagCbor, encode(cids.slice(at, at + limits.folderFetchedTogether)))
-      await writer.put(all)
-      await writer.flush(options)
-      await this.#use(cids[at]!, (session) => session.fetchDag(all.cid, options))
-    }
+  async bringAll(all: readonly CID[], options: DagOptions = {}): Promise<void> {
+    const cids = all.filter((cid) => cid.code !== codecs.raw || !this.#deps.store.has(cid))
+    if (cids.length > 0) await this.#use(cids[0]!, (session) => session.bringAll(cids, options))
   }
 
   /** The same, but what can be had comes whatever cannot. Throws after it has tried all. */

@@ -11,7 +11,7 @@ import { Turns } from '../base/turns.ts'
 import { Block, codecs } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerInfo } from '../core/peer.ts'
-import type { BlockReader, BlockStore, BlockWriter, Fetcher } from '../core/ports.ts'
+import type { BlockReader, BlockStore, BlockWriter, DagOptions, Fetcher } from '../core/ports.ts'
 import { Seen } from '../files/dag.ts'
 import type { GcRoots } from '../store/gc-roots.ts'
 import { Bringing } from './bringing.ts'
@@ -289,7 +289,7 @@ export class SharedState implements FolderState {
     return this.#bringing.bring(cid, options)
   }
 
-  bringAll(cids: readonly CID[], options: Abortable = {}): Promise<void> {
+  bringAll(cids: readonly CID[], options: DagOptions = {}): Promise<void> {
     return this.#bringing.bringAll(cids, options)
   }
 

@@ -3,7 +3,7 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import type { Worker } from '../base/worker.ts'
-import type { BlockReader } from '../core/ports.ts'
+import type { BlockReader, DagOptions } from '../core/ports.ts'
 
 /** What can be at a path of a folder. */
 export type Item =
@@ -73,7 +73,7 @@ export interface FolderState {
   /** Fetches all blocks of content that is not here. Throws what fetching throws. */
   bring(cid: CID, options?: Abortable): Promise<void>
   /** The same for many, which travel together: one that nobody has makes all of them fail. */
-  bringAll(cids: readonly CID[], options?: Abortable): Promise<void>
+  bringAll(cids: readonly CID[], options?: DagOptions): Promise<void>
   /** True if as many other machines as were asked for have proven that they have all of this state, or of a later one. */
   isSafe(root: string): Promise<boolean>
   /** Calls back after every change of `root`; the returned function stops that. */
@@ -112,6 +112,8 @@ export interface Problem {
 /** A folder on a disk. Its workers run only when something runs them. */
 export interface FolderDisk extends AsyncDisposable {
   readonly workers: readonly Worker[]
+  /** True while it is fetching files to write them out, or about to. */
+  readonly isFetching?: boolean
   status(): DiskStatus
   /** Looks at everything now; resolves when what was done before the call has been told to the state. */
   scan(options?: Abortable): Promise<void>

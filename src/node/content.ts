@@ -27,9 +27,9 @@ import { addPath, addStream, discardingWriter } from '../files/add.ts'
 import { importCar } from '../files/car.ts'
 import { measureDag } from '../files/dag.ts'
 import { clearEarlier } from '../files/earlier.ts'
+import { linksBesidesPieces } from '../files/leaf-groups.ts'
 import { PlacedFiles } from '../files/placed.ts'
 import { profileNamed } from '../files/profiles.ts'
-import { linksBesidesPieces } from '../files/read.ts'
 import { resolvePath } from '../files/resolve.ts'
 import { writeTo } from '../files/write.ts'
 import type { WrittenPieces } from '../files/written-pieces.ts'
@@ -39,6 +39,8 @@ import type { Online } from './online.ts'
 export interface Content extends BlockReader, AsyncDisposable {
   /** Makes sure that every block at and below is in the store, or those that `linksOf` leads to. */
   bring(cid: CID, options?: DagOptions): Promise<void>
+  /** The same for whoever reads them next, and hears then what is missing: it does not wait for what comes from others. */
+  bringAhead(cid: CID, options?: DagOptions): Promise<void>
   report(): FetchReport
 }
 
@@ -61,6 +63,7 @@ class OnlineContent implements Content {
   readonly #store: BlockStore
   readonly #open: () => FetchSession
   #session: FetchSession | undefined
+  readonly #ahead: Promise<void>[] = []
   #isOver = false
 
   constructor(store: BlockStore, open: () => FetchSession) {
@@ -89,6 +92,14 @@ class OnlineContent implements Content {
     return this.#opened().fetchDag(cid, options)
   }
 
+  async bringAhead(cid: CID, options?: DagOptions): Promise<void> {
+    this.#ahead.push(this.bring(cid, options).catch(() => {}))
+  }
+
+  bringAll(roots: readonly CID[], options?: DagOptions): Promise<void> {
+    return this.#opened().bringAll(roots, options)
+  }
+
   report(): FetchReport {
     return this.#session?.report() ?? { blocks: 0, bytes: 0, sources: {} }
   }
@@ -96,6 +107,7 @@ class OnlineContent implements Content {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isOver = true
     await this.#session?.[Symbol.asyncDispose]()
+    await Promise.all(this.#ahead)
   }
 
   #opened(): FetchSession {
@@ -133,6 +145,9 @@ function offlineContent(store: BlockStore, lease: Lease): Content {
       }
       await measureDag(reader, root, { signal })
       await writer.flush({ signal })
+    },
+    bringAhead(root, options) {
+      return this.bring(root, options)
     },
     report: () => ({ blocks: 0, bytes: 0, sources: {} }),
     [Symbol.asyncDispose]: async () => {},
@@ -220,8 +235,8 @@ export async function writeContent(
   const startMs = clock.monotonicMs()
   const placed = new PlacedFiles()
   const target = await resolvePath(content, resolved, { signal })
-  // What is small comes faster all together. Pieces of large files are written while they come.
-  await content.bring(target.cid, { signal, linksOf: linksBesidesPieces })
+  // Folders come faster all together. The bytes of files are written while they come.
+  await content.bringAhead(target.cid, { signal, linksOf: linksBesidesPieces })
   const named = output ?? name
   // As `cp` does: a file given a folder goes into it under its own name.
   const path = target.type === 'file' && (await isFolder(named)) ? join(named, name) : named

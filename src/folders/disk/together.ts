@@ -2,7 +2,7 @@
 // together. By itself each of them would cost several times as much as its bytes do.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
-import { codecs } from '../../core/block.ts'
+import { type Block, codecs } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockStore } from '../../core/ports.ts'
 import { FilesError } from '../../files/errors.ts'
@@ -39,17 +39,14 @@ export async function bringTogether(
   { signal }: Abortable,
 ): Promise<Map<string, unknown>> {
   const failed = new Map<string, unknown>()
-  const isSmallHere = (cid: CID) => (store.sizeOf(cid) ?? Number.POSITIVE_INFINITY) <= limits.inlineBytesMax
   await Promise.all(Array.from(new Set(all.map(({ path }) => folderOf(path))), needFolder))
-  const cids = all.map(({ item }) => item.cid)
-  const missing = cids.filter((cid) => !isSmallHere(cid))
-  if (missing.length > 0) await state.bringAll(missing, { signal })
-  // Whoever told of them may have told wrong sizes, and so many large ones would fill the memory.
-  if (missing.some((cid) => !isSmallHere(cid)))
-    throw new FilesError('DAG_INVALID', 'a file is larger than a machine has told')
-  const blocks = await Promise.all(cids.map((cid) => store.get(cid, { signal })))
+  const contents = await contentsOf(
+    { state, store },
+    all.map(({ item }) => item.cid),
+    { signal },
+  )
   const written = all.map(({ path, item }, at) => {
-    return { path: root.at(path), bytes: blocks[at]!.bytes, mode: ownersMode(item), mtimeMs: item.mtimeMs }
+    return { path: root.at(path), bytes: contents[at]!, mode: ownersMode(item), mtimeMs: item.mtimeMs }
   })
   const placeOne = async (wanted: SmallWanted, temporary: string | Error) => {
     if (temporary instanceof Error) throw temporary
@@ -68,4 +65,23 @@ export async function bringTogether(
     await Promise.all(placed)
   })
   return failed
+}
+
+/** They are in the store by then. Whoever told of them may have told wrong sizes, and so many large ones would fill the memory. */
+async function contentsOf(
+  { state, store }: Pick<TogetherDeps, 'state' | 'store'>,
+  cids: CID[],
+  { signal }: Abortable,
+): Promise<Uint8Array[]> {
+  const came = new Map<CID, Uint8Array>()
+  const onLeaf = (cid: CID, block: Block) => {
+    if (block.bytes.byteLength <= limits.inlineBytesMax) came.set(cid, block.lasting().bytes)
+  }
+  await state.bringAll(cids, { signal, onLeaf })
+  for (const cid of cids.filter((cid) => !came.has(cid))) {
+    if ((store.sizeOf(cid) ?? 0) > limits.inlineBytesMax)
+      throw new FilesError('DAG_INVALID', 'a file is larger than a machine has told')
+    came.set(cid, (await store.get(cid, { signal })).bytes)
+  }
+  return cids.map((cid) => came.get(cid)!)
 }

@@ -32,6 +32,7 @@ function hasty(fetcher: Deps['fetcher']): Deps['fetcher'] {
       return {
         get: (cid, more) => session.get(cid, more),
         fetchDag: async (cid, more) => void (await session.get(cid, more)),
+        bringAll: (roots, more) => session.bringAll(roots, more),
         report: () => session.report(),
         [Symbol.asyncDispose]: () => session[Symbol.asyncDispose](),
       }

@@ -278,6 +278,7 @@ function watched(fetcher: Fetcher, looked: { bytes: number }): Fetcher {
       return {
         get: (cid, more) => session.get(cid, more),
         fetchDag: (cid, more) => session.fetchDag(cid, more),
+        bringAll: (roots, more) => session.bringAll(roots, more),
         report: () => session.report(),
         [Symbol.asyncDispose]: async () => {
           await session[Symbol.asyncDispose]()

@@ -1,0 +1,65 @@
+// Going through DAGs while their blocks come: what is here is taken from the store, the rest is wanted, as far ahead as the links that
+// are known allow. Whom to ask for it is the session's business.
+import type { CID } from 'multiformats/cid'
+import { type Block, codecs, requireKnownHash } from '../core/block.ts'
+import { limits } from '../core/limits.ts'
+import type { BlockStore, BlockWriter, DagOptions, LinksOf } from '../core/ports.ts'
+import type { Listener } from './arrivals.ts'
+import { Frontier } from './frontier.ts'
+import { blockFromHere } from './local.ts'
+import type { Tally } from './tally.ts'
+
+export interface DagsDeps {
+  store: BlockStore
+  writer: BlockWriter
+  linksOf: LinksOf
+  tally: Tally
+  want(cid: CID, onArrival: Listener): void
+  /** The same promise, unless the fetch fails before. */
+  until(promise: Promise<void>): Promise<void>
+}
+
+/** Throws what the store and `until` throw. */
+export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: DagOptions): Promise<void> {
+  const { store, writer, tally } = deps
+  const { signal, rereads = false, isKept = true, linksOf = deps.linksOf, onLeaf } = options
+  const frontier = new Frontier(roots, { linksOf })
+  let open = 0
+  let moved = Promise.withResolvers<void>()
+  const take = (cid: CID, block: Block) => {
+    if (cid.code === codecs.raw) return onLeaf?.(cid, block)
+    if (roots.length === 1 && cid === roots[0]) tally.begin(block)
+    frontier.expand(block.lasting())
+  }
+  const arrived = (cid: CID) => (block: Block) => {
+    open--
+    take(cid, block)
+    if (open === 0 || cid.code !== codecs.raw || open === limits.fetchFrontierMax / 2) moved.resolve()
+  }
+  const readHere = async (cid: CID) => {
+    const block = await blockFromHere(deps, cid, signal, { isPassing: true, isKept })
+    if (block) take(cid, block)
+    block?.memory?.letGo()
+    return block !== undefined
+  }
+  for (;;) {
+    while (open < limits.fetchFrontierMax) {
+      signal?.throwIfAborted()
+      const cid = frontier.next()
+      if (!cid) break
+      requireKnownHash(cid)
+      const isListed = isKept && writer.touch(cid)
+      const needsBytes = cid.code !== codecs.raw || rereads || onLeaf !== undefined
+      if ((isListed && !needsBytes) || ((isListed || store.has(cid)) && (await readHere(cid))))
+        tally.wasHere(store.sizeOf(cid) ?? 0)
+      else {
+        open++
+        deps.want(cid, arrived(cid))
+      }
+    }
+    if (open === 0) break
+    await deps.until(moved.promise)
+    moved = Promise.withResolvers<void>()
+  }
+  if (isKept) await writer.flush({ signal })
+}

@@ -1,0 +1,44 @@
+// What is at a path before something is written there: the same already, or something that must never be replaced. It is found out
+// without fetching what can be compared by its hash, so that a download that was interrupted costs only what is missing.
+import type { Stats } from 'node:fs'
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../base/abort.ts'
+import { codecs, matches } from '../core/block.ts'
+import { limits } from '../core/limits.ts'
+import type { BlockReader } from '../core/ports.ts'
+import { closeFile, openToRead, readAt, readLink } from './disk.ts'
+import { FilesError } from './errors.ts'
+import { leavesOf } from './read.ts'
+
+/** True if what is at a path, of which the system says `stats`, is a file with this content. */
+export async function hasContent(
+  reader: BlockReader,
+  { cid, path, sizeBytes }: { cid: CID; path: string; sizeBytes: number },
+  stats: Stats | undefined,
+  { signal }: Abortable,
+): Promise<boolean> {
+  if (!stats?.isFile() || stats.size !== sizeBytes) return false
+  const whole = [{ cid, offset: 0, length: sizeBytes, bytes: undefined }]
+  const descriptor = await openToRead(path)
+  try {
+    for await (const leaf of cid.code === codecs.raw ? whole : leavesOf(reader, cid, { skipRaw: true, signal })) {
+      if (leaf.length > limits.blockBytesMax) return false
+      const own = await readAt(descriptor, path, leaf.offset, leaf.length)
+      if (!own || !(leaf.bytes ? Buffer.compare(own, leaf.bytes) === 0 : matches(leaf.cid, own))) return false
+    }
+    return true
+  } finally {
+    await closeFile(descriptor, path)
+  }
+}
+
+// A device, a pipe or a socket is no content that another could replace: programs of the whole machine may depend on it. Nor is
+// a link to an open file of whoever looks, such as /dev/stdout.
+export async function requireReplaceable(path: string, stats: Stats): Promise<void> {
+  const isOpenFile = stats.isSymbolicLink() && /^\/(proc|dev)\//.test(Buffer.from(await readLink(path)).toString())
+  if ((stats.isFile() || stats.isSymbolicLink()) && !isOpenFile) return
+  throw new FilesError(
+    'SPECIAL_FILE',
+    `cannot write '${path}': a device, pipe or socket is there, and is never replaced`,
+  )
+}
