@@ -19,6 +19,8 @@ import { largeFile, smallFiles } from './workload.ts'
 
 const capacity = 100e9
 const inFlight = 64
+/** What it takes the others to get to know each other does not count either. */
+const settleMs = 1_000
 const durationMs = 2_000
 
 type Start = (command: string, directory: string, source: string) => Promise<OtherFetcher>
@@ -65,7 +67,7 @@ async function compareFetch(
   const serving = await server.ask({ role: 'serve', home: `${source}-server`, paths: [source] })
   const common = { role: 'fetch', line: serving.line ?? '', rawAddress: '', cid: serving.cids?.[0] ?? '' } as const
   const fetch = async (to: string) => {
-    const { seconds, peakRssBytes } = await fetcher.ask({ ...common, home: `${to}-home`, output: to })
+    const { seconds, peakRssBytes } = await fetcher.ask({ ...common, home: `${to}-home`, output: to, settleMs })
     // Each of them opens a store of its own, and the process has not yet given back what the ones before took.
     if (memory.values.length === 0) memory.values.push(peakRssBytes / 1e6)
     return seconds

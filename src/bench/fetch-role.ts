@@ -1,5 +1,5 @@
 // One of the two processes of `bench fetch`: it serves files, or fetches them into a new home, as its parent says.
-import { systemClock } from '../base/clock.ts'
+import { sleep, systemClock } from '../base/clock.ts'
 import { silentLog } from '../base/log.ts'
 import { systemRandom } from '../base/random.ts'
 import type { Channel } from '../core/ports.ts'
@@ -23,7 +23,17 @@ export type FetchCommand =
   | ({ role: 'serve'; home: string; paths: string[] } & Place)
   /** Joins, keeps these too, and goes on serving them. */
   | ({ role: 'hold'; home: string; line: string; cids: string[] } & Place)
-  | { role: 'fetch'; home: string; line: string; rawAddress: string; cid?: string; rawBytes?: number; output?: string }
+  | {
+      role: 'fetch'
+      home: string
+      line: string
+      rawAddress: string
+      cid?: string
+      rawBytes?: number
+      output?: string
+      /** Between joining and fetching: both ends have work to do for a new member. */
+      settleMs?: number
+    }
 
 export interface RoleAnswer {
   seconds: number
@@ -87,6 +97,7 @@ async function fetch(command: FetchCommand & { role: 'fetch' }): Promise<Partial
   if (cid === undefined) return {}
   await using peer = await online(command.home, givesNothing)
   await peer.join(command.line)
+  await sleep(systemClock, command.settleMs ?? 0)
   return await timed(() => (output === undefined ? peer.pinAdd(cid) : peer.get(cid, { output })))
 }
 
