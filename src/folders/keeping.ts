@@ -14,11 +14,12 @@ import type { MeasuredDag } from '../files/dag.ts'
 import type { Pins } from '../pins/types.ts'
 import type { FolderRecords, Head } from './records.ts'
 import type { SharedState } from './state.ts'
-import type { FolderMode } from './types.ts'
+import type { FolderDisk, FolderMode } from './types.ts'
 
 /** A folder that is open here. */
 interface KeptFolder {
   readonly state: SharedState
+  readonly disk?: Pick<FolderDisk, 'isFetching'>
   readonly options: { name: string; id: string; mode: FolderMode; keepMs: number }
   /** What the other machines that have it open said last. */
   readonly others: readonly Head[]
@@ -41,6 +42,7 @@ export class Completing implements Worker {
   readonly #folder: KeptFolder
   readonly #clock: Clock
   #failure: string | undefined
+  #waitingSinceMs: number | undefined
   #wake = () => {}
 
   constructor(folder: KeptFolder, { clock }: Pick<KeepingDeps, 'clock'>) {
@@ -60,6 +62,7 @@ export class Completing implements Worker {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { state, others, options } = this.#folder
+    if (this.#waitsForDisk()) return { next: 'later', delayMs: times.folderDiskLookMs }
     const beforeMs = forgettable(this.#clock.nowMs(), options.keepMs, others)
     if (beforeMs !== undefined) await state.forget(beforeMs, { signal })
     try {
@@ -70,6 +73,16 @@ export class Completing implements Worker {
       this.#failure = `not all versions are here: ${sentenceOf(error)}`
     }
     return { next: 'later', delayMs: state.isWhole ? times.folderHeadsEveryMs : times.folderAgainMs }
+  }
+
+  /** The files that people wait for go first, and are most of what is missing: what is fetched here the disk would have to read back. */
+  #waitsForDisk(): boolean {
+    const { state, disk } = this.#folder
+    const nowMs = this.#clock.monotonicMs()
+    this.#waitingSinceMs ??= nowMs
+    if (!state.isWhole && disk?.isFetching && nowMs - this.#waitingSinceMs < times.folderDiskFirstMs) return true
+    this.#waitingSinceMs = undefined
+    return false
   }
 }
 

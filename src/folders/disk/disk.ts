@@ -68,6 +68,7 @@ export class Disk implements FolderDisk {
   readonly #busy = new Set<string>()
   #cancelHeard: (() => void) | undefined
   #isScanned = false
+  #isWriting = false
   /** Of the folder that was there last. */
   #mark: string | undefined
   #scannedAtMs = Number.NEGATIVE_INFINITY
@@ -79,6 +80,7 @@ export class Disk implements FolderDisk {
   /** The root is there, and its path is absolute and no link. */
   static async open(deps: PartsDeps, options: DiskOptions): Promise<Disk> {
     const memory = new Memory(deps.table, options.id)
+    await memory.migrate()
     const now = memory.opening ? undefined : await deps.files.look(options.path)
     if (now) await memory.write([{ opening: { device: now.device, mark: now.mark } }])
     return new Disk(deps, options, memory)
@@ -123,6 +125,11 @@ export class Disk implements FolderDisk {
       step: (signal) => this.#pausing(() => this.#write(signal)),
     }
     this.workers = options.mode === 'send' ? [finder] : [finder, writer]
+  }
+
+  get isFetching(): boolean {
+    if (this.#mode === 'send' || this.#paused !== undefined) return false
+    return this.#isWriting || this.#writing.underWay > 0 || this.#deps.state.done !== this.#deps.state.root
   }
 
   status(): DiskStatus {
@@ -206,8 +213,13 @@ export class Disk implements FolderDisk {
   async #write(signal: AbortSignal): Promise<StepResult> {
     // What was there before must be known first. The finder wakes this worker.
     if (!this.#isScanned) return { next: 'later', delayMs: times.folderRetryMostMs }
-    await this.#writing.takeOn({ signal })
-    const delayMs = await this.#writing.work({ signal })
+    this.#isWriting = true
+    const delayMs = await this.#writing
+      .takeOn({ signal })
+      .then(() => this.#writing.work({ signal }))
+      .finally(() => {
+        this.#isWriting = false
+      })
     await this.#asides.tidy({ signal })
     return { next: 'later', delayMs: delayMs ?? times.folderRetryMostMs }
   }

@@ -73,6 +73,17 @@ export class Memory {
     for (const wanted of this.allWanted()) this.#missing = withOne(this.#missing, wanted, 1)
   }
 
+  /** An earlier program had what is still to be done under other keys. Before anything is done. */
+  async migrate(): Promise<void> {
+    for (const some of this.#rowsBelow('wanted/')) {
+      const moves = some.flatMap(([key, value]) => {
+        const put = this.#wantedKey(wantedRows.decode(value))
+        return put === key ? [] : [{ delete: key }, { put, value }]
+      })
+      if (moves.length > 0) await this.#table.write(moves)
+    }
+  }
+
   /** Files that are still to come, and their bytes. */
   get missing(): { readonly files: number; readonly bytes: number } {
     return this.#missing
@@ -179,9 +190,8 @@ export class Memory {
     if ('forget' in change) return [{ delete: this.#knownKey(change.forget) }]
     if ('wanted' in change) {
       const { path, item, tag } = change.wanted
-      const [other] = [{ path, item: item ? undefined : 'some' }]
       const put = { put: this.#wantedKey(change.wanted), value: wantedRows.encode({ path, item, tag }) }
-      return [{ delete: this.#wantedKey(other!) }, put]
+      return [{ delete: this.#wantedKey({ path, item: item ? undefined : 'some' }) }, put]
     }
     if ('aside' in change) return [{ put: this.#asideKey(change.aside.file), value: asideRows.encode(change.aside) }]
     if ('opening' in change) return [{ put: `${this.#prefix}opening`, value: openingRows.encode(change.opening) }]
@@ -191,12 +201,16 @@ export class Memory {
     return items.map((item) => ({ delete: this.#wantedKey({ path: change.done, item }) }))
   }
 
-  /** In parts, so that the table is free while somebody goes through them. */
   *#below(start: string): Generator<Uint8Array> {
+    for (const some of this.#rowsBelow(start)) for (const [, value] of some) yield value
+  }
+
+  /** In parts, so that the table is free while somebody goes through them. */
+  *#rowsBelow(start: string): Generator<[key: string, value: Uint8Array][]> {
     const to = endOf(this.#prefix + start)
     for (let from = this.#prefix + start; ; ) {
       const some = [...this.#table.range({ from, to, limit: rowsAtOnce })]
-      for (const [, value] of some) yield value
+      yield some
       if (some.length < rowsAtOnce) return
       // The next key after the last one.
       from = `${some.at(-1)![0]}!`
@@ -204,13 +218,15 @@ export class Memory {
   }
 
   #knownKey(path: string): string {
-    return `${this.#prefix}known/${hashOf(folderOf(path))}/${hashOf(nameOf(path))}`
+    return `${this.#prefix}known/${placeOf(path)}`
   }
 
+  /** Those of one folder come together: it is then looked at and synced once, and few pages of the table change at a time. */
   #wantedKey({ path, item }: { path: string; item: unknown }): string {
-    const depth = path.split('/').length
+    let depth = 1
+    for (let at = path.indexOf('/'); at >= 0; at = path.indexOf('/', at + 1)) depth++
     const order = item ? `1/${1_000 + depth}` : `0/${9_999 - depth}`
-    return `${this.#prefix}wanted/${order}/${hashOf(path)}`
+    return `${this.#prefix}wanted/${order}/${placeOf(path)}`
   }
 
   #asideKey(file: string): string {
@@ -249,6 +265,10 @@ export function nameOf(path: string): string {
 /** A path is asked for many times while something is done there, and its folder with each path in it. The older half goes at once. */
 let hashes = new Map<string, string>()
 let olderHashes = hashes
+
+function placeOf(path: string): string {
+  return `${hashOf(folderOf(path))}/${hashOf(nameOf(path))}`
+}
 
 /** Paths may be longer than the keys of a table. */
 function hashOf(text: string): string {

@@ -1,6 +1,8 @@
 // The folder's own root on this disk. Whether it is the one that was opened decides over all that is in it: where a disk is not
 // mounted everything is missing, and nothing has been deleted.
-import { join } from 'node:path'
+
+import { join, sep } from 'node:path'
+import { pathIn } from '../../files/names.ts'
 import { FoldersError } from '../errors.ts'
 import type { Memory } from './known.ts'
 import type { Seen, UserFiles } from './user-files.ts'
@@ -23,7 +25,8 @@ export class Root {
   }
 
   at(path: string): string {
-    return path === '' ? this.path : join(this.path, path)
+    if (path === '') return this.path
+    return sep === '/' ? pathIn(this.path, path) : join(this.path, path)
   }
 
   /** Throws FOLDER_PAUSED, with the reason, if the root is not there or another one is. */
