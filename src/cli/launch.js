@@ -1,4 +1,4 @@
-#!/usr/bin/env -S node --max-semi-space-size=1
+#!/usr/bin/env -S node --max-semi-space-size=4
 // Starts the program on a Node.js that can run it. This file alone is plain JavaScript that an old Node.js understands: it
 // looks for the newer one that the project brings along, or says what is missing. An installed package and a fresh checkout run
 // what tools/bundle.js has made, which starts in half the time; a checkout that has changed runs from its source.

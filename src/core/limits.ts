@@ -50,8 +50,8 @@ export const limits = {
   fileWritesMax: 8,
   /** Blocks of which the store remembers that they were whole a moment ago: 4 GiB of a large file, in a megabyte. */
   hashedBlocksMax: 4_096,
-  /** Blocks of up to 1 MiB in memory that is used again: as many as one writer may have on their way to the disk. */
-  lentBlocksMax: 16,
+  /** Blocks of up to 1 MiB in memory that is used again: what one writer has on its way to the disk, and reads ahead meanwhile. */
+  lentBlocksMax: 22,
   /** An identity CID carries its bytes in itself; larger ones are a way to fill memory. Kubo's figure. */
   identityBytesMax: 128,
   /** Bytes of a CID that others send: those of an identity CID, and the numbers before them. */

@@ -5,9 +5,9 @@ import { setFlagsFromString } from 'node:v8'
 
 /**
  * What a process that runs a peer is started with: V8 reads this only then. By default its young generation grows to 48 MiB, which
- * buffers fill with what is garbage long before: a third of all memory while fetching, at the same processor time.
+ * buffers fill with what is garbage long before. With much less than this, requests under way outlive it, and have to be moved.
  */
-export const heapFlags: readonly string[] = ['--max-semi-space-size=1']
+export const heapFlags: readonly string[] = ['--max-semi-space-size=4']
 
 /** Call it once, before the work begins. */
 export function countBuffersAsHeap(): void {

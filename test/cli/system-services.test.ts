@@ -20,7 +20,7 @@ test('a user gets a service that outlives the session, and waits for the home', 
   assert.equal(service.file, '/home/anna/.config/systemd/user/potluck.service')
   assert.match(
     service.text,
-    /^ExecStart="\/usr\/bin\/node" "--max-semi-space-size=1" "\/opt\/potluck\/launch.js" "--home" "\/home\/anna\/.potluck" "start"$/m,
+    /^ExecStart="\/usr\/bin\/node" "--max-semi-space-size=4" "\/opt\/potluck\/launch.js" "--home" "\/home\/anna\/.potluck" "start"$/m,
   )
   assert.match(service.text, /^RequiresMountsFor="\/home\/anna\/.potluck"$/m)
   assert.match(service.text, /^ExecStartPre=\/usr\/bin\/test -f "\/home\/anna\/.potluck\/config.json"$/m)
