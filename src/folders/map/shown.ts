@@ -108,8 +108,12 @@ const lastDateMs = 8.64e15
 
 /** Before the extension, and cut so that the whole is not too long for a name. */
 export function nameBeside(name: string, tail: string): string {
-  const end = `(${tail})${extname(name)}`
-  let stem = name.slice(0, name.length - extname(name).length)
-  while (Buffer.byteLength(`${stem} ${end}`) > limits.nameBytesMax) stem = [...stem].slice(0, -1).join('')
+  // What follows the last dot of `Dr. Who and …` may leave no room for anything else.
+  const fits = Buffer.byteLength(` (${tail})${extname(name)}`) <= limits.nameBytesMax
+  const extension = fits ? extname(name) : ''
+  const end = `(${tail})${extension}`
+  let stem = name.slice(0, name.length - extension.length)
+  while (stem !== '' && Buffer.byteLength(`${stem} ${end}`) > limits.nameBytesMax)
+    stem = [...stem].slice(0, -1).join('')
   return `${stem} ${end}`
 }
