@@ -1,4 +1,5 @@
 // What a member that lies can tell of a folder: it is refused, or does no harm, and the folder can be edited and opened again.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { CID } from 'multiformats/cid'
@@ -6,6 +7,7 @@ import { silentLog } from '../../src/base/log.ts'
 import { Block, codecs } from '../../src/core/block.ts'
 import { limits } from '../../src/core/limits.ts'
 import type { PeerId } from '../../src/core/peer.ts'
+import type { DagOptions } from '../../src/core/ports.ts'
 import { linksOf } from '../../src/files/links.ts'
 import { encodeState, nodes } from '../../src/folders/map/encoding.ts'
 import { emptyRow } from '../../src/folders/map/entries.ts'
@@ -109,7 +111,11 @@ test('each block of a map is fetched once, however often it is in it', async () 
     if (++fetched > 1_000) throw new Error('it goes on and on')
     return await store.get(cid)
   }
-  await fetchMap({ reader: { get }, store: { has: () => false }, nodes: state.nodes }, twice)
+  const bringAll = async (roots: readonly CID[], { linksOf }: DagOptions = {}) => {
+    const waiting = [...roots]
+    for (const cid of waiting) waiting.push(...linksOf!(await get(cid)))
+  }
+  await fetchMap({ reader: { bringAll }, store: { has: () => false }, nodes: state.nodes }, twice)
   assert.equal(fetched, 41)
 })
 
