@@ -137,7 +137,7 @@ export class SharedState implements FolderState {
 
   changes(options: Abortable & { isAll?: boolean } = {}): Changes {
     this.#target = this.#cid
-    const isAll = this.#isUnsure || options.isAll === true
+    const isAll = this.#isUnsure || this.#edited.size >= limits.folderSuspectsMost || options.isAll === true
     return { root: this.root, isAll, wanted: this.#wanted(this.#state, { ...options, isAll }) }
   }
 
@@ -147,9 +147,14 @@ export class SharedState implements FolderState {
     for await (const wanted of wantedAfterEdits(this.nodes, pair)) {
       await this.#breaks.due({ signal })
       // It may be there, and all the rest not.
-      this.#edited.add(wanted.path)
+      this.#noteEdited(wanted.path)
       yield wanted
     }
+  }
+
+  /** Of very many it is enough to know that: everything is compared then. */
+  #noteEdited(path: string): void {
+    if (this.#edited.size < limits.folderSuspectsMost) this.#edited.add(path)
   }
 
   async #topOf(cid: CID): Promise<State['top']> {
@@ -172,7 +177,7 @@ export class SharedState implements FolderState {
   edit(edits: readonly Edit[], options: Abortable = {}): Promise<(string | undefined)[]> {
     return this.#change(options, async (deps) => {
       const { state, tags } = await editState(deps, this.#state, edits, this.#writing())
-      for (const { path } of edits) this.#edited.add(path)
+      for (const { path } of edits) this.#noteEdited(path)
       return { state, result: tags }
     })
   }

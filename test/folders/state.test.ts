@@ -1,8 +1,10 @@
 // The shared state of a folder on one machine, over a store in memory.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { silentLog } from '../../src/base/log.ts'
 import { Block, codecs } from '../../src/core/block.ts'
+import { limits } from '../../src/core/limits.ts'
 import { linksOf } from '../../src/files/links.ts'
 import { SharedState } from '../../src/folders/state.ts'
 import { openMemoryStore } from '../../src/store/memory.ts'
@@ -88,4 +90,17 @@ test('what comes after a folder was closed is refused, and not lost with the nex
     await assert.rejects(add(state, 'two'), { code: 'FOLDER_PAUSED', retryable: true })
     await add(again, 'three')
     assert.equal((await reopened()).root, again.root)
+  }))
+
+test('after very many edits the disk is compared with everything, and after a few with those alone', () =>
+  withNote(async ({ state, save, writeOut }) => {
+    await save('first')
+    const edit = (at: number) => ({ path: `${at % 100} ${at}`, before: undefined, now: fileOf('first') })
+    await state.edit(Array.from({ length: limits.folderSuspectsMost + 1 }, (_, at) => edit(at)))
+    const { isAll, wanted } = state.changes()
+    assert.ok(isAll)
+    assert.equal((await Array.fromAsync(wanted)).length, limits.folderSuspectsMost + 2)
+    await writeOut()
+    await state.edit([edit(-1)])
+    assert.equal(state.changes().isAll, false)
   }))
