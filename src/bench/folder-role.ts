@@ -26,7 +26,9 @@ countBuffersAsHeap()
 
 answerParent<FolderCommand, FolderAnswer>(async (command) => {
   if (command.do === 'start') {
-    peer = await openPeer({ home: new Home(command.home), online: true, doing: 'start', flags: quiet })
+    // Or the cluster would copy to the second one of its own accord what it is about to fetch.
+    const flags = command.line === undefined ? quiet : { ...quiet, capacity: 0 }
+    peer = await openPeer({ home: new Home(command.home), online: true, doing: 'start', flags })
     if (command.line !== undefined) await peer.join(command.line)
     return await peer.invite()
   }
