@@ -144,7 +144,7 @@ export class Session implements FetchSession {
     return await this.#until(promise, signal)
   }
 
-  // Not a race with one promise of failure: that would keep every block that was ever waited for until the session ends.
+  // Not a race with one promise of failure: on Node.js 24 that keeps every block that was waited for until the session ends.
   async #until<T>(awaited: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     awaited.then(resolve, reject)

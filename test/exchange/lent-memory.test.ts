@@ -1,11 +1,14 @@
 // Blocks come into memory that is used again. Whatever happens to them, refused, present already, cut off or read by others
 // at the same time, no byte of one ends up in another, and the memory is back when the fetch is over.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { sleep } from '../../src/base/clock.ts'
 import { Block, codecs } from '../../src/core/block.ts'
+import { Loans } from '../../src/exchange/loans.ts'
 import { lentInMemoryMax } from '../../src/store/memory-disk.ts'
+import { keptBytes } from '../twins/kept-bytes.ts'
 import { dagOf } from './dags.ts'
 import { assertHas, fetchAll, World, type WorldPeer } from './world.ts'
 
@@ -88,3 +91,41 @@ async function put({ store }: WorldPeer, blocks: ReturnType<typeof dagOf>['leave
   for (const block of blocks) await writer.put(block)
   await writer.flush()
 }
+
+// A race with a promise that never settles keeps them on Node.js 24, and not on 26.
+test('a session keeps no block that it has given away', async () => {
+  await using world = new World()
+  const dag = dagOf({ leaves: 40, leafBytes: MiB, width: 40 })
+  await world.provider('near', dag.blocks)
+  const fetcher = await world.peer('fetcher')
+  const session = fetcher.exchange.session(dag.root, undefined)
+  const before = keptBytes()
+  for (const { cid } of dag.leaves) await world.clock.until(session.get(cid))
+  const kept = keptBytes() - before
+  await world.clock.until(session[Symbol.asyncDispose]())
+  assert.ok(kept < 10 * MiB, `${kept} bytes are kept`)
+})
+
+test('memory for serving is back when a block is sent, or the stream ends, also while it is being read', async () => {
+  await using world = new World()
+  const dag = dagOf({ leaves: 3, leafBytes: 100_000 })
+  const { store } = await world.provider('near', dag.blocks)
+  let lent = 0
+  store.lendUnverified = async (cid) => {
+    const bytes = await store.unverified(cid)
+    lent++
+    return { bytes, hold: () => void lent++, letGo: () => void lent-- }
+  }
+  const read = (loans: Loans, at: number) => loans.read(dag.leaves[at]!.cid, 100_000)
+  await read(new Loans(store, {}), 0)
+  assert.equal(lent, 0, 'nothing is lent to a stream that shares its memory with the other end')
+  const loans = new Loans(store, { copies: true })
+  const first = await read(loans, 0)
+  await read(loans, 1)
+  loans.sent([first])
+  assert.equal(lent, 1)
+  const late = read(loans, 2)
+  loans[Symbol.dispose]()
+  await late
+  assert.equal(lent, 0)
+})

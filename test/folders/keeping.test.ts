@@ -1,11 +1,13 @@
 // How many copies members keep of a folder beside the machines that have it open.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { sleep } from '../../src/base/clock.ts'
 import { Block, codecs } from '../../src/core/block.ts'
 import type { PeerId } from '../../src/core/peer.ts'
 import { times } from '../../src/core/times.ts'
 import type { MeasuredDag } from '../../src/files/dag.ts'
-import { Copying, type KeepingDeps } from '../../src/folders/keeping.ts'
+import { Completing, Copying, type KeepingDeps } from '../../src/folders/keeping.ts'
 import { VirtualClock } from '../twins/clock.ts'
 
 const cidOf = (text: string) => Block.of(codecs.raw, Buffer.from(text)).cid
@@ -142,3 +144,19 @@ for (const kept of [
     assert.ok(roots.has(`${cidOf('99')}`))
     assert.ok(kept.held > 0 || roots.has(`${cidOf('0')}`))
   })
+
+test('versions wait while the disk fetches files, but not for ever', async () => {
+  const clock = new VirtualClock()
+  let completed = 0
+  const state = { isWhole: false, onChange() {}, forget: async () => {}, complete: async () => void completed++ }
+  const disk = { isFetching: true }
+  const completing = new Completing({ state, disk, others: [], options: { keepMs: 0 } } as never, { clock })
+  await completing.step(signal)
+  assert.equal(completed, 0)
+  await clock.until(sleep(clock, times.folderDiskFirstMs))
+  await completing.step(signal)
+  assert.equal(completed, 1)
+  disk.isFetching = false
+  await completing.step(signal)
+  assert.equal(completed, 2)
+})
