@@ -1,5 +1,6 @@
 // All folders of this machine: sharing one, opening one that others share, and closing it. What is open is kept in a table and opened
 // again with the peer.
+
 import { join, resolve } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
@@ -10,9 +11,10 @@ import { shellWord } from '../base/shell-word.ts'
 import { Turns } from '../base/turns.ts'
 import { type StepResult, type Worker, WorkerLoop } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
-import type { Table, TableOperation } from '../core/ports.ts'
+import type { FetchOptions, Table, TableOperation } from '../core/ports.ts'
 import { count, maybe, message, row, type TypeOf, text, word } from '../core/shapes.ts'
 import { times } from '../core/times.ts'
+import { type EndedDeps, EndedFolders } from './ended.ts'
 import { FoldersError, invalid } from './errors.ts'
 import { LeftFolders, notLeft, nowLeft } from './left.ts'
 import { machineOf } from './map/entries.ts'
@@ -27,6 +29,7 @@ export interface FoldersDeps extends OpenFolderDeps {
   table: Table
   /** What people call this machine now. */
   machine: () => string
+  pins: OpenFolderDeps['pins'] & EndedDeps['pins']
   random: Random
 }
 
@@ -52,6 +55,7 @@ export interface ShareOptions extends Abortable {
 }
 
 export class Folders implements AsyncDisposable {
+  readonly ended: EndedFolders
   readonly #deps: FoldersDeps
   readonly #open = new Map<string, OpenFolder>()
   readonly #scope = new Scope()
@@ -65,6 +69,7 @@ export class Folders implements AsyncDisposable {
     this.#deps = deps
     const { records, clock, log } = deps
     this.#names = new WorkerLoop({ worker: new Names(this, records), clock, log })
+    this.ended = new EndedFolders(deps)
     this.#left = new LeftFolders(deps, this.#turns)
     const leaving = new WorkerLoop({ worker: this.#left, clock, log })
     leaving.start()
@@ -105,32 +110,45 @@ export class Folders implements AsyncDisposable {
   /** Throws FOLDER_UNKNOWN. */
   need(name: string): OpenFolder {
     const folder = this.get(name)
-    if (!folder) throw unknown(name)
-    return folder
+    if (folder) return folder
+    const why = `no folder '${name}' is open here; 'potluck folder ls' shows all, and 'potluck folder open' opens one`
+    throw new FoldersError('FOLDER_UNKNOWN', why)
   }
 
   /** The UnixFS directory of a folder as it is now, open here or not; undefined if there is none. Throws FOLDER_PAUSED. */
   async picture(name: string, options: Abortable = {}): Promise<CID | undefined> {
+    return (await this.top(name, options))?.picture
+  }
+
+  /** The same with its map. */
+  async top(name: string, options: Abortable = {}): Promise<State['top']> {
     const open = this.get(name)
     const known = open ? undefined : await this.#deps.records.get(name, options)
     if (!open && (!known || known.isEnded)) return undefined
-    const picture = open ? open.state.state.top?.picture : await this.#told(known?.ids ?? [], options)
-    if (picture) return picture
-    const why = `nothing of the folder '${name}' is known yet: it is empty, or is being read for the first time`
+    const top = open ? open.state.state.top : await this.#told(known?.ids ?? [], options)
+    if (top) return top
+    const why = `nothing of the folder '${name}' is known yet: it is empty, is being read for the first time, or its machines are away`
     throw new FoldersError('FOLDER_PAUSED', why, { retryable: true })
   }
 
-  /** What those machines say that have a folder open; undefined if none can. */
-  async #told(ids: readonly string[], options: Abortable): Promise<CID | undefined> {
-    const { records, fetcher, membership } = this.#deps
+  /** What those machines say that have a folder open, or else what members keep of it; undefined if none can. */
+  async #told(ids: readonly string[], options: Abortable): Promise<State['top']> {
+    const { records, membership } = this.#deps
     const heads = (await Promise.all(ids.map((id) => records.heads(id, options)))).flat()
-    const [first] = heads
-    if (!first) return undefined
-    await using session = fetcher.session(first.root, undefined, { ...options, hints: peersOf(membership, heads) })
-    const states = await Promise.allSettled(heads.map(({ root }) => readState(session, root, options)))
+    const told = await this.#latest(
+      heads.map(({ root }) => root),
+      { ...options, hints: peersOf(membership, heads) },
+    )
+    return told ?? (await this.#latest(await records.kept(ids, options), options))
+  }
+
+  async #latest(roots: readonly CID[], options: FetchOptions): Promise<State['top']> {
+    if (roots.length === 0) return undefined
+    await using session = this.#deps.fetcher.session(roots[0]!, undefined, options)
+    const states = await Promise.allSettled(roots.map((root) => readState(session, root, options)))
     const found = states.flatMap((state) => (state.status === 'fulfilled' ? [state.value] : []))
     // Whoever has seen most is nearest to what all will have.
-    return found.sort((a, b) => writesIn(b) - writesIn(a))[0]?.top?.picture
+    return found.sort((a, b) => writesIn(b) - writesIn(a))[0]?.top
   }
 
   known(options: Abortable = {}): AsyncIterable<Definition> {
@@ -171,7 +189,10 @@ export class Folders implements AsyncDisposable {
     const { records } = this.#deps
     const known = await records.get(name, { signal })
     if ((!known || known.isEnded) && !this.get(name)) throw unknown(name)
-    if (known && !known.isEnded) await records.end(name, { signal })
+    if (known && !known.isEnded) {
+      await this.ended.add(known, { signal })
+      await records.end(name, { signal })
+    }
     if (this.get(name)) return await this.close(name, { hasEnded: true })
     // Perhaps nobody has it open, and members keep copies.
     await this.#deps.table.write((known?.ids ?? []).map((id) => this.#nowLeft({ id, name }, true)))

@@ -85,14 +85,19 @@ export class LeftFolders implements Worker {
     return { next: 'later', delayMs: isDone ? times.folderLeftEveryMs : times.folderHeadsEveryMs }
   }
 
-  async #letGo({ id, name, atMs, hasEnded }: Left, options: Abortable): Promise<void> {
+  async #letGo({ id, name, atMs, hasEnded: hadEnded }: Left, options: Abortable): Promise<void> {
     const { records, pins, table, store, clock } = this.#deps
+    // It may have been brought back since, and ended once more.
+    const hasEnded = hadEnded && !(await records.get(name, options))?.ids.includes(id)
     if (hasEnded) {
       const pinned = await records.pinned(id, options)
       for (const cid of pinned) await pins.unpin(CID.parse(cid), options)
       if (pinned.length > 0) await records.setPinned(id, [], options)
     }
     if (clock.nowMs() - atMs < times.trashMs) return
+    const ended = hasEnded ? (await records.ended(options)).find(({ ids }) => ids.includes(id)) : undefined
+    if (ended && clock.nowMs() - ended.atMs < times.trashMs) return
+    if (ended) await records.forgetEnded(ended, options)
     if (!hasEnded && !(await this.#isElsewhere(id, name, options))) return
     await this.#turns.run(async () => {
       // Opened again meanwhile.

@@ -146,6 +146,7 @@ class Hearing implements Worker {
   readonly #ids: ReadonlySet<string>
   /** By machine, the state that was taken in last. */
   readonly #joined = new Map<PeerId, string>()
+  #keptAtMs = Number.NEGATIVE_INFINITY
   #askedAtMs = Number.NEGATIVE_INFINITY
   #failure: string | undefined
   #wake = () => {}
@@ -208,7 +209,21 @@ class Hearing implements Worker {
         log.debug(this.#failure)
       }
     }
+    if (this.#failure || this.#heads.size === 0) await this.#joinKept(signal)
     return { next: 'later', delayMs: this.#failure || !isCalm() ? times.folderAgainMs : times.folderHeadsEveryMs }
+  }
+
+  /** A machine may be lost with its last change, or all have closed the folder: what members keep of it is there all the same. */
+  async #joinKept(signal: AbortSignal): Promise<void> {
+    const { records, clock, log } = this.#deps
+    // Each that nobody has takes as long as a search, and news wait meanwhile.
+    if (clock.monotonicMs() - this.#keptAtMs < times.folderHeadsEveryMs) return
+    for (const root of await records.kept(this.#ids, { signal }))
+      await this.#folder.state.join(root, { signal }).catch((error: unknown) => {
+        signal.throwIfAborted()
+        log.debug(`what members keep of a folder cannot be had now: ${sentenceOf(error)}`)
+      })
+    this.#keptAtMs = clock.monotonicMs()
   }
 }
 

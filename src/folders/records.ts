@@ -1,10 +1,13 @@
 // What the members' records say of folders: which there are, and, for each machine that has one open, which state it has and what it
 // lacks. Their keys have prefixes of their own, which names cannot touch.
+
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
-import { cid, count, flag, list, map, maybe, message, sentence, text } from '../core/shapes.ts'
+import { cid, count, flag, list, map, maybe, message, sentence, type TypeOf, text } from '../core/shapes.ts'
+import { times } from '../core/times.ts'
+import { lastDateMs } from '../core/units.ts'
 import { requireName } from '../records/names.ts'
 import type { Found, Records } from '../records/types.ts'
 import { invalid } from './errors.ts'
@@ -30,10 +33,19 @@ const head = map('head', {
 const definitions = message(definition, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
 const heads = message(head, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
 
-const pinned = message(list('list of CIDs', text('CID', limits.cidCharactersMax), limits.folderWritersMax), {
-  bytesMax: limits.recordValueBytesMax,
-  refuse: invalid,
+const states = list('list of CIDs', text('CID', limits.cidCharactersMax), limits.folderWritersMax)
+const pinned = message(states, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
+
+const ended = map('ended folder', {
+  name: text('name', limits.recordKeyBytesMax),
+  ids: list('list of ids', text('id', limits.folderWriterCharactersMax), limits.recordSiblingsHeldMax),
+  keepMs: count('time'),
+  atMs: count('time', lastDateMs - times.trashMs),
+  /** The last ones that any machine had. */
+  states,
 })
+export type Ended = TypeOf<typeof ended>
+const endings = message(ended, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
 
 /** A folder that the members know. */
 export interface Definition {
@@ -64,6 +76,7 @@ const nothingSeen = 'none'
 
 const folderPrefix = 'folder/'
 const headPrefix = 'folder-head/'
+const endedPrefix = 'folder-ended/'
 const pinnedPrefix = 'folder-pinned/'
 
 export class FolderRecords {
@@ -105,6 +118,22 @@ export class FolderRecords {
     }
   }
 
+  async ended({ signal }: Abortable = {}): Promise<Ended[]> {
+    const found = await Array.fromAsync(this.#all(endedPrefix, signal))
+    const all = found.flatMap(({ siblings }) =>
+      siblings.flatMap(({ value }) => (value ? decoded(endings, value) : [])).slice(0, 1),
+    )
+    return all.filter(({ ids, states }) => ids.length > 0 && states.length > 0 && states.every(isCid))
+  }
+
+  async setEnded(one: Ended, options: Abortable = {}): Promise<void> {
+    await this.#records.put(endedPrefix + one.ids[0], endings.encode(one), options)
+  }
+
+  async forgetEnded({ ids }: Ended, options: Abortable = {}): Promise<void> {
+    await this.#records.remove(endedPrefix + ids[0], options)
+  }
+
   /** What all machines say that have it open. */
   async heads(id: string, { signal }: Abortable = {}): Promise<Head[]> {
     const found: Head[] = []
@@ -137,6 +166,12 @@ export class FolderRecords {
     const { siblings } = await this.#records.get(pinnedPrefix + id, options)
     const cids = siblings.flatMap(({ value }) => (value ? decoded(pinned, value).flat() : []))
     return [...new Set(cids)].filter(isCid)
+  }
+
+  /** The same under all its ids, the oldest first. */
+  async kept(ids: Iterable<string>, options: Abortable = {}): Promise<CID[]> {
+    const all = await Promise.all(Array.from(ids, (id) => this.pinned(id, options)))
+    return all.flat().map((text) => CID.parse(text))
   }
 
   async setPinned(id: string, cids: readonly string[], options: Abortable = {}): Promise<void> {

@@ -1,5 +1,6 @@
 // A peer in this process. It holds the store, and the online part while there is one; each method is a short script over
 // the components. Content operations hold a lease, so that gc never takes what they are working on.
+
 import { basename } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import type { Joined, MemberInfo, PeerConnection, Rotated, RotateOptions } from '../api/cluster.ts'
@@ -56,7 +57,6 @@ import {
   pinContent,
   pinStatus,
   requireWish,
-  restorePin,
   unpinContent,
   waitForCopies,
   wishes,
@@ -66,6 +66,7 @@ import { Reading } from './reading.ts'
 import { makeReserve, withReserve } from './reserve.ts'
 import { type RoutingIndex, routingIndex } from './routing-index.ts'
 import { checkup, connectionsOf, statusOf } from './status.ts'
+import { peerTrash } from './trash.ts'
 import { version } from './version.ts'
 
 export class LocalPeer implements Peer {
@@ -90,6 +91,7 @@ export class LocalPeer implements Peer {
   /** Whoever serves the page says here where it is. */
   readonly page: PageLinks
   readonly #live: Live
+  readonly #trash: ReturnType<typeof peerTrash>
 
   /** `opened` is what must be closed after this peer: the store and the lock. */
   constructor(deps: OnlineDeps, config: Config, opened: Scope) {
@@ -110,6 +112,8 @@ export class LocalPeer implements Peer {
     const pins = (options: Abortable) => listPins(this.#pinning, options)
     const settings = { config: () => this.#config, online: () => this.#online }
     this.overview = new Overview({ ...deps, ...settings, operations: this.#operations, pins })
+    const trash = { pinning: () => this.#pinning, folders: () => this.#online?.folders?.ended }
+    this.#trash = peerTrash({ ...trash, operations: this.#operations, reading: this.reading })
     this.#startedMs = deps.clock.monotonicMs()
     this.page = new PageLinks(deps)
     this.#live = new Live(
@@ -218,13 +222,8 @@ export class LocalPeer implements Peer {
       return await unpinContent(this.#pinning, cid, { now, signal })
     })
 
-  readonly pinRestore: Peer['pinRestore'] = (ref, options = {}) =>
-    this.reading.run(ref, 'pin restore', options, async (content, resolved, signal) =>
-      restorePin(this.#pinning, await rootOf(content, resolved, signal), { signal }),
-    )
-
-  readonly pinList: Peer['pinList'] = ({ removed, ...options } = {}) =>
-    this.#operations.stream(options, (signal) => listPins(this.#pinning, { removed, signal }))
+  readonly pinRestore: Peer['pinRestore'] = (ref, options) => this.#trash.pinRestore(ref, options)
+  readonly pinList: Peer['pinList'] = (options) => this.#trash.pinList(options)
 
   gc(options: LongOptions = {}): Promise<Collected> {
     return this.#operations.run(options, (signal) => this.#collect({ ...options, signal }))

@@ -173,7 +173,11 @@ export async function unpinContent(
   // What the cluster has kept, src/pins lets go of, on this peer too.
   if (!wished && ((await pins?.isRemoved(cid, { signal })) || !(await rootsIn(pinning).remove(cid))))
     throw notPinned(cid)
-  return { ...nowhere, cid: cid.toString(), copies: 0, held: 0, holders: [], state: 'held' }
+  return keptByNobody(cid.toString())
+}
+
+export function keptByNobody(cid: string): PinInfo {
+  return { ...nowhere, cid, copies: 0, held: 0, holders: [], state: 'held' }
 }
 
 /** Throws NOT_REMOVED. */

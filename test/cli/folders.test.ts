@@ -173,6 +173,21 @@ test('a folder that is ended is closed everywhere, and its files stay', async ()
   assert.deepEqual((await anna.run('folder', 'ls')).lines, [])
 })
 
+test('a folder that was ended comes back from the trash with its versions, also where it never was', async () => {
+  const cleo = await program.start('cleo')
+  done(await cleo.run('join', String(done(await anna.run('invite')).line)))
+  const removed = async () => (await cleo.run('pin', 'ls', '--removed')).lines.map(({ label }) => label)
+  await until('it is in the trash, once', async () => isDeepStrictEqual(await removed(), ['photos']))
+  for (const peer of [anna, ben]) done(await peer.run('gc'))
+  assert.match(String(done(await cleo.run('pin', 'restore', 'photos')).note), /folder open photos/)
+  assert.equal((await cleo.run('ls', 'photos')).lines.length, 4)
+  const third = program.path('of cleo')
+  done(await cleo.run('folder', 'open', 'photos', third))
+  await until('all is there', async () => isDeepStrictEqual(await tree(third), await tree(here)))
+  assert.ok((await cleo.run('folder', 'versions', 'photos', 'one.txt')).lines.some(({ cid }) => cid === cidOf('one')))
+  done(await cleo.run('folder', 'rm', 'photos'))
+})
+
 test('what cannot be shared is refused with a reason', async () => {
   await writeFile(program.path('file'), 'a file')
   for (const [path, why] of [
@@ -213,5 +228,5 @@ test('what cannot be shared is refused with a reason', async () => {
     })
   const costOf = async (...flags: string[]) => (await anna.run('folder', 'status', 'again', ...flags)).lines[0]?.disk
   assert.deepEqual([typeof (await costOf()), typeof (await costOf('--disk'))], ['undefined', 'object'])
-  assert.match((await anna.run('ls', 'bare')).stderr, /it is empty, or is being read for the first time/)
+  assert.match((await anna.run('ls', 'bare')).stderr, /it is empty, is being read for the first time/)
 })

@@ -90,7 +90,7 @@ beforeEach(async () => {
     table,
     // Others have what is here.
     fetcher: { session: () => ({ get: (cid: CID) => store.get(cid), [Symbol.asyncDispose]: async () => {} }) },
-    pins: { awayMs: () => 0, unpin: async (cid: CID) => unpinned.push(cid.toString()) },
+    pins: { awayMs: () => 0, restore: async () => true, unpin: async (cid: CID) => unpinned.push(cid.toString()) },
     records: new FolderRecords(slowRecords()),
     membership: { self: 'A', member: (peer: string) => members.get(peer) },
     openDisk,
@@ -209,6 +209,41 @@ test('what members keep of a folder that has ended goes to the trash, and what i
     assert.deepEqual(unpinned, [root.toString()])
   }
   assert.equal(await staysAfterClosing(end), false)
+})
+
+test('the versions of a folder that was brought back from the trash stay, though nobody has opened it yet', async () => {
+  const endAndRestore = async () => {
+    await folders.end('photos')
+    await folders.ended.restore((await folders.ended.list({}))[0]!, {})
+    assert.deepEqual(await folders.ended.list({}), [])
+  }
+  assert.equal(await staysAfterClosing(endAndRestore), true)
+})
+
+test('a folder does not come back in place of another that has taken its name, nor after a week', async () => {
+  const { state } = await clock.until(share('photos', '/photos'))
+  await clock.until(state.edit([{ path: '2026', before: undefined, now: { type: 'folder', mode: 0o755 } }]))
+  await clock.until(folders.end('photos'))
+  await clock.until(share('photos', '/others'))
+  const [ended] = await folders.ended.list({})
+  await assert.rejects(clock.until(folders.ended.restore(ended!, {})), { code: 'FOLDER_EXISTS' })
+  clock.jump(times.trashMs)
+  assert.deepEqual(await folders.ended.list({}), [])
+})
+
+test('what members keep of a folder is read and opened when its only machine is lost with its last change', async () => {
+  const { state } = await clock.until(share('other', '/other'))
+  await clock.until(state.edit([{ path: '2026', before: undefined, now: { type: 'folder', mode: 0o755 } }]))
+  const ben = new FolderRecords(slowRecords('B'))
+  const root = Block.of(codecs.dagCbor, Buffer.from('lost')).cid
+  const head = { root, machine: 'ben', atMs: 0, files: 0, bytes: 0, why: undefined, isWhole: true }
+  await clock.until(ben.set('photos', { id: 'bens', keepMs: 1 }, undefined))
+  await clock.until(ben.tell('bens', { peer: 'B' as PeerId, ...head }))
+  await clock.until(ben.setPinned('bens', [state.root]))
+  assert.deepEqual(await clock.until(folders.picture('photos')), state.state.top!.picture)
+  const opened = await clock.until(folders.join({ name: 'photos', path: '/photos', mode: 'both' }))
+  await clock.advance(10_000)
+  assert.deepEqual(opened.state.state.top?.picture, state.state.top!.picture)
 })
 
 test('a folder is open again after a crash before the others could hear that it was closed', async () => {

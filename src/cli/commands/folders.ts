@@ -99,6 +99,7 @@ const registerEnds: Register = (folder) => {
     action: onPeer(async ({ peer, output, signal }, [name = '']) => {
       const ended = await peer.folders.remove(name, { signal })
       await output.result(ended, `${ended.name}  ended; the files stay on all machines`)
+      output.say(`for 7 days this brings it back, with its versions: potluck pin restore ${shellWord(ended.name)}`)
     }),
   })
 }

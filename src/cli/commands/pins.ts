@@ -54,11 +54,16 @@ export const registerPins: Register = (parent) => {
     name: 'restore',
     args: '<ref...>',
     summary: 'keep again what was removed, or has ended by itself, within the last 7 days',
-    examples: ['potluck pin ls --removed', 'potluck pin restore bafy…'],
+    examples: [
+      'potluck pin ls --removed',
+      'potluck pin restore bafy…',
+      "potluck pin restore photos     after 'folder rm photos'",
+    ],
     action: onPeer(async ({ peer, output, signal }, refs) => {
       for (const ref of refs) {
         const restored = await peer.pinRestore(ref, { signal })
         await output.result(restored, `${restored.cid}  pinned again`)
+        if (restored.note) output.say(restored.note)
       }
     }),
   })

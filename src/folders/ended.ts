@@ -1,0 +1,59 @@
+// Folders in the trash. A folder that was ended can be brought back for some days, with all its versions: for so long the machines that
+// had it open keep its state (left.ts), members keep their copies, and a record says what it was.
+import { CID } from 'multiformats/cid'
+import type { Abortable } from '../base/abort.ts'
+import type { Clock } from '../base/clock.ts'
+import { times } from '../core/times.ts'
+import type { Pins } from '../pins/types.ts'
+import { FoldersError } from './errors.ts'
+import type { Definition, Ended, FolderRecords } from './records.ts'
+import { keptState, type StateDeps } from './state.ts'
+
+export interface EndedDeps {
+  records: FolderRecords
+  store: StateDeps['store']
+  pins: Pick<Pins, 'restore'>
+  clock: Clock
+}
+
+export class EndedFolders {
+  readonly #deps: EndedDeps
+
+  constructor(deps: EndedDeps) {
+    this.#deps = deps
+  }
+
+  /** Before it ends, since machines take back what they said of it then. */
+  async add({ name, ids, keepMs }: Definition, options: Abortable): Promise<void> {
+    const { records, store, clock } = this.#deps
+    const states = new Set<string>()
+    for (const id of ids) {
+      const told = (await records.heads(id, options)).map(({ root }) => root)
+      for (const state of [keptState(store.pins, id), ...told, ...(await records.pinned(id, options))])
+        if (state) states.add(state.toString())
+    }
+    const atMs = Math.max(0, Math.round(clock.nowMs()))
+    if (states.size > 0) await records.setEnded({ name, ids, keepMs, atMs, states: [...states] }, options)
+  }
+
+  /** Those that can be brought back, the last one first. */
+  async list(options: Abortable): Promise<Ended[]> {
+    const { records, clock } = this.#deps
+    const all = await records.ended(options)
+    return all.filter(({ atMs }) => clock.nowMs() - atMs < times.trashMs).sort((a, b) => b.atMs - a.atMs)
+  }
+
+  /** It can be opened again. No machine does that by itself: other things may be at its path by now. Throws FOLDER_EXISTS. */
+  async restore(ended: Ended, options: Abortable): Promise<void> {
+    const { records, pins } = this.#deps
+    const { name, ids, keepMs, states } = ended
+    const known = await records.get(name, options)
+    if (known?.ids.some((id) => !ids.includes(id)))
+      throw new FoldersError('FOLDER_EXISTS', `another folder is called '${name}' by now; it would have to end first`)
+    for (const id of ids) await records.set(name, { id, keepMs }, known?.version, options)
+    // Whoever opens it takes these in, also where it never was.
+    await records.setPinned(ids[0]!, states, options)
+    for (const state of states) await pins.restore(CID.parse(state), options)
+    await records.forgetEnded(ended, options)
+  }
+}

@@ -1,0 +1,49 @@
+// The trash as people see it: pins that were removed and folders that were ended, in one list, and brought back by one command. What
+// members keep for such a folder is a part of it, and is not listed by itself.
+import type { Peer } from '../api/operations.ts'
+import type { PinInfo } from '../api/pins.ts'
+import { shellWord } from '../base/shell-word.ts'
+import { times } from '../core/times.ts'
+import type { EndedFolders } from '../folders/ended.ts'
+import type { Ended } from '../folders/records.ts'
+import { rootOf } from './content.ts'
+import type { Operations } from './operations.ts'
+import { keptByNobody, listPins, type PinningDeps, restorePin } from './pins.ts'
+import type { Reading } from './reading.ts'
+
+export interface TrashDeps {
+  operations: Operations
+  reading: Reading
+  pinning: () => PinningDeps
+  /** Undefined where there are no folders. */
+  folders: () => EndedFolders | undefined
+}
+
+export function peerTrash({ operations, reading, pinning, folders }: TrashDeps): Pick<Peer, 'pinList' | 'pinRestore'> {
+  return {
+    pinList: ({ removed, ...options } = {}) =>
+      operations.stream(options, async function* (signal) {
+        const ended = (removed && (await folders()?.list({ signal }))) || []
+        for (const one of ended) yield { ...asPin(one), expires: new Date(one.atMs + times.trashMs).toISOString() }
+        const states = new Set(ended.flatMap(({ states }) => states))
+        for await (const pin of listPins(pinning(), { removed, signal })) if (!states.has(pin.cid)) yield pin
+      }),
+    pinRestore: (ref, options = {}) =>
+      operations.run(options, async (signal) => {
+        const trash = folders()
+        const isMeant = ({ name, states }: Ended) => name === ref.normalize('NFC') || states.includes(ref)
+        const ended = (await trash?.list({ signal }))?.find(isMeant)
+        if (!trash || !ended)
+          return await reading.run(ref, 'pin restore', { ...options, signal }, async (content, resolved) =>
+            restorePin(pinning(), await rootOf(content, resolved, signal), { signal }),
+          )
+        await trash.restore(ended, { signal })
+        const note = `the folder is back with its versions; open it on each machine: potluck folder open ${shellWord(ended.name)} PATH`
+        return { ...asPin(ended), note }
+      }),
+  }
+}
+
+function asPin({ name, states }: Ended): PinInfo {
+  return { ...keptByNobody(states[0]!), label: name }
+}
