@@ -1,9 +1,12 @@
 // Names beside a name: whatever a file is called, there is one that a disk can write.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { isName } from '../../src/folders/map/encoding.ts'
-import { nameBeside } from '../../src/folders/map/shown.ts'
+import { emptyRow } from '../../src/folders/map/entries.ts'
+import { nameBeside, shownIn } from '../../src/folders/map/shown.ts'
+import { fileOf } from './machines.ts'
 
 const tail = 'conflict of ben, 2026-12-24 18.05.11'
 
@@ -19,4 +22,15 @@ test('a long name is cut, wherever its last dot is', () => {
     }),
     { examples: [[1, 'aaa']] },
   )
+})
+
+test('copies of long names that differ only at their ends have names of their own', () => {
+  const live = ['anna', 'ben'].map((writer) => ({
+    dot: { writer, count: 1 },
+    item: fileOf(writer),
+    atMs: 0,
+    isCopy: false,
+  }))
+  const shown = shownIn([...'abcd'].map((last) => ['s'.repeat(254) + last, { ...emptyRow, live }]))
+  assert.equal(new Set(shown.map(({ name }) => name)).size, 8)
 })

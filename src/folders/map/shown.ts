@@ -1,7 +1,9 @@
 // Under which names a directory's entries are shown: nearly always their own. Where several contents are at one name, a folder goes
 // first, then the lowest CID, and the others stand beside it under names made from machine and time. Every machine that knows the same
 // comes to the same names. Pure.
+
 import { extname } from 'node:path'
+import { sha256Text } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { Item } from '../types.ts'
 import { compareTexts, contentKey, keyOfDot, machineOf } from './entries.ts'
@@ -100,8 +102,12 @@ function freeName({ row, entries, item }: Shown, isTaken: (name: string) => bool
   const time = new Date(Math.min(atMs, lastDateMs)).toISOString().slice(0, 19).replace('T', ' ').replaceAll(':', '.')
   const tail = `conflict of ${machine}, ${time}`
   const name = nameBeside(row, tail)
+  if (!isTaken(name)) return name
   // The CID says which one it is, should there be several of one machine and time.
-  return isTaken(name) ? nameBeside(row, `${tail}, ${contentKey(item).slice(0, 59).slice(-12)}`) : name
+  const byContent = nameBeside(row, `${tail}, ${contentKey(item).slice(0, 59).slice(-12)}`)
+  if (!isTaken(byContent)) return byContent
+  // Long names may differ only in what is cut off.
+  return nameBeside(row, `${tail}, ${sha256Text(`${row}/${contentKey(item)}`, 'hex').slice(0, 12)}`)
 }
 
 const lastDateMs = 8.64e15
