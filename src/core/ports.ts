@@ -69,6 +69,8 @@ export interface Lease extends Disposable {
 export interface BlockStore extends BlockReader {
   /** True if the block is here (its bytes may still have rotted). One whose bytes follow from its CID always is. */
   has(cid: CID): boolean
+  /** True if it lies in a file that was added by reference, which its owner may change or delete. */
+  isReference?(cid: CID): boolean
   /** Size in bytes; undefined if the block is not here. */
   sizeOf(cid: CID): number | undefined
   /**
@@ -277,6 +279,8 @@ export interface FetchReport {
 }
 
 export interface DagOptions extends Using {
+  /** What was added by reference is copied into the store: it shall outlive that file. */
+  copiesReferences?: boolean | undefined
   /** Is shown raw blocks as they pass, with the very CID that was asked for. Their memory may be used again afterwards. */
   onLeaf?: ((cid: CID, block: Block) => void) | undefined
   rereads?: boolean

@@ -36,8 +36,9 @@ export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: 
     take(cid, block)
     if (open === 0 || cid.code !== codecs.raw || open === limits.fetchFrontierMax / 2) moved.resolve()
   }
+  const isCopied = (cid: CID) => options.copiesReferences === true && store.isReference?.(cid) === true
   const readHere = async (cid: CID) => {
-    const block = await blockFromHere(deps, cid, signal, { isPassing: true, isKept })
+    const block = await blockFromHere(deps, cid, signal, { isPassing: true, isKept, isCopied: isCopied(cid) })
     if (block) take(cid, block)
     block?.memory?.letGo()
     return block !== undefined
@@ -48,7 +49,7 @@ export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: 
       const cid = frontier.next()
       if (!cid) break
       requireKnownHash(cid)
-      const isListed = isKept && writer.touch(cid)
+      const isListed = isKept && !isCopied(cid) && writer.touch(cid)
       const needsBytes = cid.code !== codecs.raw || rereads || onLeaf !== undefined
       if ((isListed && !needsBytes) || ((isListed || store.has(cid)) && (await readHere(cid))))
         tally.wasHere(store.sizeOf(cid) ?? 0)

@@ -10,9 +10,9 @@ export async function blockFromHere(
   { store, writer }: { store: Pick<BlockStore, 'has' | 'get'>; writer: BlockWriter },
   cid: CID,
   signal: AbortSignal | undefined,
-  { isPassing, isKept = true }: Passing & Using = {},
+  { isPassing, isKept = true, isCopied = false }: Passing & Using & { isCopied?: boolean } = {},
 ): Promise<Block | undefined> {
-  if (!writer.touch(cid)) {
+  if (isCopied || !writer.touch(cid)) {
     // It may lie in a file of the user, where it is safe from nothing.
     const block = store.has(cid) ? await store.get(cid, { signal }).catch(() => undefined) : undefined
     signal?.throwIfAborted()

@@ -19,6 +19,10 @@ export class ReadableBlocks implements BlockStore {
     return this.sizeOf(cid) !== undefined
   }
 
+  isReference(cid: CID): boolean {
+    return this.#store.isReference?.(cid) ?? false
+  }
+
   sizeOf(cid: CID): number | undefined {
     return this.#store.sizeOf(cid) ?? this.#pieces.sizeOf(cid)
   }

@@ -49,14 +49,20 @@ export class Bringing implements BlockReader {
 
   /** All blocks of it are in the store when it resolves. Throws what fetching throws. */
   async bring(cid: CID, options: Abortable = {}): Promise<void> {
-    if (cid.code === codecs.raw && this.#deps.store.has(cid)) return
-    await this.#use(cid, (session) => session.fetchDag(cid, options))
+    await this.bringAll([cid], options)
+  }
+
+  /** False for content of one block of which the store has a copy of its own. */
+  mayLack(cid: CID): boolean {
+    const { store } = this.#deps
+    return cid.code !== codecs.raw || !store.has(cid) || store.isReference?.(cid) === true
   }
 
   /** The same for many, which travel together: one that nobody has makes all of them fail. */
   async bringAll(all: readonly CID[], options: DagOptions = {}): Promise<void> {
-    const cids = all.filter((cid) => cid.code !== codecs.raw || !this.#deps.store.has(cid))
-    if (cids.length > 0) await this.#use(cids[0]!, (session) => session.bringAll(cids, options))
+    const cids = all.filter((cid) => this.mayLack(cid))
+    if (cids.length > 0)
+      await this.#use(cids[0]!, (session) => session.bringAll(cids, { ...options, copiesReferences: true }))
   }
 
   /** The same, but what can be had comes whatever cannot. Throws after it has tried all. */

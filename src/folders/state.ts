@@ -279,7 +279,7 @@ export class SharedState implements FolderState {
     }
     for await (const content of contentsSince(this.nodes, whole && (await this.#topOf(whole)), top)) {
       await this.#breaks.due({ signal })
-      if ((content.code !== codecs.raw || !store.has(content)) && seen.add(content)) missing.push(content)
+      if (this.#bringing.mayLack(content) && seen.add(content)) missing.push(content)
       if (missing.length >= limits.folderFetchedTogether) await bringAll()
     }
     await bringAll()

@@ -1,6 +1,7 @@
 // The store of a home: blocks, pins and tables on the disk. `openStore` reads nothing but the catalog's head; what a crash
 // left behind is invisible, because a block exists only once the catalog says so. One process at a time opens a home:
 // whoever opens the store holds the home's lock.
+
 import { open as openFile } from 'node:fs/promises'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
@@ -32,6 +33,7 @@ import { type Collected, collect } from './collect.ts'
 import type { Entry } from './entry.ts'
 import { StoreError, writeError } from './errors.ts'
 import { GcRoots } from './gc-roots.ts'
+import { StoreLease } from './lease.ts'
 import { PassingReader } from './passing.ts'
 import { CatalogTable } from './table.ts'
 import { tidyClones } from './tidy-clones.ts'
@@ -107,6 +109,10 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     if (own) return own.byteLength
     const entry = this.#catalog.entry(cid.multihash.bytes)
     return entry && !(entry.kind === 'reference' && entry.broken) ? entry.sizeBytes : undefined
+  }
+
+  isReference(cid: CID): boolean {
+    return this.#catalog.counts.referencedBytes > 0 && this.#catalog.entry(cid.multihash.bytes)?.kind === 'reference'
   }
 
   /** True if the block takes no room of its own, since it lies in a clone of a user's file. */
@@ -352,29 +358,6 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
 
   #tellLost(cid: CID): void {
     for (const listener of this.#lossListeners) listener(cid)
-  }
-}
-
-/** Every request to a gateway takes one: an object with parts of its own would cost it more than reading a small file. */
-class StoreLease implements Lease {
-  readonly reason: string
-  readonly generation: number
-  readonly isHeld: boolean
-  newBytes = 0
-  readonly #end: (lease: StoreLease) => void
-
-  constructor(
-    reason: string,
-    { generation, isHeld, end }: Pick<StoreLease, 'generation' | 'isHeld'> & { end: (lease: StoreLease) => void },
-  ) {
-    this.reason = reason
-    this.generation = generation
-    this.isHeld = isHeld
-    this.#end = end
-  }
-
-  [Symbol.dispose](): void {
-    this.#end(this)
   }
 }
 

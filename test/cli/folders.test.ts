@@ -230,3 +230,23 @@ test('what cannot be shared is refused with a reason', async () => {
   assert.deepEqual([typeof (await costOf()), typeof (await costOf('--disk'))], ['undefined', 'object'])
   assert.match((await anna.run('ls', 'bare')).stderr, /it is empty, is being read for the first time/)
 })
+
+test('files that were added by reference are no copy of a folder that has the same', async () => {
+  const [card, album, opened] = ['card', 'album', 'album of ben'].map((name) => program.path(name)) as [
+    string,
+    string,
+    string,
+  ]
+  const pictures = { small: 's'.repeat(300_000), large: 'large'.repeat(500_000) }
+  for (const folder of [card, album]) {
+    await mkdir(folder)
+    for (const [name, text] of Object.entries(pictures)) await writeFile(join(folder, name), text)
+  }
+  const referenced = async () => (done(await ben.run('status')).store as { referencedBytes: number }).referencedBytes
+  done(await ben.run('add', '--reference', '--no-pin', card))
+  assert.equal(await referenced(), 2_800_000)
+  done(await anna.run('folder', 'share', album))
+  await until('ben has opened it', async () => (await ben.run('folder', 'open', 'album', opened)).code === 0)
+  await until('all is there', async () => isDeepStrictEqual(await tree(opened), pictures))
+  assert.equal(await referenced(), 0)
+})

@@ -1,0 +1,26 @@
+// A lease of the store: no collection takes what was written or touched in its generation, or a later one, until it ends. It knows
+// nothing of blocks itself.
+import type { Lease } from '../core/ports.ts'
+
+/** Every request to a gateway takes one: an object with parts of its own would cost it more than reading a small file. */
+export class StoreLease implements Lease {
+  readonly reason: string
+  readonly generation: number
+  readonly isHeld: boolean
+  newBytes = 0
+  readonly #end: (lease: StoreLease) => void
+
+  constructor(
+    reason: string,
+    { generation, isHeld, end }: Pick<StoreLease, 'generation' | 'isHeld'> & { end: (lease: StoreLease) => void },
+  ) {
+    this.reason = reason
+    this.generation = generation
+    this.isHeld = isHeld
+    this.#end = end
+  }
+
+  [Symbol.dispose](): void {
+    this.#end(this)
+  }
+}
