@@ -40,6 +40,7 @@ export type FolderChange = TypeOf<typeof changed>
 export const folderStatus = object({
   name: text(),
   path: text(),
+  mode,
   cid: nullable(text(), 'of all that is in it now; null while it is empty'),
   state: word(['in step', 'syncing', 'paused', 'conflicts']),
   why: optional(text()),

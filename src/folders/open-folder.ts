@@ -257,17 +257,19 @@ class Telling implements Worker {
     const { state, options, disk } = this.#folder
     const { records, membership, clock } = this.#deps
     const root = state.cid
-    const { files, bytes, why } = disk.status().missing
+    const on = disk.status()
+    const { files, bytes, why } = on.missing
+    const trouble = on.why ?? on.failure
     // Once a day anyway: versions are forgotten only while others say that it is as late as this machine believes.
     const day = Math.floor(clock.nowMs() / times.folderForgetEveryMs)
-    const now = JSON.stringify([root?.toString(), files, bytes, why, state.isWhole, day])
+    const now = JSON.stringify([root?.toString(), files, bytes, why, trouble, state.isWhole, day])
     // What is in it is nobody's business in a cluster that does not know it.
     if (root && now !== this.#told && this.#folder.isKnown) {
       const waitMs = this.#waitMs(root)
       if (waitMs > 0) return { next: 'later', delayMs: waitMs }
       const machine = machineOf(options)
       const atMs = Math.max(0, Math.round(clock.nowMs()))
-      const head = { root, machine, atMs, files, bytes, why, isWhole: state.isWhole }
+      const head = { root, machine, atMs, files, bytes, why, trouble, isWhole: state.isWhole }
       await records.tell(options.id, { peer: membership.self, ...head }, { signal })
       this.#told = now
       this.#toldRoot = root

@@ -28,6 +28,8 @@ const head = map('head', {
   why: maybe(sentence('reason', limits.folderReasonCharactersMax)),
   /** It has all of its state, every version included. */
   isWhole: flag,
+  /** Why its disk may have something else than its state. */
+  trouble: maybe(sentence('reason', limits.folderReasonCharactersMax)),
 })
 
 const definitions = message(definition, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
@@ -69,6 +71,7 @@ export interface Head {
   bytes: number
   why: string | undefined
   isWhole: boolean
+  trouble?: string | undefined
 }
 
 /** The version of a record that nobody has written. */
@@ -149,7 +152,10 @@ export class FolderRecords {
   async tell(id: string, { peer, ...head }: Head, options: Abortable = {}): Promise<void> {
     const key = `${headPrefix}${id}/${peer}`
     const put = async (context: string | undefined) => {
-      const written = await this.#records.put(key, heads.encode(head), { ...options, ...(context && { context }) })
+      const written = await this.#records.put(key, heads.encode({ trouble: undefined, ...head }), {
+        ...options,
+        ...(context && { context }),
+      })
       this.#versions.set(key, written.version)
       return written.siblings.length
     }

@@ -10,7 +10,7 @@ import type { Directory } from './map/types.ts'
 import type { OpenFolder } from './open-folder.ts'
 import type { Head } from './records.ts'
 import { readState } from './state.ts'
-import type { Problem } from './types.ts'
+import type { FolderMode, Problem } from './types.ts'
 
 export interface Behind {
   machine: string
@@ -25,6 +25,7 @@ export interface Behind {
 export interface FolderStatus {
   name: string
   path: string
+  mode: FolderMode
   /** Of all that is in it now, as UnixFS; undefined while it is empty. */
   cid: CID | undefined
   state: 'in step' | 'syncing' | 'paused' | 'conflicts'
@@ -64,16 +65,17 @@ export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}
   return {
     name: opened.name,
     path: opened.path,
+    mode: opened.mode,
     cid: top?.picture,
     state:
-      on.state === 'paused' || folder.isKnown === false
+      on.state === 'paused' || on.failure !== undefined || folder.isKnown === false
         ? 'paused'
         : !isCalm
           ? 'syncing'
           : conflicts.length > 0
             ? 'conflicts'
             : 'in step',
-    why: on.why ?? (folder.isKnown === false ? unknown : undefined),
+    why: on.why ?? on.failure ?? (folder.isKnown === false ? unknown : undefined),
     files: top?.files ?? 0,
     bytes: top?.bytes ?? 0,
     extraBytes: on.extraBytes,
@@ -90,7 +92,8 @@ export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}
 }
 
 async function behindOf({ state }: OpenFolder, head: Head, options: Abortable): Promise<Behind | undefined> {
-  const { machine, peer, root, files, bytes, why } = head
+  const { machine, peer, root, files, bytes, why, trouble } = head
+  if (trouble !== undefined) return { machine, peer, files: undefined, bytes: undefined, why: trouble }
   if (root.toString() === state.root)
     return files > 0 ? { machine, peer, files, bytes, why: why ?? 'it is writing them' } : undefined
   try {

@@ -96,6 +96,8 @@ export interface DiskStatus {
   /** `paused`: it neither reads nor writes, and `why` says what for. */
   state: 'scanning' | 'writing' | 'watching' | 'paused'
   why?: string | undefined
+  /** Why what people do on this disk does not get into the folder now. */
+  failure?: string | undefined
   /** What is not written out yet, with the commonest reason if there is one. */
   missing: { files: number; bytes: number; why?: string | undefined }
   /** Bytes of files that others have replaced, and that are kept for a while. */

@@ -1,5 +1,6 @@
 // Whether all is safe, in one sentence for people: it speaks of their folders where they have any, and of what is kept where they have
 // none. `potluck status` and the page say the same.
+
 import type { CheckResult } from '../api/peer.ts'
 import type { PinInfo } from '../api/pins.ts'
 import type { Abortable } from '../base/abort.ts'
@@ -7,6 +8,7 @@ import type { PeerId } from '../core/peer.ts'
 import { times } from '../core/times.ts'
 import type { OpenFolder } from '../folders/open-folder.ts'
 import type { Head } from '../folders/records.ts'
+import type { DiskStatus } from '../folders/types.ts'
 import { heldAnyway, onAllOf } from '../pins/driver-report.ts'
 import type { Pins, PinsSummary, Shortage } from '../pins/types.ts'
 
@@ -27,6 +29,8 @@ export interface FolderCopies {
   copies: number
   /** `awaited`: what is new is here alone, until a machine is back that has the folder open. `alone`: nobody is expected to have it. */
   is: 'safe' | 'copying' | 'awaited' | 'alone'
+  /** What does not get from this disk into the folder has no copies at all. */
+  disk?: Pick<DiskStatus, 'state' | 'failure' | 'problems'>
 }
 
 export interface Asked extends Abortable {
@@ -47,7 +51,7 @@ export async function copiesOfFolder(
   // Who is away for days may be lost.
   const expected = others.filter(({ peer }) => pins.awayMs(peer) < times.folderAwayMs)
   const hasAll = ({ isWhole, root }: Head) => isWhole && cid?.equals(root) === true
-  const having = new Set([self, ...expected.filter(hasAll).map(({ peer }) => peer)])
+  const having = new Set([...(state.isWhole ? [self] : []), ...expected.filter(hasAll).map(({ peer }) => peer)])
   if (!cid || having.size >= wanted) return { name, copies: Math.max(having.size, wanted), is: 'safe' }
   const pin = await pins.status(cid, { signal }).catch(() => undefined)
   signal?.throwIfAborted()
@@ -57,7 +61,8 @@ export async function copiesOfFolder(
   const late = expected.filter((head) => !hasAll(head))
   // What is new is given to whoever is here within half a minute.
   const isGiven = !pin && keepers.some((peer) => peer !== self && !others.some((head) => head.peer === peer))
-  const isMoving = isGiven || pin?.state === 'copying' || late.some(({ peer }) => pins.awayMs(peer) === 0)
+  const isMoving =
+    !state.isWhole || isGiven || pin?.state === 'copying' || late.some(({ peer }) => pins.awayMs(peer) === 0)
   if (copies >= wanted) return { name, copies, is: 'safe' }
   if (isMoving) return { name, copies, is: 'copying' }
   if (copies > 1) return { name, copies, is: 'safe' }
@@ -75,6 +80,26 @@ function withSleeping({ why = '', places }: PinInfo, having: ReadonlySet<PeerId>
 }
 
 export function safetyOf(facts: SafetyFacts): CheckResult {
+  const failing = facts.folders.find(({ disk }) => disk?.failure !== undefined)
+  if (failing)
+    return ill(
+      'copies',
+      `in the folder ${failing.name} ${failing.disk?.failure}`,
+      'it goes on by itself once that is mended',
+    )
+  const check = safetyOfShared(facts)
+  const exceptions = facts.folders.flatMap(({ name, disk }) => {
+    if (disk?.state === 'paused') return `${name} is paused here`
+    return disk?.problems.length ? `not all in ${name} can be shared` : []
+  })
+  if (!check.ok || exceptions.length === 0) return check
+  return {
+    ...check,
+    message: `${check.message}, but ${exceptions.slice(0, 3).join(', and ')}: see 'potluck folder status'`,
+  }
+}
+
+function safetyOfShared(facts: SafetyFacts): CheckResult {
   const { folders, machines, waiting, replicas } = facts
   const check = copiesCheck(facts)
   const [first] = folders

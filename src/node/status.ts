@@ -69,7 +69,9 @@ async function safetyFacts(
   return {
     replicas: pins.summary(),
     waiting: await pins.waiting(options),
-    folders: await Promise.all(open.map((folder) => copiesOfFolder(folder, pins, asked))),
+    folders: await Promise.all(
+      open.map(async (folder) => ({ ...(await copiesOfFolder(folder, pins, asked)), disk: folder.disk.status() })),
+    ),
     machines,
   }
 }

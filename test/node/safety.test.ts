@@ -59,9 +59,9 @@ interface Kept {
   why?: string
 }
 
-async function copiesWith(others: Other[], kept?: Kept, keepers: string[] = []) {
+async function copiesWith(others: Other[], kept?: Kept, keepers: string[] = [], isWhole = true) {
   const heads = others.map(({ root = now, isWhole = true }, index) => ({ peer: `${index}` as PeerId, root, isWhole }))
-  const folder = { options: { name: 'photos' }, state: { cid: now }, others: heads }
+  const folder = { options: { name: 'photos' }, state: { cid: now, isWhole }, others: heads }
   const places = kept?.away?.map((peerId) => ({ peerId, state: 'away' })) ?? []
   const pins = {
     status: async () => kept && { ...kept, places },
@@ -111,4 +111,17 @@ test('what another machine is fetching is being copied', async () => {
   assert.equal(await copiesWith([{ isWhole: false }]), '1 copying')
   assert.equal(await copiesWith([{}], { holders: [], state: 'copying' }), '2 copying')
   assert.equal(await copiesWith([]), '1 copying', 'it was shared a moment ago')
+})
+
+test('this machine is no copy while it lacks something', async () => {
+  assert.equal(await copiesWith([{}, {}]), '3 safe')
+  assert.equal(await copiesWith([{}, {}], undefined, [], false), '2 copying')
+})
+
+test('what does not get into a folder is said, however many copies the rest has', () => {
+  const withDisk = (disk: Partial<FolderCopies['disk']>) =>
+    said({ folders: [{ name: 'photos', copies: 3, is: 'safe', disk: { state: 'watching', problems: [], ...disk } }] })
+  assert.match(withDisk({ failure: 'the disk is full' }), /^ILL in the folder photos the disk is full/)
+  assert.match(withDisk({ state: 'paused' }), /but photos is paused here/)
+  assert.match(withDisk({ problems: [{ path: 'a', why: 'no permission' }] }), /but not all in photos can be shared/)
 })

@@ -111,9 +111,16 @@ function modeOf(flags: Record<string, unknown>): 'both' | 'send' | 'receive' {
   return sendOnly ? 'send' : receiveOnly ? 'receive' : 'both'
 }
 
+const modeLines = {
+  both: [],
+  send: ['  send only: what others have changed is in the folder, and not on this disk'],
+  receive: ['  receive only: what was changed on this disk is not looked for, and has no copies'],
+}
+
 function text({
   name,
   path,
+  mode = 'both',
   state,
   why,
   files,
@@ -127,6 +134,7 @@ function text({
 }: FolderInfo): string {
   const lines = [
     `${name}  ${state}${why === undefined ? '' : `: ${why}`}  ${count(files, 'file')}, ${formatSize(size)}, on ${count(machines, 'machine')}  ${path}`,
+    ...modeLines[mode],
     ...(disk && disk.shared + disk.besides > 0 ? [`  ${costs(disk)}`] : []),
     ...behind.map(({ machine, files, bytes, why }) => {
       // What was deleted is lacked too.

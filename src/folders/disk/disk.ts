@@ -74,6 +74,8 @@ export class Disk implements FolderDisk {
   #scannedAtMs = Number.NEGATIVE_INFINITY
   #scanTookMs = 0
   #paused: string | undefined
+  /** Why the last look for changes failed, as with a full home. */
+  #failure: string | undefined
   #wakeFinder = () => {}
   #wakeWriter = () => {}
 
@@ -114,7 +116,7 @@ export class Disk implements FolderDisk {
       onWork: (wake) => {
         this.#wakeFinder = wake
       },
-      step: (signal) => this.#pausing(() => this.#find(signal)),
+      step: (signal) => this.#pausing(() => this.#findAndNote(signal)),
     }
     const writer: Worker = {
       name: `writing to ${options.path}`,
@@ -138,6 +140,7 @@ export class Disk implements FolderDisk {
     return {
       state: this.#paused === undefined ? state : 'paused',
       why: this.#paused,
+      failure: this.#failure,
       missing,
       extraBytes: this.#asides.bytes,
       problems: Array.from(this.#finding.problems.entries().take(limits.folderProblemsShown), ([path, why]) => ({
@@ -178,9 +181,21 @@ export class Disk implements FolderDisk {
     })
   }
 
+  async #findAndNote(signal: AbortSignal): Promise<StepResult> {
+    try {
+      const result = await this.#find(signal)
+      this.#failure = undefined
+      return result
+    } catch (error) {
+      if (codeOf(error) !== 'FOLDER_PAUSED') this.#failure = `what is new is not taken in: ${sentenceOf(error)}`
+      throw error
+    }
+  }
+
   async #find(signal: AbortSignal): Promise<StepResult> {
     const { clock } = this.#deps
     const { mark } = await this.#root.require()
+    this.#paused = undefined
     if (mark !== this.#mark && this.#mark !== undefined) {
       // The system goes on telling of the folder that was there.
       this.#watching.stop()
@@ -227,9 +242,7 @@ export class Disk implements FolderDisk {
   /** A folder whose root is not there waits for it. */
   async #pausing(work: () => Promise<StepResult>): Promise<StepResult> {
     try {
-      const result = await work()
-      this.#paused = undefined
-      return result
+      return await work()
     } catch (error) {
       // What was to be looked at has been taken, and may not have been.
       this.#scannedAtMs = Number.NEGATIVE_INFINITY

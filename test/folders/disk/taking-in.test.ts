@@ -1,0 +1,18 @@
+// What people save does not always get into the folder at once: then the disk says so, or it follows soon.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { World } from './world.ts'
+
+test('a disk says for as long as it is so that it cannot take in what is new', async () => {
+  const world = await World.open()
+  await world.start()
+  const { gate } = world.state
+  world.state.gate = () => Promise.reject(new Error('the home is full'))
+  world.save('photo', 'new')
+  await world.clock.advance(10_000)
+  assert.match(world.disk.status().failure ?? '', /not taken in: the home is full/)
+  world.state.gate = gate
+  await world.rest()
+  assert.deepEqual([world.isInStep, world.disk.status().failure], [true, undefined])
+  await world.kill()
+})
