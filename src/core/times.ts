@@ -390,7 +390,11 @@ export const times = {
   /** The thread for many small files ends when there have been none for so long: it takes some megabytes. */
   fileThreadMs: 5_000,
   /** One that is still being written is looked at again after this. */
-  folderBusyMs: 1_000,
+  folderBusyMs: 600,
+  /** A file that grows again within this time is being written, until it has not for as long. People do not save so fast. */
+  folderRestMs: 500,
+  /** For so long at most such a file waits. */
+  folderGrowingMs: 60_000,
   /** By then systems have written to the disk what programs wrote to their files. */
   folderWrittenBackMs: 600_000,
   /** Programs that had a file open when others replaced it may write to it for so long. */

@@ -1,6 +1,7 @@
 // Finding what somebody has done on this disk, and telling the folder. Whatever may have changed is looked at again just before it is
 // read, alone: nothing is written out meanwhile. A file that is being written waits. Missing means deleted only where the folder above
 // can be read and nothing else hides it.
+
 import type { Abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
@@ -17,6 +18,7 @@ import { type Part, partOf, symlinkBlock } from '../../files/unixfs.ts'
 import { inTreeOrder } from '../map/nodes.ts'
 import type { Edit, FolderState, Item } from '../types.ts'
 import { isSameItem, isUntouched, itemOf } from './decide.ts'
+import { Growing } from './growing.ts'
 import { type Change, folderOf, type Known, type Memory, nameOf } from './known.ts'
 import type { LeftOut } from './left-out.ts'
 import { isHidden, type Looked, type Looking, looksAtOnce } from './looking.ts'
@@ -47,6 +49,7 @@ const lainOf = ({ path, item }: Known): Lain => ({ path, isFolder: item.type ===
 
 export class Finding {
   readonly #deps: FindingDeps
+  readonly #growing = new Growing()
   /** By path, why it is not shared. */
   readonly problems = new Map<string, string>()
 
@@ -193,8 +196,12 @@ export class Finding {
       waiting.push(...again.filter((each) => !isQuiet(each)).map(({ path }) => path))
       changed = again.filter(isQuiet)
     }
-    waiting.push(...(await this.#tell(changed, { signal })))
-    return { waiting, bytes: changed.reduce((sum, { now }) => sum + (now?.sizeBytes ?? 0), 0) }
+    const { growing = [], resting = [] } = Object.groupBy(changed, (each) =>
+      this.#growing.waits(each, clock.nowMs()) ? 'growing' : 'resting',
+    )
+    waiting.push(...growing.map(({ path }) => path))
+    if (resting.length > 0) waiting.push(...(await this.#tell(resting, { signal })))
+    return { waiting, bytes: resting.reduce((sum, { now }) => sum + (now?.sizeBytes ?? 0), 0) }
   }
 
   async #tell(changed: Looked[], { signal }: Abortable): Promise<string[]> {

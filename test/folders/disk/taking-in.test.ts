@@ -16,3 +16,16 @@ test('a disk says for as long as it is so that it cannot take in what is new', a
   assert.deepEqual([world.isInStep, world.disk.status().failure], [true, undefined])
   await world.kill()
 })
+
+test('a file that grows all the time is taken in once a minute, and as soon as it rests', async () => {
+  const world = await World.open()
+  await world.start()
+  for (let lines = 1; lines <= 450; lines++) {
+    world.save('log', 'line '.repeat(lines))
+    await world.clock.advance(200)
+  }
+  assert.equal(world.state.told.size, 2)
+  await world.clock.advance(1_000)
+  assert.ok(world.isInStep)
+  await world.kill()
+})

@@ -1,0 +1,22 @@
+// Files that a program writes bit by bit, as downloads, recordings and logs. No system tells that a file is still open, so one that has
+// grown again right after it was taken in waits until it rests: each look would read all of it, and make a version.
+import { Lru } from '../../base/lru.ts'
+import { limits } from '../../core/limits.ts'
+import { times } from '../../core/times.ts'
+import type { Looked } from './looking.ts'
+
+export class Growing {
+  readonly #paths = new Lru<string, true>(limits.folderSuspectsMost)
+
+  /** True if a file that has changed is left for later. One that never rests is taken in now and then all the same. */
+  waits({ path, known, now }: Looked, nowMs: number): boolean {
+    const wasGrowing = this.#paths.delete(path)
+    if (known?.seen.kind !== 'file' || now?.kind !== 'file' || now.sizeBytes <= known.seen.sizeBytes) return false
+    const [restedMs, grewForMs] = [nowMs - now.changedMs, now.changedMs - known.seen.changedMs]
+    const mostMs = wasGrowing ? times.folderGrowingMs : times.folderRestMs
+    // The clock of a disk may be another one.
+    const waits = Math.abs(restedMs) < times.folderRestMs && grewForMs >= 0 && grewForMs < mostMs
+    if (waits) this.#paths.set(path, true)
+    return waits
+  }
+}
