@@ -220,7 +220,12 @@ export const folderOperations = {
       file: optional(inFolder),
       output: optional(text('write it to this path of the machine of the peer, and change nothing in the folder')),
     },
-    result: object({ name: text(), path: text('where it is'), files: count('that were brought back or taken away') }),
+    result: object({
+      name: text(),
+      path: text('where it is'),
+      files: count('that were brought back or taken away'),
+      note: optional(text('why it is not on this disk yet')),
+    }),
   }),
   purge: operation({
     path: 'folder/purge',

@@ -3,7 +3,7 @@
 // file takes its place by a rename, which replaces a link and not what it points to. A link may point anywhere: it is
 // data, and writes nothing. Doing it again continues: what is there with the right content is left alone.
 
-import { dirname, join, resolve } from 'node:path'
+import { dirname, join, resolve, sep } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import { codeOf } from '../base/errors.ts'
@@ -48,6 +48,8 @@ export interface WriteOptions extends Abortable, Reporting {
   preserveMode?: boolean | undefined
   /** The same for the times when they changed last. */
   preserveMtime?: boolean | undefined
+  /** Where those are kept, if not in the blocks; by the names that lead from the target. */
+  attributesAt?: ((names: readonly string[]) => Promise<Attributes>) | undefined
   /** Is told of each file and link that was not there before. */
   placed?: PlacedFiles
 }
@@ -117,6 +119,7 @@ class Writing implements AsyncDisposable {
   #totalBytes: number | undefined
   /** Of folders: what is written into one changes its time. */
   readonly #late: { path: string; attributes: Attributes }[] = []
+  #target = ''
   #sizeBytes = 0
   #files = 0
   #kept = 0
@@ -145,6 +148,7 @@ class Writing implements AsyncDisposable {
   }
 
   async run(root: Block, path: string): Promise<Written> {
+    this.#target = path
     const node = unixfsOf(root)
     if (node.type === 'node')
       throw new FilesError('NOT_FILE', `${root.cid} is neither a file nor a folder; export it as a CAR instead`)
@@ -200,15 +204,16 @@ class Writing implements AsyncDisposable {
     return removeLeftovers(folder, new Set(Array.from(this.#begun.values(), ({ path }) => path)))
   }
 
-  #attributesOf(block: Block): Attributes {
-    const { preserveMode, preserveMtime } = this.#options
+  async #attributesOf(block: Block | undefined, path: string): Promise<Attributes> {
+    const { preserveMode, preserveMtime, attributesAt } = this.#options
     if (!preserveMode && !preserveMtime) return {}
-    const { mode, mtimeMs } = attributesOf(block)
+    const names = path.slice(this.#target.length).split(sep).filter(Boolean)
+    const { mode, mtimeMs } = (await attributesAt?.(names)) ?? (block ? attributesOf(block) : {})
     return { mode: preserveMode ? mode : undefined, mtimeMs: preserveMtime ? mtimeMs : undefined }
   }
 
   async #fill(directory: Block, path: string, { fresh }: Place): Promise<void> {
-    const attributes = this.#attributesOf(directory)
+    const attributes = await this.#attributesOf(directory, path)
     if (attributes.mode !== undefined || attributes.mtimeMs !== undefined) this.#late.push({ path, attributes })
     const there = new Set(fresh ? [] : (await this.#removeLeftovers(path)).map(foldedName))
     const names = new Set<string>()
@@ -269,7 +274,7 @@ class Writing implements AsyncDisposable {
 
   async #file(root: Block, path: string, place: Place): Promise<void> {
     const { sizeBytes, links, data } = fileOf(root)
-    const attributes = this.#attributesOf(root)
+    const attributes = await this.#attributesOf(root, path)
     // A file of one block is in memory already; a larger one is read ahead by so many blocks.
     const giveBack = links.length > 0 ? await this.#bytesInFlight.take(sizeBytes) : undefined
     try {
@@ -351,6 +356,7 @@ class Writing implements AsyncDisposable {
 
   async #keeps(file: LeafFile): Promise<boolean> {
     if (!(await hasContent(this.#reader, file, await describe(file.path), this.#lanes))) return false
+    await setAttributes(file.path, await this.#attributesOf(undefined, file.path))
     if (this.#pieces?.sizeOf(file.cid) === undefined) this.#whole?.add(file)
     this.#kept++
     this.#files++

@@ -26,7 +26,7 @@ import { emptyState, forgetVersions, joinStates } from './map/join.ts'
 import { Nodes } from './map/nodes.ts'
 import { type Put, putState } from './map/put.ts'
 import { purgeState, restoreState } from './map/restore.ts'
-import type { State } from './map/types.ts'
+import type { Directory, State } from './map/types.ts'
 import { Told, unusedWriter, withoutFuture } from './told.ts'
 import type { Changes, Edit, FolderState, Wanted } from './types.ts'
 
@@ -200,14 +200,14 @@ export class SharedState implements FolderState {
     })
   }
 
-  /** Gives the UnixFS directory of the folder as it was at a time to whoever wants to read it. Nothing is kept of it. */
-  async picture<T>(atMs: number, read: (root: CID) => Promise<T>, options: Abortable = {}): Promise<T> {
+  /** Gives the top directory of the folder as it was at a time to whoever wants to read it. Nothing is kept of it. */
+  async picture<T>(atMs: number, read: (top: Directory) => Promise<T>, options: Abortable = {}): Promise<T> {
     // Until it has been read; the turn ends before.
     using _lease = this.#deps.store.lease('an earlier state of a folder')
     const root = await this.#change(options, async (deps) => {
       const { state } = await restoreState(deps, this.#state, [], { ...this.#writing('r'), atMs })
       await deps.writer.flush(options)
-      return { state: this.#state, result: state.top?.files ? state.top.picture : undefined }
+      return { state: this.#state, result: state.top?.files ? state.top : undefined }
     })
     if (!root) throw nothingThen([])
     return await read(root)

@@ -119,6 +119,8 @@ export interface FolderDisk extends AsyncDisposable {
   status(): DiskStatus
   /** Looks at everything now; resolves when what was done before the call has been told to the state. */
   scan(options?: Abortable): Promise<void>
+  /** True if the folder itself has been deleted, and is not merely on a disk that is away. */
+  wasRemoved?(): Promise<boolean>
   /** After it was closed: nothing is known any more of what lies there. The files stay. */
   forget(): Promise<void>
 }

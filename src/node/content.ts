@@ -31,7 +31,7 @@ import { linksBesidesPieces } from '../files/leaf-groups.ts'
 import { PlacedFiles } from '../files/placed.ts'
 import { profileNamed } from '../files/profiles.ts'
 import { resolvePath } from '../files/resolve.ts'
-import { writeTo } from '../files/write.ts'
+import { type WriteOptions, writeTo } from '../files/write.ts'
 import type { WrittenPieces } from '../files/written-pieces.ts'
 import { NodeError } from './errors.ts'
 import type { Online } from './online.ts'
@@ -228,9 +228,10 @@ export async function writeContent(
     delete: remove = false,
     preserveMode,
     preserveMtime,
+    attributesAt,
     signal,
     onProgress,
-  }: GetOptions & { name: string },
+  }: GetOptions & Pick<WriteOptions, 'attributesAt'> & { name: string },
 ): Promise<Got> {
   const startMs = clock.monotonicMs()
   const placed = new PlacedFiles()
@@ -246,6 +247,7 @@ export async function writeContent(
     overwrite,
     preserveMode,
     preserveMtime,
+    attributesAt,
     placed,
   })
   const clearing = { placed, remove, signal }

@@ -123,7 +123,7 @@ function entryOf({ name, item, below, entries, isCopy }: Shown) {
   }
 }
 
-function writable(folder: OpenFolder): OpenFolder {
+export function writable(folder: OpenFolder): OpenFolder {
   const { name, mode } = folder.options
   if (mode === 'both') return folder
   const why = mode === 'send' ? 'writes nothing to its disk' : 'tells others of no changes'

@@ -1,34 +1,42 @@
 // Folders of a running peer as commands and programs use them, and where their parts meet: records, content, store and disk.
+
 import { stat } from 'node:fs/promises'
 import { basename, join, sep } from 'node:path'
-import type { CID } from 'multiformats/cid'
 import type { FolderChange, FolderInfo } from '../api/folders.ts'
 import type { PeerFolders } from '../api/operations.ts'
+import type { Abortable } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import { limits } from '../core/limits.ts'
+import type { BlockReader } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import { discardingWriter } from '../files/add.ts'
 import { measureDag, measureLaterDag } from '../files/dag.ts'
 import { futurePath, realPath } from '../files/disk.ts'
 import { FilesError } from '../files/errors.ts'
 import { resolvePath } from '../files/resolve.ts'
-import { writeTo } from '../files/write.ts'
+import { type WriteOptions, writeTo } from '../files/write.ts'
 import type { WrittenPieces } from '../files/written-pieces.ts'
 import type { Cost } from '../folders/cost.ts'
 import { openDisk } from '../folders/disk/disk.ts'
 import { Folders } from '../folders/folders.ts'
+import { attributesBelow } from '../folders/map/attributes.ts'
 import type { Change } from '../folders/map/changes.ts'
 import { changedSince, changesIn } from '../folders/map/history.ts'
+import { Nodes } from '../folders/map/nodes.ts'
 import { originalOf } from '../folders/map/put.ts'
+import type { Directory } from '../folders/map/types.ts'
 import type { OpenFolder } from '../folders/open-folder.ts'
 import { FolderRecords } from '../folders/records.ts'
 import { type FolderStatus, statusOfFolder } from '../folders/status.ts'
+import { isName } from '../records/names.ts'
 import type { Store } from '../store/open.ts'
 import type { Components } from './assemble.ts'
 import type { Config } from './config.ts'
-import { type FolderFilesDeps, folderFiles } from './folder-files.ts'
+import { type FolderFilesDeps, folderFiles, writable } from './folder-files.ts'
 import type { Home } from './home.ts'
+import { almostCid } from './refs.ts'
 
 interface FoldersHome {
   home: Home
@@ -146,14 +154,13 @@ function histories({
       operations.run(options, async (signal) => {
         const folder = needFolders().need(name)
         const names = namesOf(file)
-        if (output === undefined) {
-          const files = await folder.state.restore(names, atMs, { signal })
-          return { name, path: join(folder.options.path, ...names), files }
-        }
-        const write = async (root: CID) => {
-          const { cid } = await resolvePath(folder.state.reader, { root, path: names }, { signal })
+        if (output === undefined) return await restoreInPlace(needFolders(), folder, { names, atMs, signal })
+        const write = async (top: Directory) => {
+          const { reader, nodes } = folder.state
+          const { cid } = await resolvePath(reader, { root: top.picture, path: names }, { signal })
           await folder.state.bring(cid, { signal })
-          return await writeTo({ reader: folder.state.reader, random }, cid, output, { signal })
+          const asItWas = { preserveMode: true, preserveMtime: true, attributesAt: attributesBelow(nodes, top, names) }
+          return await writeTo({ reader, random }, cid, output, { ...asItWas, signal })
         }
         const { path, files } = await folder.state.picture(atMs, write, { signal })
         return { name, path, files }
@@ -165,6 +172,36 @@ function histories({
         return { name, file, versions: await state.purge(namesOf(file), { signal }) }
       }),
   }
+}
+
+async function restoreInPlace(
+  folders: Folders,
+  folder: OpenFolder,
+  { names, atMs, signal }: Abortable & { names: string[]; atMs: number },
+): ReturnType<PeerFolders['restore']> {
+  const { state, disk, options } = writable(folder)
+  const { name, path, mode } = options
+  const restored = { name, path: join(path, ...names), files: await state.restore(names, atMs, { signal }) }
+  if (names.length === 0 && (await disk.wasRemoved?.())) {
+    // Opened anew, it knows nothing of what lay there, and takes nothing for deleted. Nobody may interrupt it half-way.
+    await folders.close(name)
+    await folders.join({ name, path, mode })
+    return { ...restored, files: state.state.top?.files ?? 0 }
+  }
+  const { why } = disk.status()
+  return why === undefined ? restored : { ...restored, note: `nothing is written here for now: ${why}` }
+}
+
+/** For `get` of a REF that leads into a shared folder: where its permissions and times are. Undefined for any other. */
+export async function attributesOfRef(
+  folders: Folders | undefined,
+  reader: BlockReader,
+  { ref, path, signal }: Abortable & { ref: string; path: readonly string[] },
+): Promise<WriteOptions['attributesAt']> {
+  const names = ref.replace(/\/+$/, '').split('/')
+  const name = names.slice(0, Math.max(0, names.length - path.length)).join('/')
+  const top = isName(name) && !almostCid.test(name) ? await folders?.top(name, { signal }) : undefined
+  return top && attributesBelow(new Nodes({ reader, writer: discardingWriter }, { signal }), top, path)
 }
 
 /** `a/b/`, as shells complete it, and `./a/b` too. */

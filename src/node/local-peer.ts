@@ -36,7 +36,7 @@ import { Belonging } from './belonging.ts'
 import type { Config } from './config.ts'
 import { addContent, importContent, rootOf, writeContent } from './content.ts'
 import { NodeError } from './errors.ts'
-import { peerFolders } from './folders.ts'
+import { attributesOfRef, peerFolders } from './folders.ts'
 import { invitation } from './invited.ts'
 import { Links } from './links/links.ts'
 import { type Opening, openingOf } from './links/opening.ts'
@@ -169,9 +169,11 @@ export class LocalPeer implements Peer {
 
   get(ref: string, options: GetOptions = {}): Promise<Got> {
     const deps = { ...this.#deps, table: this.#deps.store.table('written') }
-    return this.reading.run(ref, 'get', options, (content, resolved, signal) =>
-      writeContent(content, resolved, deps, { ...options, name: lastName(ref), signal }),
-    )
+    return this.reading.run(ref, 'get', options, async (content, resolved, signal) => {
+      const folders = options.preserveMode || options.preserveMtime ? this.#online?.folders : undefined
+      const attributesAt = await attributesOfRef(folders, content, { ref, path: resolved.path, signal })
+      return await writeContent(content, resolved, deps, { ...options, name: lastName(ref), attributesAt, signal })
+    })
   }
 
   async *cat(ref: string, options: CatOptions = {}): AsyncGenerator<Uint8Array> {

@@ -24,7 +24,7 @@ export interface Namers {
 }
 
 /** What no name looks like, but a CID that was mistyped or cut does. */
-const almostCid = /^(Qm|baf|\/ipfs\/|ipfs:)/
+export const almostCid = /^(Qm|baf|\/ipfs\/|ipfs:)/
 
 /** Throws REF_INVALID, REF_NOT_FOUND, NO_PEER, and what reading a name throws. `namers` is undefined while no peer runs. */
 export async function resolveRef(

@@ -1,6 +1,6 @@
 // Folders that live, as their users see them: processes with real disks, and what comes of changes on all of them.
 import assert from 'node:assert/strict'
-import { mkdir, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, readFile, rm, stat, symlink, utimes, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
@@ -249,4 +249,37 @@ test('files that were added by reference are no copy of a folder that has the sa
   await until('ben has opened it', async () => (await ben.run('folder', 'open', 'album', opened)).code === 0)
   await until('all is there', async () => isDeepStrictEqual(await tree(opened), pictures))
   assert.equal(await referenced(), 0)
+})
+
+test('one command without a time undoes rm -rf of the folder itself, and private files stay private wherever they go', async () => {
+  const keys = program.path('keys')
+  await mkdir(join(keys, 'own'), { recursive: true, mode: 0o700 })
+  await writeFile(join(keys, 'own', 'key'), 'secret', { mode: 0o600 })
+  await utimes(join(keys, 'own', 'key'), 1_000, 1_000)
+  await writeFile(join(keys, 'list'), 'list')
+  const all = await tree(keys)
+  const has = (files: number) =>
+    until(`it has ${files} files`, async () => done(await anna.run('folder', 'status', 'keys')).files === files)
+  done(await anna.run('folder', 'share', keys))
+  await has(2)
+  assert.equal((await anna.run('folder', 'restore', 'keys')).code, 2)
+  const [beside, got] = [program.path('keys beside'), program.path('keys got')]
+  done(await anna.run('folder', 'restore', 'keys', '--at', new Date().toISOString(), '-o', beside))
+  const get = () => ben.run('get', 'keys/own', '-o', join(got, 'own'), '--preserve-mode', '--preserve-mtime')
+  await until('ben has got it', async () => (await get()).code === 0)
+  await rm(join(keys, 'list'))
+  await has(1)
+  await rm(keys, { recursive: true })
+  assert.equal(done(await anna.run('folder', 'restore', 'keys')).files, 2)
+  await until('all is back', async () => isDeepStrictEqual(await tree(keys), all))
+  for (const top of [beside, got]) {
+    const [folder, file] = [await stat(join(top, 'own')), await stat(join(top, 'own', 'key'))]
+    assert.deepEqual([folder.mode & 0o777, file.mode & 0o777, file.mtimeMs], [0o700, 0o600, 1_000_000])
+  }
+})
+
+test('a machine that only receives says so, and does not set the others back', async () => {
+  done(await ben.run('folder', 'open', 'keys', program.path('keys of ben'), '--receive-only'))
+  assert.equal(done(await ben.run('folder', 'status', 'keys')).mode, 'receive')
+  assert.match((await ben.run('folder', 'restore', 'keys', '--at', '1s')).stderr, /change it on another one/)
 })

@@ -175,7 +175,17 @@ test('no machine tells what another one has, and garbage keeps no copies from be
     list: async () => ({ entries: written.map(({ key }) => ({ key, siblings: siblings(author) })) }),
   } as unknown as Records)
   const { cid: root } = Block.of(codecs.raw, Buffer.from('state'))
-  const head = { peer: anna!, root, machine: 'anna', atMs: 1, files: 0, bytes: 0, why: undefined, isWhole: true }
+  const head = {
+    peer: anna!,
+    root,
+    machine: 'anna',
+    atMs: 1,
+    files: 0,
+    bytes: 0,
+    why: undefined,
+    trouble: undefined,
+    isWhole: true,
+  }
   await records.tell('id', head)
   assert.deepEqual(await records.heads('id'), [head])
   author = eve

@@ -50,6 +50,9 @@ export const registerVersions: Register = (folder) => {
     action: onPeer(async ({ peer, output, signal }, [name = '', file = '']) => {
       const purged = await peer.folders.purge(name, file, { signal })
       await output.result(purged, `${purged.file}  ${count(purged.versions, 'version')} purged`)
+      output.say(
+        'each machine drops them at its next collection, and files that it had moved aside after ten minutes to a week',
+      )
     }),
   })
 }
@@ -60,10 +63,14 @@ const registerRestore: Register = (folder) =>
     args: '<name> [file]',
     summary: 'bring back what a folder, or something in it, was at a time; what is there now becomes a version',
     flags: [
-      ['--at <time>', `${when}; without it: what a file was before its last change`],
+      [
+        '--at <time>',
+        `${when}; without it: what a file was before its last change, or the folder before its last deletions`,
+      ],
       ['-o, --output <path>', 'write it there, and change nothing in the folder'],
     ],
     examples: [
+      "potluck folder restore photos     right after 'rm -rf' by mistake",
       'potluck folder restore photos --at 10m',
       'potluck folder restore photos 2026/beach.jpg',
       'potluck folder restore photos 2026 --at 2026-12-24 -o /tmp/as-it-was',
@@ -76,6 +83,7 @@ const registerRestore: Register = (folder) =>
       const target = output === undefined ? undefined : resolve(output)
       const restored = await peer.folders.restore(name, atMs, { file, output: target, signal })
       await out.result(restored, `${restored.path}  ${count(restored.files, 'file')} as of ${shownTime(atMs)}`)
+      if (restored.note) out.say(restored.note)
     },
   })
 
@@ -91,9 +99,40 @@ function timeOf(text: string): number {
 }
 
 async function beforeLast(peer: Peer, name: string, file: string | undefined, signal: AbortSignal): Promise<number> {
-  if (file === undefined) throw new NodeError('REQUEST_INVALID', 'say what time to go back to: --at 10m')
+  const [status] = await Array.fromAsync(peer.folders.status(name, { signal }))
+  if (file === undefined) {
+    const atMs = await beforeDeletions(peer, name, signal)
+    // The folder itself may have gone before anything in it was missed.
+    if (atMs !== undefined || status?.state === 'paused') return atMs ?? systemClock.nowMs()
+    throw new NodeError('REQUEST_INVALID', 'the last change was no deletion; say what time to go back to: --at 10m')
+  }
+  if (status?.conflicts.some((conflict) => conflict.file === file))
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `'${file}' was changed on several machines at once: choose one with 'potluck folder settle', or go back further with --at`,
+    )
   for await (const { at } of peer.folders.versions(name, file, { most: 1, signal })) return Date.parse(at) - 1
   throw new NodeError('REQUEST_INVALID', `nothing has happened to '${file}'`)
+}
+
+/** Deletions with no longer pause between them are taken for one mistake. */
+const togetherMs = 10_000
+
+/** Undefined unless the last that happened to a folder were deletions. */
+async function beforeDeletions(peer: Peer, name: string, signal: AbortSignal): Promise<number | undefined> {
+  for (let most = 1_000; ; most *= 10) {
+    let firstMs: number | undefined
+    let seen = 0
+    for await (const { at, change } of peer.folders.versions(name, undefined, { most, signal })) {
+      const atMs = Date.parse(at)
+      // As early as may be: folders without files are in no list of changes.
+      if (change !== 'deleted' || (firstMs ?? atMs) - atMs > togetherMs)
+        return firstMs && Math.min(firstMs - 1, Math.max(atMs, firstMs - togetherMs))
+      firstMs = atMs
+      seen++
+    }
+    if (seen < most) return firstMs && firstMs - 1
+  }
 }
 
 export function line({ at, machine, change, path, size }: FolderChange): string {

@@ -50,6 +50,10 @@ export const registerPins: Register = (parent) => {
       }
     }),
   })
+  registerKept(pin)
+}
+
+const registerKept: Register = (pin) => {
   define(pin, {
     name: 'restore',
     args: '<ref...>',

@@ -161,6 +161,10 @@ export class Disk implements FolderDisk {
     for (const path of busy) this.#busy.add(path)
   }
 
+  wasRemoved(): Promise<boolean> {
+    return this.#root.wasRemoved()
+  }
+
   forget(): Promise<void> {
     return this.#memory.clear()
   }

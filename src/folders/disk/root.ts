@@ -1,7 +1,7 @@
 // The folder's own root on this disk. Whether it is the one that was opened decides over all that is in it: where a disk is not
 // mounted everything is missing, and nothing has been deleted.
 
-import { join, sep } from 'node:path'
+import { dirname, join, sep } from 'node:path'
 import { pathIn } from '../../files/names.ts'
 import { FoldersError } from '../errors.ts'
 import type { Memory } from './known.ts'
@@ -9,6 +9,8 @@ import type { Seen, UserFiles } from './user-files.ts'
 
 /** What is looked for where another disk seems to be. */
 const lookedFor = 1_000
+
+const undoing = "If it was deleted by mistake, 'potluck folder restore' brings it back"
 
 export class Root {
   /** Absolute, and no link. */
@@ -34,13 +36,13 @@ export class Root {
     const now = await this.#files.look(this.path)
     if (now?.kind !== 'folder') {
       this.isAway('')
-      throw new FoldersError('FOLDER_PAUSED', `'${this.path}' is not there; is its disk connected?`)
+      throw new FoldersError('FOLDER_PAUSED', `'${this.path}' is not there; is its disk connected? ${undoing}`)
     }
     const { opening } = this.#memory
     if (!(await this.isSame('', opening, now)))
       throw new FoldersError(
         'FOLDER_PAUSED',
-        `'${this.path}' is not the folder that was opened, and has nothing of it; connect its disk, or close the folder and open it again to have all files written there`,
+        `'${this.path}' is not the folder that was opened, and has nothing of it; connect its disk, or close the folder and open it again to have all files written there. ${undoing}`,
       )
     if (opening?.device !== now.device || opening.mark !== now.mark)
       await this.#memory.write([{ opening: { device: now.device, mark: now.mark } }])
@@ -57,6 +59,16 @@ export class Root {
     if (!(await this.#hasKnown(path))) return false
     this.#sure.add(path)
     return true
+  }
+
+  /** True if it is gone, or an empty folder is in its place, though the disk on which it was is there. */
+  async wasRemoved(): Promise<boolean> {
+    const { opening } = this.#memory
+    const now = await this.#files.look(this.path)
+    if (now && (now.kind !== 'folder' || (await this.isSame('', opening, now)))) return false
+    const above = await this.#files.look(dirname(this.path))
+    if (!above || above.device !== opening?.device) return false
+    return !now || (now.device === above.device && (await this.#files.list(this.path)).names.length === 0)
   }
 
   /** A folder, or the disk in its place, is not there now: another one may come. */

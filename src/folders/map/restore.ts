@@ -32,8 +32,11 @@ export async function restoreState(
     const over = row.live.filter(isOver)
     if (missing.length + over.length === 0) return row
     changed += Math.max(...[missing, over].map((some) => some.filter(({ item }) => item.type !== 'folder').length))
-    let restored = endEntries(row, isOver, next(), nowMs)
-    for (const { item, isCopy } of missing) restored = addEntry(restored, { dot: next(), item, atMs: nowMs, isCopy })
+    // One write ends what is there and puts the other: that is a change, and no deletion.
+    const dot = next()
+    let restored = endEntries(row, isOver, dot, nowMs)
+    for (const [at, { item, isCopy }] of missing.entries())
+      restored = addEntry(restored, { dot: at === 0 ? dot : next(), item, atMs: nowMs, isCopy })
     return restored
   }
   const top = await changeBelow(deps, state.top, names, restore, ({ latestMs }) => latestMs > atMs)
