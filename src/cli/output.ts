@@ -107,6 +107,7 @@ export class Output {
       })
       return
     }
+    const line = visible(this.#line(progress, nowMs))
     if (!this.#bar) {
       const options = {
         // Without a total there is nothing that a bar could be a part of.
@@ -123,10 +124,10 @@ export class Output {
         linewrap: false,
         fps: 8,
       })
-      this.#bar.start(progress.total ?? 0, progress.done, { line: '' })
+      this.#bar.start(progress.total ?? 0, progress.done, { line })
     }
     if (progress.total !== undefined) this.#bar.setTotal(progress.total)
-    this.#bar.update(progress.done, { line: visible(this.#line(progress, nowMs)) })
+    this.#bar.update(progress.done, { line })
   }
 
   #line(progress: Progress, nowMs: number): string {

@@ -28,3 +28,17 @@ export interface Progress {
 export interface Reporting {
   onProgress?: ((progress: Progress) => void) | undefined
 }
+
+/** For work that fetches and writes at the same time: one figure that only grows, where two would take turns. */
+export function fetchingAndWriting(tell: Reporting['onProgress']): Reporting['onProgress'] {
+  if (!tell) return undefined
+  let fetching: Progress | undefined
+  let [done, total] = [0, 0]
+  return (progress) => {
+    if (progress.phase === 'fetching') fetching = progress
+    else if (progress.phase !== 'writing') return tell(progress)
+    done = Math.max(done, progress.done)
+    total = Math.max(total, progress.total ?? 0)
+    tell({ ...(fetching ?? progress), done, total: total === 0 ? undefined : Math.max(total, done) })
+  }
+}

@@ -24,6 +24,7 @@ import { sleep } from '../base/clock.ts'
 import { Scope } from '../base/scope.ts'
 import { runWorkers } from '../base/worker.ts'
 import type { PeerId } from '../core/peer.ts'
+import { fetchingAndWriting } from '../core/progress.ts'
 import { lastName } from '../core/ref.ts'
 import { times } from '../core/times.ts'
 import { exportCar } from '../files/car.ts'
@@ -167,7 +168,8 @@ export class LocalPeer implements Peer {
     })
   }
 
-  get(ref: string, options: GetOptions = {}): Promise<Got> {
+  get(ref: string, given: GetOptions = {}): Promise<Got> {
+    const options = { ...given, onProgress: fetchingAndWriting(given.onProgress) }
     const deps = { ...this.#deps, table: this.#deps.store.table('written') }
     return this.reading.run(ref, 'get', options, async (content, resolved, signal) => {
       const folders = options.preserveMode || options.preserveMtime ? this.#online?.folders : undefined

@@ -45,15 +45,20 @@ const registerGet: Register = (parent) =>
         output.say(`${path}  ${formatSize(size)}`)
         return
       }
-      const got = await peer.get(ref, {
-        output: resolve(path),
-        overwrite: flags.overwrite === true,
-        ...(flags.delete === true && { delete: true }),
-        preserveMode: flags.preserveMode === true,
-        preserveMtime: flags.preserveMtime === true,
-        signal,
-        onProgress: output.progress,
-      })
+      const got = await peer
+        .get(ref, {
+          output: resolve(path),
+          overwrite: flags.overwrite === true,
+          ...(flags.delete === true && { delete: true }),
+          preserveMode: flags.preserveMode === true,
+          preserveMtime: flags.preserveMtime === true,
+          signal,
+          onProgress: output.progress,
+        })
+        .finally(() => {
+          if (signal.aborted && process.stderr.isTTY)
+            output.say('what has come stays: the same command goes on from there')
+        })
       const sources = Object.keys(got.sources).length
       const from = sources === 0 ? 'all of it was here' : `from ${sources} ${sources === 1 ? 'peer' : 'peers'}`
       const rate = got.seconds > 0 ? `, ${formatSize(got.size / got.seconds)}/s` : ''
