@@ -44,7 +44,7 @@ import { type Opening, openingOf } from './links/opening.ts'
 import { Live, looksAt } from './live.ts'
 import type { MachineNames } from './machines.ts'
 import { forgetMember, memberInfos, requireMember } from './membership.ts'
-import { peerNames, requireUnnamed } from './names.ts'
+import { peerNames } from './names.ts'
 import type { Online, OnlineDeps } from './online.ts'
 import { Operations } from './operations.ts'
 import { Overview } from './overview/overview.ts'
@@ -58,7 +58,6 @@ import {
   pinContent,
   pinStatus,
   requireWish,
-  unpinContent,
   waitForCopies,
   wishes,
 } from './pins.ts'
@@ -113,7 +112,7 @@ export class LocalPeer implements Peer {
     const pins = (options: Abortable) => listPins(this.#pinning, options)
     const settings = { config: () => this.#config, online: () => this.#online }
     this.overview = new Overview({ ...deps, ...settings, operations: this.#operations, pins })
-    const trash = { pinning: () => this.#pinning, folders: () => this.#online?.folders?.ended }
+    const trash = { pinning: () => this.#pinning, online: () => this.#online }
     this.#trash = peerTrash({ ...trash, operations: this.#operations, reading: this.reading })
     this.#startedMs = deps.clock.monotonicMs()
     this.page = new PageLinks(deps)
@@ -219,13 +218,7 @@ export class LocalPeer implements Peer {
     })
   }
 
-  readonly pinRemove: Peer['pinRemove'] = (ref, { now, force, ...options } = {}) =>
-    this.reading.run(ref, 'pin rm', options, async (content, resolved, signal) => {
-      const cid = await rootOf(content, resolved, signal)
-      if (!force && this.#online) await requireUnnamed(this.#online.components, cid, { signal })
-      return await unpinContent(this.#pinning, cid, { now, signal })
-    })
-
+  readonly pinRemove: Peer['pinRemove'] = (ref, options) => this.#trash.pinRemove(ref, options)
   readonly pinRestore: Peer['pinRestore'] = (ref, options) => this.#trash.pinRestore(ref, options)
   readonly pinList: Peer['pinList'] = (options) => this.#trash.pinList(options)
 

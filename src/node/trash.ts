@@ -1,26 +1,40 @@
 // The trash as people see it: pins that were removed and folders that were ended, in one list, and brought back by one command. What
 // members keep for such a folder is a part of it, and is not listed by itself.
+
 import type { Peer } from '../api/operations.ts'
 import type { PinInfo } from '../api/pins.ts'
 import { shellWord } from '../base/shell-word.ts'
 import { times } from '../core/times.ts'
-import type { EndedFolders } from '../folders/ended.ts'
 import type { Ended } from '../folders/records.ts'
 import { rootOf } from './content.ts'
+import { requireUnnamed } from './names.ts'
+import type { Online } from './online.ts'
 import type { Operations } from './operations.ts'
-import { keptByNobody, listPins, type PinningDeps, restorePin } from './pins.ts'
+import { keptByNobody, listPins, type PinningDeps, restorePin, unpinContent } from './pins.ts'
 import type { Reading } from './reading.ts'
 
 export interface TrashDeps {
   operations: Operations
   reading: Reading
   pinning: () => PinningDeps
-  /** Undefined where there are no folders. */
-  folders: () => EndedFolders | undefined
+  online: () => Online | undefined
 }
 
-export function peerTrash({ operations, reading, pinning, folders }: TrashDeps): Pick<Peer, 'pinList' | 'pinRestore'> {
+export function peerTrash({
+  operations,
+  reading,
+  pinning,
+  online,
+}: TrashDeps): Pick<Peer, 'pinRemove' | 'pinList' | 'pinRestore'> {
+  const folders = () => online()?.folders?.ended
   return {
+    pinRemove: (ref, { now, force, ...options } = {}) =>
+      reading.run(ref, 'pin rm', options, async (content, resolved, signal) => {
+        const cid = await rootOf(content, resolved, signal)
+        const components = online()?.components
+        if (!force && components) await requireUnnamed(components, cid, { signal })
+        return await unpinContent(pinning(), cid, { now, signal })
+      }),
     pinList: ({ removed, ...options } = {}) =>
       operations.stream(options, async function* (signal) {
         const ended = (removed && (await folders()?.list({ signal }))) || []
