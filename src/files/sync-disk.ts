@@ -7,18 +7,19 @@ import { times } from '../core/times.ts'
 /** For each line with a path, a letter that says whether it went well. It ends with its input, and so with this process. */
 const script = 'while IFS= read -r path; do if sync -f -- "$path"; then printf y; else printf n; fi; done'
 
-let shell: Shell | undefined
+/** By the number of a disk: a slow one holds up no other. */
+const shells = new Map<number, Shell>()
 
 /** True if all that was written to the file system of a folder is on the disk; false where that cannot be done so. The path is absolute. */
-export async function syncDisk(folder: string): Promise<boolean> {
+export async function syncDisk(folder: string, disk: number): Promise<boolean> {
   if (process.platform !== 'linux' || folder.includes('\n')) return false
   try {
-    if (!shell?.isOpen) shell = new Shell()
+    if (!shells.get(disk)?.isOpen) shells.set(disk, new Shell())
   } catch {
     // No more processes, or open files.
     return false
   }
-  return await shell.sync(folder)
+  return await shells.get(disk)!.sync(folder)
 }
 
 class Shell {

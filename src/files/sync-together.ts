@@ -24,7 +24,7 @@ export async function syncTogether(files: readonly Written[]): Promise<void> {
     const folders = [...new Set(files.map(({ at }) => dirname(at)))].map((folder) => resolve(folder))
     const found = await Promise.all(folders.map(describe))
     const disks = new Map(folders.map((folder, at) => [found[at]?.dev, folder]))
-    if ((await Promise.all(Array.from(disks.values(), syncDisk))).every(Boolean)) return
+    if ((await Promise.all(Array.from(disks, ([disk = 0, folder]) => syncDisk(folder, disk)))).every(Boolean)) return
   }
   await using lanes = new Lanes(limits.filesInFlightMax, {})
   for (const file of files)

@@ -11,7 +11,7 @@ test('it says yes only where it was done', async (context) => {
   const [odd, lines] = [join(top, ' "$(exit)" \\ é* '), join(top, 'two\nlines')]
   for (const path of [odd, lines]) await mkdir(path)
   const can = process.platform === 'linux'
-  const answers = await Promise.all([odd, join(top, 'missing'), lines, top].map(syncDisk))
+  const answers = await Promise.all([odd, join(top, 'missing'), lines, top].map((path) => syncDisk(path, 1)))
   assert.deepEqual(answers, [can, false, false, can])
-  assert.equal(await syncDisk(top), can)
+  assert.equal(await syncDisk(top, 1), can)
 })
