@@ -279,6 +279,8 @@ export interface FetchReport {
 }
 
 export interface DagOptions extends Using {
+  /** Does not wait for blocks of which all suppliers have said that they lack them, or have sent something else. */
+  skipsLacking?: boolean | undefined
   /** What was added by reference is copied into the store: it shall outlive that file. */
   copiesReferences?: boolean | undefined
   /** Is shown raw blocks as they pass, with the very CID that was asked for. Their memory may be used again afterwards. */

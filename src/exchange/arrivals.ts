@@ -5,7 +5,14 @@ import { nameOf } from './wants.ts'
 
 export type Listener = (block: Block) => void
 
+export interface Awaiting {
+  isKept?: boolean | undefined
+  /** Called, once, if nobody who is asked now has it. */
+  onLacking?: (() => void) | undefined
+}
+
 interface Waiting {
+  impatient: (() => void)[]
   listeners: Listener[]
   isKept: boolean
 }
@@ -13,16 +20,21 @@ interface Waiting {
 export class Arrivals {
   readonly #waiting = new Map<string, Waiting>()
 
-  add(cid: CID, listener: Listener, { isKept }: { isKept: boolean }): void {
+  add(cid: CID, listener: Listener, { isKept = true, onLacking }: Awaiting): void {
     const name = nameOf(cid)
-    const waiting = this.#waiting.get(name) ?? { listeners: [], isKept: false }
+    const waiting = this.#waiting.get(name) ?? { impatient: [], listeners: [], isKept: false }
     waiting.listeners.push(listener)
+    if (onLacking) waiting.impatient.push(onLacking)
     waiting.isKept ||= isKept
     this.#waiting.set(name, waiting)
   }
 
   isKept(cid: CID): boolean {
     return this.#waiting.get(nameOf(cid))?.isKept ?? false
+  }
+
+  lacking(cid: CID): void {
+    for (const tell of this.#waiting.get(nameOf(cid))?.impatient.splice(0) ?? []) tell()
   }
 
   tell(block: Block): void {

@@ -4,7 +4,7 @@ import type { CID } from 'multiformats/cid'
 import { type Block, codecs, requireKnownHash } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { BlockStore, BlockWriter, DagOptions, LinksOf } from '../core/ports.ts'
-import type { Listener } from './arrivals.ts'
+import type { Awaiting, Listener } from './arrivals.ts'
 import { Frontier } from './frontier.ts'
 import { blockFromHere } from './local.ts'
 import type { Tally } from './tally.ts'
@@ -14,7 +14,7 @@ export interface DagsDeps {
   writer: BlockWriter
   linksOf: LinksOf
   tally: Tally
-  want(cid: CID, onArrival: Listener): void
+  want(cid: CID, onArrival: Listener, how: Awaiting): void
   /** The same promise, unless the fetch fails before. */
   until(promise: Promise<void>): Promise<void>
 }
@@ -31,10 +31,17 @@ export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: 
     if (roots.length === 1 && cid === roots[0]) tally.begin(block)
     frontier.expand(block.lasting())
   }
-  const arrived = (cid: CID) => (block: Block) => {
-    open--
-    take(cid, block)
-    if (open === 0 || cid.code !== codecs.raw || open === limits.fetchFrontierMax / 2) moved.resolve()
+  const want = (cid: CID) => {
+    let isOver = false
+    const end = (block?: Block) => {
+      if (isOver) return
+      isOver = true
+      open--
+      if (block) take(cid, block)
+      if (open === 0 || cid.code !== codecs.raw || open === limits.fetchFrontierMax / 2) moved.resolve()
+    }
+    open++
+    deps.want(cid, end, { isKept, onLacking: options.skipsLacking ? end : undefined })
   }
   const isCopied = (cid: CID) => options.copiesReferences === true && store.isReference?.(cid) === true
   const readHere = async (cid: CID) => {
@@ -53,10 +60,7 @@ export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: 
       const needsBytes = cid.code !== codecs.raw || rereads || onLeaf !== undefined
       if ((isListed && !needsBytes) || ((isListed || store.has(cid)) && (await readHere(cid))))
         tally.wasHere(store.sizeOf(cid) ?? 0)
-      else {
-        open++
-        deps.want(cid, arrived(cid))
-      }
+      else want(cid)
     }
     if (open === 0) break
     await deps.until(moved.promise)

@@ -23,7 +23,7 @@ import type {
 } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { formatTime } from '../core/units.ts'
-import { Arrivals, type Listener } from './arrivals.ts'
+import { Arrivals, type Awaiting, type Listener } from './arrivals.ts'
 import { ExchangeError } from './errors.ts'
 import { fetchDags } from './fetch-dags.ts'
 import { hopeless, waiting } from './hopeless.ts'
@@ -124,9 +124,8 @@ export class Session implements FetchSession {
   }
 
   bringAll(roots: readonly CID[], options: DagOptions = {}): Promise<void> {
-    const { signal, isKept } = options
-    const want = (cid: CID, onArrival: Listener) => this.#want(cid, onArrival, { isKept })
-    const until = (promise: Promise<void>) => this.#until(promise, signal)
+    const want = this.#want.bind(this)
+    const until = (promise: Promise<void>) => this.#until(promise, options.signal)
     return fetchDags({ ...this.#deps, tally: this.#tally, want, until }, roots, options)
   }
 
@@ -157,9 +156,9 @@ export class Session implements FetchSession {
     }
   }
 
-  #want(cid: CID, onArrival: Listener, { urgent = false, isKept = true }: Using & { urgent?: boolean } = {}): void {
-    this.#arrivals.add(cid, onArrival, { isKept })
-    this.#wants.add(cid, { urgent })
+  #want(cid: CID, onArrival: Listener, how: Awaiting & { urgent?: boolean }): void {
+    this.#arrivals.add(cid, onArrival, how)
+    this.#wants.add(cid, how)
     if (!this.#searching) {
       this.#silence.end()
       this.#searching = this.#search()
@@ -228,6 +227,7 @@ export class Session implements FetchSession {
     if (!bytes) {
       line.lacks = true
       this.#wants.missing(peer, cid)
+      if (this.#wants.isLackedBy(this.#lines.keys(), cid)) this.#arrivals.lacking(cid)
       this.#providers.dialMore()
       this.#dispatch()
       return
@@ -238,6 +238,7 @@ export class Session implements FetchSession {
     } catch (error) {
       this.#silence.wasNoise(peer)
       this.#wants.wrong(peer, cid, sentenceOf(error))
+      if (this.#wants.isLackedBy(this.#lines.keys(), cid)) this.#arrivals.lacking(cid)
       this.#drop(line, sentenceOf(error))
       return
     }

@@ -158,6 +158,11 @@ export class Wants {
     return undefined
   }
 
+  isLackedBy(peers: IteratorObject<PeerId>, cid: CID): boolean {
+    const want = this.get(cid)
+    return peers.every((peer) => lacks(want, peer))
+  }
+
   #hand(name: string, peer: PeerId): CID {
     const want = this.#wants.get(name)!
     this.#waiting.delete(name)

@@ -1,11 +1,15 @@
 // Files of one raw block, asked for in groups while the folders are gone through. One by one each would wait for a round trip, and
-// cost more in promises than in bytes. Groups are as large as their links say; a block that is not what its link says is let go and
-// asked for by itself, so that a DAG that lies cannot fill the memory.
+// cost more in promises than in bytes. Groups are as large as their links say.
+//
+// Some files come last, through the store: those that nobody has now, which would hold up all others; those that are larger than their
+// links say, which would fill the memory; and those with the bytes of another, which would be fetched again and again.
+
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import { Block, codecs } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { BlockReader, LinksOf } from '../core/ports.ts'
+import { Seen } from './dag.ts'
 import type { Link } from './dag-pb.ts'
 import { Lanes } from './lanes.ts'
 import { linksOf } from './links.ts'
@@ -45,6 +49,10 @@ export const linksBesidesPieces: LinksOf = (block) => {
 export class LeafGroups implements AsyncDisposable {
   readonly #deps: LeafGroupsDeps
   readonly #lanes: Lanes
+  readonly #seen = new Seen()
+  readonly #last: LeafFile[] = []
+  readonly #over = new AbortController()
+  #bringing: Promise<unknown> = Promise.resolve()
   #files: LeafFile[] = []
   #bytes = 0
 
@@ -68,13 +76,26 @@ export class LeafGroups implements AsyncDisposable {
     if (files.length > 0) await this.#lanes.start(async () => await this.#bring(await this.#missing(files)))
   }
 
-  /** Resolves when all that were sent have been written. */
-  idle(): Promise<void> {
-    return this.#lanes.idle()
+  /** Resolves when all that were sent have been written. Throws for one that cannot be had, after all others. */
+  async end(): Promise<void> {
+    const { reader, write } = this.#deps
+    const { signal } = this.#lanes
+    await this.#lanes.idle()
+    let failure: unknown
+    for (const file of this.#last) {
+      const block = await reader.get(file.cid, { signal }).catch((error: unknown) => {
+        signal.throwIfAborted()
+        failure ??= error
+      })
+      if (block) await write(file, block)
+    }
+    if (failure) throw failure
   }
 
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.#lanes[Symbol.asyncDispose]()
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#lanes[Symbol.asyncDispose]()
+    this.#over.abort()
+    await this.#bringing
   }
 
   async #missing(files: LeafFile[]): Promise<LeafFile[]> {
@@ -89,18 +110,28 @@ export class LeafGroups implements AsyncDisposable {
   async #bring(files: LeafFile[]): Promise<void> {
     const { reader, isKept, write } = this.#deps
     const { signal } = this.#lanes
-    const sizes = new Map(files.map(({ cid, sizeBytes }) => [cid, sizeBytes]))
+    const mayWait = this.#last.length < limits.fetchFrontierMax
+    const asked = mayWait ? files.filter(({ cid }) => this.#seen.add(cid)) : files
+    const sizes = new Map(asked.map(({ cid, sizeBytes }) => [cid, sizeBytes]))
     const blocks = new Map<CID, Block>()
     const onLeaf = (cid: CID, { bytes, memory }: Block) => {
       // The same bytes may have been asked for under another codec.
       if (bytes.byteLength <= sizes.get(cid)!) blocks.set(cid, Block.known(cid, bytes, memory).lasting())
     }
     try {
-      await reader.bringAll?.([...sizes.keys()], { signal, isKept, onLeaf })
+      await reader.bringAll?.([...sizes.keys()], { signal, isKept, onLeaf, skipsLacking: mayWait })
     } finally {
       // What has come need not come again, whatever became of the rest.
       for (const file of files) if (blocks.has(file.cid)) await write(file, blocks.get(file.cid)!)
     }
-    for (const file of files) if (!blocks.has(file.cid)) await write(file, await reader.get(file.cid, { signal }))
+    const rest = files.filter(({ cid }) => !blocks.has(cid))
+    if (!mayWait) for (const file of rest) await write(file, await reader.get(file.cid, { signal }))
+    else if (rest.length > 0) {
+      this.#last.push(...rest)
+      const cids = rest.map(({ cid }) => cid)
+      // Whoever reads them hears what went wrong.
+      const bringing = reader.bringAll?.(cids, { signal: this.#over.signal }).catch(() => {})
+      this.#bringing = Promise.all([this.#bringing, bringing])
+    }
   }
 }

@@ -12,21 +12,19 @@ import type { Block } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { BlockReader } from '../core/ports.ts'
 import type { Reporting } from '../core/progress.ts'
-import { hasContent, requireReplaceable } from './already-there.ts'
+import { foldsNames, hasContent, placeLink, requireReplaceable } from './already-there.ts'
 import {
   type Attributes,
   describe,
   makeFolder,
   makeFolders,
-  makeLink,
   markAt,
   moveNew,
-  readLink,
   remove,
   rename,
   setAttributes,
 } from './disk.ts'
-import { diskError, FilesError } from './errors.ts'
+import { FilesError } from './errors.ts'
 import { fillFrom } from './fill.ts'
 import { Lanes } from './lanes.ts'
 import { isGrouped, type LeafFile, LeafGroups } from './leaf-groups.ts'
@@ -37,7 +35,7 @@ import type { PlacedFiles, Place as PlaceOnDisk } from './placed.ts'
 import { fileOf, type Leaf } from './read.ts'
 import { Slots } from './slots.ts'
 import { SmallFiles } from './small-files.ts'
-import { fillWhole, removeLeftovers, temporaryPath, type WholeOptions, writeWhole } from './temporary.ts'
+import { fillWhole, removeLeftovers, type WholeOptions } from './temporary.ts'
 import { attributesOf, type UnixfsNode, unixfsOf } from './unixfs.ts'
 import { type HalfWritten, halfKey, type PiecesOfFile, type WholeFiles, type WrittenPieces } from './written-pieces.ts'
 
@@ -119,6 +117,8 @@ class Writing implements AsyncDisposable {
   #totalBytes: number | undefined
   /** Of folders: what is written into one changes its time. */
   readonly #late: { path: string; attributes: Attributes }[] = []
+  /** Files that take the place of others; undefined where they need not wait, or no longer. */
+  #replacing: { cid: CID; path: string }[] | undefined
   #target = ''
   #sizeBytes = 0
   #files = 0
@@ -138,6 +138,7 @@ class Writing implements AsyncDisposable {
     this.#lanes = lanes
     this.#options = options
     this.#whole = whole
+    this.#replacing = pieces && options.overwrite ? [] : undefined
     const isThere = (file: LeafFile) => this.#keeps(file)
     const write = (file: LeafFile, block: Block) => this.#file(block, file.path, file)
     this.#groups = new LeafGroups({ reader, isKept: !pieces, isThere, write }, lanes)
@@ -165,7 +166,8 @@ class Writing implements AsyncDisposable {
       await this.#entry(root, node, path, { fresh: false })
     }
     await this.#fillFolders()
-    await this.#groups.idle()
+    await this.#groups.end()
+    await this.#replace()
     await this.#small.place()
     for (const { path, target } of this.#symlinks) await this.#symlink(path, target)
     // Those above come first, and one that nobody may enter would hide what is in it.
@@ -186,6 +188,18 @@ class Writing implements AsyncDisposable {
         if (this.#folders.length === 0) return
       }
     }
+  }
+
+  /** Last, and from the store: a file that is replaced may be the only place of bytes that another one needs, as when photos get new numbers. */
+  async #replace(): Promise<void> {
+    const { signal } = this.#lanes
+    const files = this.#replacing ?? []
+    const cids = files.map(({ cid }) => cid)
+    this.#replacing = undefined
+    await this.#reader.bringAll?.(cids, { signal })
+    for (const { cid, path } of files)
+      await this.#lanes.start(async () => this.#file(await this.#reader.get(cid, { signal }), path, { fresh: false }))
+    await this.#lanes.idle()
   }
 
   /** Makes a folder inside the target; true if it is new. Every folder above it has been through this. */
@@ -225,7 +239,8 @@ class Writing implements AsyncDisposable {
       if (names.has(name))
         throw new FilesError('DAG_INVALID', `folder ${directory.cid} has two entries ${JSON.stringify(name)}`)
       const alike = foldedName(name)
-      if (folded.has(alike) && (await this.#foldsNames(path)))
+      if (folded.has(alike)) this.#folds ??= await foldsNames(path, this.#random)
+      if (folded.has(alike) && this.#folds)
         throw new FilesError('NAME_INVALID', `'${join(path, name)}' and another file would be one file on this disk`)
       names.add(name)
       folded.add(alike)
@@ -237,19 +252,6 @@ class Writing implements AsyncDisposable {
         })
       else if (this.#groups.add(entry)) await this.#groups.send()
     }
-  }
-
-  /** True if the disk takes names for one that differ in case, or in how an accent is written. Tried once, when it matters. */
-  async #foldsNames(folder: string): Promise<boolean> {
-    if (this.#folds === undefined) {
-      const probe = temporaryPath(join(folder, '\u00c9'), this.#random)
-      await writeWhole({ random: this.#random }, probe, [])
-      const twins = ['\u00e9', 'E\u0301'].map((letter) => probe.replace('\u00c9', letter))
-      const found = await Promise.all(twins.map(describe))
-      await remove(probe)
-      this.#folds = found.some((stats) => stats !== undefined)
-    }
-    return this.#folds
   }
 
   async #entry(block: Block, node: UnixfsNode, path: string, place: Place): Promise<void> {
@@ -283,6 +285,9 @@ class Writing implements AsyncDisposable {
         await setAttributes(path, attributes)
         this.#kept++
         this.#done(sizeBytes, path)
+      } else if (!place.fresh && this.#replacing && (await describe(path))) {
+        this.#replacing.push({ cid: root.cid, path })
+        return
       } else if (links.length === 0) {
         const onPlaced = (place: PlaceOnDisk | undefined) => {
           if (place) this.#options.placed?.add(place)
@@ -354,10 +359,15 @@ class Writing implements AsyncDisposable {
     )
   }
 
+  /** True for one that need not be fetched now. */
   async #keeps(file: LeafFile): Promise<boolean> {
-    if (!(await hasContent(this.#reader, file, await describe(file.path), this.#lanes))) return false
+    const stats = await describe(file.path)
+    if (!(await hasContent(this.#reader, file, stats, this.#lanes))) {
+      if (stats) this.#replacing?.push(file)
+      return stats !== undefined && this.#replacing !== undefined
+    }
     await setAttributes(file.path, await this.#attributesOf(undefined, file.path))
-    if (this.#pieces?.sizeOf(file.cid) === undefined) this.#whole?.add(file)
+    if (this.#pieces?.pathOf(file.cid) !== file.path) this.#whole?.add(file)
     this.#kept++
     this.#files++
     this.#done(file.sizeBytes, file.path)
@@ -366,18 +376,8 @@ class Writing implements AsyncDisposable {
 
   async #symlink(path: string, target: Uint8Array): Promise<void> {
     this.#lanes.signal.throwIfAborted()
-    if (target.byteLength === 0 || target.includes(0))
-      throw new FilesError('DAG_INVALID', `the symbolic link '${path}' has a target that no link can have`)
-    const stats = await describe(path)
-    if (stats?.isSymbolicLink() && Buffer.compare(await readLink(path), target) === 0) this.#kept++
-    else {
-      if (stats && !stats.isDirectory()) await requireReplaceable(path, stats)
-      if (stats && (!this.#options.overwrite || stats.isDirectory()))
-        throw diskError(Object.assign(new Error(), { code: 'EEXIST' }), 'make the link', path)
-      if (stats) await remove(path)
-      await makeLink(target, path)
-      this.#notePlaced(path)
-    }
+    if (await placeLink(path, target, this.#options)) this.#notePlaced(path)
+    else this.#kept++
     this.#files++
   }
 

@@ -102,6 +102,10 @@ export class WrittenPieces implements Worker {
     return this.#placeOf(cid)?.length
   }
 
+  pathOf(cid: CID): string | undefined {
+    return this.#placeOf(cid)?.path
+  }
+
   /** Undefined if it is not where it was written. */
   async read(cid: CID): Promise<Block | undefined> {
     const place = this.#placeOf(cid)
@@ -141,7 +145,7 @@ export class WrittenPieces implements Worker {
       const isLeft = !isWhole(note) && !underWay.has(note.path) && clock.nowMs() - note.wroteMs > times.trashMs
       if (isLeft && isTemporary(note.path)) await remove(note.path).catch(() => {})
       const isGone = isLeft || (looked.has(note) && (await isMissing(note)))
-      if (isGone || kept + note.pieces > limits.writtenPiecesMax) forgotten.push(note.key)
+      if (isGone || (isWhole(note) && kept + note.pieces > limits.writtenPiecesMax)) forgotten.push(note.key)
       else kept += note.pieces
     }
     if (forgotten.length > 0) await this.#forget(forgotten)

@@ -128,27 +128,30 @@ function offlineContent(store: BlockStore, lease: Lease): Content {
       throw new NodeError('NO_PEER', why, { cause: error })
     }
   }
+  const bringHere = async (roots: readonly CID[], { signal, linksOf }: DagOptions = {}) => {
+    await using writer = store.writer(lease)
+    // Every block is touched, so that the lease keeps it; leaves need not be read for that, unless they lie in a user's file. There
+    // they stay if the caller leaves any out: those are what it reads by itself.
+    const reader = {
+      get: async (cid: CID, options?: Abortable) => {
+        const isKept = writer.touch(cid)
+        const block = await get(cid, options)
+        if (!isKept) await writer.put(block, options)
+        return block
+      },
+      sizeOf: (cid: CID) => (writer.touch(cid) || linksOf ? store.sizeOf(cid) : undefined),
+    }
+    for (const root of roots) await measureDag(reader, root, { signal })
+    await writer.flush({ signal })
+  }
   return {
     get,
-    async bring(root, { signal, linksOf } = {}) {
-      await using writer = store.writer(lease)
-      // Every block is touched, so that the lease keeps it; leaves need not be read for that, unless they lie in a user's file. There
-      // they stay if the caller leaves any out: those are what it reads by itself.
-      const reader = {
-        get: async (cid: CID, options?: Abortable) => {
-          const isKept = writer.touch(cid)
-          const block = await get(cid, options)
-          if (!isKept) await writer.put(block, options)
-          return block
-        },
-        sizeOf: (cid: CID) => (writer.touch(cid) || linksOf ? store.sizeOf(cid) : undefined),
-      }
-      await measureDag(reader, root, { signal })
-      await writer.flush({ signal })
+    bring: (root, options) => bringHere([root], options),
+    async bringAll(roots, { isKept = true, onLeaf, signal } = {}) {
+      if (isKept) return await bringHere(roots, { signal })
+      for (const cid of roots) onLeaf?.(cid, await get(cid, { signal }))
     },
-    bringAhead(root, options) {
-      return this.bring(root, options)
-    },
+    bringAhead: (root, options) => bringHere([root], options),
     report: () => ({ blocks: 0, bytes: 0, sources: {} }),
     [Symbol.asyncDispose]: async () => {},
   }

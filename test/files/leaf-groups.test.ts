@@ -30,7 +30,7 @@ async function scene(context: TestContext, claimed = (sizeBytes: number) => size
       return blocks.get(cid)
     },
     async bringAll(cids, { isKept, onLeaf } = {}) {
-      assert.equal(isKept, false)
+      if (isKept !== false) return
       asked.together.push(...cids)
       for (const cid of cids) onLeaf?.(cid, await blocks.get(cid))
     },
