@@ -20,6 +20,8 @@ export interface Passing {
 export interface Using extends Abortable {
   /** False: whoever uses it puts its bytes into a file, and they need not be in the store as well. */
   isKept?: boolean | undefined
+  /** Does not wait for a block that all suppliers lack, or have sent wrong: `use` throws NO_PROVIDERS, and `bringAll` leaves it out. */
+  skipsLacking?: boolean | undefined
 }
 
 /** Anything that gives verified blocks: a store, or a fetch that looks further. */
@@ -279,8 +281,6 @@ export interface FetchReport {
 }
 
 export interface DagOptions extends Using {
-  /** Does not wait for blocks of which all suppliers have said that they lack them, or have sent something else. */
-  skipsLacking?: boolean | undefined
   /** What was added by reference is copied into the store: it shall outlive that file. */
   copiesReferences?: boolean | undefined
   /** Is shown raw blocks as they pass, with the very CID that was asked for. Their memory may be used again afterwards. */

@@ -104,18 +104,24 @@ export class Session implements FetchSession {
     return (await blockFromHere(this.#deps, cid, signal)) ?? (await this.#fetch(cid, signal))
   }
 
-  async use(cid: CID, work: (block: Block) => Promise<void>, { signal, isKept }: Using = {}): Promise<void> {
+  async use(cid: CID, work: (block: Block) => Promise<void>, options: Using = {}): Promise<void> {
+    const { signal, isKept, skipsLacking } = options
     requireKnownHash(cid)
     signal?.throwIfAborted()
     const here = await blockFromHere(this.#deps, cid, signal, { isKept })
     if (here) return await work(here)
-    const { promise, resolve } = Promise.withResolvers<void>()
+    const { promise, resolve, reject } = Promise.withResolvers<void>()
+    let isSkipped = false
+    const skip = () => {
+      isSkipped = true
+      reject(new ExchangeError('NO_PROVIDERS', `nobody who was asked has ${cid}`, { retryable: true }))
+    }
     const begin = (block: Block) => {
-      if (signal?.aborted) return
+      if (isSkipped || signal?.aborted) return
       block.memory?.hold()
       resolve(work(block).finally(() => block.memory?.letGo()))
     }
-    this.#want(cid, begin, { urgent: true, isKept })
+    this.#want(cid, begin, { urgent: true, isKept, onLacking: skipsLacking ? skip : undefined })
     await this.#until(promise, signal)
   }
 

@@ -36,9 +36,20 @@ export async function hasContent(
   }
 }
 
+/** Throws TARGET_EXISTS or SPECIAL_FILE unless a file may take the place of what is there. */
+export async function requireOverwritable(path: string, stats: Stats, { overwrite = false }): Promise<void> {
+  if (stats.isDirectory()) throw new FilesError('TARGET_EXISTS', `cannot write '${path}': a folder is in its place`)
+  await requireReplaceable(path, stats)
+  if (!overwrite)
+    throw new FilesError(
+      'TARGET_EXISTS',
+      `'${path}' is already there with other content; it is replaced only with --overwrite`,
+    )
+}
+
 // A device, a pipe or a socket is no content that another could replace: programs of the whole machine may depend on it. Nor is
 // a link to an open file of whoever looks, such as /dev/stdout.
-export async function requireReplaceable(path: string, stats: Stats): Promise<void> {
+async function requireReplaceable(path: string, stats: Stats): Promise<void> {
   const isOpenFile = stats.isSymbolicLink() && /^\/(proc|dev)\//.test(Buffer.from(await readLink(path)).toString())
   if ((stats.isFile() || stats.isSymbolicLink()) && !isOpenFile) return
   throw new FilesError(

@@ -19,10 +19,10 @@ export async function fillFrom(
   reader: BlockReader,
   root: CID,
   file: NewFile,
-  { onWritten, isKept, ...options }: FillOptions = {},
+  { onWritten, isKept, skipsLacking, ...options }: FillOptions = {},
 ): Promise<void> {
   const use = async (cid: CID, work: (block: Block) => Promise<void>) => {
-    if (reader.use) await reader.use(cid, work, { signal, isKept })
+    if (reader.use) await reader.use(cid, work, { signal, isKept, skipsLacking })
     else await work(await reader.get(cid, { signal }))
   }
   const write = async (leaf: Leaf) => {

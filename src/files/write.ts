@@ -12,7 +12,7 @@ import type { Block } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { BlockReader } from '../core/ports.ts'
 import type { Reporting } from '../core/progress.ts'
-import { foldsNames, hasContent, placeLink, requireReplaceable } from './already-there.ts'
+import { foldsNames, hasContent, placeLink, requireOverwritable } from './already-there.ts'
 import {
   type Attributes,
   describe,
@@ -25,19 +25,18 @@ import {
   setAttributes,
 } from './disk.ts'
 import { FilesError } from './errors.ts'
-import { fillFrom } from './fill.ts'
 import { Lanes } from './lanes.ts'
+import { writeLarge } from './large-file.ts'
 import { isGrouped, type LeafFile, LeafGroups } from './leaf-groups.ts'
 import { linksIn } from './list.ts'
 import { foldedName, pathIn, requireEntryName } from './names.ts'
-import type { NewFile } from './new-file.ts'
 import type { PlacedFiles, Place as PlaceOnDisk } from './placed.ts'
 import { fileOf, type Leaf } from './read.ts'
 import { Slots } from './slots.ts'
 import { SmallFiles } from './small-files.ts'
-import { fillWhole, removeLeftovers, type WholeOptions } from './temporary.ts'
+import { removeLeftovers, type WholeOptions } from './temporary.ts'
 import { attributesOf, type UnixfsNode, unixfsOf } from './unixfs.ts'
-import { type HalfWritten, halfKey, type PiecesOfFile, type WholeFiles, type WrittenPieces } from './written-pieces.ts'
+import { type HalfWritten, halfKey, type WholeFiles, type WrittenPieces } from './written-pieces.ts'
 
 export interface WriteOptions extends Abortable, Reporting {
   /** Replace files and links that are there with other content. Folders are never replaced, and extra files stay. */
@@ -89,7 +88,7 @@ export async function writeTo(deps: WriteDeps, cid: CID, targetPath: string, opt
   }
 }
 
-interface Folder {
+interface Entry {
   cid: CID
   path: string
 }
@@ -108,17 +107,19 @@ class Writing implements AsyncDisposable {
   readonly #whole: WholeFiles | undefined
   readonly #groups: LeafGroups
   /** Files that an earlier run has begun. */
-  readonly #begun: ReadonlyMap<string, HalfWritten>
+  #begun: ReadonlyMap<string, HalfWritten>
   readonly #lanes: Lanes
   readonly #options: WriteOptions
   readonly #bytesInFlight = new Slots(limits.fileBytesInFlightMax)
-  readonly #folders: Folder[] = []
+  readonly #folders: Entry[] = []
   readonly #symlinks: { path: string; target: Uint8Array }[] = []
   #totalBytes: number | undefined
   /** Of folders: what is written into one changes its time. */
   readonly #late: { path: string; attributes: Attributes }[] = []
   /** Files that take the place of others; undefined where they need not wait, or no longer. */
-  #replacing: { cid: CID; path: string }[] | undefined
+  #replacing: Entry[] | undefined
+  /** The same for large files of which nobody had a piece: they hold up no others. */
+  #lacking: Entry[] | undefined
   #target = ''
   #sizeBytes = 0
   #files = 0
@@ -138,6 +139,7 @@ class Writing implements AsyncDisposable {
     this.#lanes = lanes
     this.#options = options
     this.#whole = whole
+    this.#lacking = pieces && []
     this.#replacing = pieces && options.overwrite ? [] : undefined
     const isThere = (file: LeafFile) => this.#keeps(file)
     const write = (file: LeafFile, block: Block) => this.#file(block, file.path, file)
@@ -167,6 +169,7 @@ class Writing implements AsyncDisposable {
     }
     await this.#fillFolders()
     await this.#groups.end()
+    await this.#waitForLacking()
     await this.#replace()
     await this.#small.place()
     for (const { path, target } of this.#symlinks) await this.#symlink(path, target)
@@ -190,6 +193,13 @@ class Writing implements AsyncDisposable {
     }
   }
 
+  async #waitForLacking(): Promise<void> {
+    const files = this.#lacking ?? []
+    this.#lacking = undefined
+    if (files.length > 0) this.#begun = this.#pieces!.halfWritten()
+    await this.#writeAll(files)
+  }
+
   /** Last, and from the store: a file that is replaced may be the only place of bytes that another one needs, as when photos get new numbers. */
   async #replace(): Promise<void> {
     const { signal } = this.#lanes
@@ -197,6 +207,11 @@ class Writing implements AsyncDisposable {
     const cids = files.map(({ cid }) => cid)
     this.#replacing = undefined
     await this.#reader.bringAll?.(cids, { signal })
+    await this.#writeAll(files)
+  }
+
+  async #writeAll(files: Entry[]): Promise<void> {
+    const { signal } = this.#lanes
     for (const { cid, path } of files)
       await this.#lanes.start(async () => this.#file(await this.#reader.get(cid, { signal }), path, { fresh: false }))
     await this.#lanes.idle()
@@ -295,39 +310,32 @@ class Writing implements AsyncDisposable {
         }
         await this.#small.write({ path, bytes: data, ...attributes, ...put, onPlaced })
         this.#done(sizeBytes, path)
-      } else {
-        await this.#fillFile({ cid: root.cid, sizeBytes }, path, { ...attributes, ...put })
-      }
+      } else if (!(await this.#fillFile({ cid: root.cid, sizeBytes, path }, { ...attributes, ...put }))) return
       this.#files++
     } finally {
       giveBack?.()
     }
   }
 
-  async #fillFile(
-    { cid: root, sizeBytes }: { cid: CID; sizeBytes: number },
-    path: string,
-    options: WholeOptions,
-  ): Promise<void> {
-    const earlier = this.#begun.get(halfKey(root, path))
-    const begun = earlier && { path: earlier.path, sizeBytes }
-    let pieces: PiecesOfFile | undefined
-    const fill = async (file: NewFile) => {
-      pieces = this.#pieces?.begin({ root, path: file.temporary, target: path }, file.isBegun ? earlier : undefined)
-      const onWritten = (leaf: Leaf) => {
-        pieces?.wrote(leaf)
-        this.#done(leaf.length, path)
-      }
-      await fillFrom(this.#reader, root, file, { signal: this.#lanes.signal, isKept: !pieces, onWritten })
+  /** False if it is left for later. */
+  async #fillFile(file: Entry & { sizeBytes: number }, options: WholeOptions): Promise<boolean> {
+    const { cid, path } = file
+    const lacking = path === this.#target ? undefined : this.#lacking
+    let writtenBytes = 0
+    const onWritten = ({ length }: Leaf) => {
+      writtenBytes += length
+      this.#done(length, path)
     }
-    const staysAfter = (error: unknown) =>
-      pieces?.areAny === true && !['DISK_FULL', 'DAG_INVALID'].includes(codeOf(error) ?? '')
+    const deps = { reader: this.#reader, random: this.#random, pieces: this.#pieces }
+    const filling = { signal: this.#lanes.signal, skipsLacking: lacking !== undefined, onWritten }
     try {
-      await fillWhole({ random: this.#random }, path, fill, { ...options, begun, staysAfter })
-      await pieces?.placed()
+      await writeLarge(deps, { ...file, earlier: this.#begun.get(halfKey(cid, path)) }, options, filling)
+      return true
     } catch (error) {
-      await pieces?.end()
-      throw error
+      if (!lacking || lacking.length >= limits.fetchFrontierMax || codeOf(error) !== 'NO_PROVIDERS') throw error
+      lacking.push(file)
+      this.#sizeBytes -= writtenBytes
+      return false
     }
   }
 
@@ -350,13 +358,8 @@ class Writing implements AsyncDisposable {
     const stats = await describe(path)
     if (!stats) return false
     if (await hasContent(this.#reader, { cid: root, path, sizeBytes }, stats, this.#lanes)) return true
-    if (stats.isDirectory()) throw new FilesError('TARGET_EXISTS', `cannot write '${path}': a folder is in its place`)
-    await requireReplaceable(path, stats)
-    if (this.#options.overwrite) return false
-    throw new FilesError(
-      'TARGET_EXISTS',
-      `'${path}' is already there with other content; it is replaced only with --overwrite`,
-    )
+    await requireOverwritable(path, stats, this.#options)
+    return false
   }
 
   /** True for one that need not be fetched now. */

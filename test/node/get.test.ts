@@ -1,13 +1,16 @@
 // What `get` writes lies in people's files alone. That must cost nobody a file: not when files trade places, not when some have rotted
 // at their source, and not by fetching the same bytes again and again.
+
 import assert from 'node:assert/strict'
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { mkdir, mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { limits } from '../../src/core/limits.ts'
 import { Home } from '../../src/node/home.ts'
 import { openPeer } from '../../src/node/open.ts'
+import { until } from '../twins/until.ts'
 
 const directory = await mkdtemp(join(tmpdir(), 'potluck-get-'))
 const flags = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
@@ -59,4 +62,18 @@ test('the bytes of many equal files come twice at most', async () => {
   const got = await peer.get(await added('twins', Array(60).fill(Buffer.alloc(1_000_000, 'twin'))), { output })
   assert.ok(fetchedBytes(got) < 2_100_000, `${fetchedBytes(got)} bytes came`)
   assert.equal((await readdir(output)).length, 60)
+})
+
+test('large files that nobody has hold up no others either, and come when they are back', async () => {
+  const contents = contentsOf('film', 12, 3_000_000)
+  const cid = await added('films', contents)
+  const lost = contents.slice(0, 8)
+  for (const at of lost.keys()) await truncate(join(directory, 'films', nameOf(at)), 2_500_000)
+  const output = join(directory, 'films got')
+  const getting = peer.get(cid, { output })
+  await until('the last one has come', async () => existsSync(join(output, nameOf(11))))
+  await added('found again', lost)
+  assert.equal((await getting).size, 12 * 3_000_000)
+  assert.equal((await readdir(output)).length, 12)
+  for (const [at, bytes] of contents.entries()) assert.ok(bytes.equals(await readFile(join(output, nameOf(at)))))
 })
