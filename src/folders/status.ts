@@ -53,8 +53,11 @@ export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}
   const behind: Behind[] = []
   const { files, bytes, why } = on.missing
   // What is never written out is not missing: nothing at all, and what others send to a folder that only sends.
-  const isWritten = state.root === '' || opened.mode === 'send' ? on.state !== 'scanning' : state.done === state.root
-  if (files > 0 || !isWritten)
+  const isWritten = state.root === '' || opened.mode === 'send' || state.done === state.root
+  // People may have changed anything while no peer ran.
+  if (on.state === 'scanning')
+    behind.push({ machine: 'this machine', peer: undefined, files, bytes, why: 'its disk is being looked through' })
+  else if (files > 0 || !isWritten)
     behind.push({ machine: 'this machine', peer: undefined, files, bytes, why: why ?? 'it is being written out' })
   for (const head of others) {
     const one = await behindOf(folder, head, options)

@@ -1,5 +1,6 @@
 // Sharing, opening and closing folders on one machine, several at once too: each folder of the disk has one shared folder, and one
 // worker that looks after it.
+
 import assert from 'node:assert/strict'
 import { beforeEach, test } from 'node:test'
 import type { CID } from 'multiformats/cid'
@@ -13,6 +14,7 @@ import { times } from '../../src/core/times.ts'
 import { linksOf } from '../../src/files/links.ts'
 import { Folders, type FoldersDeps } from '../../src/folders/folders.ts'
 import { FolderRecords } from '../../src/folders/records.ts'
+import { statusOfFolder } from '../../src/folders/status.ts'
 import type { Records, ShownSibling } from '../../src/records/types.ts'
 import { openMemoryStore } from '../../src/store/memory.ts'
 import { MemoryDisk } from '../../src/store/memory-disk.ts'
@@ -266,4 +268,21 @@ test('a machine says each day what time it is, though nothing changes', async ()
   await clock.advance(5_000)
   const [head] = await new FolderRecords(slowRecords()).heads(options.id)
   assert.ok(head!.atMs > clock.nowMs() - 5_000)
+})
+
+test('a folder is not in step before its disk has been looked through, nor while another machine cannot use its own', async () => {
+  const folder = await clock.until(share('photos', '/photos'))
+  const { state, disk, options } = folder
+  await clock.until(state.edit([{ path: '2026', before: undefined, now: { type: 'folder', mode: 0o755 } }]))
+  await state.written(state.root)
+  const reasons = async () => (await statusOfFolder(folder)).behind.map(({ why }) => why)
+  assert.deepEqual(await reasons(), [])
+  const before = disk.status()
+  disk.status = () => ({ ...before, state: 'scanning' })
+  const head = { root: state.cid!, machine: 'ben', atMs: 0, files: 0, bytes: 0, why: undefined, isWhole: true }
+  await clock.until(
+    new FolderRecords(slowRecords('B')).tell(options.id, { peer: 'B' as PeerId, ...head, trouble: 'full' }),
+  )
+  await clock.advance(2 * times.folderHeadsEveryMs)
+  assert.deepEqual(await reasons(), ['its disk is being looked through', 'full'])
 })
