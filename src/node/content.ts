@@ -128,18 +128,19 @@ function offlineContent(store: BlockStore, lease: Lease): Content {
       throw new NodeError('NO_PEER', why, { cause: error })
     }
   }
-  const bringHere = async (roots: readonly CID[], { signal, linksOf }: DagOptions = {}) => {
+  const bringHere = async (roots: readonly CID[], { signal, linksOf, copiesReferences }: DagOptions = {}) => {
     await using writer = store.writer(lease)
+    const touch = (cid: CID) => !(copiesReferences && store.isReference?.(cid)) && writer.touch(cid)
     // Every block is touched, so that the lease keeps it; leaves need not be read for that, unless they lie in a user's file. There
     // they stay if the caller leaves any out: those are what it reads by itself.
     const reader = {
       get: async (cid: CID, options?: Abortable) => {
-        const isKept = writer.touch(cid)
+        const isKept = touch(cid)
         const block = await get(cid, options)
         if (!isKept) await writer.put(block, options)
         return block
       },
-      sizeOf: (cid: CID) => (writer.touch(cid) || linksOf ? store.sizeOf(cid) : undefined),
+      sizeOf: (cid: CID) => (touch(cid) || linksOf ? store.sizeOf(cid) : undefined),
     }
     for (const root of roots) await measureDag(reader, root, { signal })
     await writer.flush({ signal })
@@ -147,8 +148,8 @@ function offlineContent(store: BlockStore, lease: Lease): Content {
   return {
     get,
     bring: (root, options) => bringHere([root], options),
-    async bringAll(roots, { isKept = true, onLeaf, signal } = {}) {
-      if (isKept) return await bringHere(roots, { signal })
+    async bringAll(roots, { isKept = true, onLeaf, copiesReferences, signal } = {}) {
+      if (isKept) return await bringHere(roots, { copiesReferences, signal })
       for (const cid of roots) onLeaf?.(cid, await get(cid, { signal }))
     },
     bringAhead: (root, options) => bringHere([root], options),

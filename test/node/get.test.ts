@@ -28,11 +28,15 @@ const contentsOf = (word: string, count: number, sizeBytes: number) =>
 const fetchedBytes = ({ sources }: { sources: Record<string, number> }) =>
   Object.values(sources).reduce((sum, bytes) => sum + bytes, 0)
 
-async function added(name: string, contents: Buffer[]): Promise<string> {
+async function made(name: string, contents: Buffer[]): Promise<string> {
   const path = join(directory, name)
   await mkdir(path)
   for (const [at, bytes] of contents.entries()) await writeFile(join(path, nameOf(at)), bytes)
-  return (await source.add(path, { pin: false, reference: true })).cid
+  return path
+}
+
+async function added(name: string, contents: Buffer[]): Promise<string> {
+  return (await source.add(await made(name, contents), { pin: false, reference: true })).cid
 }
 
 test('files that trade places are made of each other, small and large ones', async () => {
@@ -76,4 +80,21 @@ test('large files that nobody has hold up no others either, and come when they a
   assert.equal((await getting).size, 12 * 3_000_000)
   assert.equal((await readdir(output)).length, 12)
   for (const [at, bytes] of contents.entries()) assert.ok(bytes.equals(await readFile(join(output, nameOf(at)))))
+})
+
+test('files that were added by reference can trade places too, with a running peer and without', async () => {
+  await using offline = await openPeer({ home: new Home(join(directory, 'offline')), online: false, doing: 'get' })
+  for (const [name, each] of Object.entries({ source, offline })) {
+    const contents = contentsOf(name, 80, 1_000)
+    const [output, other] = [await made(`${name} before`, contents), await made(`${name} after`, contents.reverse())]
+    await each.add(output, { pin: false, reference: true })
+    const { cid } = await each.add(other, { pin: false, reference: true })
+    await rm(other, { recursive: true })
+    await each.get(cid, { output, overwrite: true })
+    assert.deepEqual(await readFile(join(output, nameOf(0))), contents[0])
+    assert.deepEqual(
+      (await each.verify()).problems.filter(({ problem }) => problem.includes(output)),
+      [],
+    )
+  }
 })
