@@ -218,6 +218,7 @@ export const folderOperations = {
     positional: positional<[name: string, atMs: number]>({ ...byName.fields, atMs: time }),
     options: {
       file: optional(inFolder),
+      deletedOnly: optional(flag('in the folder: bring back what has been deleted since, and leave all that is there')),
       output: optional(text('write it to this path of the machine of the peer, and change nothing in the folder')),
     },
     result: object({

@@ -25,7 +25,7 @@ import { fetchMap } from './map/fetch.ts'
 import { emptyState, forgetVersions, joinStates } from './map/join.ts'
 import { Nodes } from './map/nodes.ts'
 import { type Put, putState } from './map/put.ts'
-import { purgeState, restoreState } from './map/restore.ts'
+import { purgeState, type RestoreOptions, restoreState } from './map/restore.ts'
 import type { Directory, State } from './map/types.ts'
 import { Told, unusedWriter, withoutFuture } from './told.ts'
 import type { Changes, Edit, FolderState, Wanted } from './types.ts'
@@ -183,9 +183,10 @@ export class SharedState implements FolderState {
   }
 
   /** What a path had at a time is there again, without a time nothing; how many files that changes. Throws FOLDER_PATH_UNKNOWN. */
-  restore(names: readonly string[], atMs: number | undefined, options: Abortable = {}): Promise<number> {
+  restore(names: readonly string[], atMs: number | undefined, options: RestoreOptions = {}): Promise<number> {
     return this.#change(options, async (deps) => {
-      const { state, changed } = await restoreState(deps, this.#state, names, { ...this.#writing('r'), atMs })
+      const how = { ...this.#writing('r'), atMs, deletedOnly: options.deletedOnly }
+      const { state, changed } = await restoreState(deps, this.#state, names, how)
       const had = names.length === 0 ? state.top?.files : await deps.nodes.shownAt(state.top, names)
       // Whoever goes back too far wants to have files, and not to lose them.
       if (!had && atMs !== undefined) throw nothingThen(names)

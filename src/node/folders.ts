@@ -26,6 +26,7 @@ import type { Change } from '../folders/map/changes.ts'
 import { changedSince, changesIn } from '../folders/map/history.ts'
 import { Nodes } from '../folders/map/nodes.ts'
 import { originalOf } from '../folders/map/put.ts'
+import type { RestoreOptions } from '../folders/map/restore.ts'
 import type { Directory } from '../folders/map/types.ts'
 import type { OpenFolder } from '../folders/open-folder.ts'
 import { FolderRecords } from '../folders/records.ts'
@@ -150,11 +151,12 @@ function histories({
         const { nodes, state } = needFolders().need(name).state
         for await (const change of changedSince(nodes, state.top, sinceMs)) yield changeOf(change)
       }),
-    restore: (name, atMs, { file, output, ...options } = {}) =>
+    restore: (name, atMs, { file, output, deletedOnly, ...options } = {}) =>
       operations.run(options, async (signal) => {
         const folder = needFolders().need(name)
         const names = namesOf(file)
-        if (output === undefined) return await restoreInPlace(needFolders(), folder, { names, atMs, signal })
+        if (output === undefined)
+          return await restoreInPlace(needFolders(), folder, { names, atMs, deletedOnly, signal })
         const write = async (top: Directory) => {
           const { reader, nodes } = folder.state
           const { cid } = await resolvePath(reader, { root: top.picture, path: names }, { signal })
@@ -177,11 +179,11 @@ function histories({
 async function restoreInPlace(
   folders: Folders,
   folder: OpenFolder,
-  { names, atMs, signal }: Abortable & { names: string[]; atMs: number },
+  { names, atMs, ...how }: RestoreOptions & { names: string[]; atMs: number },
 ): ReturnType<PeerFolders['restore']> {
   const { state, disk, options } = writable(folder)
   const { name, path, mode } = options
-  const restored = { name, path: join(path, ...names), files: await state.restore(names, atMs, { signal }) }
+  const restored = { name, path: join(path, ...names), files: await state.restore(names, atMs, how) }
   if (names.length === 0 && (await disk.wasRemoved?.())) {
     // Opened anew, it knows nothing of what lay there, and takes nothing for deleted. Nobody may interrupt it half-way.
     await folders.close(name)

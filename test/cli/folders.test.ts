@@ -283,3 +283,18 @@ test('a machine that only receives says so, and does not set the others back', a
   assert.equal(done(await ben.run('folder', 'status', 'keys')).mode, 'receive')
   assert.match((await ben.run('folder', 'restore', 'keys', '--at', '1s')).stderr, /change it on another one/)
 })
+
+test('undoing deletions leaves what was added and edited together with them', async () => {
+  const keys = program.path('keys')
+  assert.equal((await anna.run('folder', 'restore', 'keys')).code, 2, 'the last deletions are undone already')
+  await anna.end('SIGKILL')
+  await rm(join(keys, 'list'))
+  await writeFile(join(keys, 'added'), 'new')
+  await writeFile(join(keys, 'own', 'key'), 'another secret')
+  const expected = { ...(await tree(keys)), list: 'list' }
+  anna = await program.start('anna')
+  await until('it is undone', async () => (await anna.run('folder', 'restore', 'keys')).code === 0)
+  await until('the file is back', async () => 'list' in (await tree(keys)))
+  assert.deepEqual(await tree(keys), expected)
+  assert.equal(done(await anna.run('folder', 'status', 'keys')).files, 3)
+})

@@ -81,7 +81,8 @@ const registerRestore: Register = (folder) =>
       await using peer = await context.runningPeer()
       const atMs = at === undefined ? await beforeLast(peer, name, file, signal) : timeOf(at)
       const target = output === undefined ? undefined : resolve(output)
-      const restored = await peer.folders.restore(name, atMs, { file, output: target, signal })
+      const undeletes = at === undefined && file === undefined && { deletedOnly: true }
+      const restored = await peer.folders.restore(name, atMs, { file, output: target, ...undeletes, signal })
       await out.result(restored, `${restored.path}  ${count(restored.files, 'file')} as of ${shownTime(atMs)}`)
       if (restored.note) out.say(restored.note)
     },
@@ -122,14 +123,19 @@ const togetherMs = 10_000
 async function beforeDeletions(peer: Peer, name: string, signal: AbortSignal): Promise<number | undefined> {
   for (let most = 1_000; ; most *= 10) {
     let firstMs: number | undefined
+    let newestMs: number | undefined
     let seen = 0
     for await (const { at, change } of peer.folders.versions(name, undefined, { most, signal })) {
       const atMs = Date.parse(at)
+      newestMs ??= atMs
+      seen++
+      // All that one look at a disk has found has one time.
+      if (change !== 'deleted' && atMs === (firstMs ?? newestMs)) continue
+      if (firstMs === undefined && atMs < newestMs) return undefined
       // As early as may be: folders without files are in no list of changes.
       if (change !== 'deleted' || (firstMs ?? atMs) - atMs > togetherMs)
         return firstMs && Math.min(firstMs - 1, Math.max(atMs, firstMs - togetherMs))
       firstMs = atMs
-      seen++
     }
     if (seen < most) return firstMs && firstMs - 1
   }

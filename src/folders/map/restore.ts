@@ -1,5 +1,6 @@
 // Going back: what a folder, or a part of it, had at a time becomes its present content. Nothing is lost by it: what is replaced
 // becomes a version as with any other edit. And the other way: versions that nobody shall have any more are purged.
+import type { Abortable } from '../../base/abort.ts'
 import { changeDirectory, type DirectoriesDeps } from './directories.ts'
 import { addEntry, contentKey, endEntries, entriesAt, purge } from './entries.ts'
 import type { Directory, Dot, Entry, Row, State } from './types.ts'
@@ -7,9 +8,13 @@ import type { Directory, Dot, Entry, Row, State } from './types.ts'
 export interface Restoring {
   /** As the clocks of the machines that wrote said; undefined: before there was anything. */
   atMs: number | undefined
+  /** Only what has been deleted since comes back: all that is there stays as it is. */
+  deletedOnly?: boolean | undefined
   nowMs: number
   writer: string
 }
+
+export type RestoreOptions = Abortable & Pick<Restoring, 'deletedOnly'>
 
 /** The path's directories; none: all of the folder. */
 export type Names = readonly string[]
@@ -19,12 +24,13 @@ export async function restoreState(
   deps: DirectoriesDeps,
   state: State,
   names: Names,
-  { atMs = 0, nowMs, writer }: Restoring,
+  { atMs = 0, deletedOnly, nowMs, writer }: Restoring,
 ): Promise<{ state: State; changed: number }> {
   let count = state.vector.get(writer) ?? 0
   let changed = 0
   const next = (): Dot => ({ writer, count: ++count })
   const restore = (row: Row) => {
+    if (deletedOnly && row.live.length > 0) return row
     const then = entriesAt(row, atMs)
     const [wanted, present] = [then, row.live].map((entries) => new Set(entries.map(({ item }) => contentKey(item))))
     const missing = then.filter(({ item }) => !present!.has(contentKey(item)))
