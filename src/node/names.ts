@@ -53,7 +53,12 @@ export function namersOf(
   folders?: Pick<Folders, 'picture'>,
 ): Namers {
   return {
-    ...(folders && { folder: (name, options) => folders.picture(name, options) }),
+    folder: async (name, options) =>
+      await folders?.picture(name, options).catch((error: unknown) => {
+        // Who was forgotten while it ran still has its folders, and nobody answers it: that is the reason to tell.
+        requireMember(components)
+        throw error
+      }),
     called: async (label, options) =>
       components.members.standing === 'member' ? ((await components.pins?.called(label, options)) ?? []) : [],
     names: { get: (name, options) => requireMember(components).names.get(name, options) },

@@ -26,7 +26,7 @@ export function peerTrash({
   pinning,
   online,
 }: TrashDeps): Pick<Peer, 'pinRemove' | 'pinList' | 'pinRestore'> {
-  const folders = () => online()?.folders?.ended
+  const folders = () => (online()?.components.members.standing === 'member' ? online()?.folders?.ended : undefined)
   return {
     pinRemove: (ref, { now, force, ...options } = {}) =>
       reading.run(ref, 'pin rm', options, async (content, resolved, signal) => {

@@ -1,10 +1,12 @@
 // What a REF leads to, by way of names of both kinds, with scripted namers.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { seededRandom } from '../../src/base/random.ts'
 import { formatIpnsName } from '../../src/core/ipns-name.ts'
 import { limits } from '../../src/core/limits.ts'
 import { formatRef } from '../../src/core/ref.ts'
+import { namersOf } from '../../src/node/names.ts'
 import { type Namers, publishable, resolveRef } from '../../src/node/refs.ts'
 import { newPeerId } from '../twins/dht.ts'
 
@@ -59,4 +61,10 @@ test('an IPNS name is published as it is, other names as what they are now, and 
   assert.equal(await publishable('secret/y', namers, anna), `/ipfs/${cid}/y`)
   assert.equal(await publishable(cid, namers, anna), `/ipfs/${cid}`)
   await assert.rejects(publishable(`/ipns/${anna}/x`, namers, anna), { code: 'REQUEST_INVALID' })
+})
+
+test('a machine that was forgotten while it ran is told that, and not that nobody answers for folders', async () => {
+  const members = { standing: 'forgotten', status: () => 'this peer was forgotten' }
+  const namers = namersOf({ members } as never, { picture: () => Promise.reject(new Error('nobody answers')) })
+  await assert.rejects(resolveRef('team/handbook', namers), /was forgotten/)
 })
