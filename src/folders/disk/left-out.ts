@@ -5,6 +5,7 @@ import { sep } from 'node:path'
 import ignore from 'ignore'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
+import { decodeText } from '../../base/text-file.ts'
 import type { Turns } from '../../base/turns.ts'
 import { sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
@@ -75,7 +76,7 @@ export class LeftOut {
     const { files, root } = this.#deps
     try {
       const bytes = await files.read(root.at(rulesFile), limits.folderRulesBytesMax)
-      return bytes ? Buffer.from(bytes).toString() : ''
+      return bytes ? decodeText(bytes) : ''
     } catch (error) {
       if (codeOf(error) === 'NOT_FOUND_PATH') return ''
       const why = `the rules in '${root.at(rulesFile)}' cannot be read: ${(error as Error).message}`

@@ -1,0 +1,142 @@
+// Decodes small text files however an editor or shell saved them. One file can mix encodings: `>>` in Windows PowerShell
+// appends UTF-16 to whatever is there, and other shells append 8-bit text to that. Pure.
+
+/** UTF-16 or UTF-32. */
+interface WideEncoding {
+  unitBytes: 2 | 4
+  isLittleEndian: boolean
+}
+
+// UTF-32 comes first because its little-endian byte order mark starts with that of UTF-16.
+const wideEncodings: readonly WideEncoding[] = [
+  { unitBytes: 4, isLittleEndian: true },
+  { unitBytes: 4, isLittleEndian: false },
+  { unitBytes: 2, isLittleEndian: true },
+  { unitBytes: 2, isLittleEndian: false },
+]
+
+export interface TextLine {
+  text: string
+  /** The line is not Unicode and was read as Windows-1252, which cannot be told from similar code pages. */
+  isGuessed: boolean
+}
+
+/**
+ * The text with `\n` line ends and no byte order marks. Reads UTF-8, UTF-16, UTF-32 and Windows-1252. For anything else it
+ * throws a SyntaxError whose message can follow "FILE cannot be read: ".
+ */
+export function decodeText(bytes: Uint8Array): string {
+  return decodeLines(bytes)
+    .map(({ text }) => text)
+    .join('\n')
+}
+
+/** Like `decodeText`, line by line. */
+export function decodeLines(bytes: Uint8Array): TextLine[] {
+  const buffer = Buffer.from(bytes)
+  const marked = wideEncodings.find((encoding) => unitAt(buffer, 0, encoding) === byteOrderMark)
+  const utf8 = marked || buffer.includes(0) ? bestTranscoding(buffer, marked ? [marked] : wideEncodings) : buffer
+  // Latin-1 maps bytes to characters one to one. DOS programs end a file with Ctrl-Z.
+  const raw = utf8.toString('latin1', 0, utf8.at(-1) === 0x1a ? utf8.length - 1 : undefined)
+  if (raw.startsWith('{\\rtf')) throw unreadable('it is rich text (RTF)')
+  return raw.split(/\r\n?|\n/).map((line, index) => decodeLine(line.replace(/^(\xef\xbb\xbf)+/, ''), index + 1))
+}
+
+const byteOrderMark = 0xfeff
+const control = /[^\P{Cc}\t\n\f\r]/u
+
+function unreadable(reason: string): SyntaxError {
+  return new SyntaxError(`${reason}; save it as plain text in UTF-8`)
+}
+
+function decodeLine(raw: string, number: number): TextLine {
+  const bytes = Buffer.from(raw, 'latin1')
+  const isGuessed = !isUtf8(bytes)
+  const text = isGuessed ? new TextDecoder('windows-1252').decode(bytes) : bytes.toString()
+  // Western words rarely have four accented letters in a row; Cyrillic, Greek and East Asian ones nearly always look so.
+  if (isGuessed && (control.test(text) || /[\x80-\xff]{4}/.test(raw)))
+    throw unreadable(`line ${number} is in an unknown encoding`)
+  if (control.test(text)) throw unreadable(`line ${number} contains control characters`)
+  return { text, isGuessed }
+}
+
+/** A wrong byte order or width turns ASCII into other characters, so the reading with the most ASCII wins. */
+function bestTranscoding(bytes: Buffer, encodings: readonly WideEncoding[]): Buffer {
+  const asciiIn = (text: Buffer): number => text.reduce((sum, byte) => sum + Number(byte < 0x80), 0)
+  const readings = encodings.flatMap((encoding) => transcode(bytes, encoding) ?? [])
+  const [best] = readings.sort((a, b) => asciiIn(b) - asciiIn(a))
+  if (best && (encodings.length === 1 || asciiIn(best) > 0)) return best
+  throw unreadable('it is not text, or mixes encodings within a line')
+}
+
+/** Converts wide lines to UTF-8 and keeps 8-bit lines between them. Undefined if the bytes do not fit the encoding. */
+function transcode(bytes: Buffer, encoding: WideEncoding): Buffer | undefined {
+  const parts: Buffer[] = []
+  for (let rest = bytes; rest.length > 0; ) {
+    const narrowBytes = unitAt(rest, 0, encoding) === byteOrderMark ? 0 : narrowLength(rest, encoding)
+    const isSwitch = narrowBytes > 0 || rest === bytes
+    parts.push(rest.subarray(0, narrowBytes))
+    rest = rest.subarray(narrowBytes)
+    const line = wideLine(rest, encoding)
+    if (!line || mayStartNarrow(rest, encoding, isSwitch)) return undefined
+    parts.push(Buffer.from(line.text))
+    rest = rest.subarray(line.sizeBytes)
+  }
+  return Buffer.concat(parts)
+}
+
+/** The leading bytes that 8-bit text can contain. */
+function printableRun(bytes: Buffer): Buffer {
+  const end = bytes.findIndex((byte) => byte < 0x20 && byte !== 0x09 && !isLineEnd(byte))
+  return end < 0 ? bytes : bytes.subarray(0, end)
+}
+
+/** The length of the whole 8-bit lines at the start. */
+function narrowLength(bytes: Buffer, encoding: WideEncoding): number {
+  const run = printableRun(bytes)
+  if (run.length === bytes.length) return isLineEnd(run.at(-1)) || run.length % 2 === 1 ? run.length : 0
+  // No shell appends big-endian text.
+  if (!encoding.isLittleEndian) return 0
+  const end = run.subarray(0, -1).lastIndexOf(0x0a) + 1
+  // Wide characters contain the byte of a line feed too: every Gujarati letter, and some Chinese ones.
+  if (end === 0 || /^([^\r\n]\n){2,}$/.test(run.toString('latin1', 0, end))) return 0
+  let next = end
+  while (next < bytes.length && !isLineEnd(unitAt(bytes, next, encoding))) next++
+  return (next - end) % encoding.unitBytes === 0 ? end : 0
+}
+
+/** True if the bytes may start with an unterminated 8-bit line, which would decode as Chinese characters. */
+function mayStartNarrow(bytes: Buffer, encoding: WideEncoding, isSwitch: boolean): boolean {
+  if (bytes.length === 0 || unitAt(bytes, 0, encoding) === byteOrderMark) return false
+  const run = printableRun(bytes)
+  if (run.length === bytes.length) return isUtf8(run)
+  return isSwitch && run.length > 2 && bytes[run.length] === 0
+}
+
+function wideLine(bytes: Buffer, encoding: WideEncoding): { text: string; sizeBytes: number } | undefined {
+  let text = ''
+  let sizeBytes = 0
+  while (sizeBytes < bytes.length) {
+    const unit = unitAt(bytes, sizeBytes, encoding)
+    if (!unit || unit > 0x10ffff || unit === 0xfffe) return undefined
+    text += String.fromCodePoint(unit)
+    sizeBytes += encoding.unitBytes
+    if (isLineEnd(unit) || unit === byteOrderMark) break
+  }
+  // These are the bytes of an 8-bit line end, appended to an unterminated wide line.
+  if (/(^|[^\u0a00-\u0aff])[\u0a00-\u0a7f]$/.test(text)) return undefined
+  return text.isWellFormed() ? { text, sizeBytes } : undefined
+}
+
+function unitAt(bytes: Buffer, offset: number, { unitBytes, isLittleEndian }: WideEncoding): number | undefined {
+  if (offset + unitBytes > bytes.length) return undefined
+  return isLittleEndian ? bytes.readUIntLE(offset, unitBytes) : bytes.readUIntBE(offset, unitBytes)
+}
+
+function isUtf8(bytes: Buffer): boolean {
+  return Buffer.from(bytes.toString()).equals(bytes)
+}
+
+function isLineEnd(unit: number | undefined): boolean {
+  return unit === 0x0a || unit === 0x0d
+}
