@@ -116,6 +116,7 @@ export function crowded(peer: LocalPeer): { peer: Peer; change: () => void } {
   const parts: Partial<Peer> = {
     events,
     folders: over(peer.folders, {
+      status: () => each([folder(1, now)]),
       // Those below have a few files.
       files: (_name, below) => each(names.slice(0, below ? 10 : undefined).map(entry)),
       versions: (_name, _file, { most = 1000 } = {}) =>

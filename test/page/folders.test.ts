@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import { test } from 'node:test'
 import type { Locator, Page } from 'playwright-core'
 import { until } from '../twins/until.ts'
@@ -62,6 +63,8 @@ test('a folder is added, filled, looked at and mended', { skip: noBrowser }, asy
   assert.equal(await downloaded(page, 'Download'), '100%41.txt')
   await page.keyboard.press('Escape')
   await page.getByRole('link', { name: 'notes', exact: true }).click()
+  // Both views have a link of this name.
+  await page.getByRole('link', { name: hostile }).waitFor()
   assert.equal(await downloaded(page, 'Download all'), 'notes.zip')
 
   await page.getByRole('link', { name: 'ünï code #1?.txt' }).click()
@@ -84,6 +87,36 @@ test('a folder is added, filled, looked at and mended', { skip: noBrowser }, asy
   await page.getByRole('button', { name: 'End it', exact: true }).click()
   await page.getByRole('heading', { name: 'No folder yet' }).waitFor()
   assert.equal(await onDisk(), all.join())
+})
+
+test('an archive contains the listed files even if status events lag behind', { skip: noBrowser }, async () => {
+  await using viewer = await Viewer.open()
+  const path = join(viewer.directory, 'notes')
+  await mkdir(path)
+  await viewer.peer.folders.share(path)
+  await viewer.peer.folders.put('notes', 'list.txt', Readable.from([Buffer.from('bread')]))
+  const { page } = await viewer.look()
+  await page.addInitScript(() => {
+    const listen = EventSource.prototype.addEventListener
+    EventSource.prototype.addEventListener = function (topic, listener) {
+      listen.call(this, topic, listener, { once: topic === 'folders' })
+    }
+  })
+  await page.getByRole('link', { name: 'Folders', exact: true }).click()
+  await page.reload()
+  await page.getByRole('link', { name: /^notes/ }).waitFor()
+  await viewer.peer.folders.put('notes', 'summer/beach.txt', Readable.from([Buffer.from('sand')]))
+
+  for (const [place, listed] of [
+    ['notes/summer', 'beach.txt'],
+    ['notes', 'list.txt'],
+  ]) {
+    await page.evaluate((place) => location.assign(`#/folders/${place}`), place)
+    await page.getByRole('link', { name: listed }).waitFor()
+    const archive = await fetch(await page.getByRole('link', { name: 'Download all' }).getAttribute('href'))
+    assert.equal(archive.status, 200, place)
+    assert.match(await archive.text(), /beach\.txt/, place)
+  }
 })
 
 test('what is dropped goes into the folder under it, and the page stays', { skip: noBrowser }, async () => {

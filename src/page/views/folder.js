@@ -21,7 +21,7 @@ import { Viewer } from './viewer.js'
 export function Folder({ name, path, query }) {
   const folders = useLive((live) => live.folders)
   const folder = folders?.find((one) => one.name === name)
-  const [entries, failure] = useEntries(name, path, folder)
+  const [entries, failure, cid] = useEntries(name, path, folder)
   useEffect(() => scrollTo(0, 0), [])
   if (!folders) return html`<p class="quiet" role="status">Looking at your folders …</p>`
   if (!folder) return html`<${Missing} name=${name} />`
@@ -42,7 +42,7 @@ export function Folder({ name, path, query }) {
       <p class="facts">
         <${FolderState} state=${folder.state} />
         <span class="quiet">${counted(inside.files, 'file')}, ${sizeText(inside.size)}, on ${counted(folder.machines, 'machine')}</span>
-        <${DownloadAll} folder=${folder} path=${path} />
+        ${entries && html`<${DownloadAll} name=${name} cid=${cid ?? folder.cid} path=${path} />`}
         <a href=${query.has('deleted') ? here : `${here}?deleted`}>${query.has('deleted') ? 'Back to the files' : 'Deleted files'}</a>
       </p>
       ${folder.why && html`<p class="banner care">${sentence(folder.why)}</p>`}
@@ -62,7 +62,7 @@ export function Folder({ name, path, query }) {
 }
 
 /** All that is in this place, as one archive. */
-function DownloadAll({ folder: { name, cid }, path }) {
+function DownloadAll({ name, cid, path }) {
   const gateway = useLive(({ status }) => status?.gateway)
   const archive = { cid, path, name: `${path.at(-1) ?? name}.zip` }
   const address = addressOf(gateway, archive, { format: 'zip', download: true })
@@ -85,7 +85,7 @@ function useEntries(name, path, folder) {
   // All that changes with what is in it; the last changes with their times stand for the rest.
   const mark =
     folder &&
-    `${folder.files} ${folder.size} ${folder.changes[0]?.at} ${folder.changes[0]?.path} ${folder.conflicts.length}`
+    `${folder.cid} ${folder.files} ${folder.size} ${folder.changes[0]?.at} ${folder.changes[0]?.path} ${folder.conflicts.length}`
   const place = path.join('/')
   const asked = useRef({})
   asked.current.mark = mark
@@ -96,7 +96,7 @@ function useEntries(name, path, folder) {
       const [startMs, before] = [nowMs(), own.mark]
       own.isBusy = true
       const found = await ask('folder/files', { name, file: place }, left).then(
-        (entries) => [sorted(entries)],
+        async (entries) => [sorted(entries), undefined, await currentRoot(name, left)],
         (error) => [undefined, error],
       )
       if (left.signal.aborted) return
@@ -114,6 +114,12 @@ function useEntries(name, path, folder) {
     if (folder && !asked.current.isBusy) asked.current.look()
   }, [mark])
   return state
+}
+
+/** The root CID of the last status event can be older than a listing, and then lacks paths that the listing shows. */
+async function currentRoot(name, options) {
+  const [status] = await ask('folder/status', { name }, options).catch(() => [])
+  return status?.cid
 }
 
 /** Comparing as people do takes long: of so many, the page would stand still. They stay in the order of the peer, which is that of letters. */
