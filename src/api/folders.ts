@@ -1,7 +1,20 @@
 // Operations on folders that live: the same on every machine that has them open, with every version kept.
 import type { PeerId } from '../core/peer.ts'
 import { operation, positional } from './operation.ts'
-import { bytes, count, flag, list, nullable, object, optional, path, type TypeOf, text, word } from './schema.ts'
+import {
+  bytes,
+  count,
+  flag,
+  list,
+  nullable,
+  object,
+  optional,
+  path,
+  quantity,
+  type TypeOf,
+  text,
+  word,
+} from './schema.ts'
 
 const byName = positional<[name: string]>({ name: text('the name of a folder') })
 
@@ -14,7 +27,7 @@ const mode = optional(
 
 const inFolder = text('a path in the folder')
 const aFile = positional<[name: string, file: string]>({ ...byName.fields, file: inFolder })
-const time = count('wall time, milliseconds since 1970')
+const time = quantity('past', 'wall time, milliseconds since 1970')
 
 const opened = object({ name: text(), path: text('where it is on the machine of the peer') })
 export type OpenedFolder = TypeOf<typeof opened>
@@ -37,6 +50,17 @@ const changed = object({
 })
 export type FolderChange = TypeOf<typeof changed>
 
+const retention = {
+  keepMs: count('how long earlier versions are kept, milliseconds'),
+  keep: text('the same for people: `30 days`'),
+  keepLimit: optional(
+    object(
+      { keepMs: count(), keep: text(), machines: list(text()) },
+      'a shorter period that applies until these machines are updated',
+    ),
+  ),
+}
+
 export const folderStatus = object({
   name: text(),
   path: text(),
@@ -47,6 +71,7 @@ export const folderStatus = object({
   files: count(),
   size: count('bytes'),
   extra: count('bytes of files that others have replaced, kept here for a while'),
+  ...retention,
   // Only if that was asked for.
   disk: optional(
     object({
@@ -162,7 +187,7 @@ export const folderOperations = {
     positional: positional<[path: string]>({ path: path('a folder') }),
     options: {
       name: optional(text("default: the folder's own name")),
-      keepMs: optional(count('how long versions are kept, milliseconds; default: 30 days')),
+      keepMs: optional(quantity('duration', 'how long versions are kept, milliseconds; default: 30 days')),
       mode,
     },
     result: opened,
@@ -177,6 +202,14 @@ export const folderOperations = {
     }),
     options: { mode },
     result: opened,
+  }),
+  set: operation({
+    path: 'folder/set',
+    summary: 'Change the settings of a folder on all machines',
+    allows: 'write',
+    positional: byName,
+    options: { keepMs: optional(quantity('duration', 'how long earlier versions are kept, milliseconds')) },
+    result: object({ name: text(), ...retention }),
   }),
   list: operation({
     path: 'folder/ls',

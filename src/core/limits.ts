@@ -345,6 +345,8 @@ export const limits = {
   inviteAddressesMax: 8,
   /** Characters of an invite line, when one is read. */
   inviteCharactersMax: 4_096,
+  /** Of a typed size, duration or date; bounds the time spent matching patterns. */
+  typedValueCharactersMax: 200,
 
   /** Members of a cluster: each is some hundred bytes at everyone, and the ring is computed from all. */
   membersMax: 1_000,

@@ -351,6 +351,8 @@ export const times = {
   folderVersionEveryMs: 3_600_000,
   /** Versions of a folder's files are kept for so long after they were replaced, unless somebody says otherwise. */
   folderKeepMs: 30 * 24 * 3_600_000,
+  /** A retention period shorter than this deletes nothing for this long after it is set: time to correct `90` to `90d`. */
+  folderRetentionGraceMs: 3_600_000,
   /** Versions that are too old go once in this time. */
   folderForgetEveryMs: 24 * 3_600_000,
   /** How often members are told to keep the present state of a folder that changes: each time they compare all of its map. */

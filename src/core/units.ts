@@ -1,41 +1,94 @@
 // Sizes and times as people write and read them: `10MB`, `1.5GiB`, `30s`, `12h`. Figures have no sign and no exponent.
 import { CoreError } from './block.ts'
+import { numberReadings } from './input/number.ts'
+import { normalizeValue, quoted } from './input/text.ts'
 
-const sizeUnits: Record<string, number> = {
-  '': 1,
-  b: 1,
-  kb: 1e3,
-  mb: 1e6,
-  gb: 1e9,
-  tb: 1e12,
-  k: 2 ** 10,
-  m: 2 ** 20,
-  g: 2 ** 30,
-  t: 2 ** 40,
-  kib: 2 ** 10,
-  mib: 2 ** 20,
-  gib: 2 ** 30,
-  tib: 2 ** 40,
+/** Each key lists the spellings of one unit. */
+function unitTable(units: Record<string, number>): Record<string, number> {
+  return Object.fromEntries(
+    Object.entries(units).flatMap(([names, value]) => names.split('|').map((name) => [name, value])),
+  )
 }
 
-const timeUnits: Record<string, number> = { ms: 1, s: 1e3, m: 6e4, h: 3.6e6, d: 8.64e7, '': 1e3 }
+const sizeUnits = unitTable({
+  '|b|byte|bytes': 1,
+  'kb|ko|kbyte|kbytes|kilobyte|kilobytes': 1e3,
+  'mb|mo|mbyte|mbytes|megabyte|megabytes': 1e6,
+  'gb|go|gbyte|gbytes|gigabyte|gigabytes|gig|gigs': 1e9,
+  'tb|to|tbyte|tbytes|terabyte|terabytes': 1e12,
+  'pb|petabyte|petabytes': 1e15,
+  'k|ki|kib|kibibyte|kibibytes': 2 ** 10,
+  'm|mi|mib|mebibyte|mebibytes': 2 ** 20,
+  'g|gi|gib|gibibyte|gibibytes': 2 ** 30,
+  't|ti|tib|tebibyte|tebibytes': 2 ** 40,
+  'p|pi|pib|pebibyte|pebibytes': 2 ** 50,
+  'kbit|kbits': 1e3 / 8,
+  'mbit|mbits': 1e6 / 8,
+  'gbit|gbits': 1e9 / 8,
+})
 
-/** Bytes of `10MB` or `1.5GiB`. Throws SIZE_INVALID. */
+const timeUnits = unitTable({
+  'ms|msec|msecs|millisecond|milliseconds': 1,
+  '|s|sec|secs|second|seconds': 1e3,
+  'm|min|mins|minute|minutes': 6e4,
+  'h|hr|hrs|hour|hours': 3.6e6,
+  'd|day|days': 8.64e7,
+  'w|wk|wks|week|weeks': 7 * 8.64e7,
+  'mo|mos|mon|month|months': 30 * 8.64e7,
+  'y|yr|yrs|year|years': 365 * 8.64e7,
+})
+
+/** The value of one number with its unit, or NaN. Throws if the number has two readings. */
+function quantity(
+  term: string,
+  units: Record<string, number>,
+  code: 'SIZE_INVALID' | 'TIME_INVALID',
+  typed: string,
+): number {
+  const [, number = '', unit = ''] = /^([^a-z]*\d) ?([a-z]*)$/.exec(term) ?? []
+  if (!Object.hasOwn(units, unit)) return Number.NaN
+  const [value = Number.NaN, other] = numberReadings(number)
+  if (other === undefined) return value * units[unit]!
+  const shown = new RegExp(unit, 'i').exec(typed)?.[0] ?? unit
+  throw new CoreError(code, `${quoted(typed)} is ambiguous: write ${value}${shown} or ${other}${shown}`)
+}
+
+/** Bytes of `10MB`, `1.5GiB` or `1,5 terabytes`. Throws SIZE_INVALID. */
 export function parseSize(text: string): number {
-  const match = /^(\d+(?:\.\d+)?)\s*([a-z]*)$/i.exec(text.trim())
-  const unit = match && sizeUnits[match[2]!.toLowerCase()]
-  const size = match && unit ? Math.floor(Number(match[1]) * unit) : Number.NaN
-  if (!Number.isSafeInteger(size)) throw new CoreError('SIZE_INVALID', `'${text}' is not a size; write 10MB or 1.5GiB`)
+  const size = Math.floor(quantity(normalizeValue(text), sizeUnits, 'SIZE_INVALID', text))
+  if (!Number.isSafeInteger(size))
+    throw new CoreError('SIZE_INVALID', `${quoted(text)} is not a size; write 10MB or 1.5GiB`)
   return size
 }
 
-/** Milliseconds of `30s` or `12h`; a bare number is seconds. Throws TIME_INVALID. */
+const numberWords = ['one', 'two', 'three', 'four', 'five', 'six', 'seven', 'eight', 'nine', 'ten', 'eleven', 'twelve']
+
+/** Milliseconds of `30s`, `2 days`, `1h30m` or `P1W`; a bare number is seconds. Throws TIME_INVALID. */
 export function parseTime(text: string): number {
-  const match = /^(\d+(?:\.\d+)?)\s*([a-z]*)$/i.exec(text.trim())
-  const unit = match && timeUnits[match[2]!.toLowerCase()]
-  const time = match && unit ? Math.round(Number(match[1]) * unit) : Number.NaN
-  if (!Number.isSafeInteger(time)) throw new CoreError('TIME_INVALID', `'${text}' is not a time; write 30s, 5m or 12h`)
+  const terms = normalizeValue(text)
+    .replace(/^forever$/, '100y')
+    .replace(/^p((?:[\d.]+[ymwd])*)(?:t((?:[\d.]+[hms])+))?$/, (_, date, time = '') => date.replace('m', 'mo') + time)
+    .replace(/^half an? /, '0.5 ')
+    .replace(/^an? /, '1 ')
+    .replace(/\b[a-z]+(?= [a-z])/g, (word) => String(numberWords.indexOf(word) + 1 || word))
+    .replace(/(?<=[a-z])\.$/, '')
+    .split(/(?<=[a-z])(?:,? and |,? )?(?=\d)/)
+  // In `1h30` the last number is hardly seconds, and in `1y6m` hardly minutes.
+  if (/\d ?(y|yrs?|years?)\|[\d.]+ ?m(\||$)/.test(terms.join('|')))
+    throw new CoreError('TIME_INVALID', `${quoted(text)} is ambiguous: write 'mo' for months or 'min' for minutes`)
+  const lacksUnit = terms.length > 1 && /\d$/.test(terms.at(-1)!)
+  const time = Math.round(terms.reduce((sum, term) => sum + quantity(term, timeUnits, 'TIME_INVALID', text), 0))
+  if (lacksUnit || !Number.isSafeInteger(time))
+    throw new CoreError('TIME_INVALID', `${quoted(text)} is not a time; write 30s, 5m, 12h, 2 days or 1w`)
   return time
+}
+
+/** `30 days`, `90 seconds`: exact, and readable by `parseTime`. */
+export function describeDuration(durationMs: number): string {
+  const fits = (unit: string) => durationMs >= timeUnits[unit]! && durationMs % timeUnits[unit]! === 0
+  const unit = ['year', 'day', 'hour', 'minute'].find(fits) ?? 'second'
+  const count = durationMs / timeUnits[unit]!
+  return `${count} ${unit}${count === 1 ? '' : 's'}`
 }
 
 /** `1.5 GiB`. */

@@ -21,6 +21,7 @@ import { machineOf } from './map/entries.ts'
 import type { State } from './map/types.ts'
 import { OpenFolder, type OpenFolderDeps, peersOf } from './open-folder.ts'
 import type { Definition, FolderRecords } from './records.ts'
+import { retentionKey } from './retention.ts'
 import { readState } from './state.ts'
 import type { FolderMode } from './types.ts'
 
@@ -184,6 +185,15 @@ export class Folders implements AsyncDisposable {
     })
   }
 
+  /** Changes the retention period on all machines; the folder need not be open here. Throws FOLDER_UNKNOWN. */
+  async setRetention(name: string, keepMs: number, options: Abortable = {}): Promise<void> {
+    const { records, clock } = this.#deps
+    const known = await records.get(name, options)
+    if (!known || known.isEnded) throw unknown(name)
+    await records.setRetention(known.ids, { keepMs, atMs: Math.max(0, Math.round(clock.nowMs())) }, options)
+    await this.get(name)?.retention.refresh(known.ids, options)
+  }
+
   /** No machine keeps it in step any more; the files stay on all. Throws FOLDER_UNKNOWN. */
   async end(name: string, { signal }: Abortable = {}): Promise<void> {
     const { records } = this.#deps
@@ -227,7 +237,11 @@ export class Folders implements AsyncDisposable {
         // The others count on this machine until they hear of it: after a crash before that it is open again.
         await records.untell(folder.options.id, membership.self)
       } finally {
-        await table.write([{ delete: openPrefix + folder.options.name }, this.#nowLeft(folder.options, hasEnded)])
+        await table.write([
+          { delete: openPrefix + folder.options.name },
+          { delete: retentionKey(folder.options.id) },
+          this.#nowLeft(folder.options, hasEnded),
+        ])
         this.#left.look()
         await folder.disk.forget()
         await folder.state.leaveDisk()

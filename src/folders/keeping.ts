@@ -1,6 +1,7 @@
 // Keeping a folder's content safe: each machine that has it open fetches what it lacks of all versions, and while fewer machines than
 // there shall be copies have all of it, the first of them has members keep the rest of the copies. They hold one state after
 // another, of which only what is new moves.
+
 import { CID } from 'multiformats/cid'
 import type { PinInfo } from '../api/pins.ts'
 import type { Abortable } from '../base/abort.ts'
@@ -13,6 +14,7 @@ import { times } from '../core/times.ts'
 import type { MeasuredDag } from '../files/dag.ts'
 import type { Pins } from '../pins/types.ts'
 import type { FolderRecords, Head } from './records.ts'
+import type { Retention } from './retention.ts'
 import type { SharedState } from './state.ts'
 import type { FolderDisk, FolderMode } from './types.ts'
 
@@ -23,6 +25,11 @@ interface KeptFolder {
   readonly options: { name: string; id: string; mode: FolderMode; keepMs: number }
   /** What the other machines that have it open said last. */
   readonly others: readonly Head[]
+}
+
+interface VersionedFolder extends KeptFolder {
+  readonly retention: Pick<Retention, 'enforcedMs'>
+  refresh(signal: AbortSignal): Promise<void>
 }
 
 export interface KeepingDeps {
@@ -39,13 +46,13 @@ export interface KeepingDeps {
 /** Fetches what this machine lacks, and forgets versions that are too old. */
 export class Completing implements Worker {
   readonly name: string
-  readonly #folder: KeptFolder
+  readonly #folder: VersionedFolder
   readonly #clock: Clock
   #failure: string | undefined
   #waitingSinceMs: number | undefined
   #wake = () => {}
 
-  constructor(folder: KeptFolder, { clock }: Pick<KeepingDeps, 'clock'>) {
+  constructor(folder: VersionedFolder, { clock }: Pick<KeepingDeps, 'clock'>) {
     this.name = `versions of folder ${folder.options.name}`
     this.#folder = folder
     this.#clock = clock
@@ -61,10 +68,14 @@ export class Completing implements Worker {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { state, others, options } = this.#folder
+    const { state } = this.#folder
     if (this.#waitsForDisk()) return { next: 'later', delayMs: times.folderDiskLookMs }
-    const beforeMs = forgettable(this.#clock.nowMs(), options.keepMs, others)
-    if (beforeMs !== undefined) await state.forget(beforeMs, { signal })
+    // Deletion spreads to all machines, and the period may have been extended while this one was away.
+    if (this.#expiredBeforeMs() !== undefined) {
+      await this.#folder.refresh(signal)
+      const beforeMs = this.#expiredBeforeMs()
+      if (beforeMs !== undefined) await state.forget(beforeMs, { signal })
+    }
     try {
       await state.complete({ signal })
       this.#failure = undefined
@@ -73,6 +84,14 @@ export class Completing implements Worker {
       this.#failure = `not all versions are here: ${sentenceOf(error)}`
     }
     return { next: 'later', delayMs: state.isWhole ? times.folderHeadsEveryMs : times.folderAgainMs }
+  }
+
+  /** Undefined if no versions are due for deletion. */
+  #expiredBeforeMs(): number | undefined {
+    const { state, others, retention } = this.#folder
+    const nowMs = this.#clock.nowMs()
+    const beforeMs = forgettable(nowMs, retention.enforcedMs(nowMs), others)
+    return beforeMs !== undefined && state.state.top && beforeMs > state.state.forgottenMs ? beforeMs : undefined
   }
 
   /** The files that people wait for go first, and are most of what is missing: what is fetched here the disk would have to read back. */

@@ -1,5 +1,6 @@
 // A folder that is open on this machine: its state, its disk, and what passes between this machine and the others. Each machine tells
 // the CID of its state in a record of its own; the others fetch what differs and join it with theirs.
+
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
@@ -14,10 +15,11 @@ import { machineOf } from './map/entries.ts'
 import { includes } from './map/join.ts'
 import type { State } from './map/types.ts'
 import type { Head } from './records.ts'
+import { Retention, type RetentionDeps } from './retention.ts'
 import { readState, SharedState, type StateDeps } from './state.ts'
 import type { DiskOptions, FolderDisk, FolderState } from './types.ts'
 
-export interface OpenFolderDeps extends Omit<StateDeps, 'sources' | 'isSafe'>, KeepingDeps {
+export interface OpenFolderDeps extends Omit<StateDeps, 'sources' | 'isSafe'>, KeepingDeps, RetentionDeps {
   openDisk: (state: FolderState, options: DiskOptions) => Promise<FolderDisk>
   clock: Clock
   log: Log
@@ -37,6 +39,7 @@ export class OpenFolder implements AsyncDisposable {
   readonly options: OpenFolderOptions
   readonly state: SharedState
   readonly disk: FolderDisk
+  readonly retention: Retention
   /** The members know the folder. Undefined while they have not been asked; in another cluster they do not. */
   isKnown: boolean | undefined
   readonly #deps: OpenFolderDeps
@@ -55,6 +58,7 @@ export class OpenFolder implements AsyncDisposable {
     this.options = options
     this.state = parts.state
     this.disk = parts.disk
+    this.retention = new Retention(deps, options)
     this.#heads = parts.heads
     this.#scope = parts.scope
     this.#hearing = new Hearing(deps, this, parts.heads, this.#ids)
@@ -90,7 +94,13 @@ export class OpenFolder implements AsyncDisposable {
       if (this.#ids.has(id)) continue
       this.#ids.add(id)
       this.#scope.defer(this.#deps.records.onHead(id, (peer, head) => this.#hearing.heard(peer, head)))
+      this.#scope.defer(this.#deps.records.onRetention(id, () => this.#hearing.askSoon()))
     }
+  }
+
+  /** Reads the other machines' heads and the retention period again. */
+  refresh(signal: AbortSignal): Promise<void> {
+    return this.#hearing.ask(signal)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -147,6 +157,7 @@ class Hearing implements Worker {
   /** By machine, the state that was taken in last. */
   readonly #joined = new Map<PeerId, string>()
   #keptAtMs = Number.NEGATIVE_INFINITY
+  #isAskDue = false
   #askedAtMs = Number.NEGATIVE_INFINITY
   #failure: string | undefined
   #wake = () => {}
@@ -175,7 +186,12 @@ class Hearing implements Worker {
     this.#wake()
   }
 
-  async #ask(signal: AbortSignal): Promise<void> {
+  askSoon(): void {
+    this.#isAskDue = true
+    this.#wake()
+  }
+
+  async ask(signal: AbortSignal): Promise<void> {
     const { records } = this.#deps
     const silent = new Set(this.#heads.keys())
     for (const id of this.#ids)
@@ -186,6 +202,7 @@ class Hearing implements Worker {
     // Who cannot be asked now may have it open all the same.
     for (const peer of silent)
       for (const id of this.#ids) if (await records.hasClosed(id, peer, { signal })) this.heard(peer, undefined)
+    await this.#folder.retention.refresh(this.#ids, { signal })
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -193,8 +210,12 @@ class Hearing implements Worker {
     // News may have been missed: while somebody seems to lack something it is asked more often.
     const isCalm = () =>
       this.#folder.others.every(({ root, files }) => files === 0 && `${root}` === this.#folder.state.root)
-    if (clock.monotonicMs() - this.#askedAtMs >= (isCalm() ? times.folderHeadsEveryMs : times.folderAgainMs)) {
-      await this.#ask(signal)
+    if (
+      this.#isAskDue ||
+      clock.monotonicMs() - this.#askedAtMs >= (isCalm() ? times.folderHeadsEveryMs : times.folderAgainMs)
+    ) {
+      this.#isAskDue = false
+      await this.ask(signal)
       this.#askedAtMs = clock.monotonicMs()
     }
     this.#failure = undefined

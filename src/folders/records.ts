@@ -30,7 +30,13 @@ const head = map('head', {
   isWhole: flag,
   /** Why its disk may have something else than its state. */
   trouble: maybe(sentence('reason', limits.folderReasonCharactersMax)),
+  /** Absent in releases that cannot change a folder's retention period. */
+  readsRetention: maybe(flag),
 })
+
+const retention = map('retention', { keepMs: count('time'), atMs: count('time') })
+export type RetentionSetting = TypeOf<typeof retention>
+export const retentionSettings = message(retention, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
 
 const definitions = message(definition, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
 const heads = message(head, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
@@ -72,6 +78,7 @@ export interface Head {
   why: string | undefined
   isWhole: boolean
   trouble?: string | undefined
+  readsRetention?: boolean | undefined
 }
 
 /** The version of a record that nobody has written. */
@@ -80,6 +87,7 @@ const nothingSeen = 'none'
 const folderPrefix = 'folder/'
 const headPrefix = 'folder-head/'
 const endedPrefix = 'folder-ended/'
+const retentionPrefix = 'folder-retention/'
 const pinnedPrefix = 'folder-pinned/'
 
 export class FolderRecords {
@@ -108,6 +116,23 @@ export class FolderRecords {
   ): Promise<void> {
     const context = before ?? nothingSeen
     await this.#records.put(keyOf(name), definitions.encode({ id, keepMs }), { ...options, context })
+  }
+
+  /** Undefined if it was never changed. Of concurrent changes the longest period wins. */
+  async retention(ids: Iterable<string>, options: Abortable = {}): Promise<RetentionSetting | undefined> {
+    const found = await Promise.all(Array.from(ids, (id) => this.#records.get(retentionPrefix + id, options)))
+    const settings = found
+      .flatMap(({ siblings }) => siblings)
+      .flatMap(({ value }) => (value ? decoded(retentionSettings, value) : []))
+    return settings.sort((a, b) => b.keepMs - a.keepMs)[0]
+  }
+
+  async setRetention(ids: Iterable<string>, setting: RetentionSetting, options: Abortable = {}): Promise<void> {
+    for (const id of ids) await this.#records.put(retentionPrefix + id, retentionSettings.encode(setting), options)
+  }
+
+  onRetention(id: string, listener: () => void): () => void {
+    return this.#records.watch(retentionPrefix + id, listener)
   }
 
   async end(name: string, options: Abortable = {}): Promise<void> {
@@ -152,10 +177,14 @@ export class FolderRecords {
   async tell(id: string, { peer, ...head }: Head, options: Abortable = {}): Promise<void> {
     const key = `${headPrefix}${id}/${peer}`
     const put = async (context: string | undefined) => {
-      const written = await this.#records.put(key, heads.encode({ trouble: undefined, ...head }), {
-        ...options,
-        ...(context && { context }),
-      })
+      const written = await this.#records.put(
+        key,
+        heads.encode({ trouble: undefined, readsRetention: true, ...head }),
+        {
+          ...options,
+          ...(context && { context }),
+        },
+      )
       this.#versions.set(key, written.version)
       return written.siblings.length
     }

@@ -8,9 +8,11 @@ import type { Abortable } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
+import { folderName } from '../core/input/names.ts'
 import { limits } from '../core/limits.ts'
 import type { BlockReader } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import { describeDuration } from '../core/units.ts'
 import { discardingWriter } from '../files/add.ts'
 import { measureDag, measureLaterDag } from '../files/dag.ts'
 import { futurePath, realPath } from '../files/disk.ts'
@@ -35,6 +37,8 @@ import { isName } from '../records/names.ts'
 import type { Store } from '../store/open.ts'
 import type { Components } from './assemble.ts'
 import type { Config } from './config.ts'
+import { NodeError } from './errors.ts'
+import { withFolderArguments } from './folder-arguments.ts'
 import { type FolderFilesDeps, folderFiles, writable } from './folder-files.ts'
 import type { Home } from './home.ts'
 import { almostCid } from './refs.ts'
@@ -81,6 +85,10 @@ export interface PeerFoldersDeps extends FolderFilesDeps {
 }
 
 export function peerFolders(deps: PeerFoldersDeps): PeerFolders {
+  return withFolderArguments(folderMethods(deps), deps.needFolders)
+}
+
+function folderMethods(deps: PeerFoldersDeps): PeerFolders {
   const { home, operations, needFolders } = deps
   return {
     share: (path, { name = basename(path), keepMs = times.folderKeepMs, mode = 'both', ...options } = {}) =>
@@ -89,13 +97,22 @@ export function peerFolders(deps: PeerFoldersDeps): PeerFolders {
         if (!(await stat(real)).isDirectory())
           throw new FilesError('NOT_DIRECTORY', `'${path}' is not a folder; put it into one, and share that`)
         await requireOutside(home, real)
-        return opened(await needFolders().share({ name, path: real, keepMs, mode, signal }))
+        return opened(
+          await needFolders().share({ name: folderName(name), path: real, keepMs: validKeepMs(keepMs), mode, signal }),
+        )
       }),
     open: (name, path, { mode = 'both', ...options } = {}) =>
       operations.run(options, async (signal) => {
         const real = await futurePath(path)
         await requireOutside(home, real)
         return opened(await needFolders().join({ name, path: real, mode, signal }))
+      }),
+    set: (name, { keepMs: given, ...options } = {}) =>
+      operations.run(options, async (signal) => {
+        const keepMs = validKeepMs(given)
+        await needFolders().setRetention(name, keepMs, { signal })
+        const folder = needFolders().get(name)
+        return { name, ...(folder ? retentionOf(folder) : period(keepMs)) }
       }),
     list: (options = {}) =>
       operations.stream(options, async function* (signal) {
@@ -112,7 +129,7 @@ export function peerFolders(deps: PeerFoldersDeps): PeerFolders {
       operations.stream(options, async function* (signal) {
         const folders = needFolders()
         for (const folder of name === undefined ? folders.all() : [folders.need(name)]) {
-          const status = shown(await statusOfFolder(folder, { signal }))
+          const status = { ...shown(await statusOfFolder(folder, { signal })), ...retentionOf(folder) }
           yield disk ? { ...status, disk: onDisk(await folder.state.cost({ signal }), status.extra) } : status
         }
       }),
@@ -220,6 +237,20 @@ async function requireOutside(home: Home, path: string): Promise<void> {
   )
 }
 
+function validKeepMs(keepMs: number | undefined): number {
+  if (keepMs !== undefined && Number.isSafeInteger(keepMs) && keepMs >= 0) return keepMs
+  throw new NodeError('REQUEST_INVALID', 'keepMs must be a whole number of milliseconds, 0 or more')
+}
+
+function period(keepMs: number): Pick<FolderInfo, 'keepMs' | 'keep'> {
+  return { keepMs, keep: describeDuration(keepMs) }
+}
+
+function retentionOf({ retention, others }: OpenFolder): Pick<FolderInfo, 'keepMs' | 'keep' | 'keepLimit'> {
+  const limit = retention.limit(others)
+  return { ...period(retention.keepMs), ...(limit && { keepLimit: { ...limit, ...period(limit.keepMs) } }) }
+}
+
 function opened({ options: { name, path } }: OpenFolder): { name: string; path: string } {
   return { name, path }
 }
@@ -244,7 +275,7 @@ function shown({
   changes,
   cid,
   ...status
-}: FolderStatus): FolderInfo {
+}: FolderStatus): Omit<FolderInfo, 'keepMs' | 'keep'> {
   return {
     ...status,
     cid: cid?.toString() ?? null,

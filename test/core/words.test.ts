@@ -24,7 +24,7 @@ test('sizes are read as people write them', () => {
     [' 7 B ', 7],
   ]
   for (const [text, size] of sizes) assert.equal(parseSize(text), size, text)
-  for (const text of ['', 'MB', '-1', '1e9', '10 parsecs', '1.5.5GB', '0x10', '99999999TB', 'NaN', '1,5GB'])
+  for (const text of ['', 'MB', '-1', '1e9', '10 parsecs', '1.5.5GB', '0x10', '99999999TB', 'NaN', '1,500GB'])
     assert.throws(() => parseSize(text), withCode('SIZE_INVALID'), text)
 })
 
@@ -39,7 +39,7 @@ test('times are read as people write them; a bare number is seconds', () => {
     ['0', 0],
   ]
   for (const [text, time] of spans) assert.equal(parseTime(text), time, text)
-  for (const text of ['', 's', '-1s', '5 weeks', '1h30m', '∞'])
+  for (const text of ['', 's', '-1s', '5 parsecs', '1h30', '∞'])
     assert.throws(() => parseTime(text), withCode('TIME_INVALID'))
 })
 

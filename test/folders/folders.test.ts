@@ -29,6 +29,7 @@ let values: Map<string, ShownSibling[]>
 /** Members beside this machine. */
 let members: Map<string, { peer: string; state: 'joined' | 'left'; liveness: 'dead' }>
 let folders: Folders
+let deps: FoldersDeps
 let table: MemoryTable
 let store: Store
 /** What members were told to keep no more. */
@@ -50,8 +51,9 @@ function slowRecords(author = 'A'): Records {
   return {
     get: async (key: string) => {
       const found = foundOf(key)
-      const onItsWay = answer?.promise ?? sleep(clock, 1_000)
-      answer = undefined
+      const held = key.startsWith('folder/') ? answer : undefined
+      const onItsWay = held?.promise ?? sleep(clock, 1_000)
+      if (held) answer = undefined
       await onItsWay
       return found
     },
@@ -87,7 +89,7 @@ beforeEach(async () => {
   table = new MemoryTable()
   store = await openMemoryStore({ disk: new MemoryDisk(), linksOf, clock })
   unpinned = []
-  folders = await Folders.open({
+  deps = {
     store,
     table,
     // Others have what is here.
@@ -101,7 +103,8 @@ beforeEach(async () => {
     clock,
     random: seededRandom(1),
     log: silentLog,
-  } as unknown as FoldersDeps)
+  } as unknown as FoldersDeps
+  folders = await Folders.open(deps)
 })
 
 const share = (name: string, path: string) => folders.share({ name, path, mode: 'both', keepMs: 1 })
@@ -285,4 +288,60 @@ test('a folder is not in step before its disk has been looked through, nor while
   )
   await clock.advance(2 * times.folderHeadsEveryMs)
   assert.deepEqual(await reasons(), ['its disk is being looked through', 'full'])
+})
+
+const dayMs = 86_400_000
+
+/** Shares a folder that keeps versions for 30 days, with one deleted file. */
+async function shareWithVersion() {
+  const folder = await clock.until(folders.share({ name: 'photos', path: '/photos', mode: 'both', keepMs: 30 * dayMs }))
+  const { cid } = Block.of(codecs.raw, Buffer.from('x'))
+  for (const item of [{ type: 'file' as const, cid, sizeBytes: 1, dagBytes: 1, mode: 0o644, mtimeMs: 0 }, undefined])
+    await clock.until(folder.state.put([{ names: ['a'], item }]))
+  return folder
+}
+
+async function hasVersionAfter(elapsedMs: number) {
+  clock.jump(elapsedMs)
+  await clock.advance(2 * times.folderHeadsEveryMs)
+  return folders.need('photos').state.state.top?.oldestMs !== undefined
+}
+
+test('a changed retention period decides which versions are deleted', async () => {
+  await shareWithVersion()
+  await clock.until(folders.setRetention('photos', 90 * dayMs))
+  assert.equal(await hasVersionAfter(60 * dayMs), true)
+  await clock.until(folders.setRetention('photos', 7 * dayMs))
+  assert.equal(await hasVersionAfter(0), false)
+  await assert.rejects(clock.until(folders.setRetention('films', 1)), { code: 'FOLDER_UNKNOWN' })
+})
+
+test('a retention period of seconds leaves time to correct it', async () => {
+  await shareWithVersion()
+  clock.jump(5 * dayMs)
+  await clock.until(folders.setRetention('photos', 90_000))
+  assert.equal(await hasVersionAfter(0), true)
+  assert.equal(await hasVersionAfter(times.folderRetentionGraceMs), false)
+})
+
+test('a machine that was off while retention was extended deletes nothing by the old period', async () => {
+  const { id } = (await shareWithVersion()).options
+  await clock.until(folders[Symbol.asyncDispose]())
+  await clock.until(new FolderRecords(slowRecords('B')).setRetention([id], { keepMs: 90 * dayMs, atMs: 0 }))
+  clock.jump(60 * dayMs)
+  folders = await clock.until(Folders.open(deps))
+  assert.equal(await hasVersionAfter(0), true)
+  // Nor after a restart at which the record is unreachable.
+  await clock.until(folders[Symbol.asyncDispose]())
+  values.delete(`folder-retention/${id}`)
+  folders = await clock.until(Folders.open(deps))
+  assert.equal(await hasVersionAfter(0), true)
+})
+
+test('machines that cannot apply a longer retention period are reported', async () => {
+  const { retention } = await shareWithVersion()
+  const heads = [{ machine: 'old' }, { machine: 'new', readsRetention: true }] as never
+  assert.equal(retention.limit(heads), undefined)
+  await clock.until(folders.setRetention('photos', 90 * dayMs))
+  assert.deepEqual(retention.limit(heads), { keepMs: 30 * dayMs, machines: ['old'] })
 })

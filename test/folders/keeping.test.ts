@@ -150,7 +150,10 @@ test('versions wait while the disk fetches files, but not for ever', async () =>
   let completed = 0
   const state = { isWhole: false, onChange() {}, forget: async () => {}, complete: async () => void completed++ }
   const disk = { isFetching: true }
-  const completing = new Completing({ state, disk, others: [], options: { keepMs: 0 } } as never, { clock })
+  const completing = new Completing(
+    { state, disk, others: [], options: {}, retention: { enforcedMs: () => Infinity } } as never,
+    { clock },
+  )
   await completing.step(signal)
   assert.equal(completed, 0)
   await clock.until(sleep(clock, times.folderDiskFirstMs))

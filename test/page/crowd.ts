@@ -48,6 +48,8 @@ const folder = (index: number, now: number): FolderInfo => ({
   state: index % 10 === 3 ? 'syncing' : 'in step',
   files: sizes.entries,
   size: 3e11,
+  keepMs: 2_592_000_000,
+  keep: '30 days',
   extra: 0,
   machines: sizes.machines,
   holders: numbers(sizes.machines - 1).map(idOf),

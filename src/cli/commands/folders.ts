@@ -1,12 +1,15 @@
 // `potluck folder`: folders that are the same on several machines. Each command is one operation of the running peer; paths are of this
 // machine, as the peer's home is.
+
 import { basename, resolve } from 'node:path'
 import type { FolderInfo } from '../../api/folders.ts'
 import { shellWord } from '../../base/shell-word.ts'
-import { formatSize, parseTime } from '../../core/units.ts'
+import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../node/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
+import { durationFlag } from '../typed-flags.ts'
 import { registerFolderFiles } from './folder-files.ts'
+import { registerFolderSet, retentionText } from './folder-set.ts'
 import { count, line, registerVersions } from './folder-versions.ts'
 
 interface Flags {
@@ -38,7 +41,7 @@ export const registerFolders: Register = (parent) => {
       const { output, signal } = context
       const { name, keep } = flags as Flags
       await using peer = await context.runningPeer()
-      const keepMs = keep === undefined ? undefined : parseTime(keep)
+      const keepMs = durationFlag(output, '--keep', keep)
       const shared = await peer.folders.share(resolve(path), { name, keepMs, mode: modeOf(flags), signal })
       await output.result(shared, `${shared.name}  ${shared.path}`)
       output.say(`on another machine: potluck folder open ${shellWord(shared.name)}`)
@@ -75,6 +78,7 @@ export const registerFolders: Register = (parent) => {
       for await (const info of peer.folders.status(name, { disk, signal })) await output.result(info, text(info))
     }),
   })
+  registerFolderSet(folder)
   registerVersions(folder)
   registerFolderFiles(folder)
   registerEnds(folder)
@@ -131,6 +135,8 @@ function text({
   conflicts,
   changes,
   disk,
+  keep,
+  keepLimit,
 }: FolderInfo): string {
   const lines = [
     `${name}  ${state}${why === undefined ? '' : `: ${why}`}  ${count(files, 'file')}, ${formatSize(size)}, on ${count(machines, 'machine')}  ${path}`,
@@ -145,6 +151,8 @@ function text({
     ...problems.map(({ path, why }) => `  not shared: ${path}: ${why}`),
     ...conflicts.map(({ path }) => `  conflict: ${path}`),
     ...changes.map((change) => `  ${line(change)}`),
+    // A running peer of an older release does not report it.
+    ...(keep ? [`  ${retentionText({ keep, keepLimit })}`] : []),
   ]
   return lines.join('\n')
 }

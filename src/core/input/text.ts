@@ -1,0 +1,21 @@
+// Removes what keyboards, word processors and the clipboard add to a short value, before a parser for its kind reads it.
+import { limits } from '../limits.ts'
+
+/** Removes surrounding white space, invisible characters and one pair of quotes or angle brackets. */
+export function unquote(text: string): string {
+  const trimmed = text.replace(/\p{Cf}/gu, '').trim()
+  return /^["'`“„‘«<].*["'`”“’»>]$/s.test(trimmed) ? trimmed.slice(1, -1).trim() : trimmed
+}
+
+/** A number, duration or date in lower case, with ASCII digits and single spaces. Empty if the text is too long to be one. */
+export function normalizeValue(text: string): string {
+  if (text.trim().length > limits.typedValueCharactersMax) return ''
+  // Only full-width forms are folded: NFKC would also turn 10³ into 103.
+  const narrow = unquote(text).replace(/[！-～]/g, (character) => character.normalize('NFKC'))
+  return narrow.replace(/\s+/g, ' ').toLowerCase()
+}
+
+/** Input as an error message quotes it. */
+export function quoted(text: string): string {
+  return `'${text.length > 80 ? `${text.slice(0, 80)}…` : text}'`
+}

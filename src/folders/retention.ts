@@ -1,0 +1,57 @@
+// How long a folder keeps earlier versions. A changed period is stored in a record of its own, because rewriting the folder's
+// definition could undo a concurrent `folder rm`. The last value read is cached on disk for when the record is unreachable.
+import type { Abortable } from '../base/abort.ts'
+import { Turns } from '../base/turns.ts'
+import type { Table } from '../core/ports.ts'
+import { times } from '../core/times.ts'
+import { type FolderRecords, type Head, type RetentionSetting, retentionSettings } from './records.ts'
+
+export interface RetentionDeps {
+  records: FolderRecords
+  table: Table
+}
+
+export const retentionKey = (id: string): string => `retention/${id}`
+
+export class Retention {
+  readonly #deps: RetentionDeps
+  readonly #key: string
+  readonly #initialMs: number
+  readonly #turns = new Turns()
+  #setting: RetentionSetting | undefined
+
+  /** `keepMs` is the period with which the folder was shared. */
+  constructor(deps: RetentionDeps, { id, keepMs }: { id: string; keepMs: number }) {
+    this.#deps = deps
+    this.#key = retentionKey(id)
+    this.#initialMs = keepMs
+    const cached = deps.table.get(this.#key)
+    this.#setting = cached && retentionSettings.decode(cached)
+  }
+
+  get keepMs(): number {
+    return this.#setting?.keepMs ?? this.#initialMs
+  }
+
+  /** The period by which to delete versions now. A very short one may be a typing mistake, so it applies after a delay. */
+  enforcedMs(nowMs: number): number {
+    const graceMs = times.folderRetentionGraceMs
+    const isPending = this.#setting && this.keepMs < graceMs && nowMs < this.#setting.atMs + graceMs
+    return isPending ? Number.POSITIVE_INFINITY : this.keepMs
+  }
+
+  /** Machines on an older release apply the initial period, and what one machine deletes is deleted on all. */
+  limit(others: readonly Head[]): { keepMs: number; machines: string[] } | undefined {
+    const machines = others.filter((head) => !head.readsRetention).map((head) => head.machine)
+    return machines.length > 0 && this.keepMs > this.#initialMs ? { keepMs: this.#initialMs, machines } : undefined
+  }
+
+  refresh(ids: Iterable<string>, options: Abortable = {}): Promise<void> {
+    return this.#turns.run(async () => {
+      const setting = await this.#deps.records.retention(ids, options)
+      if (!setting || (setting.keepMs === this.#setting?.keepMs && setting.atMs === this.#setting.atMs)) return
+      await this.#deps.table.write([{ put: this.#key, value: retentionSettings.encode(setting) }])
+      this.#setting = setting
+    })
+  }
+}
