@@ -1,4 +1,5 @@
 // potluck as a library: the same peer that `potluck start` runs, in your own process.
+import type { Peer as Operations } from './api/operations.ts'
 import type { Log } from './base/log.ts'
 import { type Config, parseSetting } from './node/config.ts'
 import { Home, homePath } from './node/home.ts'
@@ -20,12 +21,19 @@ export type {
 } from './api/content.ts'
 export type { LinkInfo } from './api/links.ts'
 export type { NameInfo, NameReadOptions, NameWriteOptions, PastValue } from './api/names.ts'
-export type { Peer, PeerNames } from './api/operations.ts'
+export type { PeerNames } from './api/operations.ts'
 export type { CheckResult, PreviewOptions, Status } from './api/peer.ts'
 export type { Collected, PinInfo, PinOptions, PlaceInfo, PreviewInfo, Verified } from './api/pins.ts'
 export type { Progress } from './core/progress.ts'
 export { describeError, exitCodes } from './node/errors.ts'
 export { version } from './node/version.ts'
+
+/** The operations of a peer, with the type of each setting. */
+export interface Peer extends Operations {
+  config(
+    ...given: Parameters<Operations['config']>
+  ): Promise<Partial<Config> & Awaited<ReturnType<Operations['config']>>>
+}
 
 export interface CreatePeerOptions extends Partial<Config> {
   /** The folder of the peer; made if missing. Default: `$POTLUCK_HOME`, else `~/.potluck`. */

@@ -153,5 +153,6 @@ export interface StatusMethod {
   (): Promise<Status>
   (ref: string, options?: Abortable): Promise<PinInfo>
   (options: PreviewOptions): Promise<PreviewInfo>
+  (ref: string | undefined, options?: Abortable): Promise<Status | PinInfo>
   (options: Abortable): Promise<Status>
 }

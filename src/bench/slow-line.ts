@@ -8,6 +8,8 @@ export interface LineOptions {
   /** There and back. */
   roundTripMs: number
   bytesPerSecond: number
+  /** Delay before the first bytes of a connection, standing in for the TCP handshake. Default: none. */
+  handshakeMs?: number
 }
 
 /** Bytes that the line has taken and not delivered: more than fit on one of this length, so that it does not hold back. */
@@ -52,7 +54,7 @@ export class SlowLine implements Disposable {
 function lead(from: Socket, to: Socket, line: LineOptions): void {
   // One timer for the first of them: several might go off in another order.
   const waiting: { dueMs: number; piece: Buffer | undefined }[] = []
-  let freeMs = 0
+  let freeMs = systemClock.monotonicMs() + (line.handshakeMs ?? 0)
   let onTheWay = 0
   const deliver = () => {
     const nowMs = systemClock.monotonicMs()

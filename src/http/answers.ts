@@ -12,6 +12,7 @@ import type { Progress } from '../core/progress.ts'
 import { times } from '../core/times.ts'
 import { describeError, NodeError } from '../node/errors.ts'
 import { faultOf } from './check.ts'
+import type { Route } from './legacy.ts'
 import { accepts, drained } from './replies.ts'
 
 type Args = Record<string, unknown>
@@ -42,7 +43,7 @@ export function argumentsOf(
 }
 
 /** One route for all: Fastify compiles a function for each. */
-export function serveOperations(app: FastifyInstance, peer: Peer, all: readonly Named[]): void {
+export function serveOperations(app: FastifyInstance, peer: Peer, all: readonly Route[]): void {
   const byPath = new Map(all.map((named) => [named.operation.path, { named, read: argumentReader(named.operation) }]))
   app.post('/api/v1/*', async (request, reply) => {
     const asked = byPath.get((request.params as { '*': string })['*'])
@@ -54,9 +55,12 @@ export function serveOperations(app: FastifyInstance, peer: Peer, all: readonly 
       if (!reply.raw.writableFinished) gone.abort(new NodeError('CLIENT_GONE', 'the caller went away'))
     })
     try {
+      if (named.isLegacyStream && !(request.body instanceof Readable))
+        throw new NodeError('REQUEST_INVALID', `the content goes into the body, as ${octets}`)
       const args = read(request)
       const run: Run = (context) => perform(peer, named, args, context)
-      await giving(operation, request)({ request, reply, signal: gone.signal, run })
+      const give = named.isLegacyStream ? giveLinesAtOnce : giving(operation, request)
+      await give({ request, reply, signal: gone.signal, run })
     } finally {
       // Whoever is still sending would wait for ever for somebody to read it.
       request.raw.resume()
@@ -130,6 +134,12 @@ async function* documentOf(answer: ReturnType<Run>): AsyncGenerator<string> {
     piece = ''
   }
   yield `${piece}]`
+}
+
+/** Commits to status 200 before the operation runs, so that every failure is reported as a line. */
+function giveLinesAtOnce(asked: Asked): Promise<void> {
+  asked.reply.hijack().raw.writeHead(200, { 'content-type': 'application/x-ndjson' })
+  return giveLines(asked)
 }
 
 async function giveLines({ reply, signal, run }: Asked): Promise<void> {

@@ -1,11 +1,12 @@
 // The OpenAPI document of the API, made from the table of operations: it cannot say anything else than what the server does.
 // Client generators take it as it is; what they make asks for JSON documents.
-import { type Named, named, type Operation } from '../api/operation.ts'
+import { named, type Operation } from '../api/operation.ts'
 import { operations } from '../api/operations.ts'
 import { count, object, optional, type Schema, text, word } from '../api/schema.ts'
 import type { Phase, Progress } from '../core/progress.ts'
 import { errorCodes } from '../node/errors.ts'
 import { argumentsOf } from './answers.ts'
+import { legacyRoutes, type Route } from './legacy.ts'
 
 const octets = { 'application/octet-stream': { schema: { type: 'string', format: 'binary' } } }
 const progress: Schema<Progress> = object({
@@ -37,24 +38,28 @@ export function openApi(version: string): object {
     servers: [{ url: 'http://127.0.0.1:5101' }],
     components: { securitySchemes: { token: { type: 'http', scheme: 'bearer' } }, schemas },
     paths: Object.fromEntries(
-      named(operations).map((each) => [`/api/v1/${each.operation.path}`, { post: describe(each) }]),
+      [...named(operations), ...legacyRoutes].map((each) => [
+        `/api/v1/${each.operation.path}`,
+        { post: describe(each) },
+      ]),
     ),
   }
 }
 
-function describe({ name, operation }: Named): object {
+function describe({ name, operation, isLegacyStream }: Route): object {
   const { summary, allows, body } = operation
   const beside = argumentsOf(operation, { except: body })
-  const json = { 'application/json': { schema: argumentsOf(operation) } }
+  const json = isLegacyStream ? {} : { 'application/json': { schema: argumentsOf(operation) } }
   return {
-    operationId: name.join('_'),
+    operationId: isLegacyStream ? operation.path.replaceAll('-', '_') : name.join('_'),
+    ...(isLegacyStream && { deprecated: true }),
     summary,
     // What a token must allow.
     security: [{ token: [allows] }],
     ...(body !== undefined && { parameters: queryOf(beside) }),
     requestBody: { required: true, content: body === undefined ? json : { ...json, ...octets } },
     responses: {
-      200: { description: 'How it went', content: answersOf(operation) },
+      200: { description: 'How it went', content: answersOf(operation, isLegacyStream) },
       default: { description: 'Why it failed', content: { 'application/json': { schema: ref('Error') } } },
     },
   }
@@ -70,13 +75,13 @@ function queryOf({ properties }: Schema): object[] {
   }))
 }
 
-function answersOf({ gives, result }: Operation): object {
+function answersOf({ gives, result }: Operation, onlyLines = false): object {
   if (gives === 'bytes') return octets
   const line = {
     description: 'One JSON document a line: progress, then results; an error is the last line',
     anyOf: [object({ progress: ref('Progress') }), object({ result }), ref('Error')],
   }
   const lines = { 'application/x-ndjson': { schema: line } }
-  if (gives === 'watch') return lines
+  if (gives === 'watch' || onlyLines) return lines
   return { 'application/json': { schema: gives === 'many' ? { type: 'array', items: result } : result }, ...lines }
 }

@@ -12,6 +12,7 @@ import { describeError, NodeError } from '../node/errors.ts'
 import type { RoutingIndex } from '../node/routing-index.ts'
 import { serveOperations } from './answers.ts'
 import { serveEvents } from './events.ts'
+import { legacyRoutes } from './legacy.ts'
 import { hasToken, listen, noSchemas } from './listen.ts'
 import { metricsOf, metricsText } from './metrics.ts'
 import { openApi } from './openapi.ts'
@@ -62,7 +63,7 @@ export async function openApiServer(peer: Peer, options: ApiServerOptions): Prom
     return await reply.type('text/plain; version=0.0.4').send(metricsText(metricsOf(await peer.status(), use)))
   })
   app.get('/api/v1/openapi.json', async () => openApi(options.version))
-  serveOperations(app, peer, named(operations))
+  serveOperations(app, peer, [...named(operations), ...legacyRoutes])
   serveEvents(app, peer)
   if (options.page) servePage(app, options.page)
   if (options.index) routeRouting(app, { index: options.index, clock: systemClock }, { hubs: true })

@@ -293,6 +293,7 @@ export class LocalPeer implements Peer {
   status(): Promise<Status>
   status(ref: string, options?: Abortable): Promise<PinInfo>
   status(options: PreviewOptions): Promise<PreviewInfo>
+  status(ref: string | undefined, options?: Abortable): Promise<Status | PinInfo>
   status(options: Abortable): Promise<Status>
   status(asked?: string | Partial<PreviewOptions>, options: Partial<PreviewOptions> = {}): Promise<never> {
     const [ref, given] = typeof asked === 'object' ? [undefined, asked] : [asked, options]

@@ -16,7 +16,7 @@ export const registerBench: Register = (parent) =>
     name: 'bench',
     args: '[name]',
     summary:
-      "measure: 'compare' (beside rsync, Syncthing, Kubo and etcd where they are installed), 'add' (files into the store), 'line' (over a slow line with a delay), 'rest' (a peer that does nothing), these four without a name; 'fetch' (between two processes), 'records' (of three members), 'repair' (of five), 'folder' (the same on two machines, beside Syncthing), 'http' (the gateway, beside nginx)",
+      "measure: 'compare' (beside rsync, Syncthing, Kubo and etcd where they are installed), 'add' (files into the store), 'line' (over a slow line with a delay), 'rest' (a peer that does nothing), these four without a name; 'fetch' (between two processes), 'records' (of three members), 'repair' (of five), 'reach' (through relays), 'folder' (the same on two machines, beside Syncthing), 'http' (the gateway, beside nginx)",
     flags: [
       ['--runs <count>', 'runs; medians are shown (default 5, without a name 3, for repair and folder 1)'],
       ['--size <size>', 'size of the large file (default 256MiB)'],
@@ -32,6 +32,7 @@ export const registerBench: Register = (parent) =>
       'potluck bench fetch',
       'potluck bench records',
       'potluck bench repair',
+      'potluck bench reach',
       'potluck bench folder',
       'potluck bench http',
       'potluck bench add --size 4GiB --runs 1 --dir /mnt/disk',
@@ -75,6 +76,7 @@ async function benchesNamed([name]: string[]) {
   const { benchFolder } = await import('../../bench/folder.ts')
   const { benchHttp } = await import('../../bench/http.ts')
   const { benchLine } = await import('../../bench/line.ts')
+  const { benchReach } = await import('../../bench/reach.ts')
   const { benchRecords } = await import('../../bench/records.ts')
   const { benchRepair } = await import('../../bench/repair.ts')
   const { benchRest } = await import('../../bench/rest.ts')
@@ -85,6 +87,7 @@ async function benchesNamed([name]: string[]) {
     fetch: benchFetch,
     records: benchRecords,
     repair: benchRepair,
+    reach: benchReach,
     folder: benchFolder,
     http: benchHttp,
   }

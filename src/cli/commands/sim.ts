@@ -33,6 +33,7 @@ export const registerSim: Register = (parent) =>
         '--bug <name>',
         'inject a bug that must be found; records: ack-before-fsync, wall-clock-wins, no-overlap, dots-per-key or two-proofs; pins: held-too-soon, trims-too-soon or names-blindly',
       ],
+      ['--plant <name>', 'the same as --bug'],
       ...networkFlags,
       ...lookupFlags,
       ...sweepFlags,
@@ -166,9 +167,12 @@ function rangeOf(flags: Record<string, unknown>): { peers: number; steps: number
 }
 
 function bugOf<P extends string>(flags: Record<string, unknown>, bugs: readonly P[]): P | undefined {
-  const bug = bugs.find((name) => name === flags.bug)
-  if (flags.bug !== undefined && !bug)
-    throw new NodeError('REQUEST_INVALID', `there is no bug '${flags.bug}' to inject; there are ${bugs.join(', ')}`)
+  const wanted = flags.bug ?? flags.plant
+  if (flags.plant !== undefined && flags.plant !== wanted)
+    throw new NodeError('REQUEST_INVALID', '--plant is another name for --bug: give only one of them')
+  const bug = bugs.find((name) => name === wanted)
+  if (wanted !== undefined && !bug)
+    throw new NodeError('REQUEST_INVALID', `there is no bug '${wanted}' to inject; there are ${bugs.join(', ')}`)
   return bug
 }
 
