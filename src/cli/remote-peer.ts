@@ -3,6 +3,7 @@
 import { type IncomingMessage, request } from 'node:http'
 import { createInterface } from 'node:readline'
 import { Readable } from 'node:stream'
+import { json } from 'node:stream/consumers'
 import { type LongOptions, named, type Operation } from '../api/operation.ts'
 import { operations, type Peer } from '../api/operations.ts'
 import { type Abortable, withDeadline } from '../base/abort.ts'
@@ -11,8 +12,11 @@ import { BaseError, codeOf } from '../base/errors.ts'
 import type { OnProgress } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { formatTime } from '../core/units.ts'
+import { configKeys } from '../node/config.ts'
 import { NodeError, RelayedError, type ShownError } from '../node/errors.ts'
 import type { ApiFile } from '../node/home.ts'
+import { version } from '../node/version.ts'
+import { type ApiDescription, needsNewerPeer } from './outdated-peer.ts'
 
 type Line = { progress: Parameters<OnProgress>[0] } | { result: unknown } | { error: ShownError }
 
@@ -88,18 +92,19 @@ class Client {
     }
   }
 
-  perform({ path, gives }: Operation, call: Call): Promise<unknown> | AsyncIterable<unknown> {
-    if (gives === 'one') return this.#one(path, call)
-    return gives === 'bytes' ? this.#bytes(path, call) : this.#many(path, call)
+  perform(operation: Operation, call: Call): Promise<unknown> | AsyncIterable<unknown> {
+    const { gives } = operation
+    if (gives === 'one') return this.#one(operation, call)
+    return gives === 'bytes' ? this.#bytes(operation, call) : this.#many(operation, call)
   }
 
-  async #one(path: string, call: Call): Promise<unknown> {
-    for await (const result of this.#many(path, call)) return result
+  async #one(operation: Operation, call: Call): Promise<unknown> {
+    for await (const result of this.#many(operation, call)) return result
     throw new NodeError('API_FAILED', 'the running peer gave no answer; its log may say why', { retryable: true })
   }
 
-  async *#many(path: string, call: Call): AsyncGenerator<unknown> {
-    const response = await this.#post(path, call)
+  async *#many(operation: Operation, call: Call): AsyncGenerator<unknown> {
+    const response = await this.#post(operation, call)
     const lines = createInterface({ input: response, crlfDelay: Number.POSITIVE_INFINITY })
     let ended = false
     response.once('end', () => {
@@ -108,7 +113,7 @@ class Client {
     try {
       for await (const text of lines) {
         const line = JSON.parse(text) as Line
-        if ('error' in line) throw new RelayedError(line.error)
+        if ('error' in line) throw await this.#explain(operation, call, line.error)
         if ('progress' in line) call.onProgress?.(line.progress)
         else yield line.result
       }
@@ -123,8 +128,8 @@ class Client {
     }
   }
 
-  async *#bytes(path: string, call: Call): AsyncGenerator<Uint8Array> {
-    const response = await this.#post(path, call)
+  async *#bytes(operation: Operation, call: Call): AsyncGenerator<Uint8Array> {
+    const response = await this.#post(operation, call)
     try {
       yield* response
     } catch (error) {
@@ -135,14 +140,39 @@ class Client {
     if (trailer) throw new RelayedError(JSON.parse(decodeURIComponent(trailer)) as ShownError)
   }
 
-  async #post(path: string, call: Call): Promise<IncomingMessage> {
+  async #post(operation: Operation, call: Call): Promise<IncomingMessage> {
     // What comes as bytes leaves the query to the other arguments.
     const set = call.body ? Object.entries(call.args ?? {}).filter(([, value]) => value !== undefined) : []
     const query = new URLSearchParams(set.map(([name, value]) => [name, String(value)]))
-    const response = await this.#send('POST', `/api/v1/${path}${set.length > 0 ? `?${query}` : ''}`, call)
+    const response = await this.#send('POST', `/api/v1/${operation.path}${set.length > 0 ? `?${query}` : ''}`, call)
     if (response.statusCode === 200) return response
-    const text = Buffer.concat(await response.toArray()).toString()
-    throw new RelayedError((JSON.parse(text) as { error: ShownError }).error)
+    const { error } = (await json(response)) as { error: ShownError }
+    throw await this.#explain(operation, call, error)
+  }
+
+  async #explain(operation: Operation, call: Call, error: ShownError): Promise<Error> {
+    // If the diagnosis fails, the peer's own error is still the best answer.
+    return (await this.#outdatedError(operation, call, error).catch(() => undefined)) ?? new RelayedError(error)
+  }
+
+  /** PEER_OUTDATED if the peer rejected the request because it runs an older release. */
+  async #outdatedError(operation: Operation, call: Call, { code }: ShownError): Promise<NodeError | undefined> {
+    const isNewSetting = code === 'CONFIG_INVALID' && operation.path === 'config' && (await this.#lacksSetting(call))
+    if (code !== 'REQUEST_INVALID' && !isNewSetting) return undefined
+    const described = (await json(
+      await this.#send('GET', '/api/v1/openapi.json', { signal: call.signal }),
+    )) as ApiDescription
+    if (!isNewSetting && !needsNewerPeer(described, operation, call)) return undefined
+    return new NodeError(
+      'PEER_OUTDATED',
+      `the running peer (potluck ${described.info.version}, process ${this.#api.pid}) is older than this command (${version}) and does not support this request: restart the peer`,
+    )
+  }
+
+  async #lacksSetting({ args, signal }: Call): Promise<boolean> {
+    const key = args?.key
+    if (typeof key !== 'string' || !Object.hasOwn(configKeys, key)) return false
+    return !Object.hasOwn((await this.#one(operations.config, { args: {}, signal })) as object, key)
   }
 
   #send(method: string, path: string, call: Call): Promise<IncomingMessage> {

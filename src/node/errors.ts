@@ -32,6 +32,7 @@ export type NodeErrorCode =
   | 'NOT_REMOVED'
   | 'NOT_PROVIDED'
   | 'OUTPUT_FAILED'
+  | 'PEER_OUTDATED'
   | 'REF_NOT_FOUND'
   | 'REQUEST_INVALID'
   | 'SERVICE_FAILED'
@@ -240,6 +241,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   NOT_REMOVED: [notFound, 404],
   NOT_PROVIDED: [notFound, 404],
   OUTPUT_FAILED: [failed, 500],
+  PEER_OUTDATED: [failed, 409],
   REF_NOT_FOUND: [notFound, 404],
   REQUEST_INVALID: [usage, 400],
   SERVICE_FAILED: [failed, 500],
