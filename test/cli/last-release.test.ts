@@ -5,11 +5,11 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { writeFile } from 'node:fs/promises'
 import { after, before, test } from 'node:test'
-import { lacksLastRelease, openLastRelease } from '../twins/last-release.ts'
+import { lacksRelease, openRelease } from '../twins/last-release.ts'
 import { Program, type Ran, type RunningPeer } from '../twins/program.ts'
 import { until } from '../twins/until.ts'
 
-const skip = await lacksLastRelease()
+const skip = await lacksRelease('8c92cc0')
 const options = skip === undefined ? {} : { skip }
 const closing = new AsyncDisposableStack()
 after(() => closing.disposeAsync())
@@ -33,7 +33,7 @@ async function seesAll(at: RunningPeer): Promise<boolean> {
 
 before(async () => {
   if (skip !== undefined) return
-  const release = closing.use(await openLastRelease())
+  const release = closing.use(await openRelease('8c92cc0'))
   old = closing.use(await Program.open(release.launch))
   present = closing.use(await Program.open())
   anna = await old.start('anna')
