@@ -1,7 +1,7 @@
 // Joins the program and the packages that it uses into one file, `dist/bundle/main.js`: reading over a thousand modules takes most of
 // the time of a start. `npm install` and `npm pack` run this; without it the program runs from its source. Plain JavaScript, for
 // whatever Node.js runs npm.
-import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -65,6 +65,10 @@ const late = {
   },
 }
 
+const stamp = `${outdir}/made-from`
+if (process.argv.includes('--if-stale') && existsSync(stamp) && readFileSync(stamp, 'utf8') === stateOfSources(root))
+  process.exit()
+
 rmSync(outdir, { recursive: true, force: true })
 const esbuild = await import('esbuild').catch(() => undefined)
 // An installation without what only developers need goes without.
@@ -87,5 +91,5 @@ if (esbuild) {
   const entryPoints = roles.map((name) => `${root}/src/bench/${name}`)
   await esbuild.build({ ...common, banner: { js: head }, splitting: true, format: 'esm', entryPoints })
   mkdirSync(outdir, { recursive: true })
-  writeFileSync(`${outdir}/made-from`, state)
+  writeFileSync(stamp, state)
 }

@@ -1,0 +1,43 @@
+// Every test file belongs to exactly one suite, and a run that finds no test fails.
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { mkdir, mkdtempDisposable, readdir, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { test } from 'node:test'
+import slowFiles from '../../tools/slow-tests.json' with { type: 'json' }
+import { testFiles } from '../../tools/test-files.ts'
+
+const root = join(import.meta.dirname, '../..')
+
+test('files at any depth are divided by name and by list', async () => {
+  await using directory = await mkdtempDisposable(join(tmpdir(), 'potluck-suites-'))
+  const { path } = directory
+  assert.throws(() => testFiles(path, 'all', []), /no test files/)
+  const quick = ['test/a.test.ts', 'test/b/c/d/e.test.ts']
+  const slow = ['test/listed.test.ts', 'test/named.slow.test.ts']
+  for (const file of [...quick, ...slow, 'test/fixture.ts', 'test/b/node_modules/x/x.test.ts']) {
+    await mkdir(dirname(join(path, file)), { recursive: true })
+    await writeFile(join(path, file), '')
+  }
+  assert.deepEqual(testFiles(path, 'quick', [slow[0]]), quick)
+  assert.deepEqual(testFiles(path, 'slow', [slow[0]]), slow)
+  assert.deepEqual(testFiles(path, 'all', [slow[0]]), [...quick, ...slow])
+  assert.throws(() => testFiles(path, 'quick', ['test/gone.test.ts']), /do not exist: test\/gone/)
+  assert.throws(() => testFiles(path, 'fast', []), /unknown suite/)
+})
+
+test('every component that has tests has some in the quick suite', async () => {
+  const components = await readdir(join(root, 'src'))
+  const covered = (suite) => {
+    const files = testFiles(root, suite, slowFiles)
+    return components.filter((name) => files.some((file) => file.startsWith(`test/${name}/`)))
+  }
+  assert.deepEqual(covered('quick'), covered('all'))
+})
+
+test('the runner fails when a path selects nothing', () => {
+  const { status, stderr } = spawnSync(process.execPath, [join(root, 'tools/run-tests.ts'), 'all', 'test/nothing'])
+  assert.equal(status, 1)
+  assert.match(String(stderr), /no test file/)
+})
