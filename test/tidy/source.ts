@@ -68,12 +68,25 @@ export function isNode(value: unknown): value is SyntaxNode {
   return typeof value === 'object' && value !== null && typeof (value as SyntaxNode).type === 'string'
 }
 
+type Visit = { node: SyntaxNode; parent?: SyntaxNode }
+
+/** Every check walks the same trees. */
+const walks = new WeakMap<SyntaxNode, Visit[]>()
+
 /** Every node below and including this one, parents first. */
-export function* nodesOf(node: SyntaxNode, parent?: SyntaxNode): Generator<{ node: SyntaxNode; parent?: SyntaxNode }> {
-  yield parent ? { node, parent } : { node }
-  for (const value of Object.values(node)) {
-    for (const child of Array.isArray(value) ? value : [value]) if (isNode(child)) yield* nodesOf(child, node)
+export function nodesOf(root: SyntaxNode): readonly Visit[] {
+  const known = walks.get(root)
+  if (known) return known
+  const visits: Visit[] = []
+  const visit = (node: SyntaxNode, parent?: SyntaxNode) => {
+    visits.push(parent ? { node, parent } : { node })
+    for (const value of Object.values(node)) {
+      for (const child of Array.isArray(value) ? value : [value]) if (isNode(child)) visit(child, node)
+    }
   }
+  visit(root)
+  walks.set(root, visits)
+  return visits
 }
 
 export function lineOf({ text }: Source, offset: number): number {
