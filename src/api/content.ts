@@ -14,6 +14,7 @@ import {
   object,
   optional,
   path,
+  quantity,
   record,
   type TypeOf,
   text,
@@ -28,7 +29,7 @@ const copies = (description: string) => count(description, { minimum: 1, maximum
 export const keeping = {
   copies: optional(copies("members that shall hold it; may be more than there are; default: the config's `copies`")),
   wait: optional(copies('return when so many members hold all of it; without it, when it is safe here')),
-  expiresMs: optional(count('when the pin ends: wall time, milliseconds since 1970; default: never')),
+  expiresMs: optional(quantity('future', 'when the pin ends: wall time, milliseconds since 1970; default: never')),
 }
 
 export type KeepOptions = ObjectOf<typeof keeping>
@@ -129,7 +130,10 @@ export const contentOperations = {
     summary: 'The bytes of a file',
     allows: 'read',
     positional: byRef,
-    options: { offset: optional(count('bytes to skip')), length: optional(count('bytes to give at most')) },
+    options: {
+      offset: optional(quantity('size', 'bytes to skip')),
+      length: optional(quantity('size', 'bytes to give at most')),
+    },
     gives: 'bytes',
   }),
   ls: operation({

@@ -1,7 +1,7 @@
 // Operations on links: URLs that show a file or a folder to people who have no potluck. Whoever has the URL may look, and nothing else.
 import { byRef } from './content.ts'
 import { operation, positional } from './operation.ts'
-import { count, flag, list, nullable, object, optional, type TypeOf, text, word } from './schema.ts'
+import { flag, list, nullable, object, optional, quantity, type TypeOf, text, word } from './schema.ts'
 
 const link = object({
   url: text('whoever has it sees what the link shows, and nothing else'),
@@ -27,7 +27,9 @@ export const linkOperations = {
     allows: 'write',
     positional: byRef,
     options: {
-      expiresMs: optional(count('when it ends: wall time, milliseconds since 1970; default: when it is removed')),
+      expiresMs: optional(
+        quantity('future', 'when it ends: wall time, milliseconds since 1970; default: when it is removed'),
+      ),
       password: optional(text('what people must know besides the URL')),
       name: optional(text('what they see it called; default: the last name of the REF')),
       asItIsNow: optional(flag('go on showing what a name or folder holds now, also when that changes')),

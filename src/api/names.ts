@@ -1,7 +1,7 @@
 // Operations on names: values that all members keep and agree on, and IPNS names, which everybody in the network can resolve.
 import { byRef } from './content.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
-import { count, either, flag, list, nullable, object, optional, type TypeOf, text, word } from './schema.ts'
+import { count, either, flag, list, nullable, object, optional, quantity, type TypeOf, text, word } from './schema.ts'
 
 const byName = positional<[name: string]>({ name: text('a name, such as team/handbook') })
 const byPrefix = positional<[prefix?: string]>({ prefix: optional(text('how the names begin; default: all')) })
@@ -103,7 +103,9 @@ export const nameOperations = {
     allows: 'write',
     positional: byRef,
     options: {
-      lifetimeMs: optional(count('how long the record is valid after this peer was last there; default 48 h')),
+      lifetimeMs: optional(
+        quantity('duration', 'how long the record is valid after this peer was last there; default 48 h'),
+      ),
     },
     result: published,
   }),

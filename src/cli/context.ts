@@ -1,5 +1,6 @@
 // What every command gets: the home, the output, the signal that ends it (SIGINT, SIGTERM or `--timeout`), and a peer: the
 // running one if there is one, else, for commands that only need the store, the store itself.
+
 import { existsSync } from 'node:fs'
 import type { Peer } from '../api/operations.ts'
 import { sleep, systemClock } from '../base/clock.ts'
@@ -14,6 +15,7 @@ import { isTaken } from '../node/lock.ts'
 import { loaded } from './loaded.ts'
 import { Output } from './output.ts'
 import { noPeer, remotePeer } from './remote-peer.ts'
+import { scratchHome } from './scratch-home.ts'
 
 /** Flags that every command takes. */
 export interface GlobalOptions {
@@ -37,6 +39,8 @@ export class Context {
   readonly home: Home
   readonly output: Output
   readonly signal: AbortSignal
+  #scratch: ReturnType<typeof scratchHome> | undefined
+  isHomeMissing = false
 
   constructor(options: GlobalOptions) {
     this.home = new Home(homePath(options.home, process.env))
@@ -63,8 +67,26 @@ export class Context {
   /** The running peer. Throws NO_PEER. */
   async runningPeer(): Promise<Peer> {
     const running = await this.#running()
-    if (!running) throw new NodeError('NO_PEER', noPeer)
-    return running
+    if (running) return running
+    this.isHomeMissing = await this.home.isMissing()
+    throw new NodeError('NO_PEER', noPeer)
+  }
+
+  /** Like `anyPeer`, for a command that stores nothing: a missing home reads as empty and is not created. */
+  async readingPeer(doing: string): Promise<Peer> {
+    this.isHomeMissing = await this.home.isMissing()
+    if (this.isHomeMissing) this.#scratch ??= scratchHome()
+    return await this.anyPeer(doing)
+  }
+
+  /** Set once the command has found no home at a path that the user chose. */
+  get missingHomeNote(): string | undefined {
+    if (!this.isHomeMissing || this.home.path === homePath(undefined, {})) return undefined
+    return `there is no potluck home at ${this.home.path}; check --home and POTLUCK_HOME`
+  }
+
+  [Symbol.dispose](): void {
+    this.#scratch?.[Symbol.dispose]()
   }
 
   /** The running peer, or the store of this home. `doing` names the command for others that want the home meanwhile. */
@@ -74,7 +96,7 @@ export class Context {
     const { openPeer } = await import('../node/open.ts')
     countBuffersAsHeap()
     try {
-      return await openPeer({ home: this.home, online: false, doing, signal: this.signal })
+      return await openPeer({ home: this.#scratch?.home ?? this.home, online: false, doing, signal: this.signal })
     } catch (error) {
       // It has begun to start since.
       const begun = codeOf(error) === 'ALREADY_RUNNING' ? await this.#running() : undefined

@@ -1,7 +1,11 @@
 // How a command is declared: its arguments, flags, examples and what it does, said once. Commands that come from here have
 // the same help, the same exit codes and the same Context.
+
+import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import type { Peer } from '../api/operations.ts'
+import { CodedError } from '../base/errors.ts'
+import { expandPath } from '../node/local-path.ts'
 import { Context, type GlobalOptions } from './context.ts'
 
 /** What a command does with what commander parsed. */
@@ -22,7 +26,7 @@ export interface CommandDoc {
 export type Register = (parent: Command) => void
 
 const refHelp = `
-REF is a CID, a path below one (CID/a/b), /ipfs/CID, /ipns/NAME, or a name ('potluck name ls' shows all)
+REF is a CID, a path below one (CID/a/b), /ipfs/CID, /ipns/NAME, a gateway URL, or a name ('potluck name ls' shows all)
 `
 
 export const exitHelp = `
@@ -41,17 +45,37 @@ export function define(parent: Command, doc: CommandDoc): void {
   command.addHelpText('after', `${explained}\nExamples:\n${examples}\n${exitHelp}`)
   command.action(async (...given: unknown[]) => {
     const [flags, self] = given.slice(-2) as [Record<string, unknown>, Command]
-    const context = new Context(self.optsWithGlobals<GlobalOptions>())
+    using context = new Context(self.optsWithGlobals<GlobalOptions>())
     current = context
-    await doc.action(
-      context,
-      given
-        .slice(0, -2)
-        .flat()
-        .filter((arg): arg is string => typeof arg === 'string'),
-      flags,
-    )
+    try {
+      await doc.action(context, readArguments(self), readFlags(self, flags))
+    } catch (error) {
+      if (context.missingHomeNote && error instanceof CodedError) error.message += ` (${context.missingHomeNote})`
+      throw error
+    }
+    if (context.missingHomeNote) context.output.say(`warning: ${context.missingHomeNote}`)
   })
+}
+
+/** Expands local paths. A folder may be given by its directory, which only this process can resolve. */
+function readArguments(command: Command): string[] {
+  const isFolderCommand = command.parent?.name() === 'folder'
+  return command.registeredArguments.flatMap((argument, index) => {
+    const values = [command.processedArgs[index]].flat().filter((value): value is string => typeof value === 'string')
+    if (argument.name() === 'path' || (argument.name() === 'file' && !isFolderCommand)) return values.map(expandPath)
+    if (argument.name() !== 'name' || !isFolderCommand) return values
+    return values.map((value) => (/^(\.\/?|\.\.(\/.*)?)$/.test(value) ? resolve(value) : value))
+  })
+}
+
+function readFlags(command: Command, flags: Record<string, unknown>): Record<string, unknown> {
+  const read = { ...flags }
+  for (const option of command.options) {
+    const value = flags[option.attributeName()]
+    if (/<(path|dir|file)>/.test(option.flags) && typeof value === 'string')
+      read[option.attributeName()] = expandPath(value)
+  }
+  return read
 }
 
 let current: Context | undefined
@@ -64,6 +88,8 @@ export function currentContext(): Context | undefined {
 /** What the action of most commands needs. */
 export interface OnPeer extends Pick<Context, 'output' | 'signal'> {
   peer: Peer
+  /** The peer is an empty temporary one. */
+  isHomeMissing?: boolean
 }
 
 type PeerAction = (on: OnPeer, ...given: Tail<Parameters<Action>>) => Promise<void>
@@ -74,6 +100,17 @@ export function onPeer(action: PeerAction): Action {
   return async (context, ...given) => {
     await using peer = await context.runningPeer()
     await action({ peer, output: context.output, signal: context.signal }, ...given)
+  }
+}
+
+/** For a command that only reads the store of this home if no peer runs. It never creates a home. */
+export function onReadingPeer(doing: string, action: PeerAction): Action {
+  return async (context, ...given) => {
+    await using peer = await context.readingPeer(doing)
+    await action(
+      { peer, isHomeMissing: context.isHomeMissing, output: context.output, signal: context.signal },
+      ...given,
+    )
   }
 }
 

@@ -1,13 +1,14 @@
 // Pins on the command line: the flags that say how one is kept, and a pin as a line and as a page. Text only; what the figures
 // mean is said where they are made.
+
 import type { KeepOptions } from '../api/content.ts'
 import type { PinInfo, PlaceInfo, PreviewInfo } from '../api/pins.ts'
-import { systemClock } from '../base/clock.ts'
 import { limits } from '../core/limits.ts'
-import { formatSize, formatTime, parseTime } from '../core/units.ts'
+import { formatSize, formatTime } from '../core/units.ts'
 import { NodeError } from '../node/errors.ts'
 import { onAllOf } from '../pins/driver-report.ts'
-import { oneLine, visible } from './output.ts'
+import { type Output, oneLine, visible } from './output.ts'
+import { expiresFlag } from './typed-flags.ts'
 
 /** Flags of commands that pin something. */
 export const keepFlags: [flag: string, explain: string][] = [
@@ -16,15 +17,15 @@ export const keepFlags: [flag: string, explain: string][] = [
     `members that shall hold it, 1 to ${limits.copiesMax} (default: the setting 'copies'); fewer than before count only after 'pin rm'`,
   ],
   ['--wait <n>', 'return when so many members hold all of it, after fsync'],
-  ['--expires <time>', 'let it go by itself after this long, such as 30d'],
+  ['--expires <time>', 'let it go by itself after this long or on a date: 30d, 2027-06-30'],
 ]
 
 /** Throws REQUEST_INVALID, TIME_INVALID. */
-export function keepOptions({ copies, wait, expires }: Record<string, unknown>): KeepOptions {
+export function keepOptions({ copies, wait, expires }: Record<string, unknown>, output?: Output): KeepOptions {
   return {
     copies: countOf('--copies', copies),
     wait: countOf('--wait', wait),
-    expiresMs: expires === undefined ? undefined : systemClock.nowMs() + parseTime(String(expires)),
+    expiresMs: expiresFlag(output, expires),
   }
 }
 

@@ -1,6 +1,9 @@
 // Reads flag values with the shared parsers and prints their warnings on stderr, so that piped output stays the same.
-import { durationWarning } from '../core/input/warnings.ts'
+import { systemClock } from '../base/clock.ts'
+import { parseMoment } from '../core/input/moment.ts'
+import { durationWarning, momentWarning } from '../core/input/warnings.ts'
 import { parseTime } from '../core/units.ts'
+import { NodeError } from '../node/errors.ts'
 import type { Output } from './output.ts'
 
 type Messages = Pick<Output, 'say'>
@@ -12,6 +15,26 @@ function warn(output: Messages, flag: string, warning: string | undefined): void
 /** Milliseconds of a flag that is normally hours or days. Throws TIME_INVALID. */
 export function durationFlag(output: Messages, flag: string, value: unknown): number | undefined {
   if (value === undefined) return undefined
+  const durationMs = parseTime(String(value))
   warn(output, flag, durationWarning(String(value)))
-  return parseTime(String(value))
+  return durationMs
+}
+
+/** Milliseconds since 1970 of `--at` or `--since`. Throws REQUEST_INVALID. */
+export function pastFlag(output: Messages, flag: string, text: string): number {
+  try {
+    const atMs = parseMoment(text, 'past', systemClock.nowMs())
+    warn(output, flag, momentWarning(text))
+    return atMs
+  } catch (cause) {
+    throw new NodeError('REQUEST_INVALID', (cause as Error).message, { cause })
+  }
+}
+
+/** Milliseconds since 1970 of `--expires`; undefined for no expiry. Throws TIME_INVALID. */
+export function expiresFlag(output: Messages | undefined, value: unknown): number | undefined {
+  if (value === undefined || /^(never|forever)$/i.test(String(value))) return undefined
+  const atMs = parseMoment(String(value), 'future', systemClock.nowMs())
+  if (output) warn(output, '--expires', momentWarning(String(value)))
+  return atMs
 }

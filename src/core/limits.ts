@@ -347,6 +347,9 @@ export const limits = {
   inviteCharactersMax: 4_096,
   /** Of a typed size, duration or date; bounds the time spent matching patterns. */
   typedValueCharactersMax: 200,
+  /** Of a pasted message that is searched for an invite, and of the invites in it: each is checked at every line break. */
+  inviteMessageCharactersMax: 65_536,
+  invitesInMessageMax: 8,
 
   /** Members of a cluster: each is some hundred bytes at everyone, and the ring is computed from all. */
   membersMax: 1_000,

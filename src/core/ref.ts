@@ -1,7 +1,9 @@
 // A REF is what people type to say which content they mean: a CID, `CID/a/b`, `/ipfs/CID/a/b` or `ipfs://CID/a/b`.
 // Names, and what they stand for, are the node's affair.
+
 import { CID } from 'multiformats/cid'
 import { CoreError } from './block.ts'
+import { normalizeRef } from './input/pasted-ref.ts'
 import { limits } from './limits.ts'
 
 export interface Ref {
@@ -53,5 +55,9 @@ export function formatRef({ root, path }: Ref): string {
 
 /** What a copy of it is called where nobody says otherwise: the last name of a REF or of a name for content. */
 export function lastName(ref: string): string {
-  return ref.split('/').findLast((part) => part !== '') ?? ref
+  return (
+    normalizeRef(ref)
+      .split('/')
+      .findLast((part) => part !== '') ?? ref
+  )
 }

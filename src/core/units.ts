@@ -61,6 +61,18 @@ export function parseSize(text: string): number {
   return size
 }
 
+/** Bytes per second of `20MB`, `20MB/s` or `100Mbps`; `unlimited` is 0. Throws SIZE_INVALID. */
+export function parseRate(text: string): number {
+  if (/^(unlimited|no limit)$/.test(normalizeValue(text))) return 0
+  return parseSize(
+    text
+      .trim()
+      .replace(/Bps$/, 'B')
+      .replace(/bps$/, 'bit')
+      .replace(/ ?(\/ ?|per )s(ec|econd)?$/i, ''),
+  )
+}
+
 const numberWords = ['one', 'two', 'three', 'four', 'five', 'six', 'seven', 'eight', 'nine', 'ten', 'eleven', 'twelve']
 
 /** Milliseconds of `30s`, `2 days`, `1h30m` or `P1W`; a bare number is seconds. Throws TIME_INVALID. */

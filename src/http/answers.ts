@@ -1,6 +1,7 @@
 // Runs the operations that requests ask for, and gives what they give: a document, lines with progress and results, or
 // content. The status says how it went, as long as nothing has been sent; after that a failure is the last line, a trailer for
 // a reader that takes them, or a connection that breaks: never a short answer that looks whole.
+
 import { Readable } from 'node:stream'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { Named, Operation } from '../api/operation.ts'
@@ -10,12 +11,15 @@ import { systemClock } from '../base/clock.ts'
 import { limits } from '../core/limits.ts'
 import type { Progress } from '../core/progress.ts'
 import { times } from '../core/times.ts'
+import { settingWarning } from '../node/config-warnings.ts'
 import { describeError, NodeError } from '../node/errors.ts'
 import { faultOf } from './check.ts'
 import type { Route } from './legacy.ts'
 import { accepts, drained } from './replies.ts'
+import { readQuantities } from './typed-arguments.ts'
 
 type Args = Record<string, unknown>
+type Warn = (warning: string | undefined) => void
 
 interface Context {
   signal: AbortSignal
@@ -57,7 +61,9 @@ export function serveOperations(app: FastifyInstance, peer: Peer, all: readonly 
     try {
       if (named.isLegacyStream && !(request.body instanceof Readable))
         throw new NodeError('REQUEST_INVALID', `the content goes into the body, as ${octets}`)
-      const args = read(request)
+      const warn: Warn = (warning) => warning && reply.raw.appendHeader('x-potluck-warning', warning)
+      const args = read(request, warn)
+      if (operation.path === 'config') warn(settingWarning(String(args.key), args.value))
       const run: Run = (context) => perform(peer, named, args, context)
       const give = named.isLegacyStream ? giveLinesAtOnce : giving(operation, request)
       await give({ request, reply, signal: gone.signal, run })
@@ -79,23 +85,24 @@ function perform(peer: Peer, { name, operation }: Named, args: Args, context: Co
 }
 
 /** Reads and checks the arguments: a JSON body or, beside a body of bytes, the query. They throw REQUEST_INVALID. */
-function argumentReader(operation: Operation): (request: FastifyRequest) => Args {
+function argumentReader(operation: Operation): (request: FastifyRequest, warn: Warn) => Args {
   const { body } = operation
   const whole = argumentsOf(operation)
   const beside = argumentsOf(operation, { except: body })
   const properties = beside.properties as Record<string, Schema>
-  return (request) => {
-    if (!(request.body instanceof Readable)) return checked(whole, request.body ?? {})
+  return (request, warn) => {
+    if (!(request.body instanceof Readable)) return checked(whole, request.body ?? {}, warn)
     if (body === undefined)
       throw new NodeError('REQUEST_INVALID', `'${operation.path}' takes its arguments as JSON, and no content`)
     const query = Object.entries(request.query as Args)
     const args = Object.fromEntries(query.map(([name, value]) => [name, fromText(value, properties[name])]))
     // One that refuses the content must not close the connection that it answers on.
-    return { ...checked(beside, args), [body]: request.body.iterator({ destroyOnReturn: false }) }
+    return { ...checked(beside, args, warn), [body]: request.body.iterator({ destroyOnReturn: false }) }
   }
 }
 
-function checked(schema: Schema, args: unknown): Args {
+function checked(schema: Schema, given: unknown, warn: Warn): Args {
+  const args = readQuantities(schema, given, systemClock.nowMs(), warn)
   const fault = faultOf(schema, args)
   if (fault !== undefined) throw new NodeError('REQUEST_INVALID', fault)
   return args as Args

@@ -1,9 +1,14 @@
 // What the user may set, each key declared, explained, defaulted and parsed here and nowhere else. Flags of a command go
 // before the file, the file before the defaults; the result is frozen. `config.json` holds only what was set.
+
 import { hostname } from 'node:os'
+import { CoreError } from '../core/block.ts'
+import { parseEditedJson } from '../core/input/edited-json.ts'
+import { isLabel } from '../core/input/names.ts'
+import { normalizeValue } from '../core/input/text.ts'
 import { limits } from '../core/limits.ts'
 import { times } from '../core/times.ts'
-import { exactSize, exactTime, parseSize, parseTime } from '../core/units.ts'
+import { exactSize, exactTime, parseRate, parseSize, parseTime } from '../core/units.ts'
 import { dnslinksIn } from './dnslinks.ts'
 import { NodeError } from './errors.ts'
 import type { Home } from './home.ts'
@@ -65,9 +70,10 @@ const textList = (value: unknown): string[] => {
 }
 
 const hostPort = (example: string) => (value: unknown) => {
-  const match = typeof value === 'string' && /^([^\s/]+):(\d{1,5})$/.exec(value)
+  // `start` prints these addresses as URLs.
+  const match = typeof value === 'string' && /^(?:http:\/\/)?([^\s/]+:(\d{1,5}))\/?$/.exec(value)
   if (!match || Number(match[2]) > 65_535) throw invalid(`HOST:PORT, such as ${example}`)
-  return value as string
+  return match[1]!
 }
 
 const loopbackPort = (value: unknown): string => {
@@ -92,8 +98,9 @@ const hubUrls = (value: unknown): string[] =>
   )
 
 const flag = (value: unknown): boolean => {
-  if (value === true || value === 'true' || value === 'on') return true
-  if (value === false || value === 'false' || value === 'off') return false
+  const word = typeof value === 'object' ? '' : normalizeValue(String(value))
+  if (['true', 'on', 'yes', '1', 'enabled'].includes(word)) return true
+  if (['false', 'off', 'no', '0', 'disabled'].includes(word)) return false
   throw invalid('true or false')
 }
 
@@ -105,7 +112,7 @@ const countTo = (most: number) => (value: unknown) => {
 
 /** A whole amount of 0 or more: a number as it is, text by its unit. */
 const amount = (parse: (text: string) => number, most: number, expected: string) => (value: unknown) => {
-  const read = typeof value === 'string' ? readOr(parse, value) : value
+  const read = typeof value === 'string' ? readOr(parse, value, expected) : value
   if (typeof read === 'number' && Number.isSafeInteger(read) && read >= 0 && read <= most) return read
   throw invalid(expected)
 }
@@ -113,18 +120,16 @@ const amount = (parse: (text: string) => number, most: number, expected: string)
 /** The part of a declaration that allows some words. */
 function oneOf<const W extends string>(choices: readonly W[]) {
   const parse = (value: unknown): W => {
-    const found = choices.find((choice) => choice === value)
+    const found = choices.find((choice) => typeof value === 'string' && choice === normalizeValue(value))
     if (found === undefined) throw invalid(choices.map((choice) => `'${choice}'`).join(' or '))
     return found
   }
   return { choices, parse }
 }
 
-const plainName = /^[\p{L}\p{N}][\p{L}\p{N} ._-]*$/u
-
 /** Letters, digits and little else: it is shown to people, and typed by them. */
 export function isMachineName(name: string): boolean {
-  return plainName.test(name) && name === name.trim() && Buffer.byteLength(name) <= limits.machineNameBytesMax
+  return isLabel(name) && Buffer.byteLength(name) <= limits.machineNameBytesMax
 }
 
 /** What the host is called, as far as that can be a name. */
@@ -140,7 +145,9 @@ export const configKeys: KeyDocs = {
     explain: 'what people call this machine, here and on the others',
     parse: (value) => {
       if (typeof value === 'string' && isMachineName(value)) return value
-      throw invalid(`letters, digits, spaces, '.', '_' and '-', at most ${limits.machineNameBytesMax} bytes`)
+      throw invalid(
+        `letters, digits, spaces and punctuation such as . _ - ' ( ), at most ${limits.machineNameBytesMax} bytes`,
+      )
     },
   },
   listen: {
@@ -223,11 +230,7 @@ export const configKeys: KeyDocs = {
     explain:
       'bytes per second that this machine relays between peers that cannot dial each other, such as 16MB; 0 is no limit',
     show: exactSize,
-    parse: amount(
-      (text) => parseSize(text.replace(/\/s$/, '')),
-      Number.MAX_SAFE_INTEGER,
-      'a size per second such as 16MB, or 0 for no limit',
-    ),
+    parse: amount(parseRate, Number.MAX_SAFE_INTEGER, 'a size per second such as 16MB, or 0 for no limit'),
   },
   profile: {
     atOnce: true,
@@ -240,9 +243,10 @@ export const configKeys: KeyDocs = {
     fallback: 'home',
     explain: 'where this machine stands (a house, a room, a data centre): copies go to different zones',
     parse: (value) => {
-      if (typeof value === 'string' && plainName.test(value) && Buffer.byteLength(value) <= limits.zoneBytesMax)
-        return value
-      throw invalid(`a name of letters, digits, spaces, '.', '_' and '-', at most ${limits.zoneBytesMax} bytes`)
+      if (typeof value === 'string' && isLabel(value) && Buffer.byteLength(value) <= limits.zoneBytesMax) return value
+      throw invalid(
+        `a name of letters, digits, spaces and punctuation such as . _ - ' ( ), at most ${limits.zoneBytesMax} bytes`,
+      )
     },
   },
   capacity: {
@@ -261,7 +265,8 @@ export const configKeys: KeyDocs = {
   'repair.grace': {
     atOnce: true,
     fallback: 12 * 3_600_000,
-    explain: 'how long a machine may be away before others make its copies anew, such as 12h; a number is milliseconds',
+    explain:
+      'how long a machine may be away before others make its copies anew, such as 12h; a bare number is seconds, a JSON number milliseconds',
     show: exactTime,
     parse: amount(
       parseTime,
@@ -274,11 +279,7 @@ export const configKeys: KeyDocs = {
     fallback: 0,
     explain: 'bytes per second at which this machine fetches copies to keep, such as 20MB; 0 is as fast as it can',
     show: exactSize,
-    parse: amount(
-      (text) => parseSize(text.replace(/\/s$/, '')),
-      Number.MAX_SAFE_INTEGER,
-      'a size per second such as 20MB, or 0 for no limit',
-    ),
+    parse: amount(parseRate, Number.MAX_SAFE_INTEGER, 'a size per second such as 20MB, or 0 for no limit'),
   },
   'repair.concurrency': {
     atOnce: true,
@@ -297,9 +298,13 @@ export async function readSettings(home: Home): Promise<Partial<Config>> {
   const where = home.at('config.json')
   let file: unknown
   try {
-    file = JSON.parse(text)
-  } catch {
-    throw new NodeError('CONFIG_INVALID', `${where} is not JSON; mend it, or move it away to use the defaults`)
+    file = parseEditedJson(text)
+  } catch (error) {
+    const reason = text.trim() === '' ? 'it is empty' : (error as Error).message.replace(/\s+/g, ' ')
+    throw new NodeError(
+      'CONFIG_INVALID',
+      `${where} is not JSON: ${reason}; correct it, or move it away to use the defaults`,
+    )
   }
   if (typeof file !== 'object' || file === null || Array.isArray(file))
     throw new NodeError('CONFIG_INVALID', `${where} must hold a JSON object`)
@@ -358,7 +363,7 @@ export function parseSetting(key: string, value: unknown, where = 'config'): Con
       `${where}: there is no key '${key}'; the keys are ${Object.keys(configKeys).join(', ')}`,
     )
   try {
-    return configKeys[key as ConfigKey].parse(value)
+    return configKeys[key as ConfigKey].parse(typeof value === 'string' ? value.replace(/\p{Zs}/gu, ' ').trim() : value)
   } catch (error) {
     throw new NodeError('CONFIG_INVALID', `${where}: '${key}' must be ${(error as Error).message}`)
   }
@@ -371,11 +376,11 @@ export function mergeConfig(flags: Partial<Config>, settings: Partial<Config>): 
   return Object.freeze(Object.fromEntries(merged)) as Config
 }
 
-function readOr(parse: (text: string) => number, text: string): number | undefined {
+function readOr(parse: (text: string) => number, text: string, expected: string): number {
   try {
     return parse(text)
-  } catch {
-    return undefined
+  } catch (error) {
+    throw invalid(error instanceof CoreError ? `${expected} (${error.message})` : expected)
   }
 }
 

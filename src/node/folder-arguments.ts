@@ -1,5 +1,6 @@
 // Lets every folder operation accept a folder as people type it: by name, as a shell completes it, or by its directory.
-import { isAbsolute, resolve } from 'node:path'
+import { existsSync } from 'node:fs'
+import { isAbsolute, join, resolve } from 'node:path'
 import { folderOperations } from '../api/folders.ts'
 import type { PeerFolders } from '../api/operations.ts'
 import { folderName } from '../core/input/names.ts'
@@ -13,21 +14,34 @@ export function withFolderArguments(methods: PeerFolders, needFolders: () => Fol
   for (const [key, { positional }] of Object.entries(folderOperations)) {
     if (Object.keys(positional.fields)[0] !== 'name') continue
     const method = wrapped[key]!
-    wrapped[key] = (name, ...rest) => method(typeof name === 'string' ? resolveName(name, needFolders) : name, ...rest)
+    wrapped[key] = (typed, ...rest) => {
+      if (typeof typed !== 'string') return method(typed, ...rest)
+      const open = openFolders(needFolders)
+      const name = (isAbsolute(typed) && open.find(({ path }) => path === resolve(typed))?.name) || folderName(typed)
+      const root = open.find((folder) => folder.name === name)?.path
+      // Not for put, delete and purge, where a wrong reading of the path would change another file.
+      if (['files', 'versions', 'settle'].includes(key)) rest[0] = relativeFile(rest[0], root)
+      if (key === 'restore' && rest[1])
+        rest[1] = { ...rest[1], file: relativeFile((rest[1] as { file?: string }).file, root) }
+      return method(name, ...rest)
+    }
   }
   return wrapped as unknown as PeerFolders
 }
 
-function resolveName(text: string, needFolders: () => Folders): string {
-  if (!isAbsolute(text)) return folderName(text)
+function openFolders(needFolders: () => Folders): { name: string; path: string }[] {
   try {
-    return (
-      needFolders()
-        .all()
-        .find(({ options }) => options.path === resolve(text))?.options.name ?? text
-    )
+    return needFolders()
+      .all()
+      .map(({ options }) => options)
   } catch {
     // The peer is offline, which the method reports through its promise or stream.
-    return text
+    return []
   }
+}
+
+/** Accepts a file's full path on disk, unless the same text could also be a path from the top of the folder. */
+function relativeFile(file: unknown, root: string | undefined): unknown {
+  const isOnDisk = typeof file === 'string' && root && file.startsWith(`${root}/`) && !existsSync(join(root, root))
+  return isOnDisk ? file.slice(root.length + 1) : file
 }

@@ -1,12 +1,15 @@
 // The home is the folder that makes a peer: its identity, its cluster's secret, what the user set, its blocks. This file
 // knows the names and permissions of what lies in it; it does not open the store or the network.
-import { open, readFile, rename, rm, writeFile } from 'node:fs/promises'
+
+import { open, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { codeOf, sentenceOf } from '../base/errors.ts'
 import { whenFree } from '../base/open-files.ts'
+import { decodeText } from '../base/text-file.ts'
 import { makeFolders } from '../files/make-folders.ts'
 import { NodeError } from './errors.ts'
+import { expandPath } from './local-path.ts'
 
 export interface ApiFile {
   /** `http://127.0.0.1:5101` */
@@ -43,6 +46,15 @@ export class Home {
 
   at(name: string): string {
     return join(this.path, name)
+  }
+
+  /** True if the directory does not exist or has none of a home's files. Other errors show when it is opened. */
+  async isMissing(): Promise<boolean> {
+    const own = ['catalog', 'blocks', 'config.json', 'identity.key', 'cluster.key', 'lock', changeFile]
+    return await readdir(this.path).then(
+      (names) => !names.some((name) => own.includes(name)),
+      (error) => codeOf(error) === 'ENOENT',
+    )
   }
 
   /** Makes the folder if it is missing, for its owner alone. Throws HOME_INVALID. */
@@ -128,10 +140,12 @@ export class Home {
   async #read(name: string): Promise<string | undefined> {
     this.#requireSame?.()
     try {
-      return await whenFree(() => readFile(this.at(name), 'utf8'))
+      const bytes = await whenFree(() => readFile(this.at(name)))
+      return name === 'config.json' ? decodeText(bytes) : bytes.toString()
     } catch (error) {
       if (codeOf(error) === 'ENOENT') return undefined
-      throw new NodeError('HOME_INVALID', `${this.at(name)} cannot be read: ${sentenceOf(error)}`, { cause: error })
+      const code = error instanceof SyntaxError ? 'CONFIG_INVALID' : 'HOME_INVALID'
+      throw new NodeError(code, `${this.at(name)} cannot be read: ${sentenceOf(error)}`, { cause: error })
     }
   }
 
@@ -170,5 +184,5 @@ export function secretText(secret: Uint8Array): string {
 
 /** `--home`, else `$POTLUCK_HOME`, else `~/.potluck`. */
 export function homePath(flag: string | undefined, env: Record<string, string | undefined>): string {
-  return resolve(flag ?? env.POTLUCK_HOME ?? join(homedir(), '.potluck'))
+  return resolve(expandPath(flag ?? env.POTLUCK_HOME ?? join(homedir(), '.potluck')))
 }

@@ -1,8 +1,11 @@
 // The names of the cluster's machines, as their owners gave them. Each machine keeps a record of its own name, which counts only
 // if that machine wrote it: nobody can rename another. Names are for people; two machines may have the same, and nothing but
 // what people type is ever looked up by one.
+
 import { backOffMs } from '../base/backoff.ts'
+import { Lru } from '../base/lru.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
+import { basicMachineName } from '../core/input/names.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import { times } from '../core/times.ts'
@@ -16,6 +19,8 @@ export interface MachinesDeps {
 }
 
 export const machinePrefix = 'machine/'
+/** Older releases ignore a name with punctuation, so the main record has it without, and a second one has all of it. */
+const fullSuffix = '/full'
 
 /** What machines are called. */
 export type MachineNames = ReadonlyMap<PeerId, string>
@@ -27,6 +32,8 @@ export class Machines implements Worker {
   readonly #deps: MachinesDeps
   #own: string
   readonly #names: Map<PeerId, string>
+  /** The content of each machine's two records, which arrive in any order. */
+  readonly #spellings = new Lru<PeerId, { basic?: string; full?: string }>(limits.membersMax + limits.forgottenMax)
   readonly #stops: (() => void)[]
   #looksInVain = 0
   #wake = () => {}
@@ -87,10 +94,17 @@ export class Machines implements Worker {
 
   async #tell(signal: AbortSignal): Promise<void> {
     const { members, records } = this.#deps
-    const key = machinePrefix + members.self
-    const found = await records.get(key, { signal })
-    if (found.siblings.length === 1 && nameIn(found)?.[1] === this.#own) return
-    await records.put(key, Buffer.from(this.#own), { signal, context: found.context })
+    const [full, basic] = [this.#own, basicMachineName(this.#own)]
+    for (const [suffix, name] of [
+      [fullSuffix, full],
+      ['', basic],
+    ] as const) {
+      const key = machinePrefix + members.self + suffix
+      const found = await records.get(key, { signal })
+      if (suffix === fullSuffix && full === basic && found.siblings.length === 0) continue
+      if (found.siblings.length === 1 && nameIn(found)?.[1] === name) continue
+      await records.put(key, Buffer.from(name), { signal, context: found.context })
+    }
   }
 
   async #read(signal: AbortSignal): Promise<void> {
@@ -103,7 +117,8 @@ export class Machines implements Worker {
   }
 
   #take(found: Pick<Found, 'key' | 'siblings'>): void {
-    const [peer, name] = nameIn(found) ?? []
+    const [peer, spelling] = nameIn(found) ?? []
+    const name = peer && spelling && this.#bestName(peer, found.key, spelling)
     const isNew = peer && !this.#names.has(peer)
     if (!peer || !name || peer === this.#deps.members.self) return
     if (isNew && this.#names.size >= limits.membersMax + limits.forgottenMax) return
@@ -115,6 +130,13 @@ export class Machines implements Worker {
     this.#names.set(peer, name)
   }
 
+  /** A full name that does not match the basic one is left over from before a rename. */
+  #bestName(peer: PeerId, key: string, spelling: string): string | undefined {
+    const known = { ...this.#spellings.get(peer), [key.endsWith(fullSuffix) ? 'full' : 'basic']: spelling }
+    this.#spellings.set(peer, known)
+    return known.full && basicMachineName(known.full) === known.basic ? known.full : known.basic
+  }
+
   #isMember(peer: PeerId): boolean {
     return this.#deps.members.members().some((member) => member.peer === peer && member.state !== 'left')
   }
@@ -122,7 +144,7 @@ export class Machines implements Worker {
 
 /** Who is called what by a record; undefined if another machine wrote it. */
 function nameIn({ key, siblings }: Pick<Found, 'key' | 'siblings'>): [peer: PeerId, name: string] | undefined {
-  const peer = key.slice(machinePrefix.length) as PeerId
+  const peer = key.slice(machinePrefix.length).replace(fullSuffix, '') as PeerId
   const own = siblings.find(({ author, value }) => author === peer && value !== undefined)
   const name = own && Buffer.from(own.value!).toString()
   return name !== undefined && isMachineName(name) ? [peer, name] : undefined

@@ -1,9 +1,11 @@
 // What a peer does as a member of its cluster, step by step: telling who else is one, leaving with everything handed off,
 // and dropping one that is lost.
+
 import type { MemberInfo, Rotated } from '../api/cluster.ts'
 import type { LongOptions } from '../api/operation.ts'
 import { type Abortable, abortable, withDeadline } from '../base/abort.ts'
 import { type Clock, sleep } from '../base/clock.ts'
+import { isSameMachineName } from '../core/input/names.ts'
 import type { Member } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import { times } from '../core/times.ts'
@@ -173,7 +175,11 @@ function excludable({ members }: Components, names: MachineNames, given: string)
 export function memberNamed(members: Components['members'], names: MachineNames, given: string): Member {
   const isMeant = ({ peer }: Member) =>
     peer === given || (given.length >= 6 && peer.endsWith(given)) || names.get(peer) === given
-  const known = members.members().filter(isMeant)
+  const exact = members.members().filter(isMeant)
+  const isSimilar = ({ peer }: Member) => names.has(peer) && isSameMachineName(names.get(peer)!, given)
+  // The exact name of a former member must not select a current one with a similar name.
+  const isExact = exact.length > 0 || [...names.values()].includes(given)
+  const known = isExact ? exact : members.members().filter(isSimilar)
   const [member] = known
   if (member && known.length === 1) return member
   if (member) {

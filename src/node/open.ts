@@ -1,5 +1,6 @@
 // Opens a peer on this machine: takes the lock of its home, reads what the user set, opens the store and, for an online
 // peer, the network. This is where the real ports come from.
+
 import type { Abortable } from '../base/abort.ts'
 import { systemClock } from '../base/clock.ts'
 import { type Log, silentLog } from '../base/log.ts'
@@ -11,6 +12,7 @@ import { WrittenPieces } from '../files/written-pieces.ts'
 import { openStore } from '../store/open.ts'
 import { finishChange } from './change.ts'
 import { type Config, mergeConfig, readSettings } from './config.ts'
+import { settingWarning } from './config-warnings.ts'
 import type { Home } from './home.ts'
 import { LocalPeer } from './local-peer.ts'
 import { lockHome } from './lock.ts'
@@ -47,7 +49,12 @@ export async function openPeer({
   const store = scope.use(await withReserve(home, () => openStore(deps, { directory: home.path })))
   scope.defer(home.guard(() => store.requireHome()))
   await finishChange({ home, store })
-  const config = mergeConfig(flags, await readSettings(home))
+  const settings = await readSettings(home)
+  for (const [key, value] of Object.entries(settings)) {
+    const warning = !Object.hasOwn(flags, key) && settingWarning(key, value)
+    if (warning) log.warn(`config.json: ${warning}`)
+  }
+  const config = mergeConfig(flags, settings)
   const pieces = new WrittenPieces({ ...deps, table: store.table('pieces') })
   const readable = new ReadableBlocks(store, pieces)
   const peer = new LocalPeer({ ...deps, store, pieces, readable }, config, scope.move())

@@ -1,9 +1,12 @@
 // What a REF means: a CID with a path, a folder that members share, a name whose value is one, an IPNS name that leads to
 // one, or what a list of pins calls content. A name may have slashes, so of `team/list/intro` the longest part that is a name counts, and the rest is a path in its content.
+
 import type { CID } from 'multiformats/cid'
 import type { PinInfo } from '../api/pins.ts'
 import type { Abortable } from '../base/abort.ts'
 import { codeOf } from '../base/errors.ts'
+import { CoreError } from '../core/block.ts'
+import { normalizeRef } from '../core/input/pasted-ref.ts'
 import { formatIpnsName, parseIpnsRef } from '../core/ipns-name.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
@@ -32,7 +35,13 @@ export async function resolveRef(
   namers: Namers | undefined,
   options: Abortable & { dnslinks?: ReadonlyMap<string, string> } = {},
 ): Promise<Ref> {
-  let path = text
+  const plain = normalizeRef(text)
+  if (plain !== text && namers && isName(text)) {
+    // `example.org/ipfs/CID` is a valid name too, and a name that exists comes first.
+    const named = await namedRef(text, namers, options)
+    if (named) return named
+  }
+  let path = plain
   for (let hops = 0; hops <= limits.ipnsDepthMax; hops++) {
     path = throughDnslink(path, options.dnslinks)
     const ipns = parseIpnsRef(path)
@@ -50,7 +59,7 @@ export async function resolveRef(
 
 /** A REF as the value of an IPNS record of `self`. An IPNS name stays one, so that it is followed; others stand for what they are now. */
 export async function publishable(ref: string, namers: Namers, self: PeerId, options: Abortable = {}): Promise<string> {
-  const ipns = parseIpnsRef(ref)
+  const ipns = parseIpnsRef(isName(ref) ? ref : normalizeRef(ref))
   if (!ipns) return `/ipfs/${formatRef(await resolveRef(ref, namers, options))}`
   if (ipns.peer === self) throw new NodeError('REQUEST_INVALID', 'a name cannot point at itself')
   return [`/ipns/${formatIpnsName(ipns.peer)}`, ...ipns.path].join('/')
@@ -64,7 +73,17 @@ async function refOrName(text: string, namers: Namers | undefined, options: Abor
     notCid = error
   }
   const bare = text.replace(/\/+$/, '')
-  if (almostCid.test(bare)) throw notCid
+  if (/^https?:\/\//i.test(bare))
+    throw new CoreError(
+      'REF_INVALID',
+      'this URL has no /ipfs/CID, /ipns/NAME or /name/NAME in it; open it in a browser instead',
+    )
+  if (almostCid.test(bare)) {
+    // A folder may be called `baffin`.
+    const named = namers && isName(bare) && (await namedRef(bare, namers, options).catch(() => undefined))
+    if (named) return named
+    throw notCid
+  }
   if (!isName(bare)) {
     const pinned = await pinCalled(bare, namers, options)
     if (pinned) return pinned
@@ -74,6 +93,16 @@ async function refOrName(text: string, namers: Namers | undefined, options: Abor
     const why = `'${text}' is not a CID, and names need a running peer: start one with 'potluck start'`
     throw new NodeError('NO_PEER', why, { cause: notCid })
   }
+  const named = await namedRef(bare, namers, options)
+  if (named) return named
+  throw new NodeError(
+    'REF_NOT_FOUND',
+    `'${text}' is neither a CID nor a name; 'potluck pin ls' and 'potluck name ls' show what there is`,
+  )
+}
+
+/** The folder, name or pin that the text starts with, if there is one. */
+async function namedRef(bare: string, namers: Namers, options: Abortable): Promise<Ref | undefined> {
   const parts = bare.split('/')
   for (let length = parts.length; length > 0; length--) {
     const name = parts.slice(0, length).join('/')
@@ -90,12 +119,7 @@ async function refOrName(text: string, namers: Namers | undefined, options: Abor
       throw new NodeError('REF_NOT_FOUND', why, { cause: error })
     }
   }
-  const pinned = await pinCalled(bare, namers, options)
-  if (pinned) return pinned
-  throw new NodeError(
-    'REF_NOT_FOUND',
-    `'${text}' is neither a CID nor a name; 'potluck pin ls' and 'potluck name ls' show what there is`,
-  )
+  return await pinCalled(bare, namers, options)
 }
 
 /** What a list of pins calls like this, or what is below it. Throws REQUEST_INVALID if that may be several things. */

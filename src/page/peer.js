@@ -1,5 +1,6 @@
 // The peer behind the page: asking it for operations, the same that commands and programs use, and the pass that lets this browser do
 // so. The link that was opened holds a key; it is traded for a cookie, which no script can read, and a pass, which no other site can.
+import { sayWrong } from './parts/notice.js'
 
 const storedPass = 'potluck.pass'
 
@@ -30,6 +31,8 @@ async function send(path, { headers, ...options }) {
   const response = await fetch(path, request).catch((error) => {
     throw options.signal?.aborted ? options.signal.reason : unreached(error)
   })
+  const warning = response.headers.get('x-potluck-warning')
+  if (response.ok && warning) sayWrong({ message: `Check this value: ${warning}` })
   if (response.ok) return response
   const { error } = await response.json().catch(() => ({}))
   throw new PeerError(error ?? { code: 'INTERNAL', message: `potluck answered ${response.status}` })

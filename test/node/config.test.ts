@@ -102,7 +102,7 @@ test('hubs are base URLs, with or without what the specification adds to them', 
   for (const text of ['hub.example', 'ftp://hub.example', 'https://me:secret@hub.example', 'https://hub.example/?a=1'])
     assert.throws(() => parseSetting('hubs', text), /'hubs' must be a list of URLs/)
   assert.equal(parseSetting('routing', '[::]:0'), '[::]:0')
-  for (const text of ['8102', '0.0.0.0:99999', 'http://a:1'])
+  for (const text of ['8102', '0.0.0.0:99999', 'http://a:1/b'])
     assert.throws(() => parseSetting('routing', text), /must be HOST:PORT, such as 0\.0\.0\.0:8102/)
 })
 
@@ -122,4 +122,15 @@ test('settings are shown as people write them, and read back as the same', () =>
     fc.assert(
       fc.property(fc.nat(times.absenceMs), (value) => assert.equal(parseSetting(key, showSetting(key, value)), value)),
     )
+})
+
+test('config.json is read however an editor saved it', async () => {
+  const text = '{\r\n  // mine\r\n  "name": "Zoë\'s PC", "capacity": "1,5TB", "mdns": "No",\r\n}'
+  for (const bytes of [`\ufeff${text}`, Buffer.from(`\ufeff${text}`, 'utf16le'), Buffer.from(text, 'latin1')]) {
+    await writeFile(home.at('config.json'), bytes)
+    assert.deepEqual(await readSettings(home), { name: "Zoë's PC", capacity: 1.5e12, mdns: false })
+  }
+  await writeFile(home.at('config.json'), '{\n"copies": 2\n"hub": true}')
+  await assert.rejects(readSettings(home), /line 3/)
+  assert.throws(() => parseSetting('capacity', '1,500GB'), /1\.5GB or 1500GB/)
 })

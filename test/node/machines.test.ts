@@ -127,3 +127,17 @@ test('a machine that joins is asked for its name at once, though others keep it'
   tell({ view: true })
   assert.equal(woken, 1)
 })
+
+test('a name with punctuation reaches others whole, and older releases in a form that they accept', async () => {
+  const records = new Shared()
+  using own = machine(records, laptop, "Anna's MacBook (2)")
+  using other = machine(records, attic, 'attic')
+  await own.step(signal)
+  assert.equal(other.names.get(laptop), "Anna's MacBook (2)")
+  assert.equal(String(records.written.get(machinePrefix + laptop)?.winner?.value), 'Annas MacBook 2')
+  for (const name of ['Annas MacBook 2', 'रसोई', '💻']) {
+    own.rename(name)
+    await own.step(signal)
+    assert.equal(other.names.get(laptop), name)
+  }
+})

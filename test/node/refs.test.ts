@@ -68,3 +68,13 @@ test('a machine that was forgotten while it ran is told that, and not that nobod
   const namers = namersOf({ members } as never, { picture: () => Promise.reject(new Error('nobody answers')) })
   await assert.rejects(resolveRef('team/handbook', namers), /was forgotten/)
 })
+
+test('a gateway URL is a REF, and a name may look like a URL or a CID', async () => {
+  assert.equal(await resolved(`https://example.org/ipns/${anna}/a%20b`), `${cid}/docs/a b`)
+  assert.equal(await resolved(`example.org/ipfs/${cid}`), cid)
+  Object.assign(names, { 'example.org': cid, baffin: cid })
+  assert.equal(await resolved(`example.org/ipfs/${cid}`), `${cid}/ipfs/${cid}`)
+  assert.equal(await resolved('baffin/a'), `${cid}/a`)
+  for (const url of ['https://example.org/link/abc', `https://example.org/ipfs/${cid}/%2e%2e`])
+    await assert.rejects(resolved(url), { code: 'REF_INVALID' })
+})

@@ -65,9 +65,11 @@ export const registerAdd: Register = (parent) =>
       const { output, signal } = context
       const { pin, onlyHash, name, ...rest } = flags
       if (name !== undefined) requireNamable(name, paths, flags)
-      const wish = keepOptions(given)
+      const wish = keepOptions(given, output)
       const needsPeer = (pin && !onlyHash) || name !== undefined
-      await using peer = needsPeer ? await context.runningPeer() : await context.anyPeer('add')
+      await using peer = needsPeer
+        ? await context.runningPeer()
+        : await (onlyHash ? context.readingPeer('add') : context.anyPeer('add'))
       const options: AddOptions = { pin, onlyHash, ...only(rest), ...wish }
       const add = (path: string, how: LongOptions) =>
         peer.add(path === '-' ? process.stdin : resolve(path), { ...options, ...how })

@@ -23,7 +23,7 @@ export const registerCar: Register = (parent) => {
     async action(context, [ref = ''], flags) {
       const path = (flags.output as string | undefined) ?? `${lastName(ref)}.car`
       const target = await targetAt(path)
-      await using peer = await context.anyPeer('export')
+      await using peer = await context.readingPeer('export')
       const { cid, size } = await writeCar(context, peer, ref, { path, target })
       if (target !== 'stdout')
         await context.output.result({ cid, path: resolve(path), size }, `${path}  ${formatSize(size)}`)

@@ -1,8 +1,10 @@
 // `potluck peers`, `connect`, `invite`, `join` and `rotate`: meeting other machines. All but `join` need a running peer, whose
 // connections they speak of.
+
 import { times } from '../../core/times.ts'
 import { formatTime, givenSize } from '../../core/units.ts'
-import { define, onAnyPeer, onPeer, type Register } from '../define.ts'
+import { define, onPeer, type Register } from '../define.ts'
+import { readInvite } from '../read-invite.ts'
 
 export const registerCluster: Register = (parent) => {
   define(parent, {
@@ -42,20 +44,23 @@ export const registerCluster: Register = (parent) => {
   })
   define(parent, {
     name: 'join',
-    args: '<line>',
+    args: '<line...>',
     summary: "join the cluster of an invite line; before the first 'potluck start' or while a peer runs",
-    examples: ['potluck join potluck1-…', 'potluck join potluck1-… && potluck start'],
-    action: onAnyPeer('join', async ({ peer, output, signal }, [line = '']) => {
+    examples: ['potluck join potluck1-…', 'potluck join potluck1-… && potluck start', 'potluck join - < mail.txt'],
+    async action(context, words) {
+      const { output, signal } = context
+      const { line, isHub } = await readInvite(words, context)
+      await using peer = await context.anyPeer('join')
       const joined = await peer.join(line, { signal })
       const next = joined.connected ? 'this peer is now in the cluster' : "'potluck start' will connect to it"
       await output.result(joined, `joined; ${next}`)
       const { capacity = 0 } = await peer.config('capacity')
       // A hub keeps nothing, whatever is set.
-      if (Number(capacity) > 0 && !line.startsWith('potluckhub'))
+      if (Number(capacity) > 0 && !isHub)
         output.say(
           `this machine may now fetch up to ${givenSize(Number(capacity))} to keep for the others; 'potluck config capacity 20GB' sets another limit`,
         )
-    }),
+    },
   })
   registerRotate(parent)
 }

@@ -1,5 +1,7 @@
 // `potluck config`: shows, explains and sets what is in config.json. The keys and what they mean are in src/node/config.ts.
+
 import { type ConfigKey, configKeys, showSetting } from '../../node/config.ts'
+import { settingWarning } from '../../node/config-warnings.ts'
 import { define, type Register } from '../define.ts'
 
 export const registerConfig: Register = (parent) =>
@@ -15,7 +17,7 @@ export const registerConfig: Register = (parent) =>
     ],
     async action(context, [key, value]) {
       const { output } = context
-      await using peer = await context.anyPeer('config')
+      await using peer = await (value === undefined ? context.readingPeer('config') : context.anyPeer('config'))
       const settings = await peer.config(key, value)
       const lines = Object.entries(settings).map(([name, now]) => {
         const shown = showSetting(name as ConfigKey, now)
@@ -23,6 +25,8 @@ export const registerConfig: Register = (parent) =>
       })
       await output.result(settings, lines.join('\n'))
       if (value === undefined) return
+      const warning = settingWarning(String(key), value)
+      if (warning) output.say(`warning: ${warning}`)
       const isAtOnce = configKeys[key as ConfigKey].atOnce
       output.say(
         isAtOnce

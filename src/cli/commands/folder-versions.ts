@@ -5,9 +5,10 @@ import { resolve } from 'node:path'
 import type { FolderChange } from '../../api/folders.ts'
 import type { Peer } from '../../api/operations.ts'
 import { systemClock } from '../../base/clock.ts'
-import { formatSize, parseTime } from '../../core/units.ts'
+import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../node/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
+import { pastFlag } from '../typed-flags.ts'
 
 interface Flags {
   since?: string
@@ -15,7 +16,7 @@ interface Flags {
   output?: string
 }
 
-const when = "a time ago (10m, 2h, 3d), or a date: '2026-12-24 18:00'"
+const when = "a time ago (10m, 2h, 3d), yesterday, or a date: '2026-12-24 18:00'"
 
 export const registerVersions: Register = (folder) => {
   define(folder, {
@@ -38,7 +39,8 @@ export const registerVersions: Register = (folder) => {
       const { since } = flags as Flags
       if (since === undefined) throw new NodeError('REQUEST_INVALID', 'say since when: --since 2h')
       await using peer = await context.runningPeer()
-      for await (const one of peer.folders.diff(name, timeOf(since), { signal })) await output.result(one, line(one))
+      for await (const one of peer.folders.diff(name, pastFlag(output, '--since', since), { signal }))
+        await output.result(one, line(one))
     },
   })
   registerRestore(folder)
@@ -79,7 +81,7 @@ const registerRestore: Register = (folder) =>
       const { output: out, signal } = context
       const { at, output } = flags as Flags
       await using peer = await context.runningPeer()
-      const atMs = at === undefined ? await beforeLast(peer, name, file, signal) : timeOf(at)
+      const atMs = at === undefined ? await beforeLast(peer, name, file, signal) : pastFlag(out, '--at', at)
       const target = output === undefined ? undefined : resolve(output)
       const undeletes = at === undefined && file === undefined && { deletedOnly: true }
       const restored = await peer.folders.restore(name, atMs, { file, output: target, ...undeletes, signal })
@@ -87,17 +89,6 @@ const registerRestore: Register = (folder) =>
       if (restored.note) out.say(restored.note)
     },
   })
-
-/** Milliseconds since 1970. Throws REQUEST_INVALID. */
-function timeOf(text: string): number {
-  const date = /^\d{4}-/.test(text) ? Date.parse(text.length === 10 ? `${text}T00:00` : text) : Number.NaN
-  if (!Number.isNaN(date)) return date
-  try {
-    return Math.max(0, systemClock.nowMs() - parseTime(text))
-  } catch (cause) {
-    throw new NodeError('REQUEST_INVALID', `'${text}' is not a time; write ${when}`, { cause })
-  }
-}
 
 async function beforeLast(peer: Peer, name: string, file: string | undefined, signal: AbortSignal): Promise<number> {
   const [status] = await Array.fromAsync(peer.folders.status(name, { signal }))

@@ -1,15 +1,15 @@
 // `potluck link`: URLs that show a file or a folder to people without potluck. On a terminal there is a code to point a phone at.
+
 import { existsSync } from 'node:fs'
 import { basename, resolve, sep } from 'node:path'
 import { renderUnicodeCompact } from 'uqr'
 import type { LinkInfo } from '../../api/links.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Peer } from '../../api/operations.ts'
-import { systemClock } from '../../base/clock.ts'
-import { parseTime } from '../../core/units.ts'
 import { describeError } from '../../node/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { askPassword } from '../password.ts'
+import { expiresFlag } from '../typed-flags.ts'
 
 interface Flags {
   expires?: string
@@ -42,7 +42,7 @@ export const registerLinks: Register = (parent) => {
     async action(context, [ref = ''], flags) {
       const { output, signal } = context
       const { expires, password, name, asItIsNow } = flags as Flags
-      const expiresMs = expires === undefined ? undefined : systemClock.nowMs() + parseTime(expires)
+      const expiresMs = expiresFlag(output, expires)
       await using peer = await context.runningPeer()
       const common = { signal, onProgress: output.progress }
       const options = { expiresMs, password: password ? await askPassword(signal) : undefined, asItIsNow, ...common }

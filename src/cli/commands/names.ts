@@ -1,11 +1,12 @@
 // `potluck name`: names that all members keep, read and written with as many of them as the caller asks for. A conflict is
 // shown with all its values, and a version goes with every value, so that a script can write only over what it has seen.
+
 import type { NameInfo } from '../../api/names.ts'
 import { limits } from '../../core/limits.ts'
-import { parseTime } from '../../core/units.ts'
 import { NodeError } from '../../node/errors.ts'
 import { parseLevel, requireValue } from '../../records/names.ts'
 import { define, onPeer, type Register } from '../define.ts'
+import { durationFlag } from '../typed-flags.ts'
 
 interface Flags {
   r?: string
@@ -130,7 +131,7 @@ function registerIpns(name: Parameters<Register>[0]): void {
     ],
     async action(context, [ref = ''], { lifetime }) {
       const { output, signal } = context
-      const lifetimeMs = lifetime === undefined ? undefined : parseTime(lifetime as string)
+      const lifetimeMs = durationFlag(output, '--lifetime', lifetime)
       await using peer = await context.runningPeer()
       const { servers, ...published } = await peer.names.publish(ref, { lifetimeMs, signal })
       await output.result(published, published.name)

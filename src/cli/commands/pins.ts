@@ -2,7 +2,7 @@
 // what is listed as held was whole when it was pinned.
 import type { PinInfo } from '../../api/pins.ts'
 import { systemClock } from '../../base/clock.ts'
-import { define, onAnyPeer, onPeer, type Register } from '../define.ts'
+import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { copiesText, exactPinLine, keepFlags, keepOptions, pinLine, pinValue, removedLine } from '../pin-text.ts'
 
@@ -20,7 +20,7 @@ export const registerPins: Register = (parent) => {
     ],
     async action(context, refs, flags) {
       const { output, signal } = context
-      const wish = keepOptions(flags)
+      const wish = keepOptions(flags, output)
       await using peer = await context.runningPeer()
       for (const ref of refs) {
         const pinned = await peer.pinAdd(ref, { ...wish, signal, onProgress: output.progress })
@@ -77,7 +77,7 @@ const registerKept: Register = (pin) => {
       'what is kept, since when, from whom, on how many machines; in a pipe CID and name; without a running peer, what is kept here',
     flags: [['--removed', "what was removed, or has ended, and 'pin restore' can bring back"]],
     examples: ['potluck pin ls', 'potluck --verbose pin ls     with CIDs', 'potluck pin ls --removed'],
-    action: onAnyPeer('pin ls', async ({ peer, output, signal }, _, { removed = false }) => {
+    action: onReadingPeer('pin ls', async ({ peer, output, signal }, _, { removed = false }) => {
       const line = removed === true ? removedLine : pinLine
       const shown = (pin: PinInfo) => (output.isVerbose ? exactPinLine(pin) : line(pin, systemClock.nowMs()))
       for await (const pinned of peer.pinList({ removed: removed === true, signal }))

@@ -3,7 +3,7 @@ import { resolve } from 'node:path'
 import { lastName } from '../../core/ref.ts'
 import { formatSize, formatTime, parseSize } from '../../core/units.ts'
 import { NodeError } from '../../node/errors.ts'
-import { define, onAnyPeer, onPeer, type Register } from '../define.ts'
+import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { pour, targetAt } from '../target.ts'
 
@@ -39,7 +39,7 @@ const registerGet: Register = (parent) =>
       const { output, signal } = context
       const path = (flags.output as string | undefined) ?? resolve(lastName(ref))
       const target = await targetAt(path)
-      await using peer = await context.anyPeer('get')
+      await using peer = await context.readingPeer('get')
       if (target !== 'place') {
         const size = await pour(output, { path, target }, peer.cat(ref, { signal, onProgress: output.progress }))
         output.say(`${path}  ${formatSize(size)}`)
@@ -90,7 +90,7 @@ const registerCat: Register = (parent) =>
     async action(context, [ref = ''], flags) {
       const { output, signal } = context
       const size = (name: string) => (flags[name] === undefined ? undefined : parseSize(flags[name] as string))
-      await using peer = await context.anyPeer('cat')
+      await using peer = await context.readingPeer('cat')
       for await (const bytes of peer.cat(ref, { offset: size('offset'), length: size('length'), signal }))
         await output.bytes(bytes)
     },
@@ -103,7 +103,7 @@ const registerLs: Register = (parent) =>
     summary: 'list a folder: CID, size and name of each entry',
     flags: [['-r, --recursive', 'folders below too']],
     examples: ['potluck ls bafy…', 'potluck --json ls -r bafy…/2024'],
-    action: onAnyPeer('ls', async ({ peer, output, signal }, [ref = ''], flags) => {
+    action: onReadingPeer('ls', async ({ peer, output, signal }, [ref = ''], flags) => {
       for await (const entry of peer.ls(ref, { recursive: flags.recursive === true, signal })) {
         const shown = oneLine(entry.name)
         const name = entry.type === 'directory' ? `${shown}/` : shown

@@ -1,5 +1,6 @@
 // `potluck start`: a peer in the foreground, until SIGINT or SIGTERM. It opens the peer and its API, says in one line that
 // it is ready, and on the way out closes both in order.
+
 import { hkdfSync } from 'node:crypto'
 import { fstatSync } from 'node:fs'
 import { systemClock } from '../../base/clock.ts'
@@ -7,11 +8,13 @@ import { sentenceOf } from '../../base/errors.ts'
 import { leave } from '../../base/leave.ts'
 import { type LogForm, lineLog, logForms } from '../../base/log.ts'
 import { systemRandom } from '../../base/random.ts'
+import { shellWord } from '../../base/shell-word.ts'
 import { times } from '../../core/times.ts'
 import type { Gateway } from '../../gateway/server.ts'
 import type { RoutingServer } from '../../http/routing-server.ts'
 import type { Sessions } from '../../http/sessions.ts'
 import { type Config, keepFlags, parseSetting, showSetting } from '../../node/config.ts'
+import { settingWarning } from '../../node/config-warnings.ts'
 import { exitCodes, NodeError } from '../../node/errors.ts'
 import type { LocalPeer } from '../../node/local-peer.ts'
 import type { RoutingIndex } from '../../node/routing-index.ts'
@@ -50,15 +53,19 @@ export const registerStart: Register = (parent) =>
       'potluck start --network open --bootstrap /dnsaddr/…',
       'potluck start --hub            a hub: others meet through it, and ask it who provides what',
     ],
-    action: (context, _args, flags) => start(context, flagsToConfig(flags), logForm(flags.log)),
+    action: (context, _args, flags) => start(context, flagsToConfig(flags, context.output), logForm(flags.log)),
   })
 
-function flagsToConfig(flags: Record<string, unknown>): Partial<Config> {
+function flagsToConfig(flags: Record<string, unknown>, output: Output): Partial<Config> {
   const named = 'listen api gateway bootstrap network name zone capacity copies hub routing'.split(' ')
   const keys = [...named.map((name) => [name, name, name]), ['repairGrace', 'repair.grace', 'repair-grace']]
   const settings = keys.flatMap(([given = '', key = '', flag]) =>
     flags[given] === undefined ? [] : [[key, parseSetting(key, flags[given], `--${flag}`)]],
   )
+  for (const [given = '', key = ''] of keys) {
+    const warning = settingWarning(key, flags[given])
+    if (warning) output.say(`warning: ${warning}`)
+  }
   const switches = {
     ...(flags.mdns === false && { mdns: false }),
     ...(flags.upnp === false && { upnp: false }),
@@ -84,7 +91,7 @@ async function start(context: Context, flags: Partial<Config>, form: LogForm): P
   })
   await using peer = await openPeer({ home, online: true, doing: 'start', flags, log, signal })
   for (const key of await keepFlags(home, flags)) {
-    const kept = `'potluck config ${key} ${showSetting(key, peer.settings[key])}' keeps it`
+    const kept = `'potluck config ${key} ${shellWord(showSetting(key, peer.settings[key]))}' keeps it`
     output.say(`for this start ${key} is ${showSetting(key, peer.settings[key])}, and not what was set before; ${kept}`)
   }
   const token = Buffer.from(systemRandom.bytes(32)).toString('base64url')

@@ -35,9 +35,11 @@ export const registerStatus: Register = (parent) =>
         const previewed = await peer.status({ preview: String(preview), signal })
         return await output.result(previewed, previewText(previewed))
       }
-      await using peer = await context.anyPeer('status')
+      await using peer = await context.readingPeer('status')
       if (ref === undefined) {
         const status = await peer.status({ signal })
+        // A missing home is read from a temporary one.
+        if (!status.running) status.home = context.home.path
         return await output.result(status, output.isVerbose ? longText(status) : shortText(status))
       }
       const pin = await peer.status(ref, { signal })

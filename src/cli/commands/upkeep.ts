@@ -2,14 +2,21 @@
 // said in a sentence each, with what to do about it.
 import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../node/errors.ts'
-import { define, onAnyPeer, type Register } from '../define.ts'
+import { define, onReadingPeer, type Register } from '../define.ts'
+
+const noHome = {
+  check: 'running',
+  ok: false,
+  message: 'no peer is running, and this home does not exist',
+  mend: "'potluck start' creates it",
+}
 
 export const registerUpkeep: Register = (parent) => {
   define(parent, {
     name: 'gc',
     summary: 'delete the blocks that no pin and no running operation needs',
     examples: ['potluck gc'],
-    action: onAnyPeer('gc', async ({ peer, output, signal }) => {
+    action: onReadingPeer('gc', async ({ peer, output, signal }) => {
       const collected = await peer.gc({ signal, onProgress: output.progress })
       const { blocks, bytes, kept, incomplete } = collected
       await output.result(collected, `freed ${formatSize(bytes)} in ${blocks} blocks; ${kept} blocks kept`)
@@ -21,7 +28,9 @@ export const registerUpkeep: Register = (parent) => {
     name: 'verify',
     summary: 'read every block again and compare it with its hash',
     examples: ['potluck verify', 'potluck --json verify'],
-    action: onAnyPeer('verify', async ({ peer, output, signal }) => {
+    action: onReadingPeer('verify', async ({ peer, isHomeMissing, output, signal }) => {
+      // Success would hide that the disk with the home is not mounted.
+      if (isHomeMissing) throw new NodeError('HOME_INVALID', 'there is no store to verify')
       const verified = await peer.verify({ signal, onProgress: output.progress })
       const { blocks, bytes, problems } = verified
       await output.result(verified, `${blocks} blocks, ${formatSize(bytes)}: ${problems.length} problems`)
@@ -33,9 +42,9 @@ export const registerUpkeep: Register = (parent) => {
     name: 'doctor',
     summary: 'check this peer, and say what is wrong and how to mend it; exit code 1 if anything is',
     examples: ['potluck doctor', 'potluck --json doctor'],
-    action: onAnyPeer('doctor', async ({ peer, output, signal }) => {
+    action: onReadingPeer('doctor', async ({ peer, isHomeMissing, output, signal }) => {
       let found = 0
-      for await (const result of peer.doctor({ signal })) {
+      for await (const result of isHomeMissing ? [noHome] : peer.doctor({ signal })) {
         const { check, ok, message, mend } = result
         if (!ok) found++
         const advice = mend === undefined ? '' : `\n    ${mend}`

@@ -4,3 +4,26 @@
 export function folderName(text: string): string {
   return text.replace(/^(\.\/+)+/, '').replace(/(?<!\/)\/+$/, '') || text
 }
+
+const label = /^[\p{L}\p{N}\p{So}][\p{L}\p{M}\p{N}\p{So}\p{Pd} ._'‘’´()[\]&+,#@!:・-]*$/u
+
+/** The characters of a machine or zone name: no control characters, markup or path separators. */
+export function isLabel(text: string): boolean {
+  return label.test(text) && text === text.trim()
+}
+
+/** A machine name reduced to the characters that every release accepts: `Anna's MacBook` is `Annas MacBook`. */
+export function basicMachineName(name: string): string {
+  return (
+    name
+      .replace(/[^\p{L}\p{N} ._-]/gu, '')
+      .replace(/^[ ._-]+/, '')
+      .trim() || 'unnamed'
+  )
+}
+
+/** Ignores case, Unicode normalization and the kind of apostrophe. */
+export function isSameMachineName(a: string, b: string): boolean {
+  const fold = (name: string): string => name.trim().normalize('NFC').replace(/[‘’´]/g, "'").toLowerCase()
+  return fold(a) === fold(b)
+}

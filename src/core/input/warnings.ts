@@ -1,21 +1,40 @@
 // Warnings for input that is valid but probably not what was meant. They never change the value: scripts rely on it.
-import { describeDuration, parseTime } from '../units.ts'
-import { normalizeValue, unquote } from './text.ts'
+import { numberReadings } from './number.ts'
+import { normalizeValue } from './text.ts'
 
-/** For a duration that is normally hours or days. Throws TIME_INVALID. */
+/** For a duration that is normally hours or days. */
 export function durationWarning(text: string): string | undefined {
-  const durationMs = parseTime(text)
   const value = normalizeValue(text)
-  if (/^[\d.,]+$/.test(value) && durationMs > 0 && durationMs < 3_600_000)
-    return `'${value}' means ${value} second${value === '1' ? '' : 's'}; for days write ${value}d`
-  const [typed, count] = /([\d.,]+) ?M$/.exec(unquote(text)) ?? []
-  if (typed === unquote(text)) return `'${typed}' means ${describeDuration(durationMs)}; for months write ${count}mo`
-  return decimalPointWarning(value)
+  const [seconds = 0] = numberReadings(value)
+  if (seconds > 0 && seconds < 3_600)
+    return `'${seconds}' means ${seconds} second${seconds === 1 ? '' : 's'}; for days write ${seconds}d`
+  const [, count] = /^\s*(?:in )?([\d.,]+) ?M(?: ago)?\s*$/.exec(text) ?? []
+  if (count) return `'${count}M' means ${count} minute${count === '1' ? '' : 's'}; for months write ${count}mo`
+  return decimalPointWarning(text)
+}
+
+/** For a point in time, where a bare number counts seconds from now. */
+export function momentWarning(text: string): string | undefined {
+  const value = normalizeValue(text)
+  const date = /^(20\d\d)(0[1-9]|1[0-2])([0-3]\d)$/.exec(value)
+  if (date) return `'${value}' means ${value} seconds; for the date write ${date.slice(1).join('-')}`
+  if (/^1\d{9}(\d{3})?$/.test(value))
+    return `'${value}' means ${value} seconds; for a Unix time write @${value.slice(0, 10)}`
+  return durationWarning(text)
+}
+
+/** For a size that is normally given in `unit`. */
+export function sizeWarning(text: string, unit: 'MB' | 'GB'): string | undefined {
+  const [bytes = 0] = numberReadings(normalizeValue(text))
+  const [name, plausibleBytes] = unit === 'GB' ? ['gigabytes', 1e6] : ['megabytes', 1e4]
+  if (bytes > 0 && bytes < plausibleBytes) return `'${bytes}' means ${bytes} bytes; for ${name} write ${bytes}${unit}`
+  const [, bits] = /^([\d.,]+ ?[kKMG])b\/s$/.exec(text) ?? []
+  return bits ? `'${text}' means ${bits}B/s; for bits write ${bits}bit/s` : decimalPointWarning(text)
 }
 
 /** In much of the world `1.500` is fifteen hundred. */
 function decimalPointWarning(value: string): string | undefined {
-  const [, number, unit] = /^([1-9]\d{0,2}\.\d{3})( ?[a-z]+)$/.exec(value) ?? []
+  const [, number, unit] = /^([1-9]\d{0,2}\.\d{3})( ?[a-z/]+)$/i.exec(value) ?? []
   if (number === undefined) return undefined
   return `'${value}' means ${Number(number)}${unit}; if the point separates thousands, write ${number.replace('.', '')}${unit}`
 }

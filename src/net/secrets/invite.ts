@@ -29,20 +29,58 @@ export function encodeInvite({ key, generation, addresses }: Invite): string {
 
 const prefixes = { member: 'potluck', hub: 'potluckhub' }
 
-/** Reads a line. Throws INVITE_INVALID with what is wrong with it. */
-export function decodeInvite(line: string): Invite {
-  const [, prefix, version, text] = /^(potluck|potluckhub)(\d+)-(.*)$/.exec(line.trim()) ?? []
-  if (version === undefined || text === undefined)
-    throw invalid("this is not an invite line: one starts with 'potluck1-'; 'potluck invite' prints it")
-  if (version !== '1') throw invalid(`this invite line is of version ${version}: update potluck on this machine`)
-  if (line.length > limits.inviteCharactersMax) throw invalid('this invite line is too long to be one')
+/** Reads the invite in a line or a pasted message. Throws INVITE_INVALID with what is wrong with it. */
+export function decodeInvite(message: string): Invite {
+  if (message.length > limits.inviteMessageCharactersMax) throw invalid(tooLong)
+  const text = withoutMarkup(message)
+  const starts = [...text.matchAll(/[Pp]otluck(hub)?(\d+)\s*[\p{Pd}−](?!…|\.\.\.|')/gu)]
+  if (starts.length > limits.invitesInMessageMax) throw invalid(several)
+  const [first, ...others] = starts.map(({ 0: prefix, 1: hub, 2: version, index }) => {
+    if (version !== '1') throw invalid(`this invite line is of version ${version}: update potluck on this machine`)
+    return decodeBody(hub ? 'hub' : 'member', findBody(text.slice(index + prefix.length)))
+  })
+  if (!first) throw invalid("this is not an invite line: one starts with 'potluck1-'; 'potluck invite' prints it")
+  if (others.some((other) => encodeInvite(other) !== encodeInvite(first))) throw invalid(several)
+  return first
+}
+
+const tooLong = 'this invite line is too long to be one'
+const several = 'this text has several invite lines: paste only the one to use'
+
+/** Removes quoted-printable breaks, HTML, invisible characters and quote marks such as `> ` and `Anna> `. */
+function withoutMarkup(message: string): string {
+  return message
+    .replace(/=\r?\n|<wbr ?\/?>|&shy;|\p{Cf}/gu, '')
+    .replace(/<\/?(br|p|div|span|code|pre|blockquote)\b[^<>]*>|&(gt|lt|nbsp|quot);|[=%](20|0A|0D|3E)|\\r\\n|\\n/g, '\n')
+    .replace(/^[ \t]*(\p{L}{1,12}> (?=[\w-])|[>|][>| ]*)/gmu, '')
+}
+
+/** Joins pieces of base64url until the checksum matches, which also shows where the invite ends and other text begins. */
+function findBody(text: string): Uint8Array {
+  if (/^[\w-]*/.exec(text)![0].length > limits.inviteCharactersMax) throw invalid(tooLong)
+  // Typography turns `-` or `--` into a dash, and some programs add a hyphen where they wrap a line.
+  const repairs = [text.replace(/—/g, '--'), text.replace(/[–—]/g, '--'), text, text.replace(/-[\r\n]/g, '\n')]
+  for (const repaired of new Set(repairs)) {
+    let joined = ''
+    for (const [piece] of repaired.replace(/[\p{Pd}−]/gu, '-').matchAll(/[\w-]+/g)) {
+      joined += piece
+      if (joined.length > limits.inviteCharactersMax) break
+      const body = checkedBody(joined)
+      if (body) return body
+    }
+  }
+  throw invalid('this invite line is damaged or not complete: copy all of it again, or send it as a file')
+}
+
+function checkedBody(text: string): Uint8Array | undefined {
   const bytes = Buffer.from(text, 'base64url')
   const body = new Uint8Array(bytes.subarray(0, -checksumBytes))
-  // Node's decoder skips what is not base64url, and ignores spare bits: the way back shows both.
+  // Node's decoder ignores spare bits: encoding again shows them.
   const whole = bytes.toString('base64url') === text && bytes.byteLength > checksumBytes
-  if (!whole || Buffer.compare(bytes.subarray(-checksumBytes), checksumOf(body)) !== 0)
-    throw invalid('this invite line is damaged or not complete: copy it again, as one line')
-  const kind = prefix === prefixes.hub ? 'hub' : 'member'
+  return whole && checksumOf(body).equals(bytes.subarray(-checksumBytes)) ? body : undefined
+}
+
+function decodeBody(kind: Invite['key']['kind'], body: Uint8Array): Invite {
   const { secret, networkKey, addresses, generation = 0 } = dagCbor.decode<Record<string, unknown>>(body)
   const key = kind === 'hub' ? networkKey : secret
   const listed = Array.isArray(addresses) && addresses.every((address) => typeof address === 'string')

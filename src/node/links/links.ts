@@ -1,6 +1,7 @@
 // Links: URLs that show a file or a folder to people without potluck. Each belongs to the machine that made it, whose gateway
 // serves it. What a link shows is kept here until it ends, whatever happens to pins. One of a name or a folder follows it: what that
 // holds is looked up again and again, and brought here, so that the link works while the others are away.
+
 import { base32 } from 'multiformats/bases/base32'
 import type { CID } from 'multiformats/cid'
 import type { LinkInfo } from '../../api/links.ts'
@@ -12,6 +13,7 @@ import { codeOf } from '../../base/errors.ts'
 import { Lru } from '../../base/lru.ts'
 import type { Random } from '../../base/random.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
+import { normalizeRef } from '../../core/input/pasted-ref.ts'
 import { limits } from '../../core/limits.ts'
 import { lastName, parseRef, type Ref } from '../../core/ref.ts'
 import { times } from '../../core/times.ts'
@@ -295,7 +297,7 @@ function isGone(error: unknown): boolean {
 /** A REF that says itself which content it means. */
 function contentIn(ref: string): Ref | undefined {
   try {
-    return parseRef(ref)
+    return parseRef(normalizeRef(ref))
   } catch (error) {
     if (codeOf(error) === 'REF_INVALID') return undefined
     throw error

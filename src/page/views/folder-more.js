@@ -1,4 +1,4 @@
-// What is rarely done with a folder: ending it, here or everywhere. Nothing of it deletes a file from a disk.
+// What is rarely done with a folder: changing its retention period, or ending it, here or everywhere. Nothing of it deletes a file from a disk.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import { Act } from '../parts/act.js'
@@ -8,7 +8,27 @@ import { say } from '../parts/notice.js'
 import { ask } from '../peer.js'
 import { go, to } from '../place.js'
 
-export function FolderMore({ folder: { name, path } }) {
+function Retention({ name, keep, keepLimit, onSaved }) {
+  const [typed, type] = useState(keep)
+  const save = async () => {
+    const saved = await ask('folder/set', { name, keepMs: typed })
+    onSaved()
+    say(`${name}: versions are kept for ${saved.keep}`)
+  }
+  return html`
+    <form class="retention" onSubmit=${(event) => event.preventDefault()}>
+      <h3><label for="keep">Keep earlier versions for</label></h3>
+      <p>Older versions and deleted files are removed permanently, on all machines.</p>
+      ${keepLimit && html`<p class="banner care">Only ${keepLimit.keep} until potluck is updated on ${keepLimit.machines.join(', ')}.</p>`}
+      <div class="buttons">
+        <input id="keep" type="text" placeholder="90 days" value=${typed} onInput=${(event) => type(event.target.value)} />
+        <${Act} run=${save}>Save<//>
+      </div>
+    </form>
+  `
+}
+
+export function FolderMore({ folder: { name, path, keep, keepLimit } }) {
   const [shown, show] = useState()
   const end = (operation, text) => async () => {
     await ask(operation, { name })
@@ -22,6 +42,7 @@ export function FolderMore({ folder: { name, path } }) {
       shown === 'all' &&
       html`<${Dialog} title=${name} onClose=${close}>
         <p class="quiet">On this machine it is in ${path}</p>
+        <${Retention} name=${name} keep=${keep} keepLimit=${keepLimit} onSaved=${close} />
         <h3>Close it on this machine</h3>
         <p>It changes here no longer when others change it. The files stay in their place, and on the other machines all goes on.</p>
         <${Act} run=${end('folder/close', `${name} is closed here; its files stay`)}>Close it here<//>

@@ -42,6 +42,7 @@ export function Folder({ name, path, query }) {
       <p class="facts">
         <${FolderState} state=${folder.state} />
         <span class="quiet">${counted(inside.files, 'file')}, ${sizeText(inside.size)}, on ${counted(folder.machines, 'machine')}</span>
+        <span class="quiet">Versions kept for ${(folder.keepLimit ?? folder).keep}</span>
         ${entries && html`<${DownloadAll} name=${name} cid=${cid ?? folder.cid} path=${path} />`}
         <a href=${query.has('deleted') ? here : `${here}?deleted`}>${query.has('deleted') ? 'Back to the files' : 'Deleted files'}</a>
       </p>

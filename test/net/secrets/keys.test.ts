@@ -104,7 +104,50 @@ test('an invite line that cannot work says why', () => {
   assert.match(reason(line.replace('potluck1', 'potluck2')), /version 2: update potluck/)
   assert.match(reason(line.slice(0, -3)), /damaged or not complete/)
   assert.match(reason(line.toUpperCase()), /not an invite line/)
-  assert.match(reason(`${line.slice(0, 30)} ${line.slice(30)}`), /damaged/)
+  assert.match(reason(`${line.slice(0, 30)} ${line.slice(31)}`), /damaged/)
   assert.match(reason(line.replace('potluck1', 'potluckhub1')), /no secret/)
   assert.match(reason(`potluck1-${'A'.repeat(10_000)}`), /too long/)
+})
+
+test('an invite is found however mail and chat programs wrap and quote it', () => {
+  fc.assert(
+    fc.property(invite, fc.integer({ min: 20, max: 80 }), (given, width) => {
+      const line = encodeInvite(given)
+      const parts = line.match(new RegExp(`.{1,${width}}`, 'g'))!
+      const breaks = [
+        '\n',
+        ' \r\n  ',
+        ' ',
+        '\n> > ',
+        ' > ',
+        '=\r\n',
+        '\u200b',
+        '\u00ad',
+        '<br>\n&gt; ',
+        '-\n',
+        ' \\\n',
+        '\nAnna> ',
+      ]
+      const forms = [
+        ...breaks.map((mark) => parts.join(mark)),
+        ...['""', '“”', '<>', '``', '**', '(.'].map(([open, close]) => open + line + close),
+        `P${line.slice(1)}`,
+        line.replace('-', '-\n'),
+        line.replaceAll('-', '‑'),
+        line.replaceAll('--', '—'),
+        line.replaceAll('_', '\\_'),
+        `${line}\n\n> ${line}`,
+      ]
+      for (const form of forms)
+        for (const text of [form, `Hi, please run\n$ potluck join ${form}\nThanks\n-- \nAnna`])
+          assert.deepEqual(decodeInvite(text), decodeInvite(line), text)
+    }),
+    { seed: 1, numRuns: 30 },
+  )
+})
+
+test('an older invite quoted in the same message is never used instead', () => {
+  const [older, newer] = [1, 2].map((generation) => encodeInvite({ key, generation, addresses: [] }))
+  assert.throws(() => decodeInvite(`${newer}\n> ${older}`), /several invite lines/)
+  assert.throws(() => decodeInvite(`${newer!.slice(0, -5)}\n> ${older}`), /damaged/)
 })

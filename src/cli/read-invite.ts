@@ -1,0 +1,29 @@
+// Reads the invite for `potluck join` from its arguments or from stdin, and checks it before a home is created.
+import { addAbortSignal } from 'node:stream'
+import { decodeText } from '../base/text-file.ts'
+import { limits } from '../core/limits.ts'
+import { NetError } from '../net/errors.ts'
+import type { Context } from './context.ts'
+
+/** Throws INVITE_INVALID. */
+export async function readInvite(words: string[], context: Context): Promise<{ line: string; isHub: boolean }> {
+  const { decodeInvite } = await import('../net/secrets/invite.ts')
+  const line = words.join() === '-' ? await readStdin(context) : words.join(' ')
+  return { line, isHub: decodeInvite(line).key.kind === 'hub' }
+}
+
+async function readStdin({ output, signal }: Context): Promise<string> {
+  if (process.stdin.isTTY) output.say('paste the invite, then press Enter and Ctrl-D')
+  let bytes = Buffer.alloc(0)
+  for await (const chunk of addAbortSignal(signal, process.stdin)) {
+    bytes = Buffer.concat([bytes, chunk])
+    if (bytes.length > 4 * limits.inviteMessageCharactersMax)
+      throw new NetError('INVITE_INVALID', 'this text is too long: paste only the invite line')
+  }
+  try {
+    return decodeText(bytes)
+  } catch {
+    // An invite is ASCII, whatever encoding the rest of the message has.
+    return bytes.toString('latin1')
+  }
+}

@@ -1,0 +1,18 @@
+// Parses JSON that was edited by hand: it may have comments, trailing commas, typographic quotes and non-breaking spaces.
+
+/** Throws the SyntaxError of `JSON.parse`; its line and column refer to the original text. */
+export function parseEditedJson(text: string): unknown {
+  try {
+    return JSON.parse(withoutExtras(text))
+  } catch {
+    return JSON.parse(withoutExtras(text.replace(/[“”„]/g, '"')))
+  }
+}
+
+/** Strings are matched first so that nothing inside them changes. */
+function withoutExtras(text: string): string {
+  const blank = (token: string): string => (token.startsWith('"') ? token : token.replace(/[^\n]/g, ' '))
+  return text
+    .replace(/"(?:[^"\\\n]|\\.)*"|(?:\/\/|#).*|\/\*[\s\S]*?\*\/|[\p{Zs}\p{Cf}]/gu, blank)
+    .replace(/"(?:[^"\\\n]|\\.)*"|,(?=\s*[\]}])/g, blank)
+}

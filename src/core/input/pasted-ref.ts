@@ -1,0 +1,31 @@
+// Turns a pasted gateway URL or CID into a plain REF. Only the text is read; the host in a URL is never contacted.
+import { unquote } from './text.ts'
+
+const startsWithCid = /^(\/ipfs\/|ipfs:\/\/)?(Qm|baf)[a-zA-Z0-9]{40,}(\/|$)/
+
+/** Text that is in none of the known forms is returned unchanged. */
+export function normalizeRef(text: string): string {
+  // Spaces and quotes in the path below a CID belong to file names.
+  if (startsWithCid.test(text)) return text
+  const bare = unquote(text)
+    .replace(/^(dweb:\/)?(?=ip[fn]s\/\w{40})/, '/')
+    .replace(/^BAF[A-Z2-7]{40,}/, (cid) => cid.toLowerCase())
+  if (startsWithCid.test(bare) || (bare.startsWith('/ipns/') && !text.startsWith('/ipns/'))) return bare
+  return gatewayRef(bare) ?? text.replace(/^(\.\/)+(?=[^/])/, '')
+}
+
+function gatewayRef(text: string): string | undefined {
+  const [, scheme, host = '', encoded = ''] = /^(https?:\/\/)?([^/?#\s]+)([^?#]*)/i.exec(text) ?? []
+  const path = percentDecoded(encoded)
+  const [, label = '', kind] = /^([a-z0-9-]+)\.(ipfs|ipns)\./.exec(host.toLowerCase()) ?? []
+  // A short label is part of an ordinary host name, as in gateway.ipfs.io.
+  if (kind && /^[a-z0-9]{40,}$/.test(label)) return `/${kind}/${label}${path}`
+  if (!scheme) return /[.:]/.test(host) && /^\/ip[fn]s\/\w{40}/.test(path) ? path : undefined
+  if (kind === 'ipns') return `/ipns/${label.replace(/--?/g, (dashes) => (dashes === '-' ? '.' : '-'))}${path}`
+  return /^\/name\/(.+)/s.exec(path)?.[1] ?? /\/ip[fn]s\/.+/s.exec(path)?.[0]
+}
+
+/** Browsers show some URLs already decoded, so a stray `%` stays. */
+function percentDecoded(path: string): string {
+  return path.replace(/(%[0-9a-f]{2})+/gi, (run) => Buffer.from(run.replaceAll('%', ''), 'hex').toString())
+}

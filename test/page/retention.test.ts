@@ -1,0 +1,26 @@
+// The page shows a folder's retention period and changes it, with the same parsing and warnings as the command line.
+import assert from 'node:assert/strict'
+import { mkdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { findingsOf, noBrowser, Viewer } from './browser.ts'
+
+test('retention is shown and changed', { skip: noBrowser }, async () => {
+  await using viewer = await Viewer.open()
+  const path = join(viewer.directory, 'notes')
+  await mkdir(path)
+  await viewer.peer.folders.share(path)
+  const { page } = await viewer.look()
+  await page.evaluate(() => location.assign('#/folders/notes'))
+  await page.getByText('Versions kept for 30 days').waitFor()
+  await page.getByRole('button', { name: 'More' }).click()
+  const input = page.getByLabel('Keep earlier versions for')
+  await input.fill('90')
+  await input.press('Enter')
+  await page.getByText('for days write 90d').waitFor()
+  assert.deepEqual(await findingsOf(page), [])
+  await input.fill('3M')
+  await page.getByRole('button', { name: 'Save' }).click()
+  await page.getByText('for months write 3mo').waitFor()
+  await page.getByText('Versions kept for 3 minutes').waitFor()
+})
