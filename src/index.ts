@@ -1,7 +1,9 @@
 // potluck as a library: the same peer that `potluck start` runs, in your own process.
+
 import type { Peer as Operations } from './api/operations.ts'
 import type { Log } from './base/log.ts'
 import { type Config, parseSetting } from './node/config.ts'
+import { settingWarning } from './node/config-warnings.ts'
 import { Home, homePath } from './node/home.ts'
 import type { LocalPeer } from './node/local-peer.ts'
 import { openPeer } from './node/open.ts'
@@ -24,7 +26,9 @@ export type { NameInfo, NameReadOptions, NameWriteOptions, PastValue } from './a
 export type { PeerNames } from './api/operations.ts'
 export type { CheckResult, PreviewOptions, Status } from './api/peer.ts'
 export type { Collected, PinInfo, PinOptions, PlaceInfo, PreviewInfo, Verified } from './api/pins.ts'
+export { parseMoment } from './core/input/moment.ts'
 export type { Progress } from './core/progress.ts'
+export { parseSize, parseTime as parseDuration } from './core/units.ts'
 export { describeError, exitCodes } from './node/errors.ts'
 export { version } from './node/version.ts'
 
@@ -53,5 +57,6 @@ export async function createPeer({ home, log, signal, ...settings }: CreatePeerO
   const opened = new Home(homePath(home, process.env))
   const entries = Object.entries(settings).filter(([, value]) => value !== undefined)
   const flags = Object.fromEntries(entries.map(([key, value]) => [key, parseSetting(key, value, 'createPeer')]))
+  for (const warning of entries.flatMap(([key, value]) => settingWarning(key, value) ?? [])) log?.warn(warning)
   return await openPeer({ home: opened, online: true, doing: 'start', flags, ...(log && { log }), signal })
 }
