@@ -23,7 +23,7 @@ export function readQuantities(
         [name]: kind === 'size' ? parseSize(text) : readTime(text, kind as Direction | 'duration', nowMs),
       }
     } catch (cause) {
-      throw new NodeError('REQUEST_INVALID', `${(cause as Error).message} (${name})`, { cause })
+      throw new NodeError('REQUEST_INVALID', (cause as Error).message, { cause })
     }
     if (kind !== 'size') warn(durationWarning(text))
   }
