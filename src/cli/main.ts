@@ -90,9 +90,20 @@ export async function main(keepCompiled = () => {}): Promise<void> {
   } finally {
     mayEnd()
   }
+  await flushMessages()
   // Commands close what they opened. A handle that is left over must not keep a finished command from ending.
   if (process.stdout.writableLength === 0) leave()
   process.stdout.once('drain', () => leave())
+}
+
+/** Exiting discards queued output, and the error comes last. An interrupted command does not wait for a slow reader. */
+async function flushMessages(): Promise<void> {
+  const signal = currentContext()?.signal
+  if (process.stderr.writableLength === 0 || signal?.aborted) return
+  await new Promise((resolve) => {
+    signal?.addEventListener('abort', resolve, { once: true })
+    process.stderr.write('', resolve)
+  })
 }
 
 function report(error: unknown): number {
