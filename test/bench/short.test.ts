@@ -8,6 +8,7 @@ import { benchAdd } from '../../src/bench/add.ts'
 import { benchCompare } from '../../src/bench/compare.ts'
 import { benchFetch } from '../../src/bench/fetch.ts'
 import { benchLine } from '../../src/bench/line.ts'
+import { benchReach } from '../../src/bench/reach.ts'
 import { lines } from '../../src/bench/report.ts'
 import { benchRest } from '../../src/bench/rest.ts'
 
@@ -16,6 +17,7 @@ for (const [name, bench] of Object.entries({
   fetch: benchFetch,
   compare: benchCompare,
   line: benchLine,
+  reach: benchReach,
   rest: benchRest,
 }))
   test(`bench ${name} gives figures`, async (context) => {
