@@ -377,6 +377,10 @@ export const times = {
   folderEchoMs: 1_000,
   /** What could not be taken in, or told, is tried again after this. */
   folderAgainMs: 5_000,
+  /** A newly opened folder counts as empty if no machine has announced a state within this time. */
+  folderFirstStateMs: 1_500,
+  /** A newly opened folder shows as paused if an announced state has not arrived within this time. */
+  folderArrivalMs: 15_000,
   /** Connections for a folder's content stay open for so long after the last file. */
   folderSessionMs: 5_000,
   /** A file is taken into a folder once nobody has written to it for so long: longer than any disk's clock takes for a tick. */

@@ -12,9 +12,9 @@ interface Rule {
 
 /** Tells whether to leave out the entry at `path`, relative to the added folder, with forward slashes. */
 export function ignoring(globs: string[]): (path: string, isFolder: boolean) => boolean {
-  const rules = globs.map(ruleOf)
+  const rules = globs.map((glob) => ruleOf(glob.normalize('NFC')))
   return (path, isFolder) => {
-    const rule = rules.findLast((rule) => (isFolder || !rule.foldersOnly) && matches(rule, path))
+    const rule = rules.findLast((rule) => (isFolder || !rule.foldersOnly) && matches(rule, path.normalize('NFC')))
     return rule?.ignores ?? false
   }
 }
@@ -22,12 +22,13 @@ export function ignoring(globs: string[]): (path: string, isFolder: boolean) => 
 function ruleOf(text: string): Rule {
   const ignores = !text.startsWith('!')
   const pattern = ignores ? text : text.slice(1)
-  const glob = pattern.replace(/^\//, '').replace(/\/$/, '')
+  const glob = pattern.replace(/^\.?\//, '').replace(/\/$/, '')
   return { glob, ofPath: /\/./.test(pattern), foldersOnly: pattern.endsWith('/'), ignores }
 }
 
 function matches({ glob, ofPath }: Rule, path: string): boolean {
   const subject = ofPath ? path : posix.basename(path)
   // In a shell `*` passes over names that begin with a dot, in a .gitignore it does not.
-  return posix.matchesGlob(subject, glob) || posix.matchesGlob(subject.replace(/(^|\/)\./g, '$1\ue000'), glob)
+  const undotted = (text: string): string => text.replaceAll('.', '\ue000')
+  return posix.matchesGlob(subject, glob) || posix.matchesGlob(undotted(subject), undotted(glob))
 }

@@ -17,7 +17,7 @@ import { times } from '../core/times.ts'
 import { type EndedDeps, EndedFolders } from './ended.ts'
 import { FoldersError, invalid } from './errors.ts'
 import { LeftFolders, notLeft, nowLeft } from './left.ts'
-import { machineOf } from './map/entries.ts'
+import { machineOf, writerPrefix } from './map/entries.ts'
 import type { State } from './map/types.ts'
 import { OpenFolder, type OpenFolderDeps, peersOf } from './open-folder.ts'
 import type { Definition, FolderRecords } from './records.ts'
@@ -28,8 +28,6 @@ import type { FolderMode } from './types.ts'
 export interface FoldersDeps extends OpenFolderDeps {
   /** Which folders are open here. */
   table: Table
-  /** What people call this machine now. */
-  machine: () => string
   pins: OpenFolderDeps['pins'] & EndedDeps['pins']
   random: Random
 }
@@ -171,7 +169,7 @@ export class Folders implements AsyncDisposable {
       this.#requireFree(name.normalize('NFC'), path)
       const id = Buffer.from(random.bytes(12)).toString('base64url')
       await records.set(name, { id, keepMs }, known?.version, { signal })
-      return await this.#begin({ name, id, path, mode, keepMs }, [id])
+      return await this.#begin({ name, id, path, mode, keepMs }, [id], { isNew: true })
     })
   }
 
@@ -253,16 +251,20 @@ export class Folders implements AsyncDisposable {
     await this.#scope.close()
   }
 
-  async #begin(given: Omit<Kept, 'writer' | 'author'>, ids: readonly string[]): Promise<OpenFolder> {
+  async #begin(
+    given: Omit<Kept, 'writer' | 'author'>,
+    ids: readonly string[],
+    { isNew = false } = {},
+  ): Promise<OpenFolder> {
     const { table, random, machine } = this.#deps
     const name = given.name.normalize('NFC')
     this.#requireFree(name, given.path)
     if (this.#isClosed) throw new FoldersError('FOLDER_PAUSED', 'this peer has stopped, or left its cluster, meanwhile')
-    const one = { ...given, name, writer: `${plain(machine())}~${randomTail(random)}`, author: undefined }
+    const one = { ...given, name, writer: `${writerPrefix(machine())}~${randomTail(random)}`, author: undefined }
     // First of all: what it takes in from its first moment on must be found again after a crash.
     await table.write([{ put: openPrefix + name, value: keptRows.encode(one) }, notLeft(one.id)])
     try {
-      const folder = await OpenFolder.open(this.#deps, one, ids)
+      const folder = await OpenFolder.open(this.#deps, one, ids, { isNew })
       folder.isKnown = true
       this.#open.set(name, folder)
       return folder
@@ -340,11 +342,6 @@ export async function renewAuthors(table: Table, random: Random): Promise<void> 
 
 function randomTail(random: Random): string {
   return Buffer.from(random.bytes(6)).toString('base64url')
-}
-
-/** Letters and digits alone: names of files are made from it. */
-function plain(machine: string): string {
-  return machine.replace(/[^\p{L}\d]+/gu, '-').slice(0, 24) || 'machine'
 }
 
 function writesIn({ vector }: State): number {

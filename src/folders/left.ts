@@ -13,6 +13,7 @@ import type { Fetcher, Membership, Table, TableOperation } from '../core/ports.t
 import { count, flag, message, row, type TypeOf, text } from '../core/shapes.ts'
 import { times } from '../core/times.ts'
 import type { Pins } from '../pins/types.ts'
+import { closedIndex } from './disk/baseline.ts'
 import { invalid } from './errors.ts'
 import { includes } from './map/join.ts'
 import type { FolderRecords } from './records.ts'
@@ -103,6 +104,7 @@ export class LeftFolders implements Worker {
       // Opened again meanwhile.
       if (table.get(prefix + id) === undefined) return
       await dropState(store.pins, id)
+      if (hasEnded) await closedIndex(table, id).clear()
       await table.write([notLeft(id)])
     })
   }

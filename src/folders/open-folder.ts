@@ -10,17 +10,21 @@ import { type StepResult, type Worker, WorkerLoop } from '../base/worker.ts'
 import type { PeerId, PeerInfo } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import { Arrival } from './arrival.ts'
 import { Completing, Copying, type KeepingDeps } from './keeping.ts'
-import { machineOf } from './map/entries.ts'
+import { writerPrefix } from './map/entries.ts'
 import { includes } from './map/join.ts'
 import type { State } from './map/types.ts'
 import type { Head } from './records.ts'
 import { Retention, type RetentionDeps } from './retention.ts'
 import { readState, SharedState, type StateDeps } from './state.ts'
+import { StateLookup } from './state-lookup.ts'
 import type { DiskOptions, FolderDisk, FolderState } from './types.ts'
 
 export interface OpenFolderDeps extends Omit<StateDeps, 'sources' | 'isSafe'>, KeepingDeps, RetentionDeps {
   openDisk: (state: FolderState, options: DiskOptions) => Promise<FolderDisk>
+  /** What people call this machine now. */
+  machine: () => string
   clock: Clock
   log: Log
 }
@@ -40,6 +44,7 @@ export class OpenFolder implements AsyncDisposable {
   readonly state: SharedState
   readonly disk: FolderDisk
   readonly retention: Retention
+  readonly arrival: Arrival
   /** The members know the folder. Undefined while they have not been asked; in another cluster they do not. */
   isKnown: boolean | undefined
   readonly #deps: OpenFolderDeps
@@ -52,30 +57,45 @@ export class OpenFolder implements AsyncDisposable {
   private constructor(
     deps: OpenFolderDeps,
     options: OpenFolderOptions,
-    parts: { state: SharedState; disk: FolderDisk; heads: Map<PeerId, Head>; scope: Scope },
+    parts: { state: SharedState; disk: FolderDisk; heads: Map<PeerId, Head>; scope: Scope; arrival: Arrival },
   ) {
     this.#deps = deps
     this.options = options
     this.state = parts.state
     this.disk = parts.disk
+    this.arrival = parts.arrival
     this.retention = new Retention(deps, options)
     this.#heads = parts.heads
     this.#scope = parts.scope
     this.#hearing = new Hearing(deps, this, parts.heads, this.#ids)
   }
 
-  static async open(deps: OpenFolderDeps, options: OpenFolderOptions, ids: readonly string[]): Promise<OpenFolder> {
+  /** `isNew`: it is being shared right now, so no other machine has a state of it. */
+  static async open(
+    deps: OpenFolderDeps,
+    options: OpenFolderOptions,
+    ids: readonly string[],
+    { isNew = false } = {},
+  ): Promise<OpenFolder> {
     await using scope = new Scope()
     const heads = new Map<PeerId, Head>()
     const sources = () => peersOf(deps.membership, heads.values())
     const isSafe = (state: State) => hasCopies(deps, state, heads.values())
-    const state = await SharedState.open({ ...deps, sources, isSafe }, options)
+    // The random tail identifies the writer; the name before it follows when the machine is renamed.
+    const tail = (options.author ?? options.writer).replace(/^.*~/, '~')
+    const author = () => writerPrefix(deps.machine()) + tail
+    const state = await SharedState.open({ ...deps, sources, isSafe }, { ...options, author })
     scope.defer(() => state.close())
-    const disk = scope.use(await deps.openDisk(state, { ...options, id: options.writer }))
-    const parts = { state, disk, heads, scope: scope.move() }
+    const hasScanned = state.done !== undefined || state.state.vector.has(author())
+    const arrival = new Arrival(deps.clock, isNew || hasScanned)
+    const shared = new StateLookup(state, options.id, arrival)
+    const disk = scope.use(await deps.openDisk(state, { ...options, id: options.writer, shared }))
+    const parts = { state, disk, heads, arrival, scope: scope.move() }
     const folder = new OpenFolder(deps, options, parts)
     folder.follow([options.id, ...ids])
-    folder.#start()
+    const telling = new Telling(deps, folder)
+    if (isNew) await folder.#publishRules(telling)
+    folder.#start(telling)
     return folder
   }
 
@@ -107,10 +127,23 @@ export class OpenFolder implements AsyncDisposable {
     await this.#scope.close()
   }
 
-  #start(): void {
+  /** A machine that opens the folder right after it was shared must find its ignore rules. */
+  async #publishRules(telling: Telling): Promise<void> {
+    this.isKnown = true
+    try {
+      await this.disk.prepare?.()
+      await telling.step(new AbortController().signal)
+    } catch (error) {
+      // The workers retry, and report the failure in the status.
+      this.#deps.log.debug(`the ignore rules of ${this.options.name} are not published yet: ${sentenceOf(error)}`)
+    }
+  }
+
+  #start(telling: Telling): void {
     const { clock, log } = this.#deps
     const keeping = [new Completing(this, this.#deps), new Copying(this, this.#deps)]
-    for (const worker of [this.#hearing, new Telling(this.#deps, this), ...keeping, ...this.disk.workers]) {
+    const ofDisk = this.disk.workers.map((worker) => this.arrival.delaying(worker))
+    for (const worker of [this.#hearing, telling, ...keeping, ...ofDisk]) {
       const loop = new WorkerLoop({ worker, clock, log })
       loop.start()
       this.#scope.defer(() => loop.stop())
@@ -206,7 +239,19 @@ class Hearing implements Worker {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { clock, log } = this.#deps
+    const { arrival, state } = this.#folder
+    const result = await this.#joinAll(signal)
+    if (arrival.isComplete) return result
+    const isExpected =
+      this.#folder.others.length > 0 || (await this.#deps.records.kept(this.#ids, { signal })).length > 0
+    if (arrival.afterRound({ hasState: state.cid !== undefined, isExpected })) return result
+    this.#isAskDue = true
+    this.#keptAtMs = Number.NEGATIVE_INFINITY
+    return { next: 'later', delayMs: isExpected ? times.folderAgainMs : times.folderFirstStateMs }
+  }
+
+  async #joinAll(signal: AbortSignal): Promise<StepResult> {
+    const { clock, log, membership } = this.#deps
     // News may have been missed: while somebody seems to lack something it is asked more often.
     const isCalm = () =>
       this.#folder.others.every(({ root, files }) => files === 0 && `${root}` === this.#folder.state.root)
@@ -219,7 +264,11 @@ class Hearing implements Worker {
       this.#askedAtMs = clock.monotonicMs()
     }
     this.#failure = undefined
-    for (const { peer, root, machine } of this.#heads.values()) {
+    const isAway = (peer: PeerId) => membership.member(peer)?.liveness !== 'alive'
+    const heads = [...this.#heads.values()].sort((a, b) => Number(isAway(a.peer)) - Number(isAway(b.peer)))
+    for (const { peer, root, machine } of heads) {
+      // The search for an absent machine's state is slow, and the first scan need not wait for it.
+      if (isAway(peer) && this.#folder.state.cid) this.#folder.arrival.complete()
       if (this.#joined.get(peer) === root.toString()) continue
       try {
         await this.#folder.state.join(root, { signal })
@@ -288,7 +337,7 @@ class Telling implements Worker {
     if (root && now !== this.#told && this.#folder.isKnown) {
       const waitMs = this.#waitMs(root)
       if (waitMs > 0) return { next: 'later', delayMs: waitMs }
-      const machine = machineOf(options)
+      const machine = writerPrefix(this.#deps.machine())
       const atMs = Math.max(0, Math.round(clock.nowMs()))
       const head = { root, machine, atMs, files, bytes, why, trouble, isWhole: state.isWhole }
       await records.tell(options.id, { peer: membership.self, ...head }, { signal })

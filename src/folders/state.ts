@@ -47,14 +47,14 @@ export interface StateOptions {
   /** Names what is known of this machine's disk. */
   writer: string
   /** Under which this machine writes; nobody else does. Undefined: `writer`. */
-  author?: string | undefined
+  author?: (() => string) | undefined
 }
 
 export class SharedState implements FolderState {
   readonly #deps: StateDeps
   readonly #id: string
   readonly #writer: string
-  readonly #author: string
+  readonly #author: () => string
   readonly #turns = new Turns()
   readonly #listeners: Listeners<void>
   readonly #bringing: Bringing
@@ -80,7 +80,7 @@ export class SharedState implements FolderState {
 
   private constructor(
     deps: StateDeps,
-    { id, writer, author = writer }: StateOptions,
+    { id, writer, author = () => writer }: StateOptions,
     cid: CID | undefined,
     state: State,
   ) {
@@ -234,7 +234,7 @@ export class SharedState implements FolderState {
   /** `r`: what is restored is not on the disk yet, and so not this disk's own write. */
   #writing(how: '' | 'r' = ''): Author {
     const nowMs = Math.max(0, Math.round(this.#deps.clock.nowMs()))
-    return { writer: unusedWriter(this.#state.vector, this.#author + how), nowMs }
+    return { writer: unusedWriter(this.#state.vector, this.#author() + how), nowMs }
   }
 
   /** Takes in what another machine knows. Throws FOLDER_INVALID, and what fetching throws; then nothing has changed. */

@@ -38,6 +38,8 @@ export interface Edit {
   /** The tag of what was on this disk at that path before: only that is replaced. Undefined: nothing of the folder's was. */
   before: string | undefined
   now: Item | undefined
+  /** Marks `now` as a conflict copy of content that was written at this time. */
+  copyOfMs?: number | undefined
 }
 
 /** What a disk has to do. */
@@ -80,6 +82,33 @@ export interface FolderState {
   onChange(listener: () => void): () => void
 }
 
+/** An ignore file in the shared state, or a conflict copy of one. */
+export interface SharedRuleFile {
+  name: string
+  /** The machine that wrote it. */
+  machine: string
+  cid: CID
+  content: Uint8Array | Error
+}
+
+/** Something that is or was at a path. */
+export interface PathVersion {
+  item: Item
+  tag: string
+  isCurrent: boolean
+}
+
+/** What a disk looks up in the shared state before it reports anything. */
+export interface SharedLookup {
+  readonly folderId: string
+  /** Throws FOLDER_PAUSED until the state and these files have arrived. */
+  ruleFiles(options: Abortable): Promise<SharedRuleFile[]>
+  /** The retained versions of some names in a directory, newest first. */
+  versionsIn(directory: string, names: readonly string[]): Promise<Map<string, PathVersion[]>>
+  /** True if the state includes the writes that a tag names, even if they were replaced since. */
+  hasSeen(tag: string): boolean
+}
+
 /** `send`: nothing is written to this disk. `receive`: what is done on this disk is not told to others. */
 export type FolderMode = 'both' | 'send' | 'receive'
 
@@ -89,6 +118,8 @@ export interface DiskOptions {
   /** The folder on this machine; absolute. */
   path: string
   mode: FolderMode
+  /** Without it only local ignore files apply, and all existing files count as new. */
+  shared?: SharedLookup | undefined
 }
 
 /** How a disk is doing. */
@@ -117,6 +148,8 @@ export interface FolderDisk extends AsyncDisposable {
   /** True while it is fetching files to write them out, or about to. */
   readonly isFetching?: boolean
   status(): DiskStatus
+  /** What precedes every scan: loads the ignore rules and reports changes to them. Throws FOLDER_PAUSED. */
+  prepare?(options?: Abortable): Promise<void>
   /** Looks at everything now; resolves when what was done before the call has been told to the state. */
   scan(options?: Abortable): Promise<void>
   /** True if the folder itself has been deleted, and is not merely on a disk that is away. */

@@ -12,12 +12,14 @@ import { limits } from '../../core/limits.ts'
 import type { BlockStore, Table } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { makeFolders, realPath } from '../../files/disk.ts'
+import { ruleFileNames } from '../ignore/patterns.ts'
 import type { DiskOptions, DiskStatus, FolderDisk, FolderState } from '../types.ts'
 import { AsidePlaces } from './aside-places.ts'
 import { Asides } from './asides.ts'
+import { Baseline } from './baseline.ts'
 import { Finding } from './finding.ts'
 import { Memory } from './known.ts'
-import { LeftOut, rulesFile } from './left-out.ts'
+import { LeftOut } from './left-out.ts'
 import { Looking } from './looking.ts'
 import { Placing } from './placing.ts'
 import { Root } from './root.ts'
@@ -64,6 +66,7 @@ export class Disk implements FolderDisk {
   readonly #watching: Watching
   readonly #root: Root
   readonly #leftOut: LeftOut
+  readonly #baseline: Baseline
   /** Files to which somebody is writing. */
   readonly #busy = new Set<string>()
   #cancelHeard: (() => void) | undefined
@@ -84,6 +87,7 @@ export class Disk implements FolderDisk {
     const memory = new Memory(deps.table, options.id)
     await memory.migrate()
     const now = memory.opening ? undefined : await deps.files.look(options.path)
+    if (now) await Baseline.request(deps.table, options)
     if (now) await memory.write([{ opening: { device: now.device, mark: now.mark } }])
     return new Disk(deps, options, memory)
   }
@@ -95,7 +99,7 @@ export class Disk implements FolderDisk {
     const root = new Root({ files: deps.files, memory }, options.path)
     const looking = new Looking({ files: deps.files, memory, root })
     const turns = new Turns()
-    const leftOut = new LeftOut({ ...deps, memory, root, turns })
+    const leftOut = new LeftOut({ ...deps, memory, root, turns, shared: options.shared })
     const places = new AsidePlaces({ ...deps, memory, root })
     const common = { ...deps, memory, root, looking, leftOut, places, turns, mode: options.mode }
     this.#finding = new Finding(common)
@@ -106,10 +110,15 @@ export class Disk implements FolderDisk {
       onFree: () => this.#wakeWriter(),
     })
     this.#asides = new Asides(common, options)
+    this.#baseline = new Baseline(common, options)
     this.#root = root
     this.#leftOut = leftOut
     this.#watching = new Watching(deps, root.path, () => this.#heard())
-    this.#unsubscribe = deps.state.onChange(() => this.#wakeWriter())
+    this.#unsubscribe = deps.state.onChange(() => {
+      this.#wakeWriter()
+      // The ignore rules may have changed.
+      this.#heard()
+    })
     const finder: Worker = {
       name: `changes in ${options.path}`,
       status: () => this.#paused ?? (this.#isScanned ? 'waits for changes' : 'looks at everything'),
@@ -150,9 +159,17 @@ export class Disk implements FolderDisk {
     }
   }
 
+  async prepare(options: Abortable = {}): Promise<void> {
+    await this.#leftOut.read(options)
+    await this.#baseline.establish(options)
+    // Other machines need new rules before anything else.
+    if (this.#leftOut.needsScan && this.#mode !== 'receive') await this.#finding.lookAt(ruleFileNames, options)
+  }
+
   async scan(options: Abortable = {}): Promise<void> {
     const { clock } = this.#deps
-    await this.#leftOut.read()
+    await this.prepare(options)
+    this.#leftOut.needsScan = false
     const beganMs = clock.monotonicMs()
     const busy = this.#mode === 'receive' ? [] : await this.#finding.lookBelow('', options)
     this.#isScanned = true
@@ -165,8 +182,9 @@ export class Disk implements FolderDisk {
     return this.#root.wasRemoved()
   }
 
-  forget(): Promise<void> {
-    return this.#memory.clear()
+  async forget(): Promise<void> {
+    await this.#baseline.save()
+    await this.#memory.clear()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -199,7 +217,6 @@ export class Disk implements FolderDisk {
   async #find(signal: AbortSignal): Promise<StepResult> {
     const { clock } = this.#deps
     const { mark } = await this.#root.require()
-    this.#paused = undefined
     if (mark !== this.#mark && this.#mark !== undefined) {
       // The system goes on telling of the folder that was there.
       this.#watching.stop()
@@ -207,15 +224,16 @@ export class Disk implements FolderDisk {
     }
     this.#mark = mark
     await this.#asides.recover()
+    await this.prepare({ signal })
+    this.#paused = undefined
     const isDue = clock.monotonicMs() - this.#scannedAtMs >= this.#scanEveryMs
     if (isDue) this.#watching.start()
     const paths = this.#watching.take()
     const suspects = new Set([...(paths ?? []), ...this.#busy])
     this.#busy.clear()
-    if (suspects.has(rulesFile) || !this.#isScanned) await this.#leftOut.read()
     if (suspects.size > 0 && this.#mode !== 'receive')
       for (const path of await this.#finding.lookAt(suspects, { signal })) this.#busy.add(path)
-    const isAll = !paths || isDue || this.#leftOut.areNew
+    const isAll = !paths || isDue || this.#leftOut.needsScan
     if (isAll) await this.scan({ signal })
     if (this.#mode === 'send') await this.#leftOut.settled()
     // Nearly all that is heard of is what it has just written, and it would go through its list each time.

@@ -76,6 +76,8 @@ export class Finding {
       const batch = some
       some = []
       if (batch.length === 0) return
+      // A rule may have been added since these paths were listed.
+      await this.#deps.leftOut.read(options)
       const taken = await this.#deps.turns.run(() => this.#take(batch, options))
       waiting.push(...taken.waiting)
       // Each batch writes anew the blocks of the map in which its names are. Of small files there are more in one.
@@ -290,7 +292,9 @@ export class Finding {
   async #look(paths: readonly string[]): Promise<Looked[]> {
     const looked = await this.#deps.looking.at(paths)
     for (const each of looked) if (isHidden(each)) this.problems.set(each.path, each.why)
-    return looked.flatMap((each) => (isHidden(each) ? [] : [each]))
+    return looked.flatMap((each) =>
+      isHidden(each) || this.#deps.leftOut.has(each.path, each.now?.kind === 'folder') ? [] : [each],
+    )
   }
 
   async #sync(changes: readonly Change[], files: UserFiles): Promise<void> {

@@ -1,27 +1,27 @@
-// What is no part of a shared folder: this peer's home, files that were moved out of the way, and what the rules in `.potluckignore` at its top say, in the syntax of a
-// .gitignore. The disk knows nothing of what is left out, so that nothing that happens there is told, and nothing that others do is
-// written there.
+// What is not part of a shared folder: this peer's home, set-aside files, git's lock files, and whatever an ignore file names, on
+// this disk or in the shared state. Changes there are not reported, and remote changes are not written there.
 import { sep } from 'node:path'
-import ignore from 'ignore'
+import type { Abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
-import { decodeText } from '../../base/text-file.ts'
-import type { Turns } from '../../base/turns.ts'
+import { Turns } from '../../base/turns.ts'
 import { sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
-import { FoldersError } from '../errors.ts'
+import { isGitTransient } from '../git/transient.ts'
+import { rulesInForce, unreadableRules } from '../ignore/in-force.ts'
+import { matcherOf, ruleFileNames } from '../ignore/patterns.ts'
+import type { SharedLookup } from '../types.ts'
 import { isOutOfTheWay } from './aside-places.ts'
 import type { Memory } from './known.ts'
 import type { Root } from './root.ts'
 import type { UserFiles } from './user-files.ts'
 
-export const rulesFile = '.potluckignore'
-
 export interface LeftOutDeps {
   files: UserFiles
   memory: Memory
   root: Root
+  shared: SharedLookup | undefined
   /** Absolute path of this peer's home. */
   home: string
   /** Looking and writing take turns, and other rules begin to hold between two of them. */
@@ -31,7 +31,10 @@ export interface LeftOutDeps {
 
 export class LeftOut {
   readonly #deps: LeftOutDeps
-  /** Undefined until they have been read. */
+  readonly #reads = new Turns()
+  /** Set when the rules change; whoever starts a full scan clears it. */
+  needsScan = false
+  /** The rules of all files, separated by empty lines. Undefined until they have been read. */
   #text: string | undefined
   #rules: ((path: string) => boolean) | undefined
 
@@ -43,6 +46,7 @@ export class LeftOut {
   has(path: string, isFolder: boolean): boolean {
     const { root, home } = this.#deps
     if (isOutOfTheWay(path) || `${root.at(path)}${sep}`.startsWith(`${home}${sep}`)) return true
+    if (isGitTransient(path)) return true
     return this.#rules?.(isFolder ? `${path}/` : path) ?? false
   }
 
@@ -52,17 +56,22 @@ export class LeftOut {
   }
 
   /** Reads the rules. Throws FOLDER_PAUSED if they cannot be read: nobody may be told what is to be left out. */
-  async read(): Promise<void> {
-    let text = await this.#readOnce()
+  read(options: Abortable = {}): Promise<void> {
+    return this.#reads.run(() => this.#read(options))
+  }
+
+  async #read(options: Abortable): Promise<void> {
+    let text = await this.#readOnce(options)
     // Editors save a file by taking it away first: what has just changed is looked at once more.
-    for (let before = this.#text ?? text; text !== before; text = await this.#readOnce()) {
+    for (let before = this.#text ?? text; text !== before; text = await this.#readOnce(options)) {
       before = text
       await sleep(this.#deps.clock, times.folderQuietMs)
     }
     if (text === this.#text) return
     await this.#deps.turns.run(async () => {
       this.#text = text
-      this.#rules = /^\s*[^#\s]/m.test(text) ? rulesOf(text) : undefined
+      this.#rules = text === '' ? undefined : matcherOf(text.split('\n\n'))
+      this.needsScan = true
       if (this.areNew) await this.#forget()
     })
   }
@@ -72,15 +81,32 @@ export class LeftOut {
     if (this.areNew) await this.#deps.memory.write([{ rules: nameOf(this.#text!) }])
   }
 
-  async #readOnce(): Promise<string> {
-    const { files, root } = this.#deps
+  async #readOnce(options: Abortable): Promise<string> {
+    const { files, root, memory, shared } = this.#deps
+    const sharedFiles = new Map((await shared?.ruleFiles(options))?.map((file) => [file.name, file]))
+    const names = [...new Set([...ruleFileNames, ...sharedFiles.keys()])]
+    const present = await files.lookAll(names.map((name) => root.at(name)))
+    const rules: string[] = []
+    for (const [index, name] of names.entries()) {
+      const path = root.at(name)
+      const item = memory.get(name)?.item
+      const synced = item?.type === 'folder' ? undefined : item?.cid
+      const seen = present[index]
+      if (!(seen instanceof Error) && seen?.kind === 'link')
+        throw unreadableRules(path, 'it is a symbolic link; replace it with a file')
+      const local = seen && (await this.#readLocal(path))
+      rules.push(...rulesInForce({ path, local, synced, shared: sharedFiles.get(name) }))
+    }
+    return [...new Set(rules)].filter(Boolean).sort().join('\n\n')
+  }
+
+  async #readLocal(path: string): Promise<Uint8Array | undefined> {
+    const { files } = this.#deps
     try {
-      const bytes = await files.read(root.at(rulesFile), limits.folderRulesBytesMax)
-      return bytes ? decodeText(bytes) : ''
+      return await files.read(path, limits.folderRulesBytesMax)
     } catch (error) {
-      if (codeOf(error) === 'NOT_FOUND_PATH') return ''
-      const why = `the rules in '${root.at(rulesFile)}' cannot be read: ${(error as Error).message}`
-      throw new FoldersError('FOLDER_PAUSED', why)
+      if (codeOf(error) !== 'NOT_FOUND_PATH') throw unreadableRules(path, error)
+      return undefined
     }
   }
 
@@ -96,18 +122,6 @@ export class LeftOut {
       gone = []
     }
     if (gone.length > 0) await memory.write(gone)
-  }
-}
-
-/** The library remembers every path that it was asked for: it is made anew now and then. */
-const pathsRemembered = 10_000
-
-function rulesOf(text: string): (path: string) => boolean {
-  const make = () => ignore({ ignoreCase: false, allowRelativePaths: true }).add(text)
-  let [rules, asked] = [make(), 0]
-  return (path) => {
-    if (++asked % pathsRemembered === 0) rules = make()
-    return rules.ignores(path)
   }
 }
 

@@ -77,7 +77,7 @@ class Editing {
       const name = edit.names[level]!
       if (tag) await takeSome([tag.row])
       if (!directory?.odd && hasConflict(rows.get(name)!)) await takeAll()
-      const result = this.#edit(rows, name, tag, edit.now)
+      const result = this.#edit(rows, name, tag, edit)
       if (result !== undefined) this.tags.set(edit.index, result)
     }
     const deeper = edits.filter((edit) => !isHere(edit))
@@ -89,7 +89,7 @@ class Editing {
     return await changeDirectory(this.#deps, directory, changes)
   }
 
-  #edit(rows: Rows, name: string, tag: Tag | undefined, now: Item | undefined): string | undefined {
+  #edit(rows: Rows, name: string, tag: Tag | undefined, { now, copyOfMs }: Edit): string | undefined {
     const from = tag?.row ?? name
     const both = [rows.get(name)!, ...(from === name ? [] : [rows.get(from)!])]
     const gone = tag ? writtenSince(both, tag.dots, this.#author.writer) : new Set<string>()
@@ -104,7 +104,7 @@ class Editing {
     const dot = this.#next()
     if (tag && from === name && now.type !== 'folder') this.#giveNames(rows, name, gone)
     this.#end(rows, [from, name], gone, dot)
-    const entry = { dot, item: now, atMs: this.#author.nowMs, isCopy: false }
+    const entry = { dot, item: now, atMs: copyOfMs ?? this.#author.nowMs, isCopy: copyOfMs !== undefined }
     rows.set(name, addEntry(rows.get(name)!, entry))
     return tagOf({ entries: rows.get(name)!.live.filter(({ item }) => isSameContent(item, now)), row: name })
   }

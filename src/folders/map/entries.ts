@@ -139,6 +139,17 @@ function uniqueBy<T>(items: readonly T[], keyOf: (item: T) => string): T[] {
   })
 }
 
+/** A machine's name as its writers start. Only letters and digits, because file names are made from it. */
+export function writerPrefix(machine: string): string {
+  return (
+    machine
+      .normalize('NFC')
+      .replace(/[^\p{L}\d]+/gu, '-')
+      .slice(0, 24)
+      .replace(/\p{Cs}/u, '') || 'machine'
+  )
+}
+
 /** The name of the machine that a writer is. */
 export function machineOf({ writer }: Pick<Dot, 'writer'>): string {
   return writer.replace(/~[^~]*$/, '')

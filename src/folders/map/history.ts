@@ -2,6 +2,7 @@
 // nothing of it can be are not read.
 import { FoldersError } from '../errors.ts'
 import { type Change, changesOf, newestFirst } from './changes.ts'
+import { machineOfCopy } from './conflict-names.ts'
 import { contentKey, entriesAt, machineOf } from './entries.ts'
 import type { Nodes } from './nodes.ts'
 import { type Place, recentIn } from './recent.ts'
@@ -80,7 +81,7 @@ export async function copiesIn(
     for (const { name, entries, isCopy, below } of shownIn(await nodes.rows(next.directory.names))) {
       const path = next.path + name
       const [first] = entries
-      if (isCopy && first) found.push({ path, machine: machineOf(first.dot), atMs: first.atMs })
+      if (isCopy && first) found.push({ path, machine: machineOfCopy(name) ?? machineOf(first.dot), atMs: first.atMs })
       if (below) waiting.push({ path: `${path}/`, directory: below })
     }
   }

@@ -38,9 +38,3 @@ export async function listShown(
   if (!directory) return names.length === 0 ? [] : undefined
   return shownIn(await nodes.rows(directory.names))
 }
-
-/** The path of the file whose name a copy has lost, as `shownIn` names copies; undefined for what is none. */
-export function originalOf(path: string): string | undefined {
-  const original = path.replace(/ \(conflict of [^/()]*\)(\.[^./]*)?$/, '$1')
-  return original === path ? undefined : original
-}

@@ -1,0 +1,43 @@
+// Decides which versions of an ignore file apply: the one on this disk and all in the shared state. An unreadable version is an
+// error unless it is about to be replaced, since pausing for it would also block its replacement. Pure.
+import type { CID } from 'multiformats/cid'
+import { sentenceOf } from '../../base/errors.ts'
+import { Block, codecs } from '../../core/block.ts'
+import { FoldersError } from '../errors.ts'
+import type { SharedRuleFile } from '../types.ts'
+import { parseRules } from './patterns.ts'
+
+export interface RuleFileVersions {
+  /** Absolute path on this machine. */
+  path: string
+  local: Uint8Array | undefined
+  shared: SharedRuleFile | undefined
+  /** What was at the path when it was last scanned or written. */
+  synced: CID | undefined
+}
+
+/** The parsed rules of each version. Throws FOLDER_PAUSED. */
+export function rulesInForce({ path, local, shared, synced }: RuleFileVersions): string[] {
+  const isChangedElsewhere = !synced?.equals(shared?.cid)
+  const isChangedHere = !local || !synced?.equals(Block.of(codecs.raw, local).cid)
+  const rules: string[] = []
+  try {
+    if (local) rules.push(parseRules(local))
+  } catch (error) {
+    if (isChangedHere || !isChangedElsewhere) throw unreadableRules(path, error)
+  }
+  if (!shared) return rules
+  try {
+    if (shared.content instanceof Error) throw shared.content
+    rules.push(parseRules(shared.content))
+  } catch (error) {
+    if (isChangedHere && !isChangedElsewhere) return rules
+    const why = `the rules in '${shared.name}' from ${shared.machine} cannot be read: ${sentenceOf(error)}`
+    throw new FoldersError('FOLDER_PAUSED', `${why} (on that machine, or with 'potluck folder put')`)
+  }
+  return rules
+}
+
+export function unreadableRules(path: string, cause: unknown): FoldersError {
+  return new FoldersError('FOLDER_PAUSED', `the rules in '${path}' cannot be read: ${sentenceOf(cause)}`)
+}

@@ -1,0 +1,61 @@
+// Parses an ignore file. The syntax is that of .gitignore, but a pattern that silently matches nothing would share private files,
+// so common slips also match what they evidently mean, and malformed patterns are errors. Pure.
+import ignore from 'ignore'
+import { decodeLines, type TextLine } from '../../base/text-file.ts'
+
+/** Notepad and TextEdit add an extension and hide it. */
+export const ruleFileNames: readonly string[] = ['.potluckignore', '.potluckignore.txt', '.potluckignore.rtf']
+
+/** The file's patterns, one per line, in NFC. Throws a SyntaxError that says what to correct. */
+export function parseRules(bytes: Uint8Array): string {
+  const lines = decodeLines(bytes)
+  const patterns = lines.flatMap((line, index) => {
+    // The usual pattern for the icon files of macOS has a carriage return in brackets.
+    if (line.text.endsWith('Icon[') && lines[index + 1]?.text === ']') return [`${line.text.slice(0, -1)}[\r]`]
+    if (/^\s*(#|$)/.test(line.text)) return []
+    const fault = faultOf(line.text)
+    if (fault) throw new SyntaxError(`line ${index + 1} ${fault}`)
+    return readingsOf(line)
+  })
+  return patterns.filter(Boolean).join('\n').normalize('NFC')
+}
+
+function faultOf(line: string): string | undefined {
+  if (line.includes('\ufffd')) return 'contains a character that was lost in a conversion; type it again'
+  if (/^!?([a-z]:[\\/]|~\/|\.\.[\\/])/i.test(line))
+    return 'is a path outside the folder; make it relative to the folder'
+  const unescaped = line.replace(/\s#.*/, '').replace(/\\./g, '\0')
+  if (/\[[^\]]*$/.test(unescaped)) return "has a '[' without a ']'; write '\\[' for the character itself"
+  for (const [set] of unescaped.matchAll(/\[[^\]]*\]/g))
+    for (const [range, from, to] of set.slice(1, -1).matchAll(/(\w)-(\w)/g))
+      if (from! > to!) return `has the reversed range '${range}'; write '\\[' for a literal bracket`
+  return undefined
+}
+
+/** The pattern as git reads it, and what else its author may have meant. Negations are never widened. */
+function readingsOf({ text, isGuessed }: TextLine): string[] {
+  if (text.trimStart().startsWith('!')) return [text]
+  const meant = text
+    .replace(/(?<!\\)\s#.*/, '')
+    .replace(/^\s+|(?<![\\\s])\s+$/g, '')
+    .replace(/^(["'])([^!].*)\1$/, '$2')
+    .replace(/\\(?=[\p{L}\d]|$)|(?<=.)\\(?=[.*])/gu, '/')
+    .replace(/^\.\//, '/')
+  // The code page is unknown, so an accented letter may stand for any other.
+  const widened = isGuessed && !meant.includes('[') ? meant.replace(/\P{ASCII}/gu, '[\u00a1-\ud7ff]') : meant
+  const [, start, choices, end] = /^([^{]*)\{([^{}!,]*,[^{}!]*)\}(.*)$/.exec(widened) ?? []
+  return [...new Set([text, widened, ...(choices?.split(',').map((choice) => start + choice + end) ?? [])])]
+}
+
+/** The library caches every path it is asked about, so it is recreated after this many. */
+const pathsCached = 10_000
+
+/** Matches what any of the parsed files ignores: a negation applies only within its file. Directory paths end in a slash. */
+export function matcherOf(files: readonly string[]): (path: string) => boolean {
+  const create = () => files.map((rules) => ignore({ ignoreCase: false, allowRelativePaths: true }).add(rules))
+  let [matchers, asked] = [create(), 0]
+  return (path) => {
+    if (++asked % pathsCached === 0) matchers = create()
+    return matchers.some((matcher) => matcher.ignores(path.normalize('NFC')))
+  }
+}
