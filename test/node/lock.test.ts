@@ -75,10 +75,16 @@ test(
   { skip: process.platform !== 'linux' && 'only Linux tells' },
   () =>
     withHome(async (home) => {
-      const parent = spawn('sh', ['-c', 'sleep 0 & echo $!; exec sleep 1000'], { stdio: ['ignore', 'pipe', 'inherit'] })
+      const parent = spawn('sh', ['-c', 'sleep 1000 & echo $!; exec sleep 1000'], {
+        stdio: ['ignore', 'pipe', 'inherit'],
+      })
       try {
         const [text] = await once(parent.stdout, 'data')
         const pid = Number(text)
+        // The shell would reap a child that ends before the `exec`.
+        const parentName = () => readFile(`/proc/${parent.pid}/comm`, 'utf8')
+        await until('the shell is replaced', async () => (await parentName()) === 'sleep\n')
+        process.kill(pid)
         const fields = async () => (await readFile(`/proc/${pid}/stat`, 'utf8')).split(' ')
         await until('it has ended', async () => (await fields())[2] === 'Z')
         const boot = await readFile('/proc/sys/kernel/random/boot_id', 'utf8')
