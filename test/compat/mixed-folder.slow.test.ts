@@ -1,0 +1,63 @@
+// A two-way folder between an earlier release and the present program, shared first by one and then by the other.
+import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
+import { rename, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { lacksRelease, openRelease, releases } from '../twins/last-release.ts'
+import { Program } from '../twins/program.ts'
+import { until } from '../twins/until.ts'
+import { hasContents, hasFolders, ok, untilSynced, writeTree } from './peers.ts'
+
+for (const commit of releases.filter(hasFolders))
+  for (const sharer of [commit, 'the present program'])
+    test(`a folder shared by ${sharer} syncs both ways with ${commit}`, {
+      skip: (await lacksRelease(commit)) ?? false,
+    }, async () => {
+      await using release = await openRelease(commit)
+      await using first = await Program.open(sharer === commit ? release.launch : undefined)
+      await using second = await Program.open(sharer === commit ? undefined : release.launch)
+      const anna = await first.start('anna')
+      await ok(
+        { run: (...args) => second.run(second.path('ben'), args) },
+        'join',
+        String((await ok(anna, 'invite')).line),
+      )
+      let ben = await second.start('ben')
+      const roots = [first.path('docs'), second.path('docs')]
+      const large = randomBytes(1_200_000).toString('hex')
+      const many = Object.fromEntries(Array.from({ length: 300 }, (_, at) => [`dir0/${at}`, `file ${at}`]))
+      await writeTree(roots[0]!, { ...many, large, gone0: 'zero', gone1: 'one', note: 'base' })
+      await ok(anna, 'folder', 'share', roots[0]!)
+      await until('the folder is listed', async () => (await ok(ben, 'folder', 'ls')).name === 'docs')
+      await ok(ben, 'folder', 'open', 'docs', roots[1]!)
+      await untilSynced(roots, (files) => files.large === large && Object.keys(files).length === 304)
+
+      for (const [at, root] of roots.entries()) {
+        await writeTree(root, { note: `edit ${at}`, [`new/${at}`]: 'new' })
+        await rename(join(root, `dir${at}`), join(root, `dir${at + 1}`))
+        await rm(join(root, `gone${at}`))
+        await untilSynced(
+          roots,
+          (files) => files.note === `edit ${at}` && `dir${at + 1}/7` in files && Object.keys(files).length === 304,
+        )
+      }
+      // Each restores what the other deleted.
+      await ok(ben, 'folder', 'restore', 'docs', 'gone0')
+      await ok(anna, 'folder', 'restore', 'docs', 'gone1')
+      await untilSynced(roots, (files) => files.gone0 === 'zero' && files.gone1 === 'one')
+
+      await ben.end('SIGTERM')
+      for (const root of roots) await writeTree(root, { note: root })
+      ben = await second.again('ben', ben)
+      await untilSynced(roots, (files) => hasContents(files, ...roots))
+      const conflicts = (await ok(ben, 'folder', 'status', 'docs')).conflicts as { path: string }[]
+      assert.equal(conflicts.length, 1)
+      await ok(ben, 'folder', 'settle', 'docs', conflicts[0]!.path, '--keep', 'file')
+      await untilSynced(roots, (files) => Object.keys(files).length === 306)
+      for (const peer of [anna, ben])
+        await until(
+          'the folder is in step',
+          async () => (await ok(peer, 'folder', 'status', 'docs')).state === 'in step',
+        )
+    })
