@@ -1,5 +1,6 @@
 // The narrow door to the file system: the few calls that this folder makes, as promises, with errors that name the path.
 // Plain descriptors and callbacks instead of FileHandles: with many small files those cost more than the files.
+
 import fs from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { codeOf } from '../base/errors.ts'
@@ -9,6 +10,7 @@ import { diskError, FilesError } from './errors.ts'
 import { makeFolders as makeAll } from './make-folders.ts'
 import type { Place } from './placed.ts'
 import { Slots } from './slots.ts'
+import { isAttributeRefusal } from './system/refusals.ts'
 
 // Windows has neither: there, opening a link or a pipe by name is as safe as it gets.
 const noFollow = fs.constants.O_NOFOLLOW ?? 0
@@ -178,6 +180,10 @@ export async function writeAt(descriptor: number, path: string, offset: number, 
     )
 }
 
+export function setLength(descriptor: number, path: string, sizeBytes: number): Promise<void> {
+  return call<void>('write', path, (done) => fs.ftruncate(descriptor, sizeBytes, done))
+}
+
 /** What a file has besides its bytes. */
 export interface Attributes {
   /** Permission bits. */
@@ -191,20 +197,24 @@ function timeOf(mtimeMs: number): number | Date {
   return mtimeMs < 0 ? new Date(mtimeMs) : mtimeMs / 1_000
 }
 
-/** Gives an open file its attributes; what is undefined stays. */
+function setAttribute(path: string, start: (done: (error: unknown) => void) => void): Promise<void> {
+  return call<void>('write', path, (done) => start((error) => done(isAttributeRefusal(error) ? undefined : error)))
+}
+
+/** Gives an open file its attributes; what is undefined stays, and so does what the disk refuses to set. */
 export async function setOpen(descriptor: number, path: string, { mode, mtimeMs }: Attributes): Promise<void> {
-  if (mode !== undefined) await call<void>('write', path, (done) => fs.fchmod(descriptor, mode, done))
+  if (mode !== undefined) await setAttribute(path, (done) => fs.fchmod(descriptor, mode, done))
   if (mtimeMs === undefined) return
   const time = timeOf(mtimeMs)
-  await call<void>('write', path, (done) => fs.futimes(descriptor, time, time, done))
+  await setAttribute(path, (done) => fs.futimes(descriptor, time, time, done))
 }
 
 /** The same by path, for folders too; a link is followed. */
 export async function setAttributes(path: string, { mode, mtimeMs }: Attributes): Promise<void> {
-  if (mode !== undefined) await call<void>('write', path, (done) => fs.chmod(path, mode, done))
+  if (mode !== undefined) await setAttribute(path, (done) => fs.chmod(path, mode, done))
   if (mtimeMs === undefined) return
   const time = timeOf(mtimeMs)
-  await call<void>('write', path, (done) => fs.utimes(path, time, time, done))
+  await setAttribute(path, (done) => fs.utimes(path, time, time, done))
 }
 
 /** Resolves when the file is on the disk, bytes and attributes. */

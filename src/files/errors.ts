@@ -9,6 +9,7 @@ export type FilesErrorCode =
   | 'NAME_INVALID'
   | 'SPECIAL_FILE'
   | 'FILE_CHANGED'
+  | 'FILE_IN_USE'
   | 'TOO_DEEP'
   | 'TARGET_EXISTS'
   | 'OPTION_CONFLICT'
@@ -46,7 +47,7 @@ export function diskError(error: unknown, doing: string, path: string): FilesErr
     case 'EDQUOT':
       return failed('DISK_FULL', 'the disk is full')
     case 'ENAMETOOLONG':
-      return failed('NAME_INVALID', 'the name is too long for this disk')
+      return failed('NAME_INVALID', 'the name is too long for this disk, or the path for this system')
     case 'EEXIST':
     case 'EISDIR':
     case 'ENOTEMPTY':
@@ -54,6 +55,9 @@ export function diskError(error: unknown, doing: string, path: string): FilesErr
         'TARGET_EXISTS',
         'something else is already there; a file or link is replaced only with --overwrite',
       )
+    case 'EBUSY':
+    case 'ETXTBSY':
+      return failed('FILE_IN_USE', 'another program is using it', true)
     case 'ELOOP':
       return failed('TARGET_EXISTS', 'it is a symbolic link, which is not followed here')
     default:

@@ -1,8 +1,11 @@
 // The thread that does what `many-files.ts` asks for: plain calls to the file system, one after another. Each costs it some
 // microseconds, where a call from the main thread costs ten times as much, and may take as long as a slow disk wants.
+
 import fs from 'node:fs'
 import { parentPort } from 'node:worker_threads'
 import { Block, codecs } from '../core/block.ts'
+import { areInUse } from './system/in-use.ts'
+import { isAttributeRefusal } from './system/refusals.ts'
 
 /** What is at a path, a link not followed. */
 export interface Described {
@@ -15,6 +18,7 @@ export interface Described {
   birthtimeMs: number
   ino: number
   dev: number
+  nlink: number
 }
 
 export interface NewSmallFile {
@@ -28,6 +32,7 @@ export interface NewSmallFile {
 
 export type Task =
   | { do: 'look'; paths: string[] }
+  | { do: 'check use'; paths: string[] }
   /** `hashes`: the CID of each as a raw leaf is wanted too. */
   | { do: 'read'; paths: string[]; mostBytes: number; hashes: boolean }
   | { do: 'write'; files: NewSmallFile[]; bytes: Uint8Array }
@@ -57,8 +62,8 @@ const { O_RDONLY, O_WRONLY, O_CREAT, O_EXCL, O_NOFOLLOW = 0, O_NONBLOCK = 0 } = 
 function describe(path: string): Described | undefined {
   const stats = fs.lstatSync(path, { throwIfNoEntry: false })
   if (!stats) return undefined
-  const { mode, size, mtimeMs, ctimeMs, birthtimeMs, ino, dev } = stats
-  return { mode, size, mtimeMs, ctimeMs, birthtimeMs, ino, dev }
+  const { mode, size, mtimeMs, ctimeMs, birthtimeMs, ino, dev, nlink } = stats
+  return { mode, size, mtimeMs, ctimeMs, birthtimeMs, ino, dev, nlink }
 }
 
 /** One that cannot be written leaves nothing behind. */
@@ -79,10 +84,19 @@ function write(file: NewSmallFile, bytes: Uint8Array): true {
 function fill(descriptor: number, { mode, mtimeMs }: NewSmallFile, bytes: Uint8Array): void {
   for (let at = 0; at < bytes.byteLength; ) at += fs.writeSync(descriptor, bytes, at)
   // Some bits are masked when it is made.
-  if (mode !== undefined && (fs.fstatSync(descriptor).mode & 0o7777) !== mode) fs.fchmodSync(descriptor, mode)
+  if (mode !== undefined && (fs.fstatSync(descriptor).mode & 0o7777) !== mode)
+    setAttribute(() => fs.fchmodSync(descriptor, mode))
   if (mtimeMs === undefined) return
   const time = mtimeMs < 0 ? new Date(mtimeMs) : mtimeMs / 1_000
-  fs.futimesSync(descriptor, time, time)
+  setAttribute(() => fs.futimesSync(descriptor, time, time))
+}
+
+function setAttribute(set: () => void): void {
+  try {
+    set()
+  } catch (error) {
+    if (!isAttributeRefusal(error)) throw error
+  }
 }
 
 function move(from: string, to: string, replaces: boolean): Described | false | undefined {
@@ -131,6 +145,7 @@ function each<T>(items: readonly T[], work: (item: T, at: number) => Result): Re
 
 function carryOut(task: Task): Done {
   if (task.do === 'look') return { results: each(task.paths, describe) }
+  if (task.do === 'check use') return { results: areInUse(task.paths) }
   if (task.do === 'move') return { results: each(task.moves, ({ from, to }) => move(from, to, task.replaces)) }
   if (task.do === 'read') return readAll(task)
   let start = 0

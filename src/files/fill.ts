@@ -1,12 +1,12 @@
 // Filling a file with content whose blocks come in any order: whichever is here first is written first.
 import type { CID } from 'multiformats/cid'
-import type { Block } from '../core/block.ts'
+import { type Block, codecs } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { BlockReader, Using } from '../core/ports.ts'
 import { FilesError } from './errors.ts'
 import { Lanes } from './lanes.ts'
 import type { NewFile } from './new-file.ts'
-import { type Leaf, leavesOf } from './read.ts'
+import { fileOf, type Leaf, leavesOf } from './read.ts'
 import { Slots } from './slots.ts'
 
 export interface FillOptions extends Using {
@@ -38,6 +38,7 @@ export async function fillFrom(
   }
   await using lanes = new Lanes(limits.leavesInFlightMax, options)
   const { signal } = lanes
+  if (root.code === codecs.dagPb) file.sizeBytes = fileOf(await reader.get(root, { signal })).sizeBytes
   const bytesInFlight = new Slots(limits.fileBytesInFlightMax)
   for await (const leaf of leavesOf(reader, root, { skipRaw: true, signal })) {
     const giveBack = await bytesInFlight.take(leaf.length)

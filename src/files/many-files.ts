@@ -63,6 +63,13 @@ export async function describeAll(paths: string[]): Promise<(Described | undefin
   return results.map((each, at) => (isFailed(each) ? diskError(each, 'read', paths[at]!) : (each as Described)))
 }
 
+/** Those of the files that a program has open for writing or locked, as far as the system tells. */
+export async function filesInUse(paths: string[]): Promise<ReadonlySet<string>> {
+  if (paths.length === 0) return new Set()
+  const { results } = await perform({ do: 'check use', paths })
+  return new Set(paths.filter((_, at) => results[at] === true))
+}
+
 /**
  * Adds files of one small block each. Undefined for one that is no such file, that is being written, or that cannot be read: whoever
  * adds it by itself is told which.

@@ -2,13 +2,15 @@
 // its page cache: to fill that with what was only just received costs several times the CPU of the write itself.
 import type { CID } from 'multiformats/cid'
 import { matches } from '../core/block.ts'
-import { closeFile, openDirect, readAt, writeAt } from './disk.ts'
+import { closeFile, openDirect, readAt, setLength, writeAt } from './disk.ts'
 import { FilesError } from './errors.ts'
 
 /** Direct writes begin and end at multiples of this, in the file and in memory. */
 const pageBytes = 4_096
 /** Below this an ordinary write is as cheap. */
 const directBytes = 64 * 1024
+/** Runs of zeros of this size are not written, and become holes. */
+const zeros = Buffer.alloc(directBytes)
 
 export class NewFile {
   readonly #descriptor: number
@@ -18,6 +20,9 @@ export class NewFile {
   readonly #path: string
   /** Something was written to it earlier. */
   readonly isBegun: boolean
+  /** Its final size. Where that is known, zeros are left as holes. */
+  sizeBytes: number | undefined
+  #extended: Promise<void> | undefined
   #direct: Promise<number | undefined> | undefined
   readonly #writes = new Set<Promise<void>>()
   #ended: Promise<void> | undefined
@@ -60,6 +65,22 @@ export class NewFile {
   }
 
   async #write(offset: number, bytes: Uint8Array, mayBeDirect: boolean): Promise<void> {
+    let start = 0
+    for (
+      let at = 0;
+      this.sizeBytes !== undefined && !this.isBegun && at + zeros.byteLength <= bytes.byteLength;
+      at += zeros.byteLength
+    ) {
+      if (bytes[at] !== 0 || !zeros.equals(bytes.subarray(at, at + zeros.byteLength))) continue
+      if (at > start) await this.#writeRun(offset + start, bytes.subarray(start, at), mayBeDirect)
+      start = at + zeros.byteLength
+      this.#extended ??= setLength(this.#descriptor, this.#path, this.sizeBytes)
+      await this.#extended
+    }
+    await this.#writeRun(offset + start, bytes.subarray(start), mayBeDirect)
+  }
+
+  async #writeRun(offset: number, bytes: Uint8Array, mayBeDirect: boolean): Promise<void> {
     if (mayBeDirect) this.#direct ??= openDirect(this.temporary)
     const direct = mayBeDirect ? await this.#direct : undefined
     // The rest of the last page goes the ordinary way, since a direct write would make the file longer.

@@ -1,8 +1,10 @@
 // Making all of a file system durable, on Linux. Node.js has no call for that, so `sync` is asked, by a shell that stays while there is
 // much to do: each process that this one starts has all its memory marked to be copied, and every page then faults once more.
+
 import { spawn } from 'node:child_process'
 import { systemClock } from '../base/clock.ts'
 import { times } from '../core/times.ts'
+import { fileSystemAt } from './system/mounts.ts'
 
 /** For each line with a path, a letter that says whether it went well. It ends with its input, and so with this process. */
 const script = 'while IFS= read -r path; do if sync -f -- "$path"; then printf y; else printf n; fi; done'
@@ -12,7 +14,7 @@ const shells = new Map<number, Shell>()
 
 /** True if all that was written to the file system of a folder is on the disk; false where that cannot be done so. The path is absolute. */
 export async function syncDisk(folder: string, disk: number): Promise<boolean> {
-  if (process.platform !== 'linux' || folder.includes('\n')) return false
+  if (folder.includes('\n') || !(await fileSystemAt(folder)).bulkSync) return false
   try {
     if (!shells.get(disk)?.isOpen) shells.set(disk, new Shell())
   } catch {

@@ -127,7 +127,7 @@ export function isTemporary(path: string): boolean {
 export async function removeLeftovers(folder: string, except: ReadonlySet<string> = new Set()): Promise<string[]> {
   const names: string[] = []
   for (const entry of (await readFolder(folder)).entries) {
-    const writer = entry.isFile() ? pattern.exec(entry.name)?.[1] : undefined
+    const writer = entry.isFile() || entry.isSymbolicLink() ? pattern.exec(entry.name)?.[1] : undefined
     const path = join(folder, entry.name)
     if (writer === undefined) names.push(entry.name)
     else if (!underWay.has(path) && !except.has(path) && !isOtherProcess(Number(writer)))

@@ -3,9 +3,12 @@
 // catalog lies on its disk is noted, and a home that finds itself elsewhere takes new names for its records and folders. So does one whose
 // identity, which is written once, was written again: a backup was copied over its files. A catalog alone that was written over
 // in place, or a whole disk that was set back, is not noticed. One that is taken for a copy and is none only counts anew.
+
 import { stat } from 'node:fs/promises'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
+import { hasBirthTime } from '../files/system/birth-time.ts'
+import { fileSystemAt } from '../files/system/mounts.ts'
 import { renewAuthors } from '../folders/folders.ts'
 import { renewStore } from '../records/dots.ts'
 import type { Store } from '../store/open.ts'
@@ -23,7 +26,10 @@ interface CopyDeps {
 /** Throws what keeps the catalog from being looked at or written. */
 export async function noticeCopy({ home, store, random, log }: CopyDeps): Promise<void> {
   const places = store.table('home')
-  const { ino, birthtimeNs } = await stat(home.at('catalog/data.mdb'), { bigint: true })
+  const catalog = await stat(home.at('catalog/data.mdb'), { bigint: true })
+  // Where change times are as coarse as on FAT a copy can have the same one, and an inode that changes too often is the safer sign.
+  const needsInode = (await fileSystemAt(home.path)).stableInodes || catalog.ctimeNs % 1_000_000n === 0n
+  const [ino, birthtimeNs] = [needsInode ? catalog.ino : 0, hasBirthTime(catalog) ? catalog.birthtimeNs : 0]
   const { ctimeNs } = await stat(home.at('identity.key'), { bigint: true })
   const place = Buffer.from(`${ino} ${birthtimeNs} ${ctimeNs}`)
   const noted = places.get(placeRow)

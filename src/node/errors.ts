@@ -144,6 +144,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   NAME_INVALID: [failed, 422],
   SPECIAL_FILE: [failed, 422],
   FILE_CHANGED: [failed, 409],
+  FILE_IN_USE: [failed, 409],
   TOO_DEEP: [failed, 422],
   TARGET_EXISTS: [failed, 409],
   OPTION_CONFLICT: [usage, 400],

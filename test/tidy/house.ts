@@ -41,6 +41,7 @@ const house: Record<string, Room> = {
     'ipfs-unixfs',
     '@ipld/*',
     '@multiformats/murmur3',
+    '@napi-rs/xattr',
     'node:child_process',
     'node:events',
     'node:worker_threads',

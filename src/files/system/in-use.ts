@@ -1,0 +1,65 @@
+// Which files a program has open for writing, mapped for writing or locked, read from /proc. Locks are visible for all users, the rest
+// for processes that this user may inspect. The calls are synchronous and many: this runs in the file thread.
+import fs from 'node:fs'
+import { basename, dirname } from 'node:path'
+import { parseMounts } from './mounts.ts'
+
+interface Candidate {
+  path: string
+  stats: fs.BigIntStats
+}
+
+/** All false where there is no /proc. */
+export function areInUse(paths: readonly string[]): boolean[] {
+  const candidates = paths.flatMap((path): Candidate[] => {
+    const stats = attempt(() => fs.lstatSync(path, { bigint: true }))
+    return stats?.isFile() ? [{ path, stats }] : []
+  })
+  const byName = Map.groupBy(candidates, ({ path }) => basename(path))
+  const held = new Set(identitiesIn(readText('/proc/locks'), /^\d+: (?:POSIX|FLOCK|OFDLCK) .* (\w+):(\w+):(\d+) /gm))
+  const used = new Set<string>()
+  for (const id of candidates.length > 0 ? list('/proc').filter((name) => /^\d+$/.test(name)) : []) {
+    for (const path of writtenBy(id, byName)) used.add(path)
+    for (const mapped of identitiesIn(readText(`/proc/${id}/maps`), / .w.s \w+ (\w+):(\w+) (\d+) /g)) held.add(mapped)
+  }
+  // /proc names the device of the mount, which on btrfs is not the one that `stat` reports.
+  const mounts = parseMounts(readText('/proc/self/mountinfo'))
+  for (const { path, stats } of candidates) {
+    let point = path
+    while (!mounts.has(point) && point !== dirname(point)) point = dirname(point)
+    if (held.has(`${mounts.get(point)} ${stats.ino}`)) used.add(path)
+  }
+  return paths.map((path) => used.has(path))
+}
+
+/** Names are compared first: `stat` on somebody's file on a dead network mount would hang. */
+function* writtenBy(id: string, byName: ReadonlyMap<string, Candidate[]>): Generator<string> {
+  for (const descriptor of list(`/proc/${id}/fd`)) {
+    const link = `/proc/${id}/fd/${descriptor}`
+    const named = byName.get(basename(attempt(() => fs.readlinkSync(link)) ?? ''))
+    // The mode of the link is the access mode of the descriptor.
+    if (!named || !attempt(() => fs.lstatSync(link).mode & 0o200)) continue
+    const open = attempt(() => fs.statSync(link, { bigint: true }))
+    // A pass-through mount shows the same file under another device number.
+    for (const { path, stats } of named)
+      if (stats.ino === open?.ino && (stats.dev === open.dev || stats.mtimeNs === open.mtimeNs)) yield path
+  }
+}
+
+/** The pattern captures major and minor in hexadecimal, then the inode. */
+function* identitiesIn(text: string, pattern: RegExp): Generator<string> {
+  for (const [, major, minor, inode] of text.matchAll(pattern))
+    yield `${Number.parseInt(major!, 16)}:${Number.parseInt(minor!, 16)} ${inode}`
+}
+
+const readText = (path: string): string => attempt(() => fs.readFileSync(path, 'utf8')) ?? ''
+const list = (path: string): string[] => attempt(() => fs.readdirSync(path)) ?? []
+
+/** Processes end and close files at any moment, and those of other users are hidden. */
+function attempt<T>(call: () => T): T | undefined {
+  try {
+    return call()
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,58 @@
+// Attributes that belong to one machine: owner, group, extended attributes and, on Linux, ACLs. They do not travel with a file, so a
+// new version inherits them from the file that it replaces.
+import { chmod, lchown, lstat } from 'node:fs/promises'
+
+import type * as xattrModule from '@napi-rs/xattr'
+
+type Xattr = typeof xattrModule
+
+/** In a variable, so that bundlers leave the native module where it is. */
+const libraryName: string = '@napi-rs/xattr'
+
+export type LocalAttribute = 'owner' | 'group' | 'extended attributes'
+
+let loaded: Promise<Xattr | undefined> | undefined
+
+/** Undefined on systems for which the library has no binary, such as Windows. */
+function library(): Promise<Xattr | undefined> {
+  loaded ??= Promise.try(
+    (): Xattr => process.getBuiltinModule('node:module').createRequire(import.meta.url)(libraryName),
+  ).catch(() => undefined)
+  return loaded
+}
+
+/** These describe the old content or grant it privileges. The kernel drops or rewrites them on a write, too. */
+const boundToContent = /^(security\.(capability|ima|evm)|com\.apple\.(decmpfs|provenance|macl))$/
+/** Set by users and their programs, unlike labels that a system puts on every file. */
+const setByUsers = /^(user\.|system\.posix_acl_|com\.apple\.(metadata:_kMDItemUserTags|ResourceFork))/
+
+async function namesAt(path: string): Promise<string[]> {
+  return (await (await library())?.listAttributes(path).catch(() => [])) ?? []
+}
+
+export async function hasExtendedAttributes(path: string): Promise<boolean> {
+  return (await namesAt(path)).some((name) => setByUsers.test(name))
+}
+
+/** Copies them to a new file, whose mode stays. Returns those that this user may not set. */
+export async function inheritAttributes(from: string, to: string): Promise<LocalAttribute[]> {
+  const [old, fresh, names] = await Promise.all([lstat(from), lstat(to), namesAt(from)])
+  const lost = new Set<LocalAttribute>()
+  if (names.length > 0) {
+    const xattr = (await library())!
+    // Setting an attribute needs write permission, and setting an ACL changes the mode.
+    await chmod(to, 0o600).catch(() => {})
+    for (const name of names
+      .filter((each) => !boundToContent.test(each))
+      .sort()
+      .reverse())
+      await xattr
+        .getAttribute(from, name)
+        .then((value) => xattr.setAttribute(to, name, value ?? ''))
+        .catch(() => lost.add('extended attributes'))
+    await chmod(to, fresh.mode & 0o777).catch(() => {})
+  }
+  if (old.gid !== fresh.gid) await lchown(to, -1, old.gid).catch(() => lost.add('group'))
+  if (old.uid !== fresh.uid) await lchown(to, old.uid, -1).catch(() => lost.add('owner'))
+  return [...lost]
+}

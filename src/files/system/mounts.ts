@@ -1,0 +1,58 @@
+// Which file systems are mounted where, and what follows from their type. Only Linux reports either; elsewhere the table is empty and
+// every type is unknown.
+import { readFile, statfs } from 'node:fs/promises'
+
+/** Device numbers as `major:minor`, by mount point. A bind mount is listed although `stat` cannot tell it from a directory. */
+export async function readMounts(): Promise<ReadonlyMap<string, string>> {
+  return parseMounts(await readFile('/proc/self/mountinfo', 'utf8').catch(() => ''))
+}
+
+export function parseMounts(mountinfo: string): Map<string, string> {
+  const mounts = new Map<string, string>()
+  const unescaped = (_: string, octal: string): string => String.fromCharCode(Number.parseInt(octal, 8))
+  for (const line of mountinfo.split('\n')) {
+    const [, , device, , point] = line.split(' ')
+    if (device && point) mounts.set(point.replace(/\\([0-7]{3})/g, unescaped), device)
+  }
+  return mounts
+}
+
+/** The properties of a file system that no experiment reveals without a remount or a power cut. */
+export interface FileSystemType {
+  type: string
+  /** A file keeps its inode number across mounts. */
+  stableInodes: boolean
+  /** One `syncfs` call makes all its files durable. FUSE accepts the call and ignores it. */
+  bulkSync: boolean
+  /** Files can be changed and opened without this kernel knowing: on a server, or underneath a FUSE mount. */
+  remote: boolean
+}
+
+const unknown = { stableInodes: true, bulkSync: false, remote: false }
+const local = { ...unknown, bulkSync: true }
+const fat = { ...local, stableInodes: false }
+const network = { stableInodes: false, bulkSync: false, remote: true }
+
+/** By the magic numbers of statfs(2). */
+const types = new Map<number, FileSystemType>([
+  [0xef53, { type: 'ext4', ...local }],
+  [0x58465342, { type: 'XFS', ...local }],
+  [0x9123683e, { type: 'btrfs', ...local }],
+  [0xf2f52010, { type: 'F2FS', ...local }],
+  [0x01021994, { type: 'tmpfs', ...local }],
+  [0x794c7630, { type: 'overlay', ...local }],
+  [0x2fc12fc1, { type: 'ZFS', ...unknown }],
+  [0x4d44, { type: 'FAT', ...fat }],
+  [0x2011bab0, { type: 'exFAT', ...fat }],
+  [0x65735546, { type: 'FUSE', ...network }],
+  [0x6969, { type: 'NFS', ...network, stableInodes: true }],
+  [0x00c36400, { type: 'Ceph', ...network, stableInodes: true }],
+  [0xff534d42, { type: 'SMB', ...network }],
+  [0xfe534d42, { type: 'SMB', ...network }],
+  [0x01021997, { type: '9P', ...network }],
+])
+
+export async function fileSystemAt(path: string): Promise<FileSystemType> {
+  const stats = process.platform === 'linux' ? await statfs(path).catch(() => undefined) : undefined
+  return (stats && types.get(stats.type >>> 0)) ?? { type: 'unknown', ...unknown }
+}
