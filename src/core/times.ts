@@ -366,7 +366,17 @@ export const times = {
   /** A folder is looked through this often where the system does not tell what changes, */
   folderScanMs: 2_000,
   /** and this often where it does: it may lose count. */
-  folderScanWatchedMs: 3_600_000,
+  folderScanWatchedMs: 30_000,
+  /** In a folder of up to `promptFilesMax` files a scan finds a change within this time, which leaves a margin to a minute. */
+  folderPromptMs: 50_000,
+  /** The shortest pause between two slices of rehashing. */
+  folderRehashMs: 600_000,
+  /** A slice ends with the first file that is finished after this time. */
+  folderRehashSliceMs: 60_000,
+  /** How long a vanished file is remembered as the possible origin of a new one. */
+  folderOriginsMs: 60_000,
+  /** The longest wait before asking again whether a file is still in use. Each question reads all of /proc. */
+  folderInUseMs: 10_000,
   /** Where the system could not tell it is asked to again after this. */
   folderWatchAgainMs: 600_000,
   /** Whether the folder itself is there is looked at this often. */

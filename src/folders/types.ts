@@ -1,9 +1,11 @@
 // What a folder's shared state and its copy on a disk say to each other. The state knows all versions and what other machines
 // did; the disk knows what lies below a path of this machine. Shapes only; nothing here decides or does anything.
+
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import type { Worker } from '../base/worker.ts'
 import type { BlockReader, DagOptions } from '../core/ports.ts'
+import type { Capabilities } from '../files/system/capabilities.ts'
 
 /** What can be at a path of a folder. */
 export type Item =
@@ -135,6 +137,43 @@ export interface DiskStatus {
   extraBytes: number
   /** What is on this disk and cannot be shared. */
   problems: readonly Problem[]
+  warnings?: readonly Warning[]
+  /** Local changes that have been noticed and are not in the folder yet. */
+  pending?: number
+  /** Of a receive-only disk. */
+  localChanges?: readonly LocalChange[]
+  /** When every file was last checked by `stat`, and by its hash. */
+  scannedAtMs?: number | undefined
+  rehashedAtMs?: number | undefined
+  volumes?: readonly Volume[]
+}
+
+/** A file system of a folder; `path` is its mount point in the folder, and empty for that of the root. */
+export interface Volume extends Capabilities {
+  path: string
+}
+
+/** What a local file has and other machines do not get. */
+export const unsentKinds = ['early date', 'special mode', 'hard links', 'local attributes'] as const
+/** What a received file could not be given. `journal`: it belongs to a database and was not written at all. */
+export const unappliedKinds = ['date', 'mode', 'owner', 'group', 'extended attributes', 'journal'] as const
+export type Loss = (typeof unsentKinds)[number] | (typeof unappliedKinds)[number]
+
+export interface Warning {
+  path: string
+  losses: readonly Loss[]
+}
+
+export interface LocalChange {
+  path: string
+  change: 'added' | 'changed' | 'deleted'
+}
+
+export interface Reverted {
+  files: number
+  /** The directories that hold the local content now: one for each disk. */
+  savedIn: string[]
+  skipped: Problem[]
 }
 
 export interface Problem {
@@ -151,7 +190,9 @@ export interface FolderDisk extends AsyncDisposable {
   /** What precedes every scan: loads the ignore rules and reports changes to them. Throws FOLDER_PAUSED. */
   prepare?(options?: Abortable): Promise<void>
   /** Looks at everything now; resolves when what was done before the call has been told to the state. */
-  scan(options?: Abortable): Promise<void>
+  scan(options?: Abortable & { rehash?: boolean }): Promise<void>
+  /** Undoes the local changes of a receive-only disk. */
+  revert?(options?: Abortable): Promise<Reverted>
   /** True if the folder itself has been deleted, and is not merely on a disk that is away. */
   wasRemoved?(): Promise<boolean>
   /** After it was closed: nothing is known any more of what lies there. The files stay. */

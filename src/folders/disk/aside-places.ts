@@ -1,6 +1,7 @@
 // Where files are that were moved out of the way. Only within one file system can a file be moved while a program writes to it: they go to
 // the peer's home if it is on the same one, or else to a hidden folder at the top of the disk that they are on. Both are looked
 // through for a file, so that a home may move.
+import { codeOf } from '../../base/errors.ts'
 import { FilesError } from '../../files/errors.ts'
 import { type Aside, folderOf, type Memory } from './known.ts'
 import type { Root } from './root.ts'
@@ -34,12 +35,34 @@ export class AsidePlaces {
     const { files, root, asides } = this.#deps
     const atHome = `${asides}/${file}`
     if (await files.rename(root.at(path), atHome)) return atHome
+    const there = `${await this.#makeHidden(path)}/${file}`
+    if (await files.rename(root.at(path), there)) return there
+    throw new FilesError('DISK_FAILED', `'${path}' cannot be moved out of the way: it is on a disk of its own`)
+  }
+
+  /** Moves a file, under its own path, into a directory called `name` that is never cleaned up. Returns that directory. */
+  async save(path: string, name: string): Promise<string> {
+    const { files, root, asides } = this.#deps
+    const moveTo = async (top: string): Promise<boolean> => {
+      const names = [name, ...path.split('/')]
+      const folders = names.slice(1).map((_, at) => [top, ...names.slice(0, at + 1)].join('/'))
+      for (const folder of folders) await files.makeFolder(folder)
+      if (await files.rename(root.at(path), `${top}/${name}/${path}`)) return true
+      for (const folder of folders.reverse()) await files.removeFolder(folder)
+      return false
+    }
+    if (await moveTo(asides)) return `${asides}/${name}`
+    const hidden = await this.#makeHidden(path)
+    if (await moveTo(hidden)) return `${hidden}/${name}`
+    throw new FilesError('DISK_FAILED', `'${path}' cannot be moved out of the way: it is on a disk of its own`)
+  }
+
+  async #makeHidden(path: string): Promise<string> {
+    const { files } = this.#deps
     const folder = this.#hiddenIn(this.#topOf(path))
     // Others may not look into the folder that it comes from. Not every disk has permissions.
     if (await files.makeFolder(folder)) await files.setAttributes(folder, { mode: 0o700 }).catch(() => {})
-    const there = `${folder}/${file}`
-    if (await files.rename(root.at(path), there)) return there
-    throw new FilesError('DISK_FAILED', `'${path}' cannot be moved out of the way: it is on a disk of its own`)
+    return folder
   }
 
   /** Undefined if it is nowhere. Throws FOLDER_PAUSED if that cannot be said. */
@@ -51,7 +74,10 @@ export class AsidePlaces {
     for (let folder = path; folder !== ''; ) {
       folder = folderOf(folder)
       const place = `${this.#hiddenIn(folder)}/${file}`
-      const now = await files.look(place)
+      // What was a directory above it may be a file by now.
+      const now = await files
+        .look(place)
+        .catch((error: unknown) => (codeOf(error) === 'NOT_FOUND_PATH' ? undefined : Promise.reject(error)))
       if (now) return { place, now }
     }
     return undefined
@@ -59,9 +85,13 @@ export class AsidePlaces {
 
   /** Removes it for good, and the hidden folder after the last one. */
   async remove(place: string): Promise<void> {
-    const { files } = this.#deps
-    await files.remove(place)
-    if (isOutOfTheWay(place)) await files.removeFolder(folderOf(place)).catch(() => {})
+    await this.#deps.files.remove(place)
+    await this.vacated(place)
+  }
+
+  /** A file is no longer at this place. */
+  async vacated(place: string): Promise<void> {
+    if (isOutOfTheWay(place)) await this.#deps.files.removeFolder(folderOf(place)).catch(() => {})
   }
 
   #hiddenIn(folder: string): string {

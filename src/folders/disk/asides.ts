@@ -1,18 +1,29 @@
 // Files that were moved out of the way because others replaced or deleted them. A program that had one of them open may write to it still:
-// that is an edit of the old version, and is told as one. The others stay until enough machines have proven a copy.
+// that comes back as a conflict copy. One that was renamed elsewhere is taken from here to its new path. The others stay until enough
+// machines have proven a copy, or their space is needed.
+
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
+import type { Turns } from '../../base/turns.ts'
+import { limits } from '../../core/limits.ts'
 import type { BlockStore } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
+import { discardingWriter } from '../../files/add.ts'
 import { AddRun } from '../../files/add-file.ts'
 import { defaultProfile } from '../../files/profiles.ts'
-import type { DiskOptions, FolderState } from '../types.ts'
+import { machineOf } from '../map/entries.ts'
+import { nameBeside } from '../map/shown.ts'
+import type { DiskOptions, FolderState, Wanted } from '../types.ts'
 import type { AsidePlaces } from './aside-places.ts'
 import { hasSameBytes, itemOf } from './decide.ts'
-import type { Aside, Change, Memory } from './known.ts'
+import { type Aside, type Change, folderOf, type Memory, nameOf } from './known.ts'
+import { pathIn } from './looking.ts'
+import { contentOf } from './reading.ts'
 import type { Root } from './root.ts'
-import type { UserFiles } from './user-files.ts'
+import type { Seen, UserFiles } from './user-files.ts'
+import type { Volumes } from './volumes.ts'
+import { groupsOf } from './walk.ts'
 
 export interface AsidesDeps {
   files: UserFiles
@@ -21,21 +32,37 @@ export interface AsidesDeps {
   state: FolderState
   store: BlockStore
   places: AsidePlaces
+  volumes: Volumes
+  turns: Turns
+  /** The writer ID of this disk. */
+  writer: string
   clock: Clock
 }
 
 export class Asides {
   readonly #deps: AsidesDeps
   readonly #mode: DiskOptions['mode']
+  /** By name. */
+  readonly #kept = new Map<string, { sizeBytes: number; keys: string[] }>()
+  /** The names of those that a rename may take, by `keysOf`. */
+  readonly #movable = new Map<string, Set<string>>()
+  /** Those that are being moved or removed. */
+  readonly #claimed = new Set<string>()
   #bytes = 0
+  #tidiedAtMs = Number.NEGATIVE_INFINITY
   #isRecovered = false
 
   constructor(deps: AsidesDeps, { mode }: Pick<DiskOptions, 'mode'>) {
     this.#deps = deps
     this.#mode = mode
+    for (const aside of deps.memory.asides()) this.#add(aside)
+    deps.memory.onWrite((change) => {
+      if ('aside' in change) this.#add(change.aside)
+      else if ('dropped' in change) this.#drop(change.dropped)
+    })
   }
 
-  /** What they take on the disk, as of the last look. */
+  /** What they take on the disk. */
   get bytes(): number {
     return this.#bytes
   }
@@ -55,54 +82,135 @@ export class Asides {
     this.#isRecovered = true
   }
 
-  async tidy({ signal }: Abortable = {}): Promise<void> {
-    let bytes = 0
-    for (const aside of this.#deps.memory.asides()) {
-      signal?.throwIfAborted()
-      const isGone = await this.#letGo(aside, { signal }).catch((error: unknown) => {
-        // Somebody is writing to it at this moment.
-        if (codeOf(error) === 'FILE_CHANGED') return false
-        throw error
-      })
-      if (!isGone) bytes += aside.seen.sizeBytes
+  /** The name of a file here that has the content and the time of a wanted one. */
+  sourceOf({ path, item }: Wanted): string | undefined {
+    if (item?.type !== 'file' || this.#movable.size === 0) return undefined
+    return keysOf({ path, ...item })
+      .map((key) => this.#movable.get(key)?.values().next().value)
+      .find(Boolean)
+  }
+
+  /** Has `place` move such a file to its new path. False if there is none, or it has not been moved. Each is tried once. */
+  async reuse(wanted: Wanted, place: (from: string, file: string) => Promise<boolean>): Promise<boolean> {
+    const { memory, places } = this.#deps
+    const file = this.sourceOf(wanted)
+    const aside = file && !this.#claimed.has(file) ? memory.aside(file) : undefined
+    if (!aside) return false
+    this.#unlist(aside.file)
+    this.#claimed.add(aside.file)
+    try {
+      const found = await places.find(aside)
+      return found !== undefined && hasSameBytes(aside.seen, found.now) && (await place(found.place, aside.file))
+    } finally {
+      this.#claimed.delete(aside.file)
     }
-    this.#bytes = bytes
+  }
+
+  /** `needsSpace`: none waits for its time, since its content is in the store as a version. Returns whether any has gone. */
+  async tidy({ signal, needsSpace = false }: Abortable & { needsSpace?: boolean } = {}): Promise<boolean> {
+    const { memory, places, files, clock, turns } = this.#deps
+    if (!needsSpace && clock.monotonicMs() - this.#tidiedAtMs < times.folderLateWriteMs / 2) return false
+    this.#tidiedAtMs = clock.monotonicMs()
+    const count = this.#kept.size
+    const due = memory.asides().filter(({ atMs }) => needsSpace || clock.nowMs() - atMs >= times.folderLateWriteMs)
+    for (const group of groupsOf(due, limits.folderEditsAtOnce)) {
+      // A file is recorded before it is moved, in the same turn.
+      const found = await turns.run(() => Promise.all(group.map((aside) => places.find(aside))))
+      const open = await files.inUse(found.flatMap((each) => each?.place ?? []))
+      const changes: Change[] = []
+      for (const [at, aside] of group.entries()) {
+        signal?.throwIfAborted()
+        const there = found[at]
+        if (this.#claimed.has(aside.file) || (there && open.has(there.place))) continue
+        if (!there || (await this.#letGo(aside, there, { signal, needsSpace }))) changes.push({ dropped: aside.file })
+      }
+      if (changes.length > 0) await memory.write(changes)
+    }
+    return this.#kept.size < count
   }
 
   /** False if it has to stay. */
-  async #letGo(aside: Aside, options: Abortable): Promise<boolean> {
-    const { places, memory, state, clock } = this.#deps
-    const found = await places.find(aside)
-    if (found) {
-      const { place, now } = found
-      const ageMs = clock.nowMs() - aside.atMs
-      if (ageMs < times.folderLateWriteMs) return false
-      // Nobody writes to a link.
-      if (now.kind === 'file' && !hasSameBytes(aside.seen, now)) {
+  async #letGo(
+    aside: Aside,
+    { place, now }: { place: string; now: Seen },
+    { signal, needsSpace }: Abortable & { needsSpace: boolean },
+  ): Promise<boolean> {
+    const { places, memory, state, store, clock, turns } = this.#deps
+    const isOld = clock.nowMs() - aside.atMs >= times.folderReplacedMs
+    const mayGo =
+      isOld || (needsSpace && aside.cid !== undefined && store.has(aside.cid)) || (await state.isSafe(aside.root))
+    if (!mayGo && hasSameBytes(aside.seen, now)) return false
+    this.#unlist(aside.file)
+    try {
+      if (await this.#hasLateWrite(aside, place, now, { signal })) {
         if (this.#mode !== 'both') return false
-        // A home that was moved, or restored from a backup, has the same in other files: to tell it would bring back what others deleted.
-        if (!(await this.#tell(aside, place, options))) {
-          await memory.write([{ aside: { ...aside, seen: now } }])
-          return false
-        }
-      } else if (ageMs < times.folderReplacedMs && !(await state.isSafe(aside.root))) return false
-      await places.remove(place)
+        await this.#tell(aside, place, now, { signal })
+      } else if (!mayGo) {
+        // A home that was moved, or restored from a backup, has the same in other files.
+        await memory.write([{ aside: { ...aside, seen: { ...now, journal: aside.seen.journal } } }])
+        return false
+      }
+      await turns.run(() => places.remove(place))
+      return true
+    } catch (error) {
+      // Somebody is writing to it at this moment, or a rename has taken it.
+      if (codeOf(error) === 'FILE_CHANGED' || codeOf(error) === 'NOT_FOUND_PATH') return false
+      throw error
     }
-    await memory.write([{ dropped: aside.file }])
-    return true
   }
 
-  /** False if it has what it had. */
-  async #tell(aside: Aside, path: string, { signal }: Abortable): Promise<boolean> {
-    const { store, state, files } = this.#deps
+  /** By its hash: a write need not show in `stat`, and this is the last chance to notice it. */
+  async #hasLateWrite({ cid, seen }: Aside, place: string, now: Seen, { signal }: Abortable): Promise<boolean> {
+    // What is written to a hard link lives on under its other name.
+    if (now.kind !== 'file' || now.unsent?.includes('hard links')) return false
+    if (!cid || seen.journal !== undefined) return !hasSameBytes(seen, now)
+    const part = await this.#deps.files.add(new AddRun(discardingWriter, { profile: defaultProfile, signal }), place)
+    return !part.cid.equals(cid)
+  }
+
+  /** Never under its own name: the files around it have moved on. */
+  async #tell(aside: Aside, place: string, now: Seen, { signal }: Abortable): Promise<void> {
+    const { store, state, files, volumes } = this.#deps
     using lease = store.lease('a late change in a folder')
     await using writer = store.writer(lease)
-    const now = (await files.look(path))!
-    const { cid, tsize, sizeBytes } = await files.add(new AddRun(writer, { profile: defaultProfile, signal }), path)
-    if (aside.cid?.equals(cid)) return false
+    const part = await files.add(new AddRun(writer, { profile: defaultProfile, signal }), place)
     await writer.flush({ signal })
-    const item = itemOf(undefined, now, { cid, dagBytes: tsize, sizeBytes })
-    await state.edit([{ path: aside.path, before: aside.tag, now: item }], { signal })
-    return true
+    const folder = folderOf(aside.path)
+    const name = nameBeside(nameOf(aside.path), `conflict of ${machineOf(this.#deps)}, ${timeInName(aside.atMs)}`)
+    const item = itemOf(undefined, now, contentOf(part), volumes.containing(folder)!)
+    await state.edit([{ path: pathIn(folder, name), before: undefined, now: item, copyOfMs: aside.atMs }], { signal })
   }
+
+  #add(aside: Aside): void {
+    const { file, seen } = aside
+    this.#drop(file)
+    // Without its log, a database is not what the folder has.
+    const keys = aside.mtimeMs === undefined || seen.journal !== undefined ? [] : keysOf(aside)
+    for (const key of keys) this.#movable.set(key, (this.#movable.get(key) ?? new Set<string>()).add(file))
+    this.#kept.set(file, { sizeBytes: seen.sizeBytes, keys })
+    this.#bytes += seen.sizeBytes
+  }
+
+  #unlist(file: string): void {
+    for (const key of this.#kept.get(file)?.keys.splice(0) ?? []) {
+      this.#movable.get(key)?.delete(file)
+      if (this.#movable.get(key)?.size === 0) this.#movable.delete(key)
+    }
+  }
+
+  #drop(file: string): void {
+    this.#unlist(file)
+    this.#bytes -= this.#kept.get(file)?.sizeBytes ?? 0
+    this.#kept.delete(file)
+  }
+}
+
+/** Among equal files, the one of the same name is the one that was moved. */
+function keysOf({ path, cid, mtimeMs }: Pick<Aside, 'path' | 'cid' | 'mtimeMs'>): string[] {
+  const key = `${Buffer.from(cid!.bytes).toString('latin1')} ${mtimeMs}`
+  return [`${key} ${nameOf(path)}`, key]
+}
+
+export function timeInName(atMs: number): string {
+  return new Date(atMs).toISOString().slice(0, 19).replace('T', ' ').replaceAll(':', '.')
 }

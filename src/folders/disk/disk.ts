@@ -1,29 +1,38 @@
 // A shared folder on this machine's disk. One worker finds what somebody has done there and tells the folder's state; another writes out
 // what others did. The files are their owner's: nothing that has changed since it was looked at is ever overwritten, and nothing is
 // taken for deleted that merely cannot be seen.
+
 import { join, resolve } from 'node:path'
 import type { Abortable } from '../../base/abort.ts'
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { Turns } from '../../base/turns.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
-import { limits } from '../../core/limits.ts'
 import type { BlockStore, Table } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { makeFolders, realPath } from '../../files/disk.ts'
 import { ruleFileNames } from '../ignore/patterns.ts'
-import type { DiskOptions, DiskStatus, FolderDisk, FolderState } from '../types.ts'
+import type { DiskOptions, DiskStatus, FolderDisk, FolderState, Reverted } from '../types.ts'
 import { AsidePlaces } from './aside-places.ts'
-import { Asides } from './asides.ts'
+import { Asides, timeInName } from './asides.ts'
 import { Baseline } from './baseline.ts'
+import { Damage } from './damage.ts'
+import { Databases } from './databases.ts'
 import { Finding } from './finding.ts'
 import { Memory } from './known.ts'
 import { LeftOut } from './left-out.ts'
+import { LocalChanges } from './local-changes.ts'
 import { Looking } from './looking.ts'
+import { Origins } from './origins.ts'
 import { Placing } from './placing.ts'
+import { ReadOnlyDirectories } from './read-only.ts'
+import { Rehash } from './rehash.ts'
+import { Reports } from './reports.ts'
 import { Root } from './root.ts'
+import { rehashPauseMs, type ScanCost, scanPauseMs } from './schedule.ts'
 import { type UserFiles, type UserFilesDeps, userFiles } from './user-files.ts'
+import { Volumes } from './volumes.ts'
 import { Watching } from './watching.ts'
 import { Writing } from './writing.ts'
 
@@ -54,9 +63,45 @@ export interface PartsDeps extends DiskDeps {
   asides: string
 }
 
+const alteredReason =
+  "they were changed or deleted on a receive-only machine; 'potluck folder revert' there undoes that"
+
+/** The parts that finding and writing share. */
+interface Shared extends PartsDeps, Pick<DiskOptions, 'mode'> {
+  writer: string
+  memory: Memory
+  root: Root
+  turns: Turns
+  volumes: Volumes
+  databases: Databases
+  readOnly: ReadOnlyDirectories
+  places: AsidePlaces
+  leftOut: LeftOut
+  damage: Damage
+  reports: Reports
+  looking: Looking
+  localChanges: LocalChanges
+}
+
+function sharedParts(deps: PartsDeps, { path, mode, id, shared }: DiskOptions, memory: Memory): Shared {
+  const base = { ...deps, mode, writer: id, memory, root: new Root({ ...deps, memory }, path), turns: new Turns() }
+  const parts = {
+    ...base,
+    volumes: new Volumes(base),
+    databases: new Databases(base),
+    readOnly: new ReadOnlyDirectories(base),
+    places: new AsidePlaces(base),
+    leftOut: new LeftOut({ ...base, shared }),
+    damage: new Damage(base),
+    reports: new Reports(memory),
+  }
+  const looking = new Looking(parts)
+  return { ...parts, looking, localChanges: new LocalChanges({ ...parts, looking }) }
+}
+
 export class Disk implements FolderDisk {
   readonly workers: readonly Worker[]
-  readonly #deps: PartsDeps
+  readonly #deps: Shared
   readonly #memory: Memory
   readonly #mode: DiskOptions['mode']
   readonly #finding: Finding
@@ -67,15 +112,17 @@ export class Disk implements FolderDisk {
   readonly #root: Root
   readonly #leftOut: LeftOut
   readonly #baseline: Baseline
-  /** Files to which somebody is writing. */
-  readonly #busy = new Set<string>()
+  readonly #rehash: Rehash
+  /** One pass at a time, whether the worker or a user asks for it. */
+  readonly #passes = new Turns()
+  readonly #closing = new AbortController()
   #cancelHeard: (() => void) | undefined
   #isScanned = false
   #isWriting = false
   /** Of the folder that was there last. */
   #mark: string | undefined
   #scannedAtMs = Number.NEGATIVE_INFINITY
-  #scanTookMs = 0
+  #lastScan: (ScanCost & { atMs: number }) | undefined
   #paused: string | undefined
   /** Why the last look for changes failed, as with a full home. */
   #failure: string | undefined
@@ -93,23 +140,26 @@ export class Disk implements FolderDisk {
   }
 
   private constructor(deps: PartsDeps, options: DiskOptions, memory: Memory) {
-    this.#deps = deps
+    const common = sharedParts(deps, options, memory)
+    const { root, leftOut } = common
+    this.#deps = common
     this.#memory = memory
     this.#mode = options.mode
-    const root = new Root({ files: deps.files, memory }, options.path)
-    const looking = new Looking({ files: deps.files, memory, root })
-    const turns = new Turns()
-    const leftOut = new LeftOut({ ...deps, memory, root, turns, shared: options.shared })
-    const places = new AsidePlaces({ ...deps, memory, root })
-    const common = { ...deps, memory, root, looking, leftOut, places, turns, mode: options.mode }
-    this.#finding = new Finding(common)
+    const onChanged = (path: string): void => this.#watching.suspect(path)
+    const onDamaged = (path: string): void => {
+      deps.log.warn(`'${root.at(path)}' did not reach the disk intact, and is written again`)
+      this.#wakeWriter()
+    }
+    this.#finding = new Finding({ ...common, origins: new Origins(common), onDamaged })
+    this.#asides = new Asides(common, options)
+    this.#rehash = new Rehash({ ...common, onChanged })
     this.#writing = new Writing({
       ...common,
       placing: new Placing({ ...common, underWay: () => this.#writing.underWay }),
-      onChanged: (path) => this.#watching.suspect(path),
+      setAside: this.#asides,
+      onChanged,
       onFree: () => this.#wakeWriter(),
     })
-    this.#asides = new Asides(common, options)
     this.#baseline = new Baseline(common, options)
     this.#root = root
     this.#leftOut = leftOut
@@ -135,7 +185,12 @@ export class Disk implements FolderDisk {
       },
       step: (signal) => this.#pausing(() => this.#write(signal)),
     }
-    this.workers = options.mode === 'send' ? [finder] : [finder, writer]
+    const rehasher: Worker = {
+      name: `rehashing ${options.path}`,
+      status: () => this.#paused ?? 'compares files with their hashes from time to time',
+      step: (signal) => this.#pausing(() => this.#rehashSlice(signal)),
+    }
+    this.workers = options.mode === 'send' ? [finder, rehasher] : [finder, writer, rehasher]
   }
 
   get isFetching(): boolean {
@@ -144,18 +199,22 @@ export class Disk implements FolderDisk {
   }
 
   status(): DiskStatus {
+    const { reports, localChanges, volumes } = this.#deps
     const missing = this.#writing.missing
+    const altered = localChanges.missing
     const state = this.#isScanned ? (missing.files > 0 ? 'writing' : 'watching') : 'scanning'
     return {
       state: this.#paused === undefined ? state : 'paused',
       why: this.#paused,
       failure: this.#failure,
-      missing,
+      missing: missing.files === 0 && altered.files > 0 ? { ...altered, why: alteredReason } : missing,
       extraBytes: this.#asides.bytes,
-      problems: Array.from(this.#finding.problems.entries().take(limits.folderProblemsShown), ([path, why]) => ({
-        path,
-        why,
-      })),
+      ...reports.shown,
+      pending: this.#finding.pending,
+      localChanges: localChanges.shown,
+      scannedAtMs: this.#lastScan?.atMs,
+      rehashedAtMs: this.#memory.rehash.doneAtMs,
+      volumes: volumes.all,
     }
   }
 
@@ -163,19 +222,32 @@ export class Disk implements FolderDisk {
     await this.#leftOut.read(options)
     await this.#baseline.establish(options)
     // Other machines need new rules before anything else.
-    if (this.#leftOut.needsScan && this.#mode !== 'receive') await this.#finding.lookAt(ruleFileNames, options)
+    if (this.#leftOut.needsScan && this.#mode !== 'receive') await this.#finding.lookAt(new Set(ruleFileNames), options)
   }
 
-  async scan(options: Abortable = {}): Promise<void> {
-    const { clock } = this.#deps
-    await this.prepare(options)
-    this.#leftOut.needsScan = false
-    const beganMs = clock.monotonicMs()
-    const busy = this.#mode === 'receive' ? [] : await this.#finding.lookBelow('', options)
-    this.#isScanned = true
-    this.#scannedAtMs = clock.monotonicMs()
-    this.#scanTookMs = this.#scannedAtMs - beganMs
-    for (const path of busy) this.#busy.add(path)
+  async scan({ rehash = false, ...options }: Abortable & { rehash?: boolean } = {}): Promise<void> {
+    const signal = this.#untilClosed(options)
+    if (rehash) await this.#rehash.all({ signal })
+    this.#watching.suspect(undefined)
+    await this.#findAndNote(signal)
+    // A file that was written a moment ago is worth a short wait; one that never rests is not.
+    for (let ms = 0; this.#finding.pending > 0 && ms <= times.folderScanMs; ms += times.folderBusyMs) {
+      await sleep(this.#deps.clock, times.folderBusyMs, signal)
+      await this.#findAndNote(signal)
+    }
+    this.#writing.retryAll()
+    this.#wakeWriter()
+  }
+
+  async revert(options: Abortable = {}): Promise<Reverted> {
+    const { localChanges, clock, random } = this.#deps
+    const signal = this.#untilClosed(options)
+    await this.scan({ signal })
+    const name = `reverted ${timeInName(clock.nowMs())} ${Buffer.from(random.bytes(4)).toString('hex')}`
+    const reverted = await this.#passes.run(() => localChanges.revert(name))
+    this.#wakeWriter()
+    while (this.#writing.isBusy && this.#paused === undefined) await sleep(clock, times.folderDiskLookMs, signal)
+    return reverted
   }
 
   wasRemoved(): Promise<boolean> {
@@ -191,7 +263,14 @@ export class Disk implements FolderDisk {
     this.#unsubscribe()
     this.#watching.stop()
     this.#cancelHeard?.()
+    this.#closing.abort(new DOMException('the folder is being closed', 'AbortError'))
+    await this.#passes.run(async () => this.#watching.stop())
     await this.#writing[Symbol.asyncDispose]()
+    if (this.#isScanned) await this.#deps.damage.close().catch(() => {})
+  }
+
+  #untilClosed({ signal }: Abortable): AbortSignal {
+    return AbortSignal.any([this.#closing.signal, ...(signal ? [signal] : [])])
   }
 
   /** Most of what is heard while much is written out is that: it is looked at once, later. */
@@ -205,18 +284,23 @@ export class Disk implements FolderDisk {
 
   async #findAndNote(signal: AbortSignal): Promise<StepResult> {
     try {
-      const result = await this.#find(signal)
+      const result = await this.#passes.run(() => this.#find(signal))
       this.#failure = undefined
       return result
     } catch (error) {
-      if (codeOf(error) !== 'FOLDER_PAUSED') this.#failure = `what is new is not taken in: ${sentenceOf(error)}`
+      this.#scannedAtMs = Number.NEGATIVE_INFINITY
+      if (codeOf(error) !== 'FOLDER_PAUSED' && !signal.aborted)
+        this.#failure = `what is new is not taken in: ${sentenceOf(error)}`
       throw error
     }
   }
 
   async #find(signal: AbortSignal): Promise<StepResult> {
-    const { clock } = this.#deps
-    const { mark } = await this.#root.require()
+    signal.throwIfAborted()
+    const { clock, volumes, damage, turns } = this.#deps
+    const top = await this.#root.require()
+    const { mark } = top
+    await volumes.at('', top)
     if (mark !== this.#mark && this.#mark !== undefined) {
       // The system goes on telling of the folder that was there.
       this.#watching.stop()
@@ -224,27 +308,43 @@ export class Disk implements FolderDisk {
     }
     this.#mark = mark
     await this.#asides.recover()
+    if (!this.#isScanned) await turns.run(() => damage.suspect())
     await this.prepare({ signal })
     this.#paused = undefined
     const isDue = clock.monotonicMs() - this.#scannedAtMs >= this.#scanEveryMs
     if (isDue) this.#watching.start()
     const paths = this.#watching.take()
-    const suspects = new Set([...(paths ?? []), ...this.#busy])
-    this.#busy.clear()
-    if (suspects.size > 0 && this.#mode !== 'receive')
-      for (const path of await this.#finding.lookAt(suspects, { signal })) this.#busy.add(path)
-    const isAll = !paths || isDue || this.#leftOut.needsScan
-    if (isAll) await this.scan({ signal })
+    const suspects = new Set([...(paths ?? []), ...this.#finding.again.keys()])
+    if (suspects.size > 0) await this.#finding.lookAt(suspects, { signal })
+    const isAll = !paths || isDue || !this.#isScanned || this.#leftOut.needsScan
+    if (isAll) {
+      this.#leftOut.needsScan = false
+      this.#lastScan = { atMs: clock.nowMs(), ...(await this.#finding.scan({ signal })) }
+      this.#scannedAtMs = clock.monotonicMs()
+      await turns.run(() => damage.settle())
+      this.#isScanned = true
+    }
     if (this.#mode === 'send') await this.#leftOut.settled()
     // Nearly all that is heard of is what it has just written, and it would go through its list each time.
     if (this.#writing.looked(suspects) || isAll) this.#wakeWriter()
-    if (this.#busy.size > 0) return { next: 'later', delayMs: times.folderBusyMs }
-    return { next: 'later', delayMs: Math.min(this.#scanEveryMs, times.folderRootMs) }
+    if (this.#finding.again.size > 0) return { next: 'later', delayMs: times.folderBusyMs }
+    const untilScanMs = Math.max(0, Math.ceil(this.#scannedAtMs + this.#scanEveryMs - clock.monotonicMs()))
+    return { next: 'later', delayMs: Math.min(untilScanMs, times.folderRootMs) }
   }
 
-  /** Of a large folder no more than a twentieth of the time goes into looking. */
   get #scanEveryMs(): number {
-    return this.#watching.isOn ? times.folderScanWatchedMs : Math.max(times.folderScanMs, 20 * this.#scanTookMs)
+    const isRemote = this.#deps.volumes.all.some(({ remote }) => remote)
+    return scanPauseMs(
+      this.#lastScan ?? { files: 0, tookMs: 0 },
+      !this.#watching.isOn ? 'none' : isRemote ? 'partial' : 'full',
+    )
+  }
+
+  async #rehashSlice(signal: AbortSignal): Promise<StepResult> {
+    const { clock } = this.#deps
+    const beganMs = clock.monotonicMs()
+    if (this.#isScanned) await this.#rehash.slice({ signal })
+    return { next: 'later', delayMs: rehashPauseMs(clock.monotonicMs() - beganMs) }
   }
 
   async #write(signal: AbortSignal): Promise<StepResult> {
@@ -257,7 +357,7 @@ export class Disk implements FolderDisk {
       .finally(() => {
         this.#isWriting = false
       })
-    await this.#asides.tidy({ signal })
+    if (await this.#writing.tidy({ signal })) return { next: 'now' }
     return { next: 'later', delayMs: delayMs ?? times.folderRetryMostMs }
   }
 
@@ -273,6 +373,10 @@ export class Disk implements FolderDisk {
       this.#paused = sentenceOf(error)
       // What it tells of may be another disk's.
       this.#watching.stop()
+      if (!(await this.#root.require().catch(() => undefined))) {
+        this.#isScanned = false
+        this.#deps.volumes.forget('')
+      }
       return { next: 'later', delayMs: times.folderScanMs }
     }
   }

@@ -4,16 +4,16 @@
 import { sha256Text } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { Table, TableOperation } from '../../core/ports.ts'
-import { cid, count, flag, maybe, message, row, type Shape, type TypeOf, text, word } from '../../core/shapes.ts'
+import { cid, count, flag, list, maybe, message, row, type Shape, type TypeOf, text, word } from '../../core/shapes.ts'
 import { invalid } from '../errors.ts'
 import { item } from '../map/encoding.ts'
-import type { Item, Wanted } from '../types.ts'
+import { type Item, type Loss, unappliedKinds, unsentKinds, type Wanted } from '../types.ts'
 import type { Seen } from './user-files.ts'
 
 const any = Number.POSITIVE_INFINITY
 /** Text, since it has fractions. */
 const time: Shape<number> = { pack: String, read: Number }
-const seen: Shape<Seen> = row('look', {
+const seen = row('look', {
   kind: word<Seen['kind']>('kind', ['file', 'link', 'folder', 'other']),
   sizeBytes: count('size'),
   mode: count('mode'),
@@ -21,7 +21,12 @@ const seen: Shape<Seen> = row('look', {
   mark: text('mark', any),
   changedMs: time,
   device: time,
-})
+  inode: maybe(time),
+  journal: maybe(text('mark', any)),
+}) as Shape<Seen>
+
+const received = row('receipt', { atMs: time, replaced: maybe(cid('CID')) })
+const losses = list('list of losses', word<Loss>('loss', [...unsentKinds, ...unappliedKinds]), any)
 
 /** What lay at a path. */
 export interface Known {
@@ -32,6 +37,9 @@ export interface Known {
   seen: Seen
   /** True for a folder on which another disk was mounted. */
   isMount: boolean
+  /** When this program wrote it, and which content it replaced; undefined for a user's own file. */
+  received?: TypeOf<typeof received> | undefined
+  losses?: readonly Loss[] | undefined
 }
 
 /** A file that was moved out of the way: it is the only one of its kind if somebody was writing to it just then. */
@@ -45,11 +53,21 @@ const aside = row('replaced file', {
   atMs: count('time'),
   /** Of what the folder had there; undefined if a version before this field wrote it. */
   cid: maybe(cid('CID')),
+  /** Its time in the folder, which a rename keeps. */
+  mtimeMs: maybe(count('time')),
 })
 export type Aside = TypeOf<typeof aside>
 
 const knownRows = message(
-  row('row', { path: text('path', any), tag: maybe(text('tag', any)), item, seen, isMount: flag }),
+  row('row', {
+    path: text('path', any),
+    tag: maybe(text('tag', any)),
+    item,
+    seen,
+    isMount: flag,
+    received: maybe(received),
+    losses: maybe(losses),
+  }) as Shape<Known>,
   { refuse: invalid },
 )
 const wantedRows = message(row('row', { path: text('path', any), tag: maybe(text('tag', any)), item: maybe(item) }), {
@@ -61,11 +79,17 @@ const opening = row('row', { device: time, mark: text('mark', any) })
 export type Opening = TypeOf<typeof opening>
 const openingRows = message(opening, { refuse: invalid })
 const rulesRows = message(row('row', { rules: text('rules', any) }), { refuse: invalid })
+const lastWrite = row('row', { atMs: time, isClosed: flag })
+const lastWriteRows = message(lastWrite, { refuse: invalid })
+const rehash = row('row', { after: maybe(text('path', any)), doneAtMs: maybe(time) })
+const rehashRows = message(rehash, { refuse: invalid })
+const unlockedRows = message(row('row', { path: text('path', any), mode: count('mode') }), { refuse: invalid })
 
 export class Memory {
+  readonly #listeners: ((change: Change) => void)[] = []
   readonly #table: Table
   readonly #prefix: string
-  #missing = { files: 0, bytes: 0 }
+  #missing = { files: 0, bytes: 0, others: 0 }
 
   constructor(table: Table, id: string) {
     this.#table = table
@@ -84,8 +108,8 @@ export class Memory {
     }
   }
 
-  /** Files that are still to come, and their bytes. */
-  get missing(): { readonly files: number; readonly bytes: number } {
+  /** Files that are still to come, and their bytes. `others`: deletions and directories. */
+  get missing(): { readonly files: number; readonly bytes: number; readonly others: number } {
     return this.#missing
   }
 
@@ -99,15 +123,16 @@ export class Memory {
     for (const value of this.#below(`known/${hashOf(folder)}/`)) yield knownRows.decode(value)
   }
 
-  /** Safe while that changes. */
-  *all(): Generator<Known> {
-    for (const value of this.#below('known/')) yield knownRows.decode(value)
+  /** In a fixed order, optionally from behind a path. Safe while that changes. */
+  *all(after?: string): Generator<Known> {
+    for (const some of this.#rowsBelow('known/', after && `${this.#knownKey(after)}!`))
+      for (const [, value] of some) yield knownRows.decode(value)
   }
 
-  /** Paths at which something lay, with its tag, or to which something is to come. */
+  /** Paths at which something lay, with its `versionOf`, or to which something is to come. */
   *tags(): Generator<[path: string, tag: string | undefined]> {
     for (const { path } of this.allWanted()) yield [path, undefined]
-    for (const { path, tag } of this.all()) yield [path, tag]
+    for (const known of this.all()) yield [known.path, versionOf(known)]
   }
 
   /** False if nothing is still to be done. */
@@ -141,6 +166,33 @@ export class Memory {
     for (const value of this.#below('aside/')) yield asideRows.decode(value)
   }
 
+  aside(file: string): Aside | undefined {
+    const value = this.#table.get(this.#asideKey(file))
+    return value && asideRows.decode(value)
+  }
+
+  /** Read-only directories that were made writable, with their real modes. */
+  *unlocked(): Generator<[path: string, mode: number]> {
+    for (const { path, mode } of this.#below('unlocked/').map((value) => unlockedRows.decode(value))) yield [path, mode]
+  }
+
+  /** When files were last written here, as long as the disk may still be holding them in a cache. */
+  get lastWrite(): TypeOf<typeof lastWrite> | undefined {
+    const value = this.#table.get(`${this.#prefix}last-write`)
+    return value && lastWriteRows.decode(value)
+  }
+
+  /** How far the current rehash has come, and when the last one ended. */
+  get rehash(): TypeOf<typeof rehash> {
+    const value = this.#table.get(`${this.#prefix}rehash`)
+    return value ? rehashRows.decode(value) : { after: undefined, doneAtMs: undefined }
+  }
+
+  /** Calls back with every change once it is durable. */
+  onWrite(listener: (change: Change) => void): void {
+    this.#listeners.push(listener)
+  }
+
   get opening(): Opening | undefined {
     const value = this.#table.get(`${this.#prefix}opening`)
     return value && openingRows.decode(value)
@@ -155,7 +207,7 @@ export class Memory {
   /** All or nothing; durable when it resolves. What is wanted is changed by one at a time. */
   async write(changes: readonly Change[]): Promise<void> {
     const latest = new Map<string, Wanted | undefined>()
-    let more = { files: 0, bytes: 0 }
+    let more = { files: 0, bytes: 0, others: 0 }
     for (const change of changes) {
       if (!('wanted' in change || 'done' in change)) continue
       const [path, now] = 'wanted' in change ? [change.wanted.path, change.wanted] : [change.done, undefined]
@@ -165,13 +217,14 @@ export class Memory {
       latest.set(path, now)
     }
     await this.#table.write(changes.flatMap((change) => this.#operations(change)))
-    const { files, bytes } = this.#missing
-    this.#missing = { files: files + more.files, bytes: bytes + more.bytes }
+    const { files, bytes, others } = this.#missing
+    this.#missing = { files: files + more.files, bytes: bytes + more.bytes, others: others + more.others }
+    for (const change of changes) for (const listener of this.#listeners) listener(change)
   }
 
   /** Forgets everything but the files that were moved out of the way. */
   async clear(): Promise<void> {
-    for (const start of ['known/', 'wanted/', 'opening', 'rules'])
+    for (const start of ['known/', 'wanted/', 'unlocked/', 'last-write', 'rehash', 'opening', 'rules'])
       for (;;) {
         const from = this.#prefix + start
         const to = start.endsWith('/') ? endOf(from) : `${from}!`
@@ -179,7 +232,7 @@ export class Memory {
         if (some.length === 0) break
         await this.#table.write(some.map(([key]) => ({ delete: key })))
       }
-    this.#missing = { files: 0, bytes: 0 }
+    this.#missing = { files: 0, bytes: 0, others: 0 }
   }
 
   #operations(change: Change): TableOperation[] {
@@ -196,9 +249,20 @@ export class Memory {
     if ('aside' in change) return [{ put: this.#asideKey(change.aside.file), value: asideRows.encode(change.aside) }]
     if ('opening' in change) return [{ put: `${this.#prefix}opening`, value: openingRows.encode(change.opening) }]
     if ('rules' in change) return [{ put: `${this.#prefix}rules`, value: rulesRows.encode(change) }]
+    if ('rehash' in change) return this.#set('rehash', rehashRows.encode(change.rehash))
+    if ('lastWrite' in change)
+      return this.#set('last-write', change.lastWrite && lastWriteRows.encode(change.lastWrite))
+    if ('unlocked' in change) {
+      const { unlocked: path, mode } = change
+      return this.#set(`unlocked/${hashOf(path)}`, mode === undefined ? undefined : unlockedRows.encode({ path, mode }))
+    }
     if ('dropped' in change) return [{ delete: this.#asideKey(change.dropped) }]
     const items = change.was ? [change.was.item] : [undefined, 'some']
     return items.map((item) => ({ delete: this.#wantedKey({ path: change.done, item }) }))
+  }
+
+  #set(key: string, value: Uint8Array | undefined): TableOperation[] {
+    return [value ? { put: this.#prefix + key, value } : { delete: this.#prefix + key }]
   }
 
   *#below(start: string): Generator<Uint8Array> {
@@ -206,9 +270,9 @@ export class Memory {
   }
 
   /** In parts, so that the table is free while somebody goes through them. */
-  *#rowsBelow(start: string): Generator<[key: string, value: Uint8Array][]> {
+  *#rowsBelow(start: string, first = this.#prefix + start): Generator<[key: string, value: Uint8Array][]> {
     const to = endOf(this.#prefix + start)
-    for (let from = this.#prefix + start; ; ) {
+    for (let from = first; ; ) {
       const some = [...this.#table.range({ from, to, limit: rowsAtOnce })]
       yield some
       if (some.length < rowsAtOnce) return
@@ -234,10 +298,10 @@ export class Memory {
   }
 }
 
-function withOne(sum: { files: number; bytes: number }, wanted: Wanted | undefined, by: 1 | -1) {
+function withOne(sum: Memory['missing'], wanted: Wanted | undefined, by: 1 | -1) {
   const { item } = wanted ?? {}
-  if (!item || item.type === 'folder') return sum
-  return { files: sum.files + by, bytes: sum.bytes + by * item.sizeBytes }
+  if (!item || item.type === 'folder') return wanted ? { ...sum, others: sum.others + by } : sum
+  return { ...sum, files: sum.files + by, bytes: sum.bytes + by * item.sizeBytes }
 }
 
 export type Change =
@@ -251,6 +315,14 @@ export type Change =
   | { dropped: string }
   | { opening: Opening }
   | { rules: string }
+  | { rehash: Memory['rehash'] }
+  | { lastWrite: Memory['lastWrite'] }
+  | { unlocked: string; mode: number | undefined }
+
+/** A local file with the content of a shared one gets its tag, whatever mode this disk shows for it. */
+export function versionOf({ tag, item }: Pick<Wanted, 'tag' | 'item'>): string | undefined {
+  return tag && item && item.type !== 'link' ? `${tag} ${item.mode}` : tag
+}
 
 const rowsAtOnce = 500
 

@@ -1,10 +1,14 @@
 // Looking at paths of a folder without being led astray: a link above a path leads out of the folder, and where a disk was mounted that
 // is not mounted now, nothing can be said of what is below.
-import { join } from 'node:path'
-import { foldedName } from '../../files/names.ts'
+import { codeOf } from '../../base/errors.ts'
+import { FilesError } from '../../files/errors.ts'
+import type { Capabilities } from '../../files/system/capabilities.ts'
+import { type Databases, databaseOf, hasDatabaseSize, type Journals, noJournals, withJournal } from './databases.ts'
 import { folderOf, type Known, type Memory, nameOf } from './known.ts'
+import type { ReadOnlyDirectories } from './read-only.ts'
 import type { Root } from './root.ts'
 import type { Seen, UserFiles } from './user-files.ts'
+import type { Volumes } from './volumes.ts'
 
 /** A path as it is remembered, and as it is now. */
 export interface Looked {
@@ -15,8 +19,13 @@ export interface Looked {
   isMount: boolean
   /** What is there has another name, which this disk takes for the same. */
   isTaken: boolean
-  /** False if what is above is no folder now: a link there would lead elsewhere. */
-  isInFolder: boolean
+  /** Undefined if what is above is no folder now: a link there would lead elsewhere. */
+  parent: Seen | undefined
+  volume: Capabilities
+  /** Those beside it, if it is a database. */
+  journals: Journals
+  /** It is, or was, the journal of a database. */
+  isJournal: boolean
 }
 
 /** Why nothing can be said of a path now. */
@@ -25,55 +34,99 @@ export interface Hidden {
   why: string
 }
 
-type Above = Seen | 'gone' | Hidden
+type Above = Pick<Looked, 'parent' | 'volume'> | Hidden
 
 /** What has been looked at in one call. */
 interface Call {
   aboves: Map<string, Promise<Above>>
   /** Of what is in a folder. */
-  names: Map<string, Promise<ReadonlySet<string>>>
+  names: Map<string, Promise<ReadonlySet<string> | undefined>>
+  mounts: { has(path: string): boolean }
 }
 
 /** Paths that are looked at together. */
 export const looksAtOnce = 1_000
 
-export class Looking {
-  readonly #files: UserFiles
-  readonly #memory: Memory
-  readonly #root: Root
-  /** By its number, whether a disk takes names for one that differ in case alone. */
-  readonly #folds = new Map<number, boolean>()
+interface LookingDeps {
+  files: UserFiles
+  memory: Memory
+  root: Root
+  volumes: Volumes
+  databases: Databases
+  readOnly: ReadOnlyDirectories
+}
 
-  constructor(deps: { files: UserFiles; memory: Memory; root: Root }) {
-    this.#files = deps.files
-    this.#memory = deps.memory
-    this.#root = deps.root
+export class Looking {
+  readonly #deps: LookingDeps
+
+  constructor(deps: LookingDeps) {
+    this.#deps = deps
   }
 
   /** In the order of the paths. Throws FOLDER_PAUSED. */
   async at(paths: readonly string[]): Promise<(Looked | Hidden)[]> {
-    const call: Call = { aboves: new Map(), names: new Map() }
+    const { files, root, databases } = this.#deps
+    const call: Call = { aboves: new Map(), names: new Map(), mounts: await files.mountPoints() }
     const found: (Looked | Hidden)[] = []
     for (let at = 0; at < paths.length; at += looksAtOnce) {
       const some = paths.slice(at, at + looksAtOnce)
       const aboves = await Promise.all(some.map((path) => this.#above(folderOf(path), call)))
-      const seen = await this.#files.lookAll(some.map((path) => this.#root.at(path)))
+      const seen = await files.lookAll(some.map((path) => root.at(path)))
       for (const [at, path] of some.entries()) found.push(await this.#looked(path, aboves[at]!, seen[at], call))
+    }
+    const sized = found.filter(
+      (each): each is Looked => !isHidden(each) && each.now?.kind === 'file' && hasDatabaseSize(each.now),
+    )
+    const journals = await databases.journalsOf(sized.map(({ path }) => path))
+    for (const each of sized) {
+      each.journals = journals.get(each.path) ?? noJournals
+      each.now = withJournal(each.now!, each.journals)
     }
     return found
   }
 
+  /** The names in a directory as the folder spells them, also where the disk rewrites them to another Unicode form. */
+  async list(folder: string): ReturnType<UserFiles['list']> {
+    const { files, root, memory, volumes } = this.#deps
+    const listed = await files.list(root.at(folder))
+    if (volumes.containing(folder)?.unicode !== 'rewritten') return listed
+    const spellings = new Map(Array.from(memory.in(folder), ({ path }) => [nameOf(path).normalize(), nameOf(path)]))
+    const isExpected = (name: string): boolean => memory.wanted(pathIn(folder, name))?.item !== undefined
+    const names = listed.names.map(
+      (name) => spellings.get(name.normalize()) ?? (isExpected(name) ? name : name.normalize()),
+    )
+    return { ...listed, names }
+  }
+
+  /** The paths that must not be replaced or deleted now, because a program is using the file. */
+  async inUse(looked: readonly Looked[]): Promise<Set<string>> {
+    const { files, root } = this.#deps
+    const placesOf = ({ path, journals }: Looked): string[] => [path, ...journals.paths].map((each) => root.at(each))
+    const present = looked.filter(({ now }) => now?.kind === 'file')
+    const open = await files.inUse(present.flatMap(placesOf))
+    // Where programs may be out of sight, a log with commits is the only sign of them.
+    const isUsed = (each: Looked): boolean =>
+      each.journals.isHot ||
+      (each.journals.wal !== undefined && (each.volume.remote || each.volume.type === 'unknown')) ||
+      placesOf(each).some((place) => open.has(place))
+    return new Set(present.filter(isUsed).map(({ path }) => path))
+  }
+
   /** The folder at a path, with a memory, since many paths have it above them. */
   #above(folder: string, call: Call): Promise<Above> {
+    const { files, root, volumes } = this.#deps
     const cached = call.aboves.get(folder)
     if (cached) return cached
     const look = async (): Promise<Above> => {
-      if (folder === '') return await this.#root.require()
+      if (folder === '') {
+        const parent = await root.require()
+        return { parent, volume: await volumes.at('', parent) }
+      }
       const above = await this.#above(folderOf(folder), call)
-      const [seen] = await this.#files.lookAll([this.#root.at(folder)])
+      const [seen] = await files.lookAll([root.at(folder)])
       const looked = await this.#looked(folder, above, seen, call)
       if (isHidden(looked)) return looked
-      return looked.now?.kind === 'folder' ? looked.now : 'gone'
+      return { parent: looked.now?.kind === 'folder' ? looked.now : undefined, volume: looked.volume }
     }
     const looking = look()
     call.aboves.set(folder, looking)
@@ -82,52 +135,63 @@ export class Looking {
 
   async #looked(path: string, above: Above, seen: Seen | undefined | Error, call: Call): Promise<Looked | Hidden> {
     if (isHidden(above)) return above
-    const known = this.#memory.get(path)
+    const { memory, root, volumes, databases, readOnly } = this.#deps
+    const { parent } = above
+    const known = memory.get(path)
     let now: Seen | undefined
     let isTaken = false
-    if (above !== 'gone') {
+    if (parent && seen) {
       if (seen instanceof Error) return { path, why: seen.message }
-      isTaken = seen !== undefined && !(await this.#isSpeltSo(path, above, seen, call))
-      if (!isTaken) now = seen
+      isTaken = !(await this.#isSpeltSo(path, above.volume, call))
+      if (!isTaken) now = readOnly.shown(path, seen)
     }
-    const mounted = above !== 'gone' && now?.kind === 'folder' && now.device !== above.device ? now : undefined
-    if (known?.isMount && !mounted) {
-      this.#root.isAway(path)
+    const isMount =
+      now !== undefined && (call.mounts.has(root.at(path)) || (now.kind === 'folder' && now.device !== parent?.device))
+    if (known?.isMount && !isMount) {
+      root.isAway(path)
+      volumes.forget(path)
       return { path, why: `the disk that was mounted at '${path}' is not there` }
     }
-    if (mounted && known && !(await this.#root.isSame(path, known.seen, mounted)))
+    const mounted = isMount && now?.kind === 'folder' ? now : undefined
+    if (mounted && known && !(await root.isSame(path, known.seen, mounted)))
       return { path, why: `another disk is mounted at '${path}', and has nothing of what was there` }
-    return { path, known, now, isMount: mounted !== undefined, isTaken, isInFolder: above !== 'gone' }
+    const volume = mounted ? await volumes.at(path, mounted) : above.volume
+    const isJournal =
+      databaseOf(path) !== undefined &&
+      parent !== undefined &&
+      ((!now && known?.losses?.includes('journal')) || (await databases.isJournal(path)))
+    return { path, known, now, isMount, isTaken, parent, volume, journals: noJournals, isJournal }
   }
 
   /**
    * False if what was found has a name that only this disk takes for the same: who gives `Photo` the name `photo` has not two of them, and
-   * when one of the two is deleted elsewhere the other must stay.
+   * when one of the two is deleted elsewhere the other must stay. Only the listing tells: two spellings need not share an inode.
    */
-  async #isSpeltSo(path: string, above: Seen, now: Seen, { names }: Call): Promise<boolean> {
-    if (!(await this.#isFolding(path, above, now))) return true
-    const [folder, name] = [folderOf(path), nameOf(path)]
-    const listed = names.get(folder) ?? this.#files.list(this.#root.at(folder)).then((all) => new Set(all.names))
-    names.set(folder, listed)
+  async #isSpeltSo(path: string, { foldsCase, unicode }: Capabilities, { names }: Call): Promise<boolean> {
+    if (!foldsCase && unicode === 'distinct') return true
+    const folder = folderOf(path)
     // Who may not list a folder has to believe what is found in it.
-    const all = await listed.catch(() => new Set<string>())
-    return all.has(name) || !all.values().some((other) => foldedName(other) === foldedName(name))
-  }
-
-  async #isFolding(path: string, { device }: Seen, now: Seen): Promise<boolean> {
-    const known = this.#folds.get(device)
-    if (known !== undefined) return known
-    const name = nameOf(path)
-    const twin = [name.toUpperCase(), name.toLowerCase()].find((other) => other !== name)
-    if (twin === undefined) return false
-    const found = await this.#files.look(this.#root.at(join(folderOf(path), twin))).catch(() => undefined)
-    const folds = found?.kind === now.kind && found.mark === now.mark
-    // Two that differ say nothing: one of them may just be written to.
-    if (folds || !found) this.#folds.set(device, folds)
-    return folds
+    const listed =
+      names.get(folder) ??
+      this.list(folder).then(
+        (all) => new Set(all.names),
+        (error: unknown) => (codeOf(error) === 'NOT_FOUND_PATH' ? new Set<string>() : undefined),
+      )
+    names.set(folder, listed)
+    return (await listed)?.has(nameOf(path)) ?? true
   }
 }
 
 export function isHidden(looked: Looked | Above): looked is Hidden {
-  return typeof looked === 'object' && 'why' in looked
+  return 'why' in looked
+}
+
+export function pathIn(folder: string, name: string): string {
+  return folder === '' ? name : `${folder}/${name}`
+}
+
+export function inUse(path: string): FilesError {
+  return new FilesError('FILE_IN_USE', `'${path}' is in use by a program, and is updated once that has closed it`, {
+    retryable: true,
+  })
 }

@@ -1,6 +1,7 @@
 // A user's files in memory, for tests and simulations. People change them by `put` and `delete`; a peer sees them through `process`,
 // whose every change passes a gate, where a test may end that process. `losePower` forgets some of what was not synced: the last
 // changes of names, and bytes, as a journaling file system does.
+
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import type { AddRun } from '../../files/add-file.ts'
@@ -8,6 +9,7 @@ import { FilesError } from '../../files/errors.ts'
 import { FileLayout } from '../../files/layout.ts'
 import { foldedName } from '../../files/names.ts'
 import { readFile } from '../../files/read.ts'
+import type { Capabilities } from '../../files/system/capabilities.ts'
 import { isTemporary, temporaryPath } from '../../files/temporary.ts'
 import type { Part } from '../../files/unixfs.ts'
 import type { Seen, UserFiles } from './user-files.ts'
@@ -25,7 +27,27 @@ interface Node {
 /** Times on a disk are no finer than this. */
 const tickMs = 4
 
+export const plainDisk: Capabilities = {
+  type: 'memory',
+  probed: true,
+  stableInodes: true,
+  bulkSync: true,
+  remote: false,
+  foldsCase: false,
+  unicode: 'distinct',
+  modes: true,
+  timeStepMs: 1,
+  earliestMs: 0,
+  latestMs: Number.MAX_SAFE_INTEGER,
+  birthTimes: true,
+  symlinks: true,
+  hardLinks: true,
+  clones: true,
+}
+
 export class MemoryFiles {
+  /** Paths that a program has open for writing. */
+  readonly openFiles = new Set<string>()
   readonly #clock: Clock
   /** It takes names for one that differ in case alone. */
   readonly #folds: boolean
@@ -62,7 +84,10 @@ export class MemoryFiles {
   /** Removes what is at and below a path. */
   delete(path: string): void {
     const isBelow = (other: string) => other === path || other.startsWith(`${path}/`)
-    this.#change(new Map([...this.#nodes].filter(([other]) => !isBelow(other))), path)
+    const nodes = new Map([...this.#nodes].filter(([other]) => !isBelow(other)))
+    const parent = above(path).at(-1) ?? ''
+    if (nodes.has(parent)) nodes.set(parent, { ...nodes.get(parent)!, mtimeMs: this.#time() })
+    this.#change(nodes, path)
   }
 
   /** Gives a file, or a folder with all in it, another name. */
@@ -112,7 +137,7 @@ export class MemoryFiles {
 
   /** The disk as one process sees it. Each of its changes waits for `gate`, and does not happen if that throws. */
   process(gate: () => Promise<void> = async () => {}): UserFiles {
-    const files = { ...this.#reading(), ...this.#writing(gate), ...this.#folders(gate) }
+    const files = { ...this.#system(), ...this.#reading(), ...this.#writing(gate), ...this.#folders(gate) }
     return this.#folds ? withPaths(files, (path) => this.#spelt(path)) : files
   }
 
@@ -123,6 +148,23 @@ export class MemoryFiles {
     if (known !== undefined || !path.includes('/', 1)) return known ?? path
     const at = path.lastIndexOf('/')
     return this.#spelt(path.slice(0, at)) + path.slice(at)
+  }
+
+  #system(): Pick<UserFiles, 'capabilities' | 'mountPoints' | 'inUse' | 'open' | 'hasExtendedAttributes' | 'inherit'> {
+    return {
+      capabilities: async () => ({ ...plainDisk, foldsCase: this.#folds }),
+      mountPoints: async () => new Set(),
+      inUse: async (paths) => this.openFiles.intersection(new Set(paths)),
+      open: async (path) => {
+        const { bytes } = this.#at(path)
+        return {
+          read: async (offset, length) => bytes.subarray(offset, offset + length),
+          [Symbol.asyncDispose]: async () => {},
+        }
+      },
+      hasExtendedAttributes: async () => false,
+      inherit: async () => [],
+    }
   }
 
   #reading(): Pick<UserFiles, 'look' | 'lookAll' | 'list' | 'read' | 'add' | 'addAll' | 'readLink' | 'watch'> {
@@ -325,8 +367,18 @@ function withPaths(files: UserFiles, change: (path: string) => string): UserFile
 }
 
 function seenOf({ kind, bytes, mode, mtimeMs, changedMs, number, device }: Node): Seen {
-  if (kind === 'folder') return { kind, sizeBytes: 0, mode, mtimeMs, mark: `${number}`, changedMs: 0, device }
-  return { kind, sizeBytes: bytes.byteLength, mode, mtimeMs, mark: `${number} ${mtimeMs}`, changedMs, device }
+  if (kind === 'folder')
+    return { kind, sizeBytes: 0, mode, mtimeMs, mark: `${number}`, changedMs: 0, device, inode: number }
+  return {
+    kind,
+    sizeBytes: bytes.byteLength,
+    mode,
+    mtimeMs,
+    mark: `${number} ${mtimeMs}`,
+    changedMs,
+    device,
+    inode: number,
+  }
 }
 
 function numbered(number: number): Uint8Array {

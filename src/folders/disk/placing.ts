@@ -1,47 +1,26 @@
 // Putting things where they shall be on this disk, many at a time, and alone: nobody looks for changes meanwhile. What is in the way is
 // never overwritten: it is moved aside first, looked at once more there, and put back if somebody has just changed it. Before that
 // the disk remembers it, so that a crash between the two cannot make it seem deleted by somebody.
-import { join } from 'node:path'
-import { type Clock, sleep } from '../../base/clock.ts'
-import type { Random } from '../../base/random.ts'
+import { sleep } from '../../base/clock.ts'
 import type { Turns } from '../../base/turns.ts'
 import { limits } from '../../core/limits.ts'
-import type { BlockReader } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { FilesError } from '../../files/errors.ts'
 import { Lanes } from '../../files/lanes.ts'
-import { isTemporary } from '../../files/temporary.ts'
-import { unixfsOf } from '../../files/unixfs.ts'
 import { FoldersError } from '../errors.ts'
-import { nameBeside } from '../map/shown.ts'
-import type { FolderMode, FolderState, Item, Wanted } from '../types.ts'
-import type { AsidePlaces } from './aside-places.ts'
-import { hasSameBytes, stepTo } from './decide.ts'
-import { type Aside, type Change, folderOf, type Known, type Memory, nameOf } from './known.ts'
-import { isHidden, type Looked, type Looking } from './looking.ts'
-import type { Root } from './root.ts'
-import type { Seen, UserFiles } from './user-files.ts'
+import type { FolderState, Wanted } from '../types.ts'
+import { databaseOf, hasDatabaseSize } from './databases.ts'
+import { stepTo } from './decide.ts'
+import { type Aside, type Change, folderOf } from './known.ts'
+import { inUse, isHidden, type Looked, type Looking } from './looking.ts'
+import { changedHere, type Placement, Steps, type StepsDeps, type Temporary } from './steps.ts'
 
-export interface PlacingDeps {
-  files: UserFiles
-  memory: Memory
-  root: Root
+export interface PlacingDeps extends StepsDeps {
   looking: Looking
   state: Pick<FolderState, 'root'>
-  store: BlockReader
   turns: Turns
-  mode: FolderMode
-  places: AsidePlaces
   /** Files that are on their way here. */
   underWay: () => number
-  clock: Clock
-  random: Random
-}
-
-export interface Temporary {
-  path: string
-  /** False: its bytes are not on the disk for certain yet. */
-  isSynced: boolean
 }
 
 interface Waiting {
@@ -51,12 +30,7 @@ interface Waiting {
   settled: PromiseWithResolvers<boolean>
 }
 
-/** One of them, as it is when its turn has come. */
-interface Placed extends Waiting, Looked {
-  aside: Aside | undefined
-  /** The temporary file has taken its place. */
-  isMoved: boolean
-}
+type Placed = Waiting & Placement
 
 interface Result {
   one: Placed
@@ -66,11 +40,13 @@ interface Result {
 
 export class Placing {
   readonly #deps: PlacingDeps
+  readonly #steps: Steps
   #waiting: Waiting[] = []
   #isRunning = false
 
   constructor(deps: PlacingDeps) {
     this.#deps = deps
+    this.#steps = new Steps(deps)
   }
 
   /**
@@ -104,8 +80,9 @@ export class Placing {
     this.#isRunning = false
   }
 
-  async #placeAll(batch: Waiting[]): Promise<void> {
-    const { memory, root, files, looking } = this.#deps
+  /** Those that can take their places now; the others are settled. */
+  async #admit(batch: Waiting[]): Promise<Placed[]> {
+    const { memory, root, looking, databases, mode } = this.#deps
     await root.require()
     const looked = await looking.at(batch.map(({ wanted }) => wanted.path))
     const placed: Placed[] = []
@@ -114,10 +91,34 @@ export class Placing {
       const latest = memory.wanted(one.wanted.path)
       if (!latest || latest.tag !== one.wanted.tag) one.settled.resolve(false)
       else if (isHidden(seen)) one.settled.reject(new FoldersError('FOLDER_PAUSED', seen.why))
-      else if (!seen.isInFolder && one.wanted.item) one.settled.reject(changedHere(seen.path))
+      else if (!seen.parent && one.wanted.item) one.settled.reject(changedHere(seen.path))
       else if (seen.isTaken && one.wanted.item) one.settled.reject(nameTaken(seen.path))
+      else if (one.wanted.item?.type === 'link' && seen.volume.probed && !seen.volume.symlinks)
+        one.settled.reject(
+          new FilesError('SPECIAL_FILE', `'${seen.path}' is a symbolic link, which this disk cannot store`),
+        )
       else placed.push({ ...one, ...seen, aside: this.#asideOf(one.wanted, seen), isMoved: false })
     }
+    const vacant = placed.filter(({ now, wanted: { item } }) => !now && item?.type === 'file' && hasDatabaseSize(item))
+    const orphans = await databases.journalsOf(vacant.map(({ path }) => path))
+    for (const one of placed) {
+      one.journals = orphans.get(one.path) ?? one.journals
+      if (one.temporary && databaseOf(one.path) !== undefined)
+        one.isJournal ||= await databases.isJournal(one.path, one.temporary.path)
+      if (one.isJournal) one.aside = undefined
+    }
+    const isDisplaced = ({ aside, isJournal, wanted, known, now }: Placed): boolean =>
+      aside !== undefined || (mode === 'receive' && !isJournal && stepTo(wanted, known, now) === 'look')
+    const used = await looking.inUse(placed.filter(isDisplaced))
+    for (const { path, settled } of placed) if (used.has(path)) settled.reject(inUse(path))
+    return placed.filter(({ path }) => !used.has(path))
+  }
+
+  async #placeAll(batch: Waiting[]): Promise<void> {
+    const { memory, root, files, readOnly, places, clock } = this.#deps
+    const placed = await this.#admit(batch)
+    for (const [folder, parent] of new Map(placed.map(({ path, parent }) => [folderOf(path), parent])))
+      await readOnly.unlock(folder, parent).catch(() => {})
     const asides = placed.flatMap(({ aside }) => (aside ? [{ aside }] : []))
     if (asides.length > 0) await memory.write(asides)
     const results: Result[] = []
@@ -125,7 +126,7 @@ export class Placing {
     // One after the other: what goes from a folder goes before the folder.
     for (const one of areNew.get(false) ?? [])
       try {
-        results.push({ one, changes: await this.#carryOut(one) })
+        results.push({ one, changes: await this.#steps.carryOut(one) })
       } catch (error) {
         results.push({ one, error })
       }
@@ -135,7 +136,13 @@ export class Placing {
     for (const folder of new Set(changed.map(({ one }) => folderOf(one.wanted.path))))
       await lanes.start(() => files.sync(root.at(folder)).catch(() => {}))
     await lanes.idle()
-    await memory.write(changed.flatMap(({ changes }) => changes!))
+    // FUSE may ignore the sync of a directory. That of a file commits its new name too.
+    const unsure = changed.filter(({ one }) => one.isMoved && one.volume.remote)
+    await files.syncAll(unsure.map(({ one }) => root.at(one.path))).catch(() => {})
+    const lastWrite = { atMs: clock.nowMs(), isClosed: false }
+    if (changed.length > 0) await memory.write([...changed.flatMap(({ changes }) => changes!), { lastWrite }])
+    const reused = changed.findLast(({ one }) => one.temporary?.aside !== undefined)
+    if (reused) await places.vacated(reused.one.temporary!.path)
     for (const { one, error } of results) {
       if (error === undefined) one.settled.resolve(one.isMoved)
       else one.settled.reject(error)
@@ -150,12 +157,10 @@ export class Placing {
       all.map(({ temporary, wanted }) => ({ from: temporary!.path, to: root.at(wanted.path) })),
     )
     return all.map((one, at) => {
-      const { path, item, tag } = one.wanted
       const now = moved[at]
-      if (!now || now instanceof Error) return { one, error: now ?? changedHere(path) }
+      if (!now || now instanceof Error) return { one, error: now ?? changedHere(one.path) }
       one.isMoved = true
-      const known = { path, tag, item: item!, seen: asWritten(item!, now), isMount: false }
-      return { one, changes: [{ known }, { done: path, was: one.wanted }] }
+      return { one, changes: this.#steps.placed(one, now) }
     })
   }
 
@@ -167,135 +172,17 @@ export class Placing {
     const file = Buffer.from(random.bytes(12)).toString('hex')
     const atMs = Math.max(0, Math.round(clock.nowMs()))
     const cid = known.item.type === 'folder' ? undefined : known.item.cid
-    return { file, path: wanted.path, tag: known.tag, seen: known.seen, root: state.root, atMs, cid }
-  }
-
-  async #carryOut(one: Placed): Promise<Change[]> {
-    const { files, root } = this.#deps
-    const { wanted, known, now, aside } = one
-    const { path, item, tag } = wanted
-    const done = { done: path, was: wanted }
-    const place = root.at(path)
-    let movedTo: string | undefined
-    switch (stepTo(wanted, known, now)) {
-      case 'none':
-        return known && !item ? [{ forget: path }, done] : [done]
-      case 'look':
-        if (this.#deps.mode !== 'receive') throw changedHere(path)
-        // What somebody has changed here is his alone from now on.
-        if (!item) return [{ forget: path }, done]
-        if (now) await this.#putBeside(path)
-        break
-      case 'adjust':
-        return [{ known: await this.#adjust(item!, tag!, one) }, done]
-      case 'remove':
-        if (aside) await this.#setAside(place, aside)
-        else if (!(await files.removeFolder(place))) {
-          if (await this.#isEmptySoon(path))
-            throw new FilesError('TARGET_EXISTS', `what is in '${path}' has to go first`, { retryable: true })
-          // The folder has let it go, but something is in it that is none of the folder's, or not yet.
-          return [{ known: { ...known!, tag: undefined } }, done]
-        }
-        return [{ forget: path }, done]
-      case 'replace':
-        if (aside) movedTo = await this.#setAside(place, aside)
-        else if (!(await files.removeFolder(place)))
-          throw new FilesError('TARGET_EXISTS', `a folder with other things in it is where '${path}' shall be`)
-        break
-      case 'put':
-    }
-    try {
-      return [{ known: { path, tag, item: item!, seen: await this.#put(one), isMount: false } }, done]
-    } catch (error) {
-      if (movedTo !== undefined) await files.move(movedTo, place)
-      throw error
-    }
-  }
-
-  /** Gives what is at a path another name, under which it is none of the folder's. */
-  async #putBeside(path: string): Promise<void> {
-    const { files, root, clock, random } = this.#deps
-    const time = new Date(clock.nowMs()).toISOString().slice(0, 19).replace('T', ' ').replaceAll(':', '.')
-    for (let tail = `changed here, ${time}`; ; tail = `${tail} ${Buffer.from(random.bytes(2)).toString('hex')}`)
-      if (await files.move(root.at(path), root.at(join(folderOf(path), nameBeside(nameOf(path), tail))))) return
-  }
-
-  /** True if only that is in a folder which goes by itself: files on their way that are not wanted any more, and what is to go too. */
-  async #isEmptySoon(path: string): Promise<boolean> {
-    const { files, root, memory } = this.#deps
-    const { names } = await files.list(root.at(path)).catch(() => ({ names: [] }))
-    const isToGo = (wanted: Wanted | undefined) => wanted !== undefined && wanted.item === undefined
-    return names.every((name) => isTemporary(name) || isToGo(memory.wanted(`${path}/${name}`)))
-  }
-
-  async #put(one: Placed): Promise<Seen> {
-    const { path, item } = one.wanted
-    const { files, root, store } = this.#deps
-    const place = root.at(path)
-    let isFree = true
-    if (item!.type === 'file') one.isMoved = isFree = await files.move(one.temporary!.path, place)
-    else if (item!.type === 'folder') {
-      // One that somebody has made just now, perhaps for what comes into it, is as good.
-      if (!(await files.makeFolder(place))) isFree = (await files.look(place))?.kind === 'folder'
-      if (isFree) await files.setAttributes(place, { mode: ownersMode(item!) })
-    } else {
-      const node = unixfsOf(await store.get(item!.cid))
-      if (node.type !== 'symlink') throw new FilesError('DAG_INVALID', `'${path}' is no link, as it should be`)
-      await files.makeLink(node.target, place)
-    }
-    const now = await files.look(place)
-    if (!isFree || !now) throw changedHere(path)
-    return asWritten(item!, now)
-  }
-
-  async #adjust(item: Item, tag: string, { wanted: { path }, known, now }: Placed): Promise<Known> {
-    const { files, root } = this.#deps
-    const place = root.at(path)
-    if (item.type === 'folder') await files.setAttributes(place, { mode: ownersMode(item) })
-    if (item.type === 'file') await files.setAttributes(place, { mode: ownersMode(item), mtimeMs: item.mtimeMs })
-    const after = (await files.look(place)) ?? now!
-    // Somebody may have written to the file just before it got its old time: it is read again.
-    const seen = item.type === 'file' ? { ...after, changedMs: 0 } : after
-    return { path, tag, item, seen, isMount: known?.isMount ?? false }
-  }
-
-  /** Gives the path where it is then. */
-  async #setAside(place: string, aside: Aside): Promise<string> {
-    const { files, places } = this.#deps
-    const to = await places.move(aside)
-    const now = await files.look(to)
-    if (now && hasSameBytes(aside.seen, now)) return to
-    // Where somebody has put something else there meanwhile, it stays aside, and is told from there.
-    await files.move(to, place)
-    throw changedHere(aside.path)
+    const mtimeMs = known.item.type === 'file' ? known.item.mtimeMs : undefined
+    return { file, path: wanted.path, tag: known.tag, seen: known.seen, root: state.root, atMs, cid, mtimeMs }
   }
 }
 
-function isNewFile({ wanted, known, now, temporary }: Placed): boolean {
+function isNewFile({ wanted, known, now, temporary, isJournal, journals }: Placed): boolean {
+  if (isJournal || journals.paths.length > 0) return false
   return wanted.item?.type === 'file' && temporary !== undefined && stepTo(wanted, known, now) === 'put'
-}
-
-/** Somebody may have been quick enough to change it since: what does not look as it was written is read again. */
-function asWritten(item: Item, now: Seen): Seen {
-  const isSame = item.type !== 'file' || (now.sizeBytes === item.sizeBytes && now.mtimeMs === item.mtimeMs)
-  return isSame ? now : { ...now, changedMs: 0 }
-}
-
-/**
- * Its owner can always read a file and write in a folder here: how else could they be kept the same? And no machine can make a program here
- * that has the rights of whoever runs this peer.
- */
-export function ownersMode(item: Exclude<Item, { type: 'link' }>): number {
-  return (item.mode & 0o777) | (item.type === 'folder' ? 0o700 : 0o400)
 }
 
 export function nameTaken(path: string): FilesError {
   const why = `'${path}' has to wait: this disk has another file or folder there, and takes their names for one`
   return new FilesError('TARGET_EXISTS', why, { retryable: true })
-}
-
-function changedHere(path: string): FilesError {
-  return new FilesError('FILE_CHANGED', `'${path}' has been changed on this machine and was not looked at since`, {
-    retryable: true,
-  })
 }

@@ -4,6 +4,7 @@
 import { dirname, join, sep } from 'node:path'
 import { pathIn } from '../../files/names.ts'
 import { FoldersError } from '../errors.ts'
+import { isShifted } from './decide.ts'
 import type { Memory } from './known.ts'
 import type { Seen, UserFiles } from './user-files.ts'
 
@@ -54,9 +55,10 @@ export class Root {
    * numbers when a machine starts, and a copy is as good.
    */
   async isSame(path: string, before: Pick<Seen, 'mark'> | undefined, now: Seen): Promise<boolean> {
-    if (before?.mark === now.mark && (now.mark !== '' || this.#sure.has(path))) return true
+    const isWeak = now.mark !== '' && now.isMarkWeak === true
+    if (before?.mark === now.mark && ((now.mark !== '' && !isWeak) || this.#sure.has(path))) return true
     this.#sure.delete(path)
-    if (!(await this.#hasKnown(path))) return false
+    if (!(await this.#hasKnown(path, { byName: isWeak }))) return false
     this.#sure.add(path)
     return true
   }
@@ -77,16 +79,16 @@ export class Root {
   }
 
   /** True if a file is there that was, or nothing is missing. Folders say little: many disks have some of the same names. */
-  async #hasKnown(top: string): Promise<boolean> {
+  async #hasKnown(top: string, { byName }: { byName: boolean }): Promise<boolean> {
     const folders = [top]
     let [looked, missing] = [0, 0]
     for (let folder = folders.pop(); folder !== undefined; folder = folders.pop())
       for (const { path, seen } of this.#memory.in(folder)) {
         if (++looked > lookedFor) return false
-        const now = await this.#files.look(this.at(path))
+        const now = await this.#files.look(this.at(path)).catch(() => undefined)
         if (now?.kind === 'folder' && seen.kind === 'folder') folders.push(path)
         else if (now && seen.kind !== 'folder' && isAlike(seen, now)) return true
-        else missing++
+        else if (!(byName && now)) missing++
       }
     return missing === 0
   }
@@ -94,5 +96,9 @@ export class Root {
 
 /** Memory cards give files other numbers each time, and a copy has others too. */
 function isAlike(before: Seen, now: Seen): boolean {
-  return before.kind === now.kind && before.sizeBytes === now.sizeBytes && before.mtimeMs === now.mtimeMs
+  return (
+    before.kind === now.kind &&
+    before.sizeBytes === now.sizeBytes &&
+    (before.mtimeMs === now.mtimeMs || isShifted(before.mtimeMs, now.mtimeMs))
+  )
 }

@@ -1,5 +1,6 @@
 // A user's own files, as far as a shared folder needs them: a few calls, each with absolute paths, that follow no link. Their twin in
 // memory is in memory-files.ts. Nothing here replaces anything: a file takes its place only where there is none.
+
 import { constants } from 'node:fs'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -9,10 +10,14 @@ import type { BlockReader } from '../../core/ports.ts'
 import { type AddRun, addFile } from '../../files/add-file.ts'
 import {
   type Attributes,
+  closeFile,
   describe,
+  describeOpen,
   makeFolder,
   makeLink,
   moveNew,
+  openToRead,
+  readAt,
   readFolder,
   readLink,
   readSmall,
@@ -23,10 +28,23 @@ import {
   syncPath,
 } from '../../files/disk.ts'
 import { fillFrom } from '../../files/fill.ts'
-import { addAll, type Described, describeAll, moveAll, type SmallFile, writeAll } from '../../files/many-files.ts'
+import {
+  addAll,
+  type Described,
+  describeAll,
+  filesInUse,
+  moveAll,
+  type SmallFile,
+  writeAll,
+} from '../../files/many-files.ts'
 import { syncTogether } from '../../files/sync-together.ts'
+import { hasBirthTime } from '../../files/system/birth-time.ts'
+import { type Capabilities, probeCapabilities } from '../../files/system/capabilities.ts'
+import { hasExtendedAttributes, inheritAttributes, type LocalAttribute } from '../../files/system/local-attributes.ts'
+import { readMounts } from '../../files/system/mounts.ts'
 import { fillWhole, removeLeftovers } from '../../files/temporary.ts'
 import type { Part } from '../../files/unixfs.ts'
+import type { Loss } from '../types.ts'
 import { watchTree } from './watch-tree.ts'
 
 /** What is seen of something without reading it. */
@@ -46,6 +64,19 @@ export interface Seen {
   changedMs: number
   /** The file system on which it is. */
   device: number
+  /** A hint only: not every disk keeps it. */
+  inode?: number | undefined
+  /** Of a database: identifies the state of its write-ahead log. */
+  journal?: string | undefined
+  /** Of a directory without a birth time: another one may have the same mark, and this one may get another. Not stored. */
+  isMarkWeak?: boolean
+  /** What a file has that the folder's format has no place for. Not stored. */
+  unsent?: readonly Loss[] | undefined
+}
+
+export interface OpenFile extends AsyncDisposable {
+  /** Fewer bytes where the file ends. */
+  read(offset: number, length: number): Promise<Uint8Array>
 }
 
 /** A file as blocks that are here, or come from others. */
@@ -55,6 +86,16 @@ export interface Content extends Abortable {
 }
 
 export interface UserFiles {
+  /** What the file system of a directory can do. From then on, marks on it do not depend on inodes unless those are stable. */
+  capabilities(folder: string, options: { mayWrite: boolean }): Promise<Capabilities>
+  /** The mount points that the system lists, bind mounts included. */
+  mountPoints(): Promise<{ has(path: string): boolean }>
+  /** Those of the files that a program has open for writing or locked, as far as the system tells. */
+  inUse(paths: string[]): Promise<ReadonlySet<string>>
+  open(path: string): Promise<OpenFile>
+  hasExtendedAttributes(path: string): Promise<boolean>
+  /** Gives a new file the owner, group and extended attributes of an old one; returns those that could not be set. */
+  inherit(from: string, to: string): Promise<LocalAttribute[]>
   /** Undefined if nothing is there. */
   look(path: string): Promise<Seen | undefined>
   /** The same for many paths; an error where nobody can say. */
@@ -114,9 +155,9 @@ export interface UserFiles {
 const manyPaths = 16
 
 const errorOf = (error: unknown) => error as Error
-const seenOrNot = (found: Described | undefined | Error) => (found && 'ino' in found ? seenOf(found) : found)
 
-function seenOf({ mode, size, mtimeMs, ctimeMs, birthtimeMs, ino, dev }: Described): Seen {
+function seenOf(stats: Described, hasStableInode: boolean): Seen {
+  const { mode, size, mtimeMs, ctimeMs, ino, dev } = stats
   const kind = kinds.get(mode & constants.S_IFMT) ?? 'other'
   return {
     kind,
@@ -124,14 +165,26 @@ function seenOf({ mode, size, mtimeMs, ctimeMs, birthtimeMs, ino, dev }: Describ
     sizeBytes: kind === 'folder' ? 0 : size,
     mode: mode & 0o777,
     mtimeMs: Math.max(0, Math.round(mtimeMs)),
-    mark: kind === 'folder' ? markOfFolder({ ino, birthtimeMs, dev }) : `${ino} ${mtimeMs}`,
+    mark: kind === 'folder' ? markOfFolder(stats) : `${hasStableInode ? ino : '-'} ${mtimeMs}`,
     changedMs: kind === 'folder' ? 0 : ctimeMs,
     device: dev,
+    inode: ino,
+    isMarkWeak: kind === 'folder' && !hasBirthTime(stats),
+    unsent: kind === 'file' ? unsentOf(stats) : undefined,
   }
 }
 
-function markOfFolder({ ino, birthtimeMs, dev }: Pick<Described, 'ino' | 'birthtimeMs' | 'dev'>): string {
-  if (birthtimeMs !== 0) return `${ino} ${birthtimeMs}`
+function unsentOf({ mtimeMs, mode, nlink }: Described): Loss[] {
+  const unsent: Loss[] = []
+  if (mtimeMs < 0) unsent.push('early date')
+  if (mode & 0o7000) unsent.push('special mode')
+  if (nlink > 1) unsent.push('hard links')
+  return unsent
+}
+
+function markOfFolder(stats: Described): string {
+  const { ino, birthtimeMs, dev } = stats
+  if (hasBirthTime(stats)) return `${ino} ${birthtimeMs}`
   // So is the top of every memory card.
   return ino === 1 ? '' : `${ino} on ${dev}`
 }
@@ -149,10 +202,26 @@ export interface UserFilesDeps {
 }
 
 export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
+  const unstableDevices = new Set<number>()
+  const seen = (stats: Described): Seen => seenOf(stats, !unstableDevices.has(stats.dev))
+  const seenOrNot = (found: Described | undefined | Error) => (found && 'ino' in found ? seen(found) : found)
   return {
+    async capabilities(folder, { mayWrite }) {
+      const [capabilities, stats] = await Promise.all([
+        probeCapabilities(folder, { random, mayWrite }),
+        describe(folder),
+      ])
+      if (stats) unstableDevices[capabilities.stableInodes ? 'delete' : 'add'](stats.dev)
+      return capabilities
+    },
+    mountPoints: readMounts,
+    inUse: filesInUse,
+    open: openFile,
+    hasExtendedAttributes,
+    inherit: inheritAttributes,
     async look(path) {
       const stats = await describe(path)
-      return stats && seenOf(stats)
+      return stats && seen(stats)
     },
     async lookAll(paths) {
       if (paths.length < manyPaths) return await Promise.all(paths.map((path) => this.look(path).catch(errorOf)))
@@ -193,10 +262,31 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
       }
     },
     remove,
-    setAttributes,
+    setAttributes: setKeepingBits,
     sync: syncPath,
     syncAll: (paths) => syncTogether(paths.map((path) => ({ at: path, path }))),
     removeLeftovers: async (folder) => void (await removeLeftovers(folder, begun?.())),
     watch: watchTree,
+  }
+}
+
+/** A directory keeps its set-group-ID and sticky bits, which decide who owns and may delete the files in it on this machine. */
+async function setKeepingBits(path: string, { mode, mtimeMs }: Attributes): Promise<void> {
+  const stats = await describe(path)
+  const kept = stats?.isDirectory() ? stats.mode & 0o7000 : 0
+  const isSet = mode === undefined || (stats !== undefined && (stats.mode & 0o777) === mode)
+  await setAttributes(path, { mode: isSet ? undefined : mode | kept, mtimeMs })
+}
+
+async function openFile(path: string): Promise<OpenFile> {
+  const descriptor = await openToRead(path)
+  return {
+    async read(offset, length) {
+      const whole = await readAt(descriptor, path, offset, length)
+      if (whole) return whole
+      const rest = Math.min(length, Math.max(0, (await describeOpen(descriptor, path)).size - offset))
+      return (await readAt(descriptor, path, offset, rest)) ?? new Uint8Array(0)
+    },
+    [Symbol.asyncDispose]: () => closeFile(descriptor, path),
   }
 }

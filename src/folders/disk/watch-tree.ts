@@ -89,7 +89,7 @@ class WatchedTree {
       this.#addBelow(watched, path, { isNew })
     } catch (error) {
       // Gone again; or nobody may read it, and then nothing in it is shared.
-      if (!['ENOENT', 'ENOTDIR', 'EACCES', 'EPERM'].includes(codeOf(error) ?? '')) throw error
+      if (!['ENOENT', 'ENOTDIR', 'EACCES', 'EPERM', 'ENAMETOOLONG'].includes(codeOf(error) ?? '')) throw error
     }
   }
 

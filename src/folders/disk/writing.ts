@@ -1,56 +1,42 @@
 // Writing out what others changed. What is to be done is put on a durable list first; then files are fetched and written beside their
 // places, many at a time, and each takes its place when it is whole. One that nobody has now, or that cannot be written, waits and
 // holds up no other.
+
 import { type Abortable, abortable } from '../../base/abort.ts'
-import { backOffMs } from '../../base/backoff.ts'
 import { Breaks } from '../../base/breaks.ts'
-import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
-import type { Turns } from '../../base/turns.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockStore } from '../../core/ports.ts'
-import { times } from '../../core/times.ts'
 import { discardingWriter } from '../../files/add.ts'
 import { AddRun } from '../../files/add-file.ts'
-import { FilesError } from '../../files/errors.ts'
 import { requirePath } from '../../files/names.ts'
 import { defaultProfile } from '../../files/profiles.ts'
-import { FoldersError } from '../errors.ts'
 import type { DiskStatus, FolderMode, FolderState, Wanted } from '../types.ts'
-import { stepTo } from './decide.ts'
-import { type Change, folderOf, type Memory } from './known.ts'
+import type { Asides } from './asides.ts'
+import { ownersMode, stepTo } from './decide.ts'
+import { type Change, folderOf, versionOf } from './known.ts'
 import type { LeftOut } from './left-out.ts'
-import { isHidden, type Looking } from './looking.ts'
+import { inUse, isHidden } from './looking.ts'
 import { placeOnce } from './once.ts'
-import { nameTaken, ownersMode, type Placing } from './placing.ts'
-import type { Root } from './root.ts'
+import { Parents, type ParentsDeps } from './parents.ts'
+import type { Placing } from './placing.ts'
+import { Postponed } from './postponed.ts'
 import { bringTogether, isSmall, type SmallWanted } from './together.ts'
-import type { Seen, UserFiles } from './user-files.ts'
+import type { Seen } from './user-files.ts'
 
-export interface WritingDeps {
-  files: UserFiles
-  memory: Memory
-  root: Root
-  looking: Looking
+export interface WritingDeps extends ParentsDeps {
+  setAside: Asides
   leftOut: LeftOut
   placing: Placing
   state: FolderState
   store: BlockStore
-  turns: Turns
   mode: FolderMode
   /** Is told of paths that somebody has changed, which must be looked at before anything can be written there. */
   onChanged: (path: string) => void
   /** Is told when there may be something to do again. */
   onFree: () => void
-  clock: Clock
   log: Log
-}
-
-interface Postponed {
-  why: string
-  untilMs: number
-  failures: number
 }
 
 interface UnderWay {
@@ -70,19 +56,26 @@ export class Writing implements AsyncDisposable {
   readonly #running = { large: 0, small: 0 }
   /** Resolves when one of them is written, or in its place. */
   #nextDone = Promise.withResolvers<void>()
-  readonly #postponed = new Map<string, Postponed>()
-  /** Folders that are there, as of a moment ago. */
-  readonly #above = new Map<string, Promise<void>>()
-  #aboveSinceMs = Number.NEGATIVE_INFINITY
+  readonly #postponed: Postponed
+  readonly #parents: Parents
+  /** A write has found the disk full since space was last made. */
+  #needsSpace = false
 
   constructor(deps: WritingDeps) {
     this.#deps = deps
+    this.#postponed = new Postponed(deps.clock)
+    this.#parents = new Parents(deps)
   }
 
   get missing(): DiskStatus['missing'] {
-    const whys = Map.groupBy(this.#postponed.values(), ({ why }) => why)
-    const [commonest] = [...whys].sort(([, a], [, b]) => b.length - a.length)
-    return { ...this.#deps.memory.missing, why: commonest?.[0] }
+    const { files, bytes, others } = this.#deps.memory.missing
+    return { files: files || others, bytes, why: this.#postponed.commonestReason }
+  }
+
+  /** True while something is on the list that has not failed yet. */
+  get isBusy(): boolean {
+    const { files, others } = this.#deps.memory.missing
+    return files + others > this.#postponed.size
   }
 
   get underWay(): number {
@@ -102,10 +95,13 @@ export class Writing implements AsyncDisposable {
       for await (const wanted of withRest(all, others)) {
         const { path, item, tag } = wanted
         const old = hasWanted ? memory.wanted(path) : undefined
-        const isKnown = tag !== undefined && others.get(path) === tag
+        const isKnown = tag !== undefined && others.get(path) === versionOf(wanted)
         const isSettled = isKnown || leftOut.has(path, item?.type === 'folder')
         const known = isSettled ? undefined : memory.get(path)
         const isThere = isSettled || (item ? known?.tag === tag : !known)
+        // A later edit must not spread the mode that this disk happens to show.
+        if (isThere && known && item && versionOf(known) !== versionOf(wanted))
+          changes.push({ known: { ...known, item } })
         if (isThere && !old) continue
         changes.push(isThere ? { done: wanted.path } : { wanted })
         this.#postponed.delete(wanted.path)
@@ -134,8 +130,12 @@ export class Writing implements AsyncDisposable {
       nextMs = Math.min(nextMs ?? Number.POSITIVE_INFINITY, untilMs)
       return false
     }
+    await this.#checkInUse()
     // What goes makes room for what comes.
-    await this.#remove([...memory.allGoing()].filter(isDue))
+    const going = [...memory.allGoing()].filter(isDue)
+    await this.#remove(going)
+    if (going.some(({ path }) => !this.#postponed.has(path)))
+      this.#postponed.retry(this.#postponed.failedWith('DISK_FULL', 'TARGET_EXISTS'))
     let small: SmallWanted[] = []
     let smallBytes = 0
     const beginSmall = async () => {
@@ -163,7 +163,8 @@ export class Writing implements AsyncDisposable {
           await beginSmall()
         continue
       }
-      const isLarge = item.type !== 'folder' && item.sizeBytes > limits.folderLargeFileBytes
+      const isLarge =
+        item.type !== 'folder' && item.sizeBytes > limits.folderLargeFileBytes && !this.#deps.setAside.sourceOf(wanted)
       if (isLarge && this.#running.large >= limits.folderLargeFilesAtOnce) continue
       while (this.#running.small >= limits.folderFilesAtOnce || this.#underWay.size >= limits.folderFilesUnderWay)
         await abortable(this.#nextDone.promise, signal)
@@ -171,6 +172,24 @@ export class Writing implements AsyncDisposable {
     }
     if (small.length > 0) await beginSmall()
     return nextMs === undefined ? undefined : Math.max(0, nextMs - clock.monotonicMs())
+  }
+
+  /** After `work`, which has taken the set-aside files that renames need. Returns whether there is more to try at once. */
+  async tidy(options: Abortable): Promise<boolean> {
+    if (this.#underWay.size === 0) await this.#parents.release()
+    const needsSpace = this.#needsSpace
+    this.#needsSpace = false
+    const hasFreed = await this.#deps.setAside.tidy({ ...options, needsSpace })
+    return hasFreed && this.#postponed.retry(this.#postponed.failedWith('DISK_FULL'))
+  }
+
+  /** Asks first, so that a new version is not written again and again beside a file that stays open. */
+  async #checkInUse(): Promise<void> {
+    const { looking } = this.#deps
+    const paths = this.#postponed.failedWith('FILE_IN_USE')
+    if (!paths.some((path) => this.#postponed.isDue(path))) return
+    const used = await looking.inUse((await looking.at(paths)).flatMap((each) => (isHidden(each) ? [] : [each])))
+    for (const path of used) this.#postponed.fail(path, inUse(path))
   }
 
   /** The deepest first: a folder that still has something in it stays. */
@@ -183,35 +202,38 @@ export class Writing implements AsyncDisposable {
 
   /** What had to wait for these paths to be looked at need not wait any more; false if nothing had to. */
   looked(paths: Iterable<string>): boolean {
-    let hasWaited = false
-    for (const path of paths) {
-      const postponed = this.#postponed.get(path)
-      if (!postponed) continue
-      postponed.untilMs = 0
-      hasWaited = true
-    }
-    return hasWaited
+    return this.#postponed.retry(Array.from(paths).filter((path) => this.#postponed.get(path)?.code !== 'FILE_IN_USE'))
+  }
+
+  /** Nothing waits for its time any more. */
+  retryAll(): void {
+    this.#postponed.retry(this.#postponed.keys())
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     const all = [...this.#underWay.values()]
     for (const { stop } of all) stop.abort(new DOMException('the folder is being closed', 'AbortError'))
     await Promise.all(all.map(({ ended }) => ended))
+    await this.#parents.release().catch(() => {})
   }
 
   #isDone(): void {
     this.#nextDone.resolve()
     this.#nextDone = Promise.withResolvers()
+    if (this.#underWay.size === 0 && this.#deps.readOnly.paths.length > 0) this.#deps.onFree()
   }
 
-  #comesAnew({ path }: Wanted): boolean {
+  #comesAnew(wanted: Wanted): boolean {
+    const { path } = wanted
+    if (this.#deps.setAside.sourceOf(wanted)) return false
     return this.#deps.mode !== 'receive' && !this.#alone.has(path) && !this.#deps.memory.get(path)
   }
 
   #beginTogether(all: SmallWanted[]): void {
     const stop = new AbortController()
-    const deps = { ...this.#deps, needFolder: (folder: string) => this.#needAbove(folder) }
+    const deps = { ...this.#deps, needFolder: (folder: string) => this.#parents.need(folder) }
     const end = (failed: ReadonlyMap<string, unknown>) => {
+      for (const { path } of all) if (!failed.has(path)) this.#postponed.delete(path)
       for (const [path, error] of failed) this.#postpone(path, error)
     }
     const ended = bringTogether(deps, all, { signal: stop.signal })
@@ -264,11 +286,14 @@ export class Writing implements AsyncDisposable {
     const known = memory.get(path)
     // Where nothing was known to be nothing is, nearly always, and it is looked at again before anything is put there.
     const now = known || mode === 'receive' ? await files.look(root.at(path)) : undefined
-    const step = item && stepTo(wanted, known, now)
+    // The log of a database is looked at when its turn has come.
+    const step = item && stepTo(wanted, known, now && { ...now, journal: known?.seen.journal })
+    const needsBytes = step === 'put' || step === 'replace'
+    if (item?.type === 'file' && needsBytes && (await this.#move(wanted, { mode: ownersMode(item) }, onWritten))) return
     // What was changed here is told to nobody: it makes room, unless it is what shall be there.
     const isInTheWay = step === 'look' && mode === 'receive' && !(await this.#isThere(wanted, now))
-    if (item && (step === 'put' || step === 'replace' || isInTheWay)) {
-      await this.#needAbove(folderOf(path))
+    if (item && (needsBytes || isInTheWay)) {
+      await this.#parents.need(folderOf(path))
       const isSmall = item.type !== 'file' || item.sizeBytes <= defaultProfile.chunkBytes
       // A large file is written while it comes. One that could not be had may lack its last piece for long, and waits for it.
       const isHere = isSmall || this.#postponed.has(path)
@@ -302,39 +327,24 @@ export class Writing implements AsyncDisposable {
     return true
   }
 
-  /** Makes the folders above a path. A link in the place of one would lead elsewhere. */
-  #needAbove(folder: string): Promise<void> {
-    const { clock } = this.#deps
-    if (clock.monotonicMs() - this.#aboveSinceMs > times.folderQuietMs) {
-      this.#above.clear()
-      this.#aboveSinceMs = clock.monotonicMs()
-    }
-    const made = this.#above.get(folder) ?? this.#makeAbove(folder)
-    this.#above.set(folder, made)
-    return made
-  }
-
-  async #makeAbove(folder: string): Promise<void> {
-    const { files, root, looking, memory } = this.#deps
-    const [looked] = folder === '' ? [] : await looking.at([folder])
-    if (!looked) return
-    if (isHidden(looked)) throw new FoldersError('FOLDER_PAUSED', looked.why)
-    if (looked.isTaken) throw nameTaken(folder)
-    if (looked.now?.kind === 'folder') return
-    if (looked.now) throw new FilesError('TARGET_EXISTS', `'${folder}' is no folder on this machine, and shall be one`)
-    await this.#needAbove(folderOf(folder))
-    await files.makeFolder(root.at(folder))
-    const seen = await files.look(root.at(folder))
-    // If it is to go again before its own turn comes, it must be known that it is there.
-    const item = { type: 'folder', mode: seen?.mode ?? 0 } as const
-    if (seen) await memory.write([{ known: { path: folder, tag: undefined, item, seen, isMount: false } }])
+  /** A rename arrives as a deletion and a new file. True if the deleted file has been moved to the new path. */
+  #move(wanted: Wanted, attributes: { mode: number }, onWritten: () => void): Promise<boolean> {
+    const { setAside, files, placing } = this.#deps
+    return setAside.reuse(wanted, async (path, aside) => {
+      await this.#parents.need(folderOf(wanted.path))
+      await files.setAttributes(path, attributes)
+      onWritten()
+      // From one disk to another it has to be written.
+      return await placing
+        .place(wanted, { path, isSynced: true, aside })
+        .catch((error: unknown) => (codeOf(error) === 'DISK_FAILED' ? false : Promise.reject(error)))
+    })
   }
 
   #postpone(path: string, error: unknown): void {
-    const { clock, log, onChanged } = this.#deps
-    const failures = (this.#postponed.get(path)?.failures ?? 0) + 1
-    const waitMs = backOffMs(failures, { firstMs: times.folderRetryFirstMs, mostMs: times.folderRetryMostMs })
-    this.#postponed.set(path, { why: sentenceOf(error), untilMs: clock.monotonicMs() + waitMs, failures })
+    const { log, onChanged } = this.#deps
+    this.#postponed.fail(path, error)
+    if (codeOf(error) === 'DISK_FULL') this.#needsSpace = true
     log.debug(`'${path}' of a folder waits: ${sentenceOf(error)}`)
     if (codeOf(error) === 'FILE_CHANGED') onChanged(path)
   }

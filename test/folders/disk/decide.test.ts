@@ -1,8 +1,10 @@
 // What somebody is taken to have done to a file, from how it looked before and looks now.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { itemOf } from '../../../src/folders/disk/decide.ts'
 import type { Known } from '../../../src/folders/disk/known.ts'
+import { plainDisk } from '../../../src/folders/disk/memory-files.ts'
 import type { Seen } from '../../../src/folders/disk/user-files.ts'
 import { fileOf } from '../machines.ts'
 
@@ -10,7 +12,12 @@ test('a file that was restored from an archive has the time that it had, and one
   const seen: Seen = { kind: 'file', sizeBytes: 1, mode: 0o644, mtimeMs: 5_678, mark: '', changedMs: 0, device: 1 }
   const known: Known = { path: 'a', tag: 'a tag', item: fileOf('a', 5_678), seen, isMount: false }
   const timeOf = (text: string, mtimeMs: number) => {
-    const item = itemOf(known, { ...seen, mtimeMs }, fileOf(text) as Extract<Known['item'], { type: 'file' }>)
+    const item = itemOf(
+      known,
+      { ...seen, mtimeMs },
+      fileOf(text) as Extract<Known['item'], { type: 'file' }>,
+      plainDisk,
+    )
     return item.type === 'file' && item.mtimeMs
   }
   for (const restoredMs of [5_000, 4_000, 6_000]) assert.equal(timeOf('a', restoredMs), 5_678)

@@ -29,5 +29,5 @@ test('what is on the list under keys without a folder is found, and can be done'
     all,
   )
   await memory.write(all.map(({ path }) => ({ done: path })))
-  assert.deepEqual([table.size, memory.missing], [0, { files: 0, bytes: 0 }])
+  assert.deepEqual([table.size, memory.missing], [0, { files: 0, bytes: 0, others: 0 }])
 })

@@ -1,0 +1,78 @@
+// Recognizes a renamed file or directory at its new path. It keeps the mode and time that the disk cannot store, and where inodes
+// prove that it is the same file it is not read again.
+
+import type { Clock } from '../../base/clock.ts'
+import { Lru } from '../../base/lru.ts'
+import { sha256Text } from '../../core/block.ts'
+import { times } from '../../core/times.ts'
+import { type Content, isUntouched } from './decide.ts'
+import { type Known, type Memory, nameOf } from './known.ts'
+import { diskLimits } from './limits.ts'
+import type { Looked } from './looking.ts'
+import type { Seen } from './user-files.ts'
+
+export class Origins {
+  readonly #deps: { memory: Memory; clock: Clock }
+  #departed = new Lru<string, Known>(diskLimits.originsKept)
+  #notedAtMs = 0
+
+  constructor(deps: { memory: Memory; clock: Clock }) {
+    this.#deps = deps
+  }
+
+  /** What was at this path may have moved. */
+  note({ path, known, volume }: Looked): void {
+    if (known?.tag === undefined) return
+    const { item, seen } = known
+    const keys = [inodeKey(seen)]
+    if (item.type !== 'link' && (!volume.modes || item.mode !== seen.mode || volume.timeStepMs > 1)) {
+      const names = item.type === 'folder' ? Array.from(this.#deps.memory.in(path), (each) => nameOf(each.path)) : []
+      keys.push(`path ${path}`, ...contentKeys(path, seen, item.type === 'file' ? item : names))
+    }
+    for (const key of keys) {
+      const other = this.#departed.get(key)
+      // Of two that cannot be told apart, the more private one counts.
+      if (!other || key === keys[0] || other.path === path || openness(known) <= openness(other))
+        this.#departed.set(key, known)
+    }
+    this.#notedAtMs = this.#deps.clock.monotonicMs()
+  }
+
+  /** The file itself, untouched: only a directory above it was renamed. */
+  unchanged({ now, volume }: Looked): Known | undefined {
+    const origin = now?.kind === 'file' && volume.stableInodes ? this.#departed.get(inodeKey(now)) : undefined
+    return origin && now && isUntouched(origin.seen, now) ? origin : undefined
+  }
+
+  /** What the entry at a path was before. A directory is identified by the names in it. */
+  of({ path, known, volume }: Looked, now: Seen, identity: Content | string[]): Known | undefined {
+    const isKnown = known?.tag !== undefined
+    if (this.#departed.size === 0 || (isKnown && (now.kind === 'folder' || known.seen.mark === now.mark))) return known
+    const byInode = volume.modes ? undefined : this.#departed.get(inodeKey(now))
+    const [byName, byContent] = contentKeys(path, now, identity).map((key) => this.#departed.get(key))
+    if (byInode?.seen.mtimeMs === now.mtimeMs && byInode.seen.sizeBytes === now.sizeBytes) return byInode
+    return byName ?? byContent ?? known ?? this.#departed.get(`path ${path}`) ?? byInode
+  }
+
+  /** To be called between passes. */
+  expire(): void {
+    if (this.#deps.clock.monotonicMs() - this.#notedAtMs > times.folderOriginsMs)
+      this.#departed = new Lru(diskLimits.originsKept)
+  }
+}
+
+function inodeKey({ kind, device, inode }: Seen): string {
+  return `${kind} ${device} ${inode}`
+}
+
+function contentKeys(path: string, { mtimeMs }: Seen, identity: Content | string[]): string[] {
+  // A remount rounds the times that FAT has answered from its cache.
+  const key = Array.isArray(identity)
+    ? sha256Text(identity.toSorted().join('/'), 'hex')
+    : `${identity.cid} ${Math.floor(mtimeMs / 2_000)}`
+  return [`${key} ${nameOf(path)}`, key]
+}
+
+function openness({ item }: Known): number {
+  return item.type === 'link' ? 0 : item.mode & 0o077
+}

@@ -1,0 +1,51 @@
+// Paths that could not be written, why, and when each is tried again. This is kept in memory only: after a restart every path
+// is tried at once.
+import { backOffMs } from '../../base/backoff.ts'
+import type { Clock } from '../../base/clock.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { times } from '../../core/times.ts'
+
+interface Failure {
+  code: string | undefined
+  why: string
+  untilMs: number
+  failures: number
+}
+
+export class Postponed extends Map<string, Failure> {
+  readonly #clock: Clock
+
+  constructor(clock: Clock) {
+    super()
+    this.#clock = clock
+  }
+
+  get commonestReason(): string | undefined {
+    const whys = Map.groupBy(this.values(), ({ why }) => why)
+    return [...whys].sort(([, a], [, b]) => b.length - a.length)[0]?.[0]
+  }
+
+  fail(path: string, error: unknown): void {
+    const [code, failures] = [codeOf(error), (this.get(path)?.failures ?? 0) + 1]
+    // No event says that a file has been closed.
+    const mostMs = code === 'FILE_IN_USE' ? times.folderInUseMs : times.folderRetryMostMs
+    const untilMs = this.#clock.monotonicMs() + backOffMs(failures, { firstMs: times.folderRetryFirstMs, mostMs })
+    this.set(path, { code, why: sentenceOf(error), untilMs, failures })
+  }
+
+  /** The paths that failed with one of these codes. */
+  failedWith(...codes: string[]): string[] {
+    return [...this.keys()].filter((path) => codes.includes(this.get(path)!.code ?? ''))
+  }
+
+  isDue(path: string): boolean {
+    return (this.get(path)?.untilMs ?? 0) <= this.#clock.monotonicMs()
+  }
+
+  /** Ends their wait. False if none was waiting. */
+  retry(paths: Iterable<string>): boolean {
+    const waiting = Array.from(paths).flatMap((path) => this.get(path) ?? [])
+    for (const failure of waiting) failure.untilMs = 0
+    return waiting.length > 0
+  }
+}

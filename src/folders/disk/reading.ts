@@ -1,0 +1,121 @@
+// Reads what is at changed paths, and describes it as items of the folder. Blocks go to the caller's writer; nothing here
+// changes the folder's state.
+import type { Abortable } from '../../base/abort.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { limits } from '../../core/limits.ts'
+import type { BlockStore, BlockWriter } from '../../core/ports.ts'
+import { AddRun } from '../../files/add-file.ts'
+import { Lanes } from '../../files/lanes.ts'
+import { defaultProfile } from '../../files/profiles.ts'
+import { type Part, partOf, symlinkBlock } from '../../files/unixfs.ts'
+import type { Item, Loss } from '../types.ts'
+import type { Databases } from './databases.ts'
+import { type Content, itemOf } from './decide.ts'
+import type { Looked } from './looking.ts'
+import type { Origins } from './origins.ts'
+import type { Reports } from './reports.ts'
+import type { Root } from './root.ts'
+import type { Seen, UserFiles } from './user-files.ts'
+import { groupsOf } from './walk.ts'
+
+export interface ReadingDeps {
+  files: UserFiles
+  root: Root
+  store: BlockStore
+  databases: Databases
+  origins: Origins
+  reports: Reports
+}
+
+export interface Read {
+  looked: Looked
+  /** Undefined: nothing that can be shared is there. */
+  item: Item | undefined
+  unsent: readonly Loss[]
+}
+
+/** `busy`: paths that changed meanwhile. Unreadable ones are reported, and are in neither list. */
+export async function readChanged(
+  deps: ReadingDeps,
+  changed: readonly Looked[],
+  { writer, signal }: Abortable & { writer: BlockWriter },
+): Promise<{ read: Read[]; busy: string[] }> {
+  const { problems } = deps.reports
+  const [read, busy]: [Read[], string[]] = [[], []]
+  await using lanes = new Lanes(limits.filesInFlightMax, { signal })
+  const run = new AddRun(writer, { profile: defaultProfile, signal: lanes.signal })
+  const small = await addSmall(deps, run, changed)
+  const readOne = async (looked: Looked, now: Seen): Promise<void> => {
+    const { path } = looked
+    try {
+      const content =
+        now.kind === 'folder' ? undefined : (small.get(path) ?? (await readContent(deps, run, looked, now)))
+      read.push(await describe(deps, looked, now, content))
+      if (content) problems.delete(path)
+    } catch (error) {
+      const code = codeOf(error) ?? ''
+      if (['FILE_CHANGED', 'NOT_FOUND_PATH', 'SPECIAL_FILE', 'TARGET_EXISTS'].includes(code)) busy.push(path)
+      else if (['PERMISSION', 'DISK_FAILED', 'FILE_IN_USE'].includes(code)) problems.set(path, sentenceOf(error))
+      else throw error
+    }
+  }
+  for (const looked of changed) {
+    const { now } = looked
+    if (!now || now.kind === 'other') read.push({ looked, item: undefined, unsent: [] })
+    else await lanes.start(() => readOne(looked, now))
+  }
+  await lanes.idle()
+  return { read, busy }
+}
+
+async function describe(
+  { files, root, origins }: ReadingDeps,
+  looked: Looked,
+  now: Seen,
+  content: Content | undefined,
+): Promise<Read> {
+  const { path, volume } = looked
+  const place = root.at(path)
+  const identity = content ?? (volume.modes ? [] : (await files.list(place).catch(() => ({ names: [] }))).names)
+  const item = itemOf(origins.of(looked, now, identity), now, content, volume)
+  const hasMore = now.kind === 'file' && (await files.hasExtendedAttributes(place))
+  return { looked, item, unsent: [...(now.unsent ?? []), ...(hasMore ? (['local attributes'] as const) : [])] }
+}
+
+/** Small files are read together, as far as nobody is writing to them. */
+async function addSmall(
+  { files, root }: ReadingDeps,
+  run: AddRun,
+  changed: readonly Looked[],
+): Promise<Map<string, Content>> {
+  const isSmall = ({ now, journals }: Looked): boolean =>
+    now?.kind === 'file' && now.sizeBytes <= limits.inlineBytesMax && journals.paths.length === 0
+  const small = changed.filter(isSmall).map(({ path }) => path)
+  const found = new Map<string, Content>()
+  for (const paths of groupsOf(small.length > 1 ? small : [], limits.folderEditsAtOnce)) {
+    const parts = await files.addAll(
+      run,
+      paths.map((path) => root.at(path)),
+    )
+    for (const [at, part] of parts.entries()) if (part) found.set(paths[at]!, contentOf(part))
+  }
+  return found
+}
+
+async function readContent(deps: ReadingDeps, run: AddRun, looked: Looked, now: Seen): Promise<Content> {
+  const { files, root, store, origins, databases } = deps
+  if (now.kind === 'file') {
+    const moved = origins.unchanged(looked)?.item
+    if (moved?.type === 'file' && store.has(moved.cid))
+      return { cid: moved.cid, sizeBytes: moved.sizeBytes, dagBytes: moved.dagBytes }
+    return contentOf(await databases.add(run, looked.path, now))
+  }
+  const target = await files.readLink(root.at(looked.path))
+  const block = symlinkBlock(defaultProfile, target)
+  await run.put(block)
+  return { cid: block.cid, dagBytes: partOf(block, 0).tsize, sizeBytes: target.byteLength }
+}
+
+export function contentOf({ cid, tsize, sizeBytes }: Part): Content {
+  return { cid, dagBytes: tsize, sizeBytes }
+}

@@ -1,0 +1,49 @@
+// What a disk has to tell its user about single paths: files that cannot be shared, and attributes that were not carried over.
+import { limits } from '../../core/limits.ts'
+import type { Problem, Warning } from '../types.ts'
+import type { Known, Memory } from './known.ts'
+
+/** Findings that a full scan must confirm. They stay visible while it runs. */
+export class ScanFindings<T> extends Map<string, T> {
+  #unconfirmed = new Set<string>()
+
+  override set(path: string, finding: T): this {
+    this.#unconfirmed.delete(path)
+    return super.set(path, finding)
+  }
+
+  beginScan(): void {
+    this.#unconfirmed = new Set(this.keys())
+  }
+
+  endScan(): void {
+    for (const path of this.#unconfirmed) this.delete(path)
+  }
+}
+
+export class Reports {
+  /** By path, why it is not shared. */
+  readonly problems = new ScanFindings<string>()
+  readonly #losses = new Map<string, Warning['losses']>()
+
+  constructor(memory: Memory) {
+    memory.onWrite((change) => {
+      if ('known' in change) this.note(change.known)
+      else if ('forget' in change) this.#losses.delete(change.forget)
+    })
+  }
+
+  get shown(): { problems: Problem[]; warnings: Warning[] } {
+    return {
+      problems: Array.from(this.problems.entries().take(limits.folderProblemsShown), ([path, why]) => ({ path, why })),
+      warnings: Array.from(this.#losses, ([path, losses]) => ({ path, losses })),
+    }
+  }
+
+  note({ path, losses }: Known): void {
+    this.#losses.delete(path)
+    // Some trees consist of hard links. They must leave room for what is rarer.
+    const most = limits.folderProblemsShown / (losses?.every((loss) => loss === 'hard links') ? 2 : 1)
+    if (losses?.length && this.#losses.size < most) this.#losses.set(path, losses)
+  }
+}

@@ -1,0 +1,214 @@
+// Carries out the step that brings one path to what is wanted there. The caller has its turn, and makes the result durable.
+import type { Clock } from '../../base/clock.ts'
+import type { Random } from '../../base/random.ts'
+import type { BlockReader } from '../../core/ports.ts'
+import { FilesError } from '../../files/errors.ts'
+import { isTemporary } from '../../files/temporary.ts'
+import { unixfsOf } from '../../files/unixfs.ts'
+import { nameBeside } from '../map/shown.ts'
+import type { FolderMode, Item, Loss, Wanted } from '../types.ts'
+import type { AsidePlaces } from './aside-places.ts'
+import { timeInName } from './asides.ts'
+import { type Databases, hasDatabaseSize, noJournals, withJournal } from './databases.ts'
+import { hasSameBytes, isRacy, ownersMode, stepTo, unappliedOf } from './decide.ts'
+import { type Aside, type Change, folderOf, type Known, type Memory, nameOf } from './known.ts'
+import type { LocalChanges } from './local-changes.ts'
+import { type Looked, pathIn } from './looking.ts'
+import type { ReadOnlyDirectories } from './read-only.ts'
+import type { Root } from './root.ts'
+import type { Seen, UserFiles } from './user-files.ts'
+
+export interface StepsDeps {
+  files: UserFiles
+  memory: Memory
+  root: Root
+  store: BlockReader
+  mode: FolderMode
+  places: AsidePlaces
+  databases: Databases
+  readOnly: ReadOnlyDirectories
+  localChanges: LocalChanges
+  clock: Clock
+  random: Random
+}
+
+export interface Temporary {
+  path: string
+  /** False: its bytes are not on the disk for certain yet. */
+  isSynced: boolean
+  /** Its name among the set-aside files, if it is one that a rename takes from there. */
+  aside?: string
+}
+
+/** A path when its turn has come. */
+export interface Placement extends Looked {
+  wanted: Wanted
+  /** Where the file has been written, if it is one. */
+  temporary: Temporary | undefined
+  aside: Aside | undefined
+  /** The temporary file has taken its place. */
+  isMoved: boolean
+}
+
+export class Steps {
+  readonly #deps: StepsDeps
+
+  constructor(deps: StepsDeps) {
+    this.#deps = deps
+  }
+
+  async carryOut(one: Placement): Promise<Change[]> {
+    const { files, root } = this.#deps
+    const { wanted, known, now, aside } = one
+    const { path, item, tag } = wanted
+    const done = { done: path, was: wanted }
+    const place = root.at(path)
+    if (one.isJournal) return [passedOver(one), done]
+    let movedTo: string | undefined
+    let lost: readonly Loss[] = []
+    switch (stepTo(wanted, known, now)) {
+      case 'none':
+        return known && !item ? [{ forget: path }, done] : [done]
+      case 'look':
+        if (this.#deps.mode !== 'receive') throw changedHere(path)
+        // It may only look changed.
+        if (known?.tag !== undefined && !this.#deps.localChanges.confirms(one)) throw changedHere(path)
+        // What somebody has changed here is his alone from now on.
+        if (!item) return [{ forget: path }, done]
+        if (now) await this.#putBeside(path, [path, ...one.journals.paths])
+        break
+      case 'adjust':
+        return [{ known: await this.#adjust(item!, tag!, one) }, done]
+      case 'remove':
+        if (aside) await this.#setAside(one, aside)
+        else if (!(await files.removeFolder(place))) {
+          if (await this.#isEmptySoon(path))
+            throw new FilesError('TARGET_EXISTS', `what is in '${path}' has to go first`, { retryable: true })
+          // The folder has let it go, but something is in it that is none of the folder's, or not yet.
+          return [{ known: { ...known!, tag: undefined } }, done]
+        }
+        return [{ forget: path }, done]
+      case 'replace':
+        if (item!.type === 'file' && !one.temporary) throw changedHere(path)
+        if (now!.kind === 'file' && one.temporary) lost = await files.inherit(place, one.temporary.path)
+        if (aside) movedTo = await this.#setAside(one, aside)
+        else if (!(await files.removeFolder(place)))
+          throw new FilesError('TARGET_EXISTS', `a folder with other things in it is where '${path}' shall be`)
+        break
+      case 'put':
+        // SQLite would apply the journals of a deleted database to the new one.
+        if (one.journals.paths.length > 0) await this.#putBeside(path, one.journals.paths)
+    }
+    try {
+      return this.placed(one, await this.#put(one), lost)
+    } catch (error) {
+      if (movedTo !== undefined) await files.move(movedTo, place)
+      throw error
+    }
+  }
+
+  /** What to record of something that has just been put at its path. */
+  placed({ wanted, aside, temporary, volume }: Placement, now: Seen, lost: readonly Loss[] = []): Change[] {
+    const { path, tag } = wanted
+    const [item, atMs] = [wanted.item!, this.#deps.clock.nowMs()]
+    const losses = [...unappliedOf(item, now, volume), ...lost]
+    // Somebody may have been quick enough to change it since: what does not look as it was written is read again.
+    const isSame =
+      item.type !== 'file' ||
+      (now.sizeBytes === item.sizeBytes && Math.abs(now.mtimeMs - item.mtimeMs) < volume.timeStepMs)
+    const seen = isSame && !isRacy(now, volume, atMs) ? now : { ...now, changedMs: 0 }
+    const received = { atMs, replaced: aside?.cid }
+    const known = { path, tag, item, seen, isMount: false, received, losses: losses.length > 0 ? losses : undefined }
+    return [{ known }, { done: path, was: wanted }, ...(temporary?.aside ? [{ dropped: temporary.aside }] : [])]
+  }
+
+  /** Gives what is at a path, and its journals, another name, under which it is none of the folder's. */
+  async #putBeside(path: string, [first, ...rest]: readonly string[]): Promise<void> {
+    const { files, root, clock, random } = this.#deps
+    for (
+      let tail = `changed here, ${timeInName(clock.nowMs())}`;
+      ;
+      tail = `${tail} ${Buffer.from(random.bytes(2)).toString('hex')}`
+    ) {
+      const beside = pathIn(folderOf(path), nameBeside(nameOf(path), tail))
+      const move = (from: string): Promise<boolean> =>
+        files.move(root.at(from), root.at(beside + from.slice(path.length)))
+      if (!(await move(first!))) continue
+      for (const journal of rest) await move(journal)
+      return
+    }
+  }
+
+  /** True if only that is in a folder which goes by itself: files on their way that are not wanted any more, and what is to go too. */
+  async #isEmptySoon(path: string): Promise<boolean> {
+    const { files, root, memory } = this.#deps
+    const { names } = await files.list(root.at(path)).catch(() => ({ names: [] }))
+    const isToGo = (wanted: Wanted | undefined) => wanted !== undefined && wanted.item === undefined
+    return names.every((name) => isTemporary(name) || isToGo(memory.wanted(`${path}/${name}`)))
+  }
+
+  async #put(one: Placement): Promise<Seen> {
+    const { path, item } = one.wanted
+    const { files, root, store, readOnly } = this.#deps
+    const place = root.at(path)
+    let isFree = true
+    if (item!.type === 'file')
+      one.isMoved = isFree = one.temporary !== undefined && (await files.move(one.temporary.path, place))
+    else if (item!.type === 'folder') {
+      // One that somebody has made just now, perhaps for what comes into it, is as good.
+      if (!(await files.makeFolder(place))) isFree = (await files.look(place))?.kind === 'folder'
+      if (isFree) await readOnly.setMode(path, ownersMode(item!))
+    } else {
+      const node = unixfsOf(await store.get(item!.cid))
+      if (node.type !== 'symlink') throw new FilesError('DAG_INVALID', `'${path}' is no link, as it should be`)
+      await files.makeLink(node.target, place)
+    }
+    const now = await files.look(place)
+    if (!isFree || !now) throw changedHere(path)
+    return readOnly.shown(path, now)
+  }
+
+  async #adjust(item: Item, tag: string, { path, known, now, isMount, volume }: Placement): Promise<Known> {
+    const { files, root, readOnly } = this.#deps
+    const place = root.at(path)
+    if (item.type === 'folder') await readOnly.setMode(path, ownersMode(item))
+    if (item.type === 'file') await files.setAttributes(place, { mode: ownersMode(item), mtimeMs: item.mtimeMs })
+    const after = (await files.look(place)) ?? now!
+    // Somebody may have written to the file just before it got its old time: it is read again.
+    const seen = item.type === 'file' ? { ...after, changedMs: 0, journal: now!.journal } : readOnly.shown(path, after)
+    return { path, tag, item, seen, isMount, received: known?.received, losses: unappliedOf(item, after, volume) }
+  }
+
+  /** Gives the path where it is then. */
+  async #setAside({ path, journals }: Placement, aside: Aside): Promise<string> {
+    const { files, places, root, databases } = this.#deps
+    const place = root.at(path)
+    // A program that opens a database makes journals, perhaps since this batch was looked at.
+    const latest = (hasDatabaseSize(aside.seen) && (await databases.journalsOf([path])).get(path)) || noJournals
+    const { journal } = withJournal({ ...aside.seen, journal: undefined }, latest)
+    if (latest.paths.length !== journals.paths.length || journal !== aside.seen.journal) throw changedHere(path)
+    const to = await places.move(aside)
+    const now = await files.look(to)
+    if (now && hasSameBytes(aside.seen, now)) {
+      // Their commits are in the version that is being replaced.
+      for (const each of journals.paths) await files.remove(root.at(each))
+      return to
+    }
+    // Where somebody has put something else there meanwhile, it stays aside, and is told from there.
+    await files.move(to, place)
+    throw changedHere(aside.path)
+  }
+}
+
+/** A journal that release 0.1 has shared is recorded, and the disk is left as it is. */
+function passedOver({ wanted: { path, item, tag }, known, parent }: Placement): Change {
+  if (!item) return { forget: path }
+  const seen = known?.seen ?? { ...parent!, kind: 'other' }
+  return { known: { path, tag, item, seen, isMount: false, losses: ['journal'] } }
+}
+
+export function changedHere(path: string): FilesError {
+  return new FilesError('FILE_CHANGED', `'${path}' has been changed on this machine and was not looked at since`, {
+    retryable: true,
+  })
+}

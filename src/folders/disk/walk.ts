@@ -1,0 +1,171 @@
+// One pass over a folder, or over some paths of it, by listing and `stat` alone. It yields the paths that may have changed.
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { limits } from '../../core/limits.ts'
+import { isTemporary } from '../../files/temporary.ts'
+import { inTreeOrder } from '../map/nodes.ts'
+import { databaseOf } from './databases.ts'
+import { isUntouched } from './decide.ts'
+import { type Known, type Memory, nameOf } from './known.ts'
+import type { LeftOut } from './left-out.ts'
+import { isHidden, type Looking, looksAtOnce, pathIn } from './looking.ts'
+import type { Reports } from './reports.ts'
+import type { Root } from './root.ts'
+import type { Seen, UserFiles } from './user-files.ts'
+
+export interface WalkDeps {
+  files: UserFiles
+  memory: Memory
+  root: Root
+  looking: Looking
+  leftOut: LeftOut
+  reports: Reports
+}
+
+/** Something that lay in the folder. */
+interface Lain {
+  path: string
+  isFolder: boolean
+}
+
+const lainOf = ({ path, item }: Known): Lain => ({ path, isFolder: item.type === 'folder' })
+
+export class Walk {
+  readonly #deps: WalkDeps
+  readonly #mounts: { has(path: string): boolean }
+  /** The files that it has passed. */
+  files = 0
+
+  constructor(deps: WalkDeps, mounts: { has(path: string): boolean }) {
+    this.#deps = deps
+    this.#mounts = mounts
+  }
+
+  all(): AsyncGenerator<string> {
+    return this.#differingIn('', { isDeep: true })
+  }
+
+  async *at(paths: Iterable<string>): AsyncGenerator<string> {
+    const { files, root } = this.#deps
+    const all = [...paths]
+    for (let at = 0; at < all.length; at += looksAtOnce) {
+      const some = all.slice(at, at + looksAtOnce)
+      const seen = await files.lookAll(some.map((path) => root.at(path)))
+      for (const [at, path] of some.entries()) {
+        const now = seen[at]
+        this.#deps.reports.problems.delete(path)
+        yield* this.#databaseOf(path)
+        yield* this.#differingFrom(path, now instanceof Error ? undefined : now)
+      }
+    }
+  }
+
+  async *#differingFrom(path: string, now: Seen | undefined): AsyncGenerator<string> {
+    const { memory, leftOut } = this.#deps
+    if (path !== '' && (isTemporary(path) || leftOut.has(path, now?.kind === 'folder'))) return
+    const known = path === '' ? undefined : memory.get(path)
+    if (now?.kind === 'folder') {
+      // What happens in a folder that is known is told by itself.
+      if (path !== '' && known?.tag !== undefined && isUntouched(known.seen, now)) return
+      if (path !== '') yield path
+      yield* this.#differingIn(path, { isDeep: path !== '' && known?.seen.mark !== now.mark })
+    } else if (known?.item.type === 'folder') yield* this.#allKnown(lainOf(known))
+    else if (!(known?.tag !== undefined && now && isUntouched(known.seen, now))) yield path
+  }
+
+  /** What is not as it was, in a folder and, if `isDeep`, in all below; new folders are always looked through. */
+  async *#differingIn(folder: string, { isDeep }: { isDeep: boolean }): AsyncGenerator<string> {
+    const { files, memory, root, leftOut, looking, reports } = this.#deps
+    const listed = await looking.list(folder).catch((error: unknown) => {
+      // Gone since it was seen in the folder above; or it cannot be read, and then nothing in it is taken for deleted.
+      if (codeOf(error) !== 'NOT_FOUND_PATH') this.#deps.reports.problems.set(folder, sentenceOf(error))
+    })
+    if (!listed) return
+    const { names, misnamed } = listed
+    this.#deps.reports.problems.delete(folder)
+    for (const name of misnamed)
+      this.#deps.reports.problems.set(pathIn(folder, name), 'its name is not UTF-8: give it another one')
+    if (names.some(isTemporary)) await files.removeLeftovers(root.at(folder)).catch(() => {})
+    // Of what is as it was nothing is kept: a folder may have very many files.
+    const unknown = new Set(names)
+    const gone: Lain[] = []
+    for (const some of groupsOf(memory.in(folder), looksAtOnce)) {
+      for (const known of some) if (known.losses) reports.note(known)
+      const there = some.filter(({ path }) => unknown.delete(nameOf(path)))
+      if (there.length < some.length) gone.push(...some.filter((known) => !there.includes(known)).map(lainOf))
+      yield* this.#differingAmong(there, { isDeep })
+    }
+    // In any order, each batch of a large folder would write nearly all of its map anew.
+    const added = unknown.size > limits.folderEditsAtOnce ? inTreeOrder(unknown) : [...unknown]
+    const paths = added.values().map((name) => ({ path: pathIn(folder, name) }))
+    for (const some of groupsOf(paths, looksAtOnce)) yield* this.#differingAmong(some, { isDeep })
+    for (const lain of gone) if (!leftOut.has(lain.path, lain.isFolder)) yield* this.#allKnown(lain)
+  }
+
+  /** The same of some that are in the folder now. */
+  async *#differingAmong(
+    some: readonly (Known | { path: string; item?: undefined })[],
+    { isDeep }: { isDeep: boolean },
+  ): AsyncGenerator<string> {
+    const { files, root, leftOut } = this.#deps
+    const seen = await files.lookAll(some.map(({ path }) => root.at(path)))
+    for (const [at, each] of some.entries()) {
+      const [{ path }, now] = [each, seen[at]]
+      const known = each.item && each
+      if (databaseOf(path) !== undefined) yield* this.#databaseOf(path)
+      if (isTemporary(path) || leftOut.has(path, now instanceof Error || now?.kind === 'folder')) continue
+      if (now instanceof Error) {
+        this.#deps.reports.problems.set(path, sentenceOf(now))
+        continue
+      }
+      if (now?.kind !== 'folder') this.files++
+      if (known && !known.isMount && this.#mounts.has(root.at(path))) yield path
+      if (now?.kind === 'other') this.#deps.reports.problems.set(path, 'it is neither a file, nor a folder, nor a link')
+      if (now?.kind === 'folder') {
+        if (!(known?.tag && isUntouched(known.seen, now)) && (known?.tag || (await this.#isWorthIt(path)))) yield path
+        if ((isDeep || known?.item.type !== 'folder') && (await this.#mayEnter(path, known)))
+          yield* this.#differingIn(path, { isDeep: true })
+      } else if (known?.item.type === 'folder') yield* this.#allKnown(lainOf(known))
+      else if (now && now.kind !== 'other' && known && isUntouched(known.seen, now)) continue
+      else if (known || (now && now.kind !== 'other')) yield path
+    }
+  }
+
+  /** A folder in which there is only what is left out is none of the folder's: it stayed because of that. */
+  async #isWorthIt(folder: string): Promise<boolean> {
+    const { files, root, leftOut } = this.#deps
+    const { names } = await files.list(root.at(folder)).catch(() => ({ names: [] }))
+    return names.length === 0 || names.some((name) => !leftOut.has(`${folder}/${name}`, false) && !isTemporary(name))
+  }
+
+  /** What lay at and below a path, the deepest first: who forgets a folder must have forgotten what was in it. */
+  async *#allKnown({ path, isFolder }: Lain): AsyncGenerator<string> {
+    if (isFolder) for (const below of this.#deps.memory.in(path)) yield* this.#allKnown(lainOf(below))
+    yield path
+  }
+
+  /** A commit changes the journal alone, and counts even if the rules ignore journals. */
+  *#databaseOf(path: string): Generator<string> {
+    const database = databaseOf(path)
+    if (database !== undefined && this.#deps.memory.get(database)?.item.type === 'file') yield database
+  }
+
+  /** False for a mount point whose disk is missing or another one. */
+  async #mayEnter(path: string, known: Known | undefined): Promise<boolean> {
+    const { looking, root, reports } = this.#deps
+    if (!known?.isMount && !this.#mounts.has(root.at(path))) return true
+    const [looked] = await looking.at([path])
+    if (isHidden(looked!)) reports.problems.set(looked.path, looked.why)
+    return !isHidden(looked!)
+  }
+}
+
+export function* groupsOf<T>(items: Iterable<T>, size: number): Generator<T[]> {
+  let group: T[] = []
+  for (const item of items) {
+    group.push(item)
+    if (group.length < size) continue
+    yield group
+    group = []
+  }
+  if (group.length > 0) yield group
+}
