@@ -61,6 +61,25 @@ const retention = {
   ),
 }
 
+const volume = object({
+  path: text('its mount point in the folder; empty for that of the folder itself'),
+  type: text('such as ext4 or FUSE; unknown outside Linux'),
+  probed: flag('false if nothing could be written there, so that the rest is an estimate'),
+  foldsCase: flag('names that differ only in case are one file'),
+  unicode: word(['distinct', 'equivalent', 'rewritten'], 'how it treats the Unicode forms of a name'),
+  modes: flag('it stores permissions'),
+  timeStepMs: count('the precision of modification times'),
+  earliestMs: time,
+  latestMs: time,
+  birthTimes: flag(),
+  stableInodes: flag(),
+  symlinks: flag(),
+  hardLinks: flag(),
+  clones: flag(),
+  bulkSync: flag('one call makes all its files durable'),
+  remote: flag('files can change without the watcher noticing'),
+})
+
 export const folderStatus = object({
   name: text(),
   path: text(),
@@ -96,6 +115,21 @@ export const folderStatus = object({
     object({ path: text(), why: text() }),
     'what is in the folder here and cannot be shared: unreadable files, names that are not UTF-8',
   ),
+  warnings: optional(
+    list(
+      object({ path: text(), losses: list(text()), why: text() }),
+      'files with an attribute that is not carried over, to or from this machine; at most 1,000',
+    ),
+  ),
+  localChanges: optional(
+    list(
+      object({ path: text(), change: word(['added', 'changed', 'deleted']) }),
+      'what was done on a receive-only disk; at most 1,000',
+    ),
+  ),
+  lastScan: optional(nullable(text(), 'ISO 8601: when the size and time of every file were last checked')),
+  lastRehash: optional(nullable(text(), 'ISO 8601: when the last pass over the content of every file ended')),
+  fileSystems: optional(list(volume, 'what the disks of this folder can store')),
   conflicts: list(
     object({
       path: text(),
@@ -226,6 +260,26 @@ export const folderOperations = {
     options: { disk: optional(flag('say what it costs on the disk: goes through the whole folder')) },
     gives: 'many',
     result: folderStatus,
+  }),
+  scan: operation({
+    path: 'folder/scan',
+    summary: 'Check every file of a folder on this disk now, and return its status',
+    allows: 'write',
+    positional: byName,
+    options: { quick: optional(flag('compare sizes and times only, without reading unchanged files')) },
+    result: folderStatus,
+  }),
+  revert: operation({
+    path: 'folder/revert',
+    summary: 'Undo the local changes of a receive-only folder; changed and added files are moved out of it',
+    allows: 'write',
+    positional: byName,
+    result: object({
+      name: text(),
+      files: count('paths that were reverted'),
+      savedIn: list(text(), 'the directories that hold the local files now'),
+      skipped: list(object({ path: text(), why: text() }), 'what could not be reverted'),
+    }),
   }),
   versions: operation({
     path: 'folder/versions',

@@ -10,7 +10,7 @@ import type { Directory } from './map/types.ts'
 import type { OpenFolder } from './open-folder.ts'
 import type { Head } from './records.ts'
 import { readState } from './state.ts'
-import type { FolderMode, Problem } from './types.ts'
+import type { DiskStatus, FolderMode, Problem } from './types.ts'
 
 export interface Behind {
   machine: string
@@ -39,6 +39,7 @@ export interface FolderStatus {
   holders: PeerId[]
   behind: Behind[]
   problems: readonly Problem[]
+  checks: DiskStatus
   conflicts: { path: string; machine: string; atMs: number }[]
   changes: Change[]
 }
@@ -64,7 +65,7 @@ export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}
     if (one) behind.push(one)
   }
   const conflicts = await copiesIn(state.nodes, top, limits.folderConflictsShown)
-  const isCalm = behind.length === 0
+  const isCalm = behind.length === 0 && !on.pending
   return {
     name: opened.name,
     path: opened.path,
@@ -78,7 +79,14 @@ export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}
           : conflicts.length > 0
             ? 'conflicts'
             : 'in step',
-    why: on.why ?? on.failure ?? (folder.isKnown === false ? unknown : undefined),
+    why:
+      on.why ??
+      on.failure ??
+      (folder.isKnown === false
+        ? unknown
+        : on.pending
+          ? 'files that changed here are still being written or read'
+          : undefined),
     files: top?.files ?? 0,
     bytes: top?.bytes ?? 0,
     extraBytes: on.extraBytes,
@@ -89,6 +97,7 @@ export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}
     ],
     behind,
     problems: on.problems,
+    checks: on,
     conflicts,
     changes: await changesIn(state.nodes, top, { most: limits.folderChangesShown }),
   }

@@ -39,6 +39,7 @@ import type { Components } from './assemble.ts'
 import type { Config } from './config.ts'
 import { NodeError } from './errors.ts'
 import { withFolderArguments } from './folder-arguments.ts'
+import { folderChecks, shownChecks } from './folder-checks.ts'
 import { type FolderFilesDeps, folderFiles, writable } from './folder-files.ts'
 import type { Home } from './home.ts'
 import { almostCid } from './refs.ts'
@@ -129,11 +130,12 @@ function folderMethods(deps: PeerFoldersDeps): PeerFolders {
       operations.stream(options, async function* (signal) {
         const folders = needFolders()
         for (const folder of name === undefined ? folders.all() : [folders.need(name)]) {
-          const status = { ...shown(await statusOfFolder(folder, { signal })), ...retentionOf(folder) }
+          const status = await statusOf(folder, signal)
           yield disk ? { ...status, disk: onDisk(await folder.state.cost({ signal }), status.extra) } : status
         }
       }),
     ...histories(deps),
+    ...folderChecks(deps, statusOf),
     ...folderFiles(deps),
     remove: (name, options = {}) =>
       operations.run(options, async (signal) => {
@@ -265,7 +267,12 @@ function listed(name: string, folder: OpenFolder | undefined) {
   }
 }
 
+async function statusOf(folder: OpenFolder, signal: AbortSignal): Promise<FolderInfo> {
+  return { ...shown(await statusOfFolder(folder, { signal })), ...retentionOf(folder) }
+}
+
 function shown({
+  checks,
   why,
   bytes,
   extraBytes,
@@ -289,6 +296,7 @@ function shown({
       bytes,
     })),
     problems: [...problems],
+    ...shownChecks(checks),
     conflicts: conflicts.map(({ atMs, path, machine }) => ({
       path,
       file: originalOf(path) ?? path,

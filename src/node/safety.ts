@@ -30,7 +30,7 @@ export interface FolderCopies {
   /** `awaited`: what is new is here alone, until a machine is back that has the folder open. `alone`: nobody is expected to have it. */
   is: 'safe' | 'copying' | 'awaited' | 'alone'
   /** What does not get from this disk into the folder has no copies at all. */
-  disk?: Pick<DiskStatus, 'state' | 'failure' | 'problems'>
+  disk?: Pick<DiskStatus, 'state' | 'failure' | 'problems' | 'pending' | 'localChanges'>
 }
 
 export interface Asked extends Abortable {
@@ -90,7 +90,9 @@ export function safetyOf(facts: SafetyFacts): CheckResult {
   const check = safetyOfShared(facts)
   const exceptions = facts.folders.flatMap(({ name, disk }) => {
     if (disk?.state === 'paused') return `${name} is paused here`
-    return disk?.problems.length ? `not all in ${name} can be shared` : []
+    if (disk?.problems.length) return `not all in ${name} can be shared`
+    if (disk?.localChanges?.length) return `local changes in ${name} have no copies`
+    return disk?.pending ? `the latest changes in ${name} have no copies yet` : []
   })
   if (!check.ok || exceptions.length === 0) return check
   return {

@@ -8,6 +8,7 @@ import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../node/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { durationFlag } from '../typed-flags.ts'
+import { checkLines, registerFolderChecks } from './folder-checks.ts'
 import { registerFolderFiles } from './folder-files.ts'
 import { registerFolderSet, retentionText } from './folder-set.ts'
 import { count, line, registerVersions } from './folder-versions.ts'
@@ -79,6 +80,7 @@ export const registerFolders: Register = (parent) => {
     }),
   })
   registerFolderSet(folder)
+  registerFolderChecks(folder, text)
   registerVersions(folder)
   registerFolderFiles(folder)
   registerEnds(folder)
@@ -118,7 +120,7 @@ function modeOf(flags: Record<string, unknown>): 'both' | 'send' | 'receive' {
 const modeLines = {
   both: [],
   send: ['  send only: what others have changed is in the folder, and not on this disk'],
-  receive: ['  receive only: what was changed on this disk is not looked for, and has no copies'],
+  receive: ['  receive only: what was changed on this disk is not sent, and has no copies'],
 }
 
 function text({
@@ -137,6 +139,7 @@ function text({
   disk,
   keep,
   keepLimit,
+  ...checks
 }: FolderInfo): string {
   const lines = [
     `${name}  ${state}${why === undefined ? '' : `: ${why}`}  ${count(files, 'file')}, ${formatSize(size)}, on ${count(machines, 'machine')}  ${path}`,
@@ -149,6 +152,7 @@ function text({
       return `  ${machine} ${lacks}: ${why}`
     }),
     ...problems.map(({ path, why }) => `  not shared: ${path}: ${why}`),
+    ...checkLines(name, checks),
     ...conflicts.map(({ path }) => `  conflict: ${path}`),
     ...changes.map((change) => `  ${line(change)}`),
     // A running peer of an older release does not report it.

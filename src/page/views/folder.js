@@ -1,5 +1,6 @@
 // One folder: its files, putting more into it, what was deleted, and what has two versions. `path` are the names below the folder;
 // `?file=` shows a file, `?deleted` what was deleted.
+
 import { html } from 'htm/preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { after, nowMs } from '../clock.js'
@@ -14,6 +15,7 @@ import { chosenFiles, uploadTo } from '../uploads.js'
 import { agoText, compareNames, counted, sentence, sizeText } from '../words.js'
 import { Conflicts } from './conflicts.js'
 import { Deleted } from './deleted.js'
+import { FolderChecks } from './folder-checks.js'
 import { FolderMore } from './folder-more.js'
 import { LinkButton } from './links.js'
 import { Viewer } from './viewer.js'
@@ -48,6 +50,7 @@ export function Folder({ name, path, query }) {
       </p>
       ${folder.why && html`<p class="banner care">${sentence(folder.why)}</p>`}
       ${folder.problems?.length > 0 && html`<${Problems} problems=${folder.problems} />`}
+      ${path.length === 0 && html`<${FolderChecks} folder=${folder} />`}
       ${folder.conflicts.length > 0 && html`<${Conflicts} folder=${folder} />`}
       ${failure && html`<p class="banner care">${sentence(failure.message)}</p>`}
       ${
