@@ -135,6 +135,12 @@ export const peerOperations = {
     positional: positional<[key?: string, value?: string]>({ key: optional(text()), value: optional(text()) }),
     result: record(setting),
   }),
+  stop: operation({
+    path: 'stop',
+    summary: 'Stop this peer cleanly. Over HTTP the answer comes first, and the process exits within five seconds',
+    allows: 'manage',
+    result: object({ pid: count('the ID of its process') }),
+  }),
   ui: operation({
     path: 'ui',
     summary: 'A link that opens the page of this peer in a browser; it works once',

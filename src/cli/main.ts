@@ -1,5 +1,6 @@
 // The program: commands, flags, help and exit codes. Each command lives in a file of its own; this one puts them together,
 // runs the chosen one and turns what it threw into a sentence and an exit code.
+
 import { Command, CommanderError } from 'commander'
 import { stayAwake } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
@@ -23,6 +24,7 @@ import { registerSim } from './commands/sim.ts'
 import { registerStart } from './commands/start.ts'
 import { registerService } from './commands/start-at-boot.ts'
 import { registerStatus } from './commands/status.ts'
+import { registerStop } from './commands/stop.ts'
 import { registerUi } from './commands/ui.ts'
 import { registerUpkeep } from './commands/upkeep.ts'
 import { Interrupted } from './context.ts'
@@ -46,6 +48,7 @@ export function program(): Command {
     .exitOverride()
   const registers: Register[] = [
     registerStart,
+    registerStop,
     registerAdd,
     registerRead,
     registerPins,

@@ -62,7 +62,7 @@ StartLimitIntervalSec=0
 # A disk that comes later shall not be taken for a new home.
 ExecStartPre=/usr/bin/test -f ${quoted(`${home}/config.json`)}
 ExecStart=${[node, ...heapFlags, program, '--home', home, 'start'].map(quoted).join(' ')}
-Restart=always
+Restart=on-failure
 RestartSec=10
 TimeoutStopSec=15
 
@@ -97,7 +97,7 @@ function launchd({ uid, userHome }: Machine, { home, node, program }: ServiceOpt
 ${words.map((word) => `    <string>${markup(word)}</string>`).join('\n')}
   </array>
   <key>RunAtLoad</key><true/>
-  <key>KeepAlive</key><true/>
+  <key>KeepAlive</key><dict><key>SuccessfulExit</key><false/></dict>
   <key>ThrottleInterval</key><integer>10</integer>
   <key>StandardErrorPath</key><string>${markup(log)}</string>
 </dict>

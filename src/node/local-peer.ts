@@ -325,6 +325,9 @@ export class LocalPeer implements Peer {
     this.#operations.stream(options, (signal) => this.#live.watch({ since, signal }))
 
   readonly ui: Peer['ui'] = async () => ({ url: this.page.link() })
+  readonly stop: Peer['stop'] = () => this.shutDown().then(() => ({ pid: process.pid }))
+  /** What `stop` does. A host that must close its own servers first replaces it. */
+  shutDown = (): Promise<void> => this.#scope.close()
 
   config(key?: string, value?: string): Promise<Partial<Config>> {
     return this.#belonging.configure(key, value)

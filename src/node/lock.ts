@@ -68,8 +68,15 @@ export async function lockHome(
 
 /** True while a peer has this home, also one that is still starting, or stopping, and answers nobody. */
 export async function isTaken(home: Home): Promise<boolean> {
+  return (await runningPeerProcess(home)) !== undefined
+}
+
+/** The process of that peer. Its ID means something to this process only if it `isLocal`. */
+export async function runningPeerProcess(home: Home): Promise<{ pid: number; isLocal: boolean } | undefined> {
   const holder = parseHolder(await readFile(home.at('lock'), 'utf8').catch(() => ''))
-  return holder?.doing === 'start' && (await alive(home, holder))
+  if (holder?.doing !== 'start' || !(await alive(home, holder))) return undefined
+  const own = await thisProcess()
+  return { pid: holder.pid, isLocal: holder.host === own.host && (holder.namespace ?? own.namespace) === own.namespace }
 }
 
 async function take(

@@ -1,4 +1,4 @@
-// `potluck start`: a peer in the foreground, until SIGINT or SIGTERM. It opens the peer and its API, says in one line that
+// `potluck start`: a peer in the foreground, until SIGINT, SIGTERM or `potluck stop`. It opens the peer and its API, says in one line that
 // it is ready, and on the way out closes both in order.
 
 import { hkdfSync } from 'node:crypto'
@@ -82,7 +82,9 @@ function logForm(given: unknown = 'plain'): LogForm {
 }
 
 async function start(context: Context, flags: Partial<Config>, form: LogForm): Promise<void> {
-  const { home, output, signal } = context
+  const { home, output } = context
+  const stop = new AbortController()
+  const signal = AbortSignal.any([context.signal, stop.signal])
   const { openPeer } = await import('../../node/open.ts')
   const { openApiServer } = await import('../../http/server.ts')
   const log = lineLog('info', (line) => output.say(line), {
@@ -90,6 +92,7 @@ async function start(context: Context, flags: Partial<Config>, form: LogForm): P
     now: () => new Date(systemClock.nowMs()).toISOString(),
   })
   await using peer = await openPeer({ home, online: true, doing: 'start', flags, log, signal })
+  peer.shutDown = async () => stop.abort(new Interrupted('request'))
   for (const key of await keepFlags(home, flags)) {
     const kept = `'potluck config ${key} ${shellWord(showSetting(key, peer.settings[key]))}' keeps it`
     output.say(`for this start ${key} is ${showSetting(key, peer.settings[key])}, and not what was set before; ${kept}`)
@@ -128,6 +131,14 @@ async function start(context: Context, flags: Partial<Config>, form: LogForm): P
   await output.result(ready, people.join('\n'))
   output.names = peer.machineNames
   loaded()
+  await runUntilStopped({ home, output, signal }, peer, token)
+}
+
+async function runUntilStopped(
+  { home, output, signal }: Pick<Context, 'home' | 'output' | 'signal'>,
+  peer: LocalPeer,
+  token: string,
+): Promise<void> {
   // It may have been told to stop while it was starting.
   const told = new Promise<void>((resolve) => {
     if (signal.aborted) resolve()

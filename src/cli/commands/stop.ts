@@ -1,0 +1,52 @@
+// `potluck stop`: asks the running peer to shut down and waits until it has released its home. It goes through the API because
+// Windows has no signal that a process can handle.
+import { sleep, systemClock } from '../../base/clock.ts'
+import { BaseError, codeOf } from '../../base/errors.ts'
+import { times } from '../../core/times.ts'
+import { formatTime } from '../../core/units.ts'
+import { NodeError } from '../../node/errors.ts'
+import { runningPeerProcess } from '../../node/lock.ts'
+import type { Context } from '../context.ts'
+import { define, type Register } from '../define.ts'
+
+const pollMs = 50
+
+export const registerStop: Register = (parent) =>
+  define(parent, {
+    name: 'stop',
+    summary: 'stop the running peer cleanly and wait until it has released its home',
+    examples: ['potluck stop', 'potluck --home /srv/potluck stop'],
+    async action(context) {
+      const pid = await stopPeer(context)
+      await context.output.result({ pid }, `stopped the peer in ${context.home.path} (process ${pid})`)
+    },
+  })
+
+/** Returns the process ID that the peer had. Throws NO_PEER, TIMED_OUT. */
+async function stopPeer(context: Context): Promise<number> {
+  const pid = await requestStop(context)
+  const untilMs = systemClock.monotonicMs() + times.apiAnswerMs
+  while ((await runningPeerProcess(context.home))?.pid === pid) {
+    if (systemClock.monotonicMs() > untilMs)
+      throw new BaseError('TIMED_OUT', `process ${pid} has not stopped after ${formatTime(times.apiAnswerMs)}`)
+    await sleep(systemClock, pollMs, context.signal)
+  }
+  return pid
+}
+
+async function requestStop(context: Context): Promise<number> {
+  try {
+    const peer = await context.runningPeer()
+    return (await peer.stop({ signal: context.signal })).pid
+  } catch (error) {
+    const running = await runningPeerProcess(context.home)
+    if (running && codeOf(error) === 'NO_PEER') {
+      const why = `process ${running.pid} is using ${context.home.path} but has no API that this command can reach; stop that program`
+      throw new NodeError('HOME_BUSY', why)
+    }
+    if (!running?.isLocal || codeOf(error) !== 'PEER_OUTDATED') throw error
+    // Releases without this operation ran only on systems with signals.
+    process.kill(running.pid, 'SIGTERM')
+    return running.pid
+  }
+}
