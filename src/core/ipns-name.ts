@@ -5,13 +5,16 @@ import { base36 } from 'multiformats/bases/base36'
 import { base58btc } from 'multiformats/bases/base58'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
+import { concat } from 'uint8arrays/concat'
+import { equals } from 'uint8arrays/equals'
+import { fromString } from 'uint8arrays/from-string'
 import { CoreError } from './block.ts'
 import type { PeerId } from './peer.ts'
 import { keyMultihashOf } from './peer-id.ts'
 import { pathOf } from './ref.ts'
 
 const libp2pKeyCodec = 0x72
-const routingPrefix = new TextEncoder().encode('/ipns/')
+const routingPrefix = fromString('/ipns/')
 /** An identity multihash of 36 bytes that hold libp2p's protobuf of an Ed25519 key: type 1, 32 bytes of key. */
 const keyPrefix = Uint8Array.of(0x00, 0x24, 0x08, 0x01, 0x12, 0x20)
 /** A SHA-256 multihash, of a key that is too long for a name. */
@@ -51,19 +54,20 @@ export function formatIpnsName(peer: PeerId): string {
 
 /** The key under which routing systems keep the record. */
 export function ipnsKeyOf(peer: PeerId): Uint8Array {
-  return Buffer.concat([routingPrefix, base58btc.baseDecode(peer)])
+  return concat([routingPrefix, base58btc.baseDecode(peer)])
 }
 
 /** The publisher that a routing key names; undefined if it is no name of a key. */
 export function ipnsPeerOf(key: Uint8Array): PeerId | undefined {
   const multihash = key.subarray(routingPrefix.byteLength)
-  const isIpns = Buffer.compare(key.subarray(0, routingPrefix.byteLength), routingPrefix) === 0
+  const isIpns = equals(key.subarray(0, routingPrefix.byteLength), routingPrefix)
   return isIpns && isKey(multihash) ? (base58btc.baseEncode(multihash) as PeerId) : undefined
 }
 
 function isKey(multihash: Uint8Array): boolean {
   return [keyPrefix, hashPrefix].some(
-    (prefix) => multihash.byteLength === prefix.byteLength + 32 && prefix.every((byte, at) => multihash[at] === byte),
+    (prefix) =>
+      multihash.byteLength === prefix.byteLength + 32 && equals(multihash.subarray(0, prefix.byteLength), prefix),
   )
 }
 

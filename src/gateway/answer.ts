@@ -4,6 +4,7 @@ import type { IncomingMessage } from 'node:http'
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../base/clock.ts'
 import { codeOf, sentenceOf } from '../base/errors.ts'
+import { lazy } from '../base/lazy.ts'
 import { parseIpnsName } from '../core/ipns-name.ts'
 import { times } from '../core/times.ts'
 import { hasToken } from '../http/listen.ts'
@@ -13,11 +14,13 @@ import type { Reading } from '../node/reading.ts'
 import type { RoutingIndex } from '../node/routing-index.ts'
 import { type Listener, refusalOf } from './access.ts'
 import { type Asked, askedOf, mediaTypes } from './asked.ts'
-import { replyTo } from './content.ts'
 import { type Address, originOf, ownPlace, placeOfUri, usualName } from './origins.ts'
 import { escaped, pageHead, pagePolicy } from './page.ts'
 import { headersOf, Refused, type Reply } from './reply.ts'
 import type { Ways } from './ways.ts'
+
+/** Brings in the media type database, which a peer whose gateway is idle does not need. */
+const contentReplies = lazy(() => import('./content.ts'))
 
 export interface AnswerDeps {
   reading: Pick<Reading, 'run' | 'isHere' | 'dnslinks'>
@@ -107,7 +110,7 @@ async function serve(
     const isHere = (cid: CID) => reading.isHere(cid)
     const about = { freshSeconds, isPublic, atMs: clock.nowMs() }
     const reader = { asked, headers: request.headers, content, ways, isHere, ...about, signal }
-    await send(await replyTo(reader, resolved))
+    await send(await (await contentReplies()).replyTo(reader, resolved))
   })
 }
 

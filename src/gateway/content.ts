@@ -14,7 +14,7 @@ import { Begun } from './begun.ts'
 import { carBody, carShown, wantedOf } from './car.ts'
 import { dataFormat, dataReply, otherFormat } from './data.ts'
 import { folderPage, type PageEntry } from './folder-page.ts'
-import { isActive, typeByBytes, typeByName } from './media-type.ts'
+import { isActive, refineType, typeByBytes, typeByName } from './media-type.ts'
 import { pagePolicy } from './page.ts'
 import { placesOf } from './places.ts'
 import { pageFresh, type Reader, Refused, type Reply, ranged, type Shown, unlessKnown } from './reply.ts'
@@ -164,7 +164,8 @@ async function typeOf(
   const { headers, signal } = reader
   const named = typeByName(name)
   if (named) return named
-  if (whole) return typeByBytes(whole.subarray(0, limits.mediaTypeBytes), sizeBytes <= limits.mediaTypeBytes)
+  if (whole)
+    return refineType(typeByBytes(whole.subarray(0, limits.mediaTypeBytes), sizeBytes <= limits.mediaTypeBytes), name)
   const isFromStart = headers.range === undefined || /^bytes=0-/.test(String(headers.range))
   const beginning: Uint8Array[] = []
   try {
@@ -175,7 +176,7 @@ async function typeOf(
     if (!(error instanceof Refused) || isFromStart) throw error
     return 'application/octet-stream'
   }
-  return typeByBytes(Buffer.concat(beginning), sizeBytes <= limits.mediaTypeBytes)
+  return refineType(typeByBytes(Buffer.concat(beginning), sizeBytes <= limits.mediaTypeBytes), name)
 }
 
 async function folderReply(reader: Reader, found: Resolved): Promise<Reply> {

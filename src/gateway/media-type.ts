@@ -1,60 +1,25 @@
-// What kind of content a file is, for the browser that shows it: by the end of its name, else by how it begins. A wrong guess
-// does no harm: browsers are told not to guess on their own, and what may run scripts is sandboxed.
+// Chooses a file's media type from its extension or its first bytes. Browsers are told not to sniff, and types that can run scripts
+// are sandboxed.
+import mime from 'mime'
 
 const text = 'text/plain; charset=utf-8'
 
-const byEnding: Record<string, string> = {
-  aac: 'audio/aac',
-  apng: 'image/apng',
-  avif: 'image/avif',
-  bmp: 'image/bmp',
-  css: 'text/css; charset=utf-8',
-  csv: 'text/csv; charset=utf-8',
-  epub: 'application/epub+zip',
-  flac: 'audio/flac',
-  gif: 'image/gif',
-  gz: 'application/gzip',
-  heic: 'image/heic',
-  htm: 'text/html; charset=utf-8',
-  html: 'text/html; charset=utf-8',
-  ico: 'image/x-icon',
-  jpeg: 'image/jpeg',
-  jpg: 'image/jpeg',
-  js: 'text/javascript; charset=utf-8',
-  json: 'application/json',
-  log: text,
-  m4a: 'audio/mp4',
-  m4v: 'video/mp4',
-  map: 'application/json',
-  md: text,
-  mjs: 'text/javascript; charset=utf-8',
-  mkv: 'video/x-matroska',
-  mov: 'video/quicktime',
-  mp3: 'audio/mpeg',
-  mp4: 'video/mp4',
-  oga: 'audio/ogg',
-  ogg: 'audio/ogg',
-  ogv: 'video/ogg',
-  opus: 'audio/ogg',
-  otf: 'font/otf',
-  pdf: 'application/pdf',
-  png: 'image/png',
-  svg: 'image/svg+xml',
-  tar: 'application/x-tar',
-  tif: 'image/tiff',
-  tiff: 'image/tiff',
-  ttf: 'font/ttf',
-  txt: text,
-  wasm: 'application/wasm',
-  wav: 'audio/wav',
-  webm: 'video/webm',
-  webp: 'image/webp',
-  woff: 'font/woff',
-  woff2: 'font/woff2',
-  xhtml: 'application/xhtml+xml',
-  xml: 'application/xml',
-  zip: 'application/zip',
-}
+/**
+ * Extensions that decide the type regardless of the content. Others are ambiguous (`.ts` is video or TypeScript), would turn
+ * readable text into a download, or would make more files active content.
+ */
+const trusted = new Set(
+  `aac apng avif bmp css csv epub gif gz heic htm html jpeg jpg js json log m4a map mjs mkv mov mp3 mp4 oga ogg ogv opus otf
+   pdf png svg tar tif tiff ttf txt wasm wav webm webp woff woff2 xhtml xml zip`.split(/\s+/),
+)
+
+/** Served in place of the database's type. */
+const overrides = new Map([
+  ['flac', 'audio/flac'],
+  ['ico', 'image/x-icon'],
+  ['m4v', 'video/mp4'],
+  ['md', text],
+])
 
 /** How files begin, one byte a character. */
 const byBeginning: [RegExp, string][] = [
@@ -80,8 +45,22 @@ const byBeginning: [RegExp, string][] = [
 
 /** By the name alone; undefined if that does not tell. */
 export function typeByName(name: string): string | undefined {
-  const ending = /\.([a-z0-9]{1,5})$/i.exec(name)?.[1]?.toLowerCase() ?? ''
-  return Object.hasOwn(byEnding, ending) ? byEnding[ending] : undefined
+  const extension = extensionOf(name)
+  const type = trusted.has(extension) ? mime.getType(extension) : null
+  if (type === null) return overrides.get(extension)
+  return type.startsWith('text/') ? `${type}; charset=utf-8` : type
+}
+
+/** Replaces the type of unrecognised binary content with that of its extension, unless a browser could run or apply it. */
+export function refineType(sniffed: string, name: string): string {
+  const type = sniffed === 'application/octet-stream' ? mime.getType(extensionOf(name)) : null
+  return type === null || isActive(type) || /^(text|message|multipart)\/|script|json|flash|pdf/.test(type)
+    ? sniffed
+    : type
+}
+
+function extensionOf(name: string): string {
+  return /\.([a-z0-9]+)$/i.exec(name)?.[1]?.toLowerCase() ?? ''
 }
 
 /** Bytes in which all of these beginnings are. */

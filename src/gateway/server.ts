@@ -1,9 +1,11 @@
 // The gateway: content for browsers, curl and every IPFS program, read-only, on a port of its own. It gives what `src/gateway/answer.ts` finds
 // for a path, as fast as the reader takes it. Everything has a limit: connections, requests for each client, their headers, and time
 // until the first byte; nothing is read ahead of a slow reader, and the work ends when the reader leaves.
+
 import { createServer, type IncomingMessage, type Server, ServerResponse } from 'node:http'
 import type { Clock } from '../base/clock.ts'
 import { BaseError } from '../base/errors.ts'
+import { lazy } from '../base/lazy.ts'
 import { limits } from '../core/limits.ts'
 import { times } from '../core/times.ts'
 import { listen } from '../http/listen.ts'
@@ -12,7 +14,7 @@ import { shareConnections } from '../http/request-rate.ts'
 import { NodeError } from '../node/errors.ts'
 import { showsContent } from './access.ts'
 import { type AnswerDeps, type AnswerOptions, answer, type Remembered, sentenceFor } from './answer.ts'
-import { LinkPages, type LinkPagesDeps } from './links/serve.ts'
+import type { LinkPages, LinkPagesDeps } from './links/serve.ts'
 import { Refused, type Reply } from './reply.ts'
 import { UnderWay } from './under-way.ts'
 import { Ways } from './ways.ts'
@@ -59,7 +61,8 @@ export async function openGateway(deps: GatewayDeps, options: GatewayOptions): P
   server.maxConnections = limits.gatewayConnectionsMax
   shareConnections(server)
   const underWay = new UnderWay()
-  const all = { ...deps, pages: new LinkPages(deps), ways: new Ways() }
+  const pages = lazy(async () => new (await import('./links/serve.ts')).LinkPages(deps))
+  const all = { ...deps, pages, ways: new Ways() }
   server.on('request', (request, response) => {
     const end = admit(underWay, request, response)
     if (!end) return
@@ -81,6 +84,10 @@ function answerWith(common: Record<string, string>): typeof ServerResponse {
   }
 }
 
+function isLink(url: string): boolean {
+  return /^\/link(\/|\?|$)/.test(url)
+}
+
 function listening(server: Server): Parameters<typeof listen>[0] {
   const open = (where: { host: string; port: number }) =>
     new Promise<void>((resolve, reject) => {
@@ -91,7 +98,7 @@ function listening(server: Server): Parameters<typeof listen>[0] {
 
 /** Counts a request, and gives what to call at its end; undefined if it has been answered. */
 function admit(underWay: UnderWay, request: IncomingMessage, response: ServerResponse): (() => void) | undefined {
-  const isForm = request.method === 'POST' && LinkPages.has(request.url ?? '')
+  const isForm = request.method === 'POST' && isLink(request.url ?? '')
   // What else is sent to a gateway is of no use to it.
   if (!isForm) request.resume()
   if (request.method === 'OPTIONS') {
@@ -119,7 +126,7 @@ function answerTunnels(server: Server): void {
 }
 
 async function respond(
-  deps: GatewayDeps & Remembered & { pages: LinkPages },
+  deps: GatewayDeps & Remembered & { pages: () => Promise<LinkPages> },
   options: GatewayOptions,
   request: IncomingMessage,
   response: ServerResponse,
@@ -134,11 +141,11 @@ async function respond(
   const send = (reply: Reply) => give(response, reply, { isHead, signal: gone.signal, begun })
   try {
     const { method = '', url = '', headers, socket } = request
-    if (!LinkPages.has(url)) return await answer(deps, options, { request, signal: gone.signal, send })
+    if (!isLink(url)) return await answer(deps, options, { request, signal: gone.signal, send })
     const { signal } = gone
     const form = method === 'POST' ? await formIn(request) : undefined
     const asking = { method, url, headers, address: socket.remoteAddress ?? '', form, signal, send }
-    await deps.pages.answer({ ...asking, hasBegun: () => response.headersSent })
+    await (await deps.pages()).answer({ ...asking, hasBegun: () => response.headersSent })
   } catch (error) {
     if (response.headersSent || response.destroyed) response.destroy()
     else {

@@ -1,29 +1,25 @@
-// A folder as one ZIP archive, which every system opens without a program of its own. It is written as it is read, with nothing
-// compressed: what is large in a folder of people is compressed already. The checksum of a file comes after it; sizes are those
-// that the content has, not what a link claims. Format: https://pkware.cachefly.net/webdocs/casestudies/APPNOTE.TXT
+// Streams a directory as an uncompressed ZIP archive; large files, such as photos and videos, are usually compressed already.
+// Streaming readers such as Java's ZipInputStream accept a stored entry only if its checksum precedes it. Small files are therefore
+// read whole and stored, and larger ones are streamed as deflate at level 0, which marks its own end.
+import { PassThrough } from 'node:stream'
+import { finished } from 'node:stream/promises'
+import type ZipStream from 'zip-stream'
 import type { Abortable } from '../base/abort.ts'
 import { limits } from '../core/limits.ts'
 import type { BlockReader } from '../core/ports.ts'
 import { listDirectory } from '../files/list.ts'
 import { fileOf, readFile } from '../files/read.ts'
 import type { Resolved } from '../files/resolve.ts'
+import { ArchiveOutput, insideOf } from './archive.ts'
 import { Refused } from './reply.ts'
-import { insideOf } from './tar.ts'
 
-interface Member {
-  /** Ends with a slash if it is a folder. */
-  path: Buffer
-  offset: number
-  sizeBytes: number
-  crc: number
-}
+const storedBytesMax = 256 * 1024
+/** The format has 16 bits for the length of a path. */
+const pathBytesMax = 0xffff
+/** Memory that an entry occupies until the archive ends, not counting its path. */
+const entryBytes = 400
 
-/** Beyond this there is a record with more room. */
-const most32 = 0xffff_ffff
-const most16 = 0xffff
-const isFolder = ({ path }: Pick<Member, 'path'>) => path.at(-1) === 0x2f
-
-/** Room for what comes at the end of archives and waits for it: a few blocks can be more folders in each other than there is memory. */
+/** A memory budget for central directories. A few blocks can describe more nested directories than fit in memory. */
 export class Room {
   #bytes: number
 
@@ -31,7 +27,7 @@ export class Room {
     this.#bytes = bytes
   }
 
-  /** Throws Refused if there is not as much. */
+  /** Throws Refused if the budget is exhausted. */
   take(bytes: number): void {
     if (bytes > this.#bytes) throw new Refused(503, 'there is too much in this folder for an archive')
     this.#bytes -= bytes
@@ -42,190 +38,89 @@ export class Room {
   }
 }
 
-/** For all archives that this process makes. */
+/** Shared by all archives of this process. */
 const roomForAll = new Room(limits.zipListsBytes)
 
 export interface ZipOptions extends Abortable {
   name: string
-  /** The time that files get, since content has none. */
+  /** The modification time of every entry. */
   atMs: number
   room?: Room
 }
 
-/** Everything below a folder, in a folder called `name`. */
+interface ZipEntry {
+  /** Ends with a slash for a directory. */
+  name: string
+  date: Date
+}
+
+/** Archives the files and directories below `cid` under `name`. Symbolic links are omitted: they are not portable in ZIP. */
 export async function* zipOf(
   reader: BlockReader,
   { cid }: Pick<Resolved, 'cid'>,
-  options: ZipOptions,
+  { name: top, atMs, signal, room = roomForAll }: ZipOptions,
 ): AsyncGenerator<Uint8Array> {
-  const directory = new Directory(options.room ?? roomForAll)
+  const { default: Zip } = await import('zip-stream')
+  const zip = new Zip({ zlib: { level: 0, chunkSize: storedBytesMax } })
+  const output = new ArchiveOutput()
+  const ended = finished(zip.on('data', (chunk: Uint8Array) => output.write(chunk)))
+  // An abandoned archive never ends.
+  ended.catch(() => {})
+  let takenBytes = 0
   try {
-    yield* membersOf(reader, cid, options, directory)
+    for await (const { name, type, cid: child } of listDirectory(reader, cid, { recursive: true, signal })) {
+      if (type !== 'file' && type !== 'directory') continue
+      const entry = { name: pathOf(top, name, type), date: new Date(atMs) }
+      const costBytes = entryBytes + 2 * Buffer.byteLength(entry.name)
+      room.take(costBytes)
+      takenBytes += costBytes
+      const sizeBytes = type === 'file' ? fileOf(await reader.get(child, { signal })).sizeBytes : 0
+      const content = type === 'file' ? readFile(reader, child, { signal }) : []
+      if (sizeBytes > storedBytesMax) yield* streamEntry(zip, entry, content, output)
+      else await addEntry(zip, entry, Buffer.concat(await Array.fromAsync(content)))
+      yield* output.takeAll()
+    }
+    zip.finalize()
+    await ended
+    yield* output.takeAll()
   } finally {
-    directory.letGo()
+    room.giveBack(takenBytes)
+    zip.destroy()
   }
 }
 
-/** The list at the end of an archive. */
-class Directory {
-  readonly #room: Room
-  readonly #pieces: Buffer[] = []
-  readonly #latest: Buffer[] = []
-  count = 0
-  sizeBytes = 0
-
-  constructor(room: Room) {
-    this.#room = room
-  }
-
-  add(header: Buffer): void {
-    this.#room.take(header.byteLength)
-    this.count++
-    this.sizeBytes += header.byteLength
-    // Each by itself would take some times as much.
-    if (this.#latest.push(header) >= 1_000) this.#pieces.push(Buffer.concat(this.#latest.splice(0)))
-  }
-
-  get pieces(): Buffer[] {
-    return [...this.#pieces, ...this.#latest]
-  }
-
-  letGo(): void {
-    this.#room.giveBack(this.sizeBytes)
-  }
+/** Backslashes and a leading drive name are replaced, because ZIP readers would treat them as path syntax. */
+function pathOf(top: string, name: string, type: 'file' | 'directory'): string {
+  const root = insideOf(top.replaceAll('/', '_').replace(/^(\w+):/, '$1_')).join('/') || 'files'
+  const path = [root, ...insideOf(name)].join('/').replaceAll('\\', '_') + (type === 'directory' ? '/' : '')
+  if (Buffer.byteLength(path) > pathBytesMax) throw new Refused(422, 'a path in this folder is too long for ZIP')
+  return path
 }
 
-async function* membersOf(
-  reader: BlockReader,
-  cid: Resolved['cid'],
-  { name, atMs, signal }: ZipOptions,
-  directory: Directory,
+function addEntry(zip: ZipStream, entry: ZipEntry, source: Buffer | PassThrough): Promise<void> {
+  const data = { ...entry, mode: entry.name.endsWith('/') ? 0o755 : 0o644, store: Buffer.isBuffer(source) }
+  return new Promise((resolve, reject) => {
+    zip.entry(source, data, (error) => (error ? reject(error) : resolve()))
+  })
+}
+
+async function* streamEntry(
+  zip: ZipStream,
+  entry: ZipEntry,
+  content: AsyncIterable<Uint8Array> | Uint8Array[],
+  output: ArchiveOutput,
 ): AsyncGenerator<Uint8Array> {
-  // Every peer loads this file, and hardly one of them the whole of zlib.
-  const { crc32 } = await import('node:zlib')
-  const time = dosTime(atMs)
-  let offset = 0
-  const sent = (bytes: Uint8Array) => {
-    offset += bytes.byteLength
-    return bytes
-  }
-  const top = insideOf(name.replaceAll('/', '_')).join('/') || 'files'
-  for await (const entry of listDirectory(reader, cid, { recursive: true, signal })) {
-    const path = [top, ...insideOf(entry.name)].join('/')
-    const begun = { offset, sizeBytes: 0, crc: 0 }
-    if (entry.type === 'directory') {
-      const folder = { ...begun, path: Buffer.from(`${path}/`) }
-      yield sent(localHeader(folder, time))
-      directory.add(centralHeader(folder, time))
-      continue
+  const source = new PassThrough()
+  const added = addEntry(zip, entry, source)
+  added.catch(() => source.destroy())
+  try {
+    for await (const chunk of content) {
+      await new Promise((resolve) => source.write(chunk, resolve))
+      yield* output.takeAll()
     }
-    // Links of a file system and data that is no file have no place in an archive for everybody.
-    if (entry.type !== 'file') continue
-    const { sizeBytes } = fileOf(await reader.get(entry.cid, { signal }))
-    const member: Member = { ...begun, path: Buffer.from(path), sizeBytes }
-    yield sent(localHeader(member, time))
-    for await (const bytes of readFile(reader, entry.cid, { signal })) {
-      member.crc = crc32(bytes, member.crc)
-      yield sent(bytes)
-    }
-    yield sent(descriptorOf(member))
-    directory.add(centralHeader(member, time))
+  } finally {
+    // Also after a failure, to release the deflate stream. The output of a truncated entry is never sent.
+    source.end()
+    await added
   }
-  yield* directory.pieces
-  yield endOf({ count: directory.count, offset, sizeBytes: directory.sizeBytes })
-}
-
-/** Names are UTF-8; the checksum of a file comes after its content. */
-const flagsOf = (member: Member) => 0x0800 | (isFolder(member) ? 0 : 0x0008)
-
-function localHeader(member: Member, time: Buffer): Buffer {
-  const { path, sizeBytes } = member
-  const isLarge = sizeBytes >= most32
-  const extra = isLarge ? wide(sizeBytes, sizeBytes) : Buffer.alloc(0)
-  const header = Buffer.alloc(30)
-  header.writeUInt32LE(0x0403_4b50, 0)
-  header.writeUInt16LE(isLarge ? 45 : 20, 4)
-  header.writeUInt16LE(flagsOf(member), 6)
-  time.copy(header, 10)
-  header.writeUInt32LE(Math.min(sizeBytes, most32), 18)
-  header.writeUInt32LE(Math.min(sizeBytes, most32), 22)
-  header.writeUInt16LE(path.byteLength, 26)
-  header.writeUInt16LE(extra.byteLength, 28)
-  return Buffer.concat([header, path, extra])
-}
-
-function descriptorOf({ sizeBytes, crc }: Member): Buffer {
-  const isLarge = sizeBytes >= most32
-  const descriptor = Buffer.alloc(isLarge ? 24 : 16)
-  descriptor.writeUInt32LE(0x0807_4b50, 0)
-  descriptor.writeUInt32LE(crc, 4)
-  for (const at of [0, 1])
-    if (isLarge) descriptor.writeBigUInt64LE(BigInt(sizeBytes), 8 + 8 * at)
-    else descriptor.writeUInt32LE(sizeBytes, 8 + 4 * at)
-  return descriptor
-}
-
-function centralHeader(member: Member, time: Buffer): Buffer {
-  const { path, offset, sizeBytes, crc } = member
-  const [isLarge, isFar] = [sizeBytes >= most32, offset >= most32]
-  const extra =
-    isLarge || isFar ? wide(...(isLarge ? [sizeBytes, sizeBytes] : []), ...(isFar ? [offset] : [])) : Buffer.alloc(0)
-  const header = Buffer.alloc(46)
-  header.writeUInt32LE(0x0201_4b50, 0)
-  // Made on a system with Unix permissions.
-  header.writeUInt16LE(0x0300 | 45, 4)
-  header.writeUInt16LE(isLarge || isFar ? 45 : 20, 6)
-  header.writeUInt16LE(flagsOf(member), 8)
-  time.copy(header, 12)
-  header.writeUInt32LE(crc, 16)
-  header.writeUInt32LE(Math.min(sizeBytes, most32), 20)
-  header.writeUInt32LE(Math.min(sizeBytes, most32), 24)
-  header.writeUInt16LE(path.byteLength, 28)
-  header.writeUInt16LE(extra.byteLength, 30)
-  header.writeUInt32LE(((isFolder(member) ? 0o40755 : 0o100644) << 16) >>> 0, 38)
-  header.writeUInt32LE(Math.min(offset, most32), 42)
-  return Buffer.concat([header, path, extra])
-}
-
-function endOf({ count, offset, sizeBytes }: { count: number; offset: number; sizeBytes: number }): Buffer {
-  const end = Buffer.alloc(22)
-  end.writeUInt32LE(0x0605_4b50, 0)
-  end.writeUInt16LE(Math.min(count, most16), 8)
-  end.writeUInt16LE(Math.min(count, most16), 10)
-  end.writeUInt32LE(Math.min(sizeBytes, most32), 12)
-  end.writeUInt32LE(Math.min(offset, most32), 16)
-  if (count < most16 && offset < most32 && sizeBytes < most32) return end
-  const more = Buffer.alloc(56 + 20)
-  more.writeUInt32LE(0x0606_4b50, 0)
-  more.writeBigUInt64LE(44n, 4)
-  more.writeUInt16LE(0x0300 | 45, 12)
-  more.writeUInt16LE(45, 14)
-  for (const [at, value] of [count, count, sizeBytes, offset].entries())
-    more.writeBigUInt64LE(BigInt(value), 24 + 8 * at)
-  // Where that record is.
-  more.writeUInt32LE(0x0706_4b50, 56)
-  more.writeBigUInt64LE(BigInt(offset + sizeBytes), 64)
-  more.writeUInt32LE(1, 72)
-  return Buffer.concat([more, end])
-}
-
-/** The field for numbers that are too large for a header. */
-function wide(...values: number[]): Buffer {
-  const field = Buffer.alloc(4 + 8 * values.length)
-  field.writeUInt16LE(1, 0)
-  field.writeUInt16LE(8 * values.length, 2)
-  for (const [at, value] of values.entries()) field.writeBigUInt64LE(BigInt(value), 4 + 8 * at)
-  return field
-}
-
-/** Time and date as DOS had them, without a time zone: here UTC. */
-function dosTime(atMs: number): Buffer {
-  const at = new Date(atMs)
-  const time = (at.getUTCHours() << 11) | (at.getUTCMinutes() << 5) | (at.getUTCSeconds() >> 1)
-  const year = Math.min(Math.max(at.getUTCFullYear() - 1980, 0), 127)
-  const date = (year << 9) | ((at.getUTCMonth() + 1) << 5) | at.getUTCDate()
-  const field = Buffer.alloc(4)
-  field.writeUInt16LE(time, 0)
-  field.writeUInt16LE(date, 2)
-  return field
 }

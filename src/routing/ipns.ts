@@ -81,7 +81,7 @@ export class Ipns implements Worker {
       // Both may be missing: then this is the first record of the name.
       const [last] = [this.#own?.sequence ?? -1n, known?.sequence ?? -1n].toSorted(descending)
       const own = { value, sequence: last! + 1n, lifetimeMs }
-      const record = this.#sign(own)
+      const record = await this.#sign(own)
       await this.#deps.table.write([{ put: this.#deps.signer.self, value: encode(own) }])
       this.#own = own
       this.#published = undefined
@@ -106,7 +106,7 @@ export class Ipns implements Worker {
    */
   async republish(name: PeerId, bytes: Uint8Array, { signal }: Abortable = {}): Promise<void> {
     const { dht, signer, clock } = this.#deps
-    const given = verifyIpnsRecord(bytes, name, { signer, nowMs: clock.nowMs() })
+    const given = await verifyIpnsRecord(bytes, name, { signer, nowMs: clock.nowMs() })
     const known = await this.#newest(name, { signal }).catch(() => undefined)
     signal?.throwIfAborted()
     const newest = known && compareIpnsRecords(known, given) < 0 ? known : given
@@ -134,7 +134,7 @@ export class Ipns implements Worker {
     if (dht.size() === 0) return later(times.serversPollMs)
     await this.#turns.run(async () => {
       const own = this.#own
-      if (own && this.#waitMs() === 0) await this.#put(this.#sign(own), own, { signal })
+      if (own && this.#waitMs() === 0) await this.#put(await this.#sign(own), own, { signal })
     })
     return { next: 'now' }
   }
@@ -147,7 +147,7 @@ export class Ipns implements Worker {
     return Math.max(0, this.#published.dueMs - nowMs)
   }
 
-  #sign({ value, sequence, lifetimeMs }: Own): IpnsRecord {
+  #sign({ value, sequence, lifetimeMs }: Own): Promise<IpnsRecord> {
     const { signer, clock } = this.#deps
     const ttlMs = Math.min(times.ipnsTtlMs, lifetimeMs)
     return makeIpnsRecord({ value, sequence, validUntilMs: clock.nowMs() + lifetimeMs, ttlMs }, signer)
@@ -167,17 +167,20 @@ export class Ipns implements Worker {
     const values = await dht.getValues(ipnsKeyOf(peer), options)
     const seen = this.#seen.get(peer)
     if (seen) values.push(seen.bytes)
-    if (this.#own && peer === signer.self) values.push(this.#sign(this.#own).bytes)
+    if (this.#own && peer === signer.self) values.push((await this.#sign(this.#own)).bytes)
     const good: IpnsRecord[] = []
     let expired: unknown
     for (const bytes of values) {
       try {
-        good.push(verifyIpnsRecord(bytes, peer, { signer, nowMs: clock.nowMs() }))
+        good.push(await verifyIpnsRecord(bytes, peer, { signer, nowMs: clock.nowMs() }))
       } catch (error) {
         if (codeOf(error) === 'IPNS_EXPIRED') expired = error
         else log.debug(`a server has a bad record of ${peer}: ${sentenceOf(error)}`)
       }
     }
+    // Another lookup may have found a newer record during verification.
+    const latest = this.#seen.get(peer)
+    if (latest && latest !== seen) good.push(latest)
     const [newest] = good.sort(compareIpnsRecords)
     if (newest) this.#seen.set(peer, newest)
     else if (expired) throw expired

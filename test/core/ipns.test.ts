@@ -1,9 +1,11 @@
 // IPNS records and names, against records that other programs signed: boxo (the Go implementation), as they stand
 // in the tests of programs that read them, and against the `ipns` package both ways. The six test records of the
 // specification are built here after its description, by breaking records that are good.
+
 import assert from 'node:assert/strict'
 import { generateKeyPairSync, sign } from 'node:crypto'
 import { test } from 'node:test'
+import { encode } from '@ipld/dag-cbor'
 import { generateKeyPair, privateKeyFromProtobuf } from '@libp2p/crypto/keys'
 import fc from 'fast-check'
 import { createIPNSRecord, marshalIPNSRecord, multihashToIPNSRoutingKey, unmarshalIPNSRecord } from 'ipns'
@@ -85,50 +87,50 @@ const foreign = [
 ]
 
 for (const { by, name, value, sequence, until, record } of foreign) {
-  test(`a record of another program is read: ${by}`, () => {
+  test(`a record of another program is read: ${by}`, async () => {
     const bytes = new Uint8Array(Buffer.from(record, 'base64'))
     const peer = parseIpnsName(name)
     const justBefore = Date.parse(until) - 1
-    const read = verify(bytes, peer, justBefore)
+    const read = await verify(bytes, peer, justBefore)
     assert.deepEqual([read.value, read.sequence, validUntil(read)], [value, sequence, until])
-    assert.throws(() => verify(bytes, peer, Date.parse(until) + 1), { code: 'IPNS_EXPIRED' })
-    assert.throws(() => verify(bytes, signer.self, justBefore), { code: 'IPNS_INVALID' })
+    await assert.rejects(async () => verify(bytes, peer, Date.parse(until) + 1), { code: 'IPNS_EXPIRED' })
+    await assert.rejects(async () => verify(bytes, signer.self, justBefore), { code: 'IPNS_INVALID' })
     // Any changed byte of what is signed is noticed.
     const data = [...fields(bytes)].find(({ number }) => number === 9)!.bytes.slice()
     data[data.byteLength - 20]! ^= 1
-    assert.throws(() => verify(changed(bytes, { 9: data }), peer, justBefore), { code: 'IPNS_INVALID' })
+    await assert.rejects(async () => verify(changed(bytes, { 9: data }), peer, justBefore), { code: 'IPNS_INVALID' })
   })
 }
 
-test('the cases of the specification: which parts a record may lack, and which must agree', () => {
-  const { bytes } = make()
-  const other = make({ value: '/ipfs/bafkqaglumvzxi2lom4qgeyleebuxa3ttebzgky3pojshgcq' }).bytes
+test('the cases of the specification: which parts a record may lack, and which must agree', async () => {
+  const { bytes } = await make()
+  const other = (await make({ value: '/ipfs/bafkqaglumvzxi2lom4qgeyleebuxa3ttebzgky3pojshgcq' })).bytes
   const otherValue = [...fields(other)].find(({ number }) => number === 1)!.bytes
-  const bad = (record: Uint8Array) => assert.throws(() => verify(record), { code: 'IPNS_INVALID' })
-  bad(changed(bytes, { 8: undefined, 9: undefined }))
-  assert.equal(verify(bytes).value, `/ipfs/${cid}`)
-  bad(changed(bytes, { 1: otherValue }))
-  bad(changed(bytes, { 8: Buffer.from('invalid stuff') }))
-  assert.equal(verify(changed(bytes, { 2: Buffer.from('invalid stuff') })).value, `/ipfs/${cid}`)
+  const bad = (record: Uint8Array) => assert.rejects(async () => verify(record), { code: 'IPNS_INVALID' })
+  await bad(changed(bytes, { 8: undefined, 9: undefined }))
+  assert.equal((await verify(bytes)).value, `/ipfs/${cid}`)
+  await bad(changed(bytes, { 1: otherValue }))
+  await bad(changed(bytes, { 8: Buffer.from('invalid stuff') }))
+  assert.equal((await verify(changed(bytes, { 2: Buffer.from('invalid stuff') }))).value, `/ipfs/${cid}`)
   const v2 = { 1: undefined, 2: undefined, 3: undefined, 4: undefined, 5: undefined, 6: undefined }
-  assert.equal(verify(changed(bytes, v2)).value, `/ipfs/${cid}`)
-  for (const field of [4, 5, 6]) bad(changed(bytes, { [field]: undefined }))
+  assert.equal((await verify(changed(bytes, v2))).value, `/ipfs/${cid}`)
+  for (const field of [4, 5, 6]) await bad(changed(bytes, { [field]: undefined }))
 })
 
-test('forged, oversized and random bytes are refused, and nothing else is thrown', () => {
+test('forged, oversized and random bytes are refused, and nothing else is thrown', async () => {
   const stranger = new Ed25519Signer(newIdentity())
-  assert.throws(() => verify(make({}, stranger).bytes), { code: 'IPNS_INVALID' })
-  const padded = Buffer.concat([make().bytes, ...bytesField(15, new Uint8Array(limits.ipnsRecordBytesMax))])
-  assert.throws(() => verify(padded), { code: 'IPNS_INVALID', message: /too large/ })
-  assert.throws(() => make({ value: `/ipfs/${cid}/${'a'.repeat(6_000)}` }), { code: 'IPNS_INVALID' })
-  const { bytes } = make()
+  await assert.rejects(async () => verify((await make({}, stranger)).bytes), { code: 'IPNS_INVALID' })
+  const padded = Buffer.concat([(await make()).bytes, ...bytesField(15, new Uint8Array(limits.ipnsRecordBytesMax))])
+  await assert.rejects(async () => verify(padded), { code: 'IPNS_INVALID', message: /too large/ })
+  await assert.rejects(async () => make({ value: `/ipfs/${cid}/${'a'.repeat(6_000)}` }), { code: 'IPNS_INVALID' })
+  const { bytes } = await make()
   const mangled = fc.record({ at: fc.nat(bytes.byteLength - 1), byte: fc.nat(255), cut: fc.nat(bytes.byteLength) })
-  fc.assert(
-    fc.property(mangled, ({ at, byte, cut }) => {
+  await fc.assert(
+    fc.asyncProperty(mangled, async ({ at, byte, cut }) => {
       const copy = bytes.slice(0, bytes.byteLength - (cut % 3 === 0 ? cut : 0))
       if (at < copy.byteLength) copy[at] = byte
       try {
-        assert.equal(verify(copy).value, `/ipfs/${cid}`)
+        assert.equal((await verify(copy)).value, `/ipfs/${cid}`)
       } catch (error) {
         assert.equal((error as { code?: string }).code, 'IPNS_INVALID', String(error))
       }
@@ -143,27 +145,27 @@ test('the ipns package takes our records, and we take its', async () => {
   assert.deepEqual(new Uint8Array(ipnsKeyOf(signer.self)), routingKey)
   assert.equal(ipnsPeerOf(routingKey), signer.self)
   for (const sequence of [0n, 1n, 255n, 2n ** 30n, 2n ** 53n, 2n ** 54n + 1n, 2n ** 64n - 1n]) {
-    const ours = make({ sequence })
+    const ours = await make({ sequence })
     await ipnsValidator(routingKey, ours.bytes)
     const read = unmarshalIPNSRecord(ours.bytes)
     assert.deepEqual([read.value, read.sequence, read.ttl], [ours.value, sequence, 60_000_000_000n])
-    assert.deepEqual(verify(ours.bytes), ours)
+    assert.deepEqual(await verify(ours.bytes), ours)
     for (const v1Compatible of [true, false]) {
       const options = { ttlNs: 3n * 10n ** 18n, v1Compatible } as object
       const theirs = await createIPNSRecord(theirKey, `/ipfs/${cid}`, sequence, 200 * 365 * 24 * hourMs, options)
-      const verified = verify(marshalIPNSRecord(theirs))
+      const verified = await verify(marshalIPNSRecord(theirs))
       assert.deepEqual([verified.value, verified.sequence], [`/ipfs/${cid}`, sequence])
     }
   }
   const stranger = await createIPNSRecord(await generateKeyPair('Ed25519'), `/ipfs/${cid}`, 1, 200 * 365 * 24 * hourMs)
-  assert.throws(() => verify(marshalIPNSRecord(stranger)), { code: 'IPNS_INVALID' })
+  await assert.rejects(async () => verify(marshalIPNSRecord(stranger)), { code: 'IPNS_INVALID' })
 })
 
-test('of two records the higher sequence is newer, then the longer life; the ipns package says the same', () => {
+test('of two records the higher sequence is newer, then the longer life; the ipns package says the same', async () => {
   const part = fc.record({ sequence: fc.bigInt(0n, 3n), validUntilMs: fc.constantFrom(farMs, farMs + 1, farMs + 2) })
-  fc.assert(
-    fc.property(part, part, (a, b) => {
-      const [first, second] = [make(a), make(b)]
+  await fc.assert(
+    fc.asyncProperty(part, part, async (a, b) => {
+      const [first, second] = [await make(a), await make(b)]
       const order = compareIpnsRecords(first, second)
       assert.equal(order, -compareIpnsRecords(second, first) + 0)
       const chosen = ipnsSelector(ipnsKeyOf(signer.self), [first.bytes, second.bytes])
@@ -191,8 +193,8 @@ test('a name is read in all its forms, and written in one', () => {
   assert.equal(ipnsPeerOf(Buffer.from('/pk/x')), undefined)
 })
 
-test('a record of an RSA key is good if it brings the key that its name is the hash of', () => {
-  const signedBy = (bits: number) => {
+test('a record of an RSA key is good if it brings the key that its name is the hash of', async () => {
+  const signedBy = async (bits: number) => {
     const { privateKey, publicKey } = generateKeyPairSync('rsa', { modulusLength: bits })
     const key = Buffer.concat([
       ...varintField(1, 0),
@@ -201,15 +203,24 @@ test('a record of an RSA key is good if it brings the key that its name is the h
     const self = base58btc.baseEncode(Buffer.concat([Uint8Array.of(0x12, 0x20), sha256(key)])) as PeerId
     const by = { self, verify: () => false, sign: (text: Uint8Array) => sign('sha256', text, privateKey) }
     const claim = { value: `/ipfs/${cid}`, sequence: 1n, validUntilMs: nowMs + 1_000, ttlMs: 0 }
-    const { bytes } = makeIpnsRecord(claim, by)
+    const { bytes } = await makeIpnsRecord(claim, by)
     return { self, key, bytes }
   }
-  const [one, other, short] = [signedBy(2_048), signedBy(2_048), signedBy(1_024)]
-  const read = (name: PeerId, bytes: Uint8Array, key: Uint8Array) =>
-    verifyIpnsRecord(Buffer.concat([bytes, ...bytesField(7, key)]), name, { signer, nowMs }).value
-  assert.equal(read(one.self, one.bytes, one.key), `/ipfs/${cid}`)
-  assert.throws(() => read(one.self, other.bytes, one.key), { code: 'IPNS_INVALID' })
-  assert.throws(() => read(one.self, other.bytes, other.key), { code: 'IPNS_INVALID' })
-  assert.throws(() => read(short.self, short.bytes, short.key), { code: 'IPNS_INVALID' })
-  assert.throws(() => verifyIpnsRecord(one.bytes, one.self, { signer, nowMs }), { code: 'IPNS_INVALID' })
+  const [one, other, short] = [await signedBy(2_048), await signedBy(2_048), await signedBy(1_024)]
+  const read = async (name: PeerId, bytes: Uint8Array, key: Uint8Array) =>
+    (await verifyIpnsRecord(Buffer.concat([bytes, ...bytesField(7, key)]), name, { signer, nowMs })).value
+  assert.equal(await read(one.self, one.bytes, one.key), `/ipfs/${cid}`)
+  await assert.rejects(async () => read(one.self, other.bytes, one.key), { code: 'IPNS_INVALID' })
+  await assert.rejects(async () => read(one.self, other.bytes, other.key), { code: 'IPNS_INVALID' })
+  await assert.rejects(async () => read(short.self, short.bytes, short.key), { code: 'IPNS_INVALID' })
+  await assert.rejects(async () => verifyIpnsRecord(one.bytes, one.self, { signer, nowMs }), { code: 'IPNS_INVALID' })
+})
+
+test('a path that ends in white space still names the same file', async () => {
+  assert.equal((await verify((await make({ value: `/ipfs/${cid}/a ` })).bytes)).value, `/ipfs/${cid}/a /`)
+  const [Value, Validity] = [`/ipfs/${cid}/a `, '2300-01-01T00:00:00.001000000Z'].map((text) => Buffer.from(text))
+  const data = encode({ Value, Validity, ValidityType: 0, Sequence: 1, TTL: 0 })
+  const signature = signer.sign(Buffer.concat([Buffer.from('ipns-signature:'), data]))
+  const foreign = Buffer.concat([...bytesField(8, signature), ...bytesField(9, data)])
+  assert.equal((await verify(foreign)).value, `/ipfs/${cid}/a `)
 })

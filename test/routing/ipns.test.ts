@@ -106,7 +106,7 @@ test('old, forged and broken records of servers lose against one good one', asyn
   const key = ipnsKeyOf(signer.self)
   const stranger = new Ed25519Signer(newIdentity())
   const claim = { value: one, sequence: 99n, validUntilMs: clock.nowMs() + hourMs, ttlMs: 1 }
-  const forged = makeIpnsRecord(claim, stranger).bytes
+  const forged = (await makeIpnsRecord(claim, stranger)).bytes
   const bad = [old.record.bytes, forged, new Uint8Array(3), new Uint8Array(limits.ipnsRecordBytesMax + 1)]
   const [last, ...others] = dht.servers.keys()
   const tell = (server: string, value: Uint8Array) =>
@@ -137,13 +137,13 @@ test('a record that somebody else has signed is passed on as it is, unless a new
   const { clock, signer, publisher, open, reader } = setUp()
   const hub = open(new Ed25519Signer(newIdentity()), new MemoryTable())
   const claim = { value: one, validUntilMs: clock.nowMs() + hourMs, ttlMs: 1_000 }
-  const [older, newer] = [3n, 4n].map((sequence) => makeIpnsRecord({ ...claim, sequence }, signer))
+  const [older, newer] = await Promise.all([3n, 4n].map((sequence) => makeIpnsRecord({ ...claim, sequence }, signer)))
   await hub.republish(signer.self, newer!.bytes)
   assert.deepEqual((await reader().resolve(signer.self)).bytes, newer!.bytes)
   await hub.republish(signer.self, older!.bytes)
   assert.equal((await reader().resolve(signer.self)).sequence, 4n)
   assert.equal((await publisher.publish(two)).record.sequence, 5n, 'its publisher goes on from there')
-  const forged = makeIpnsRecord({ ...claim, sequence: 9n }, new Ed25519Signer(newIdentity()))
+  const forged = await makeIpnsRecord({ ...claim, sequence: 9n }, new Ed25519Signer(newIdentity()))
   await assert.rejects(hub.republish(signer.self, forged.bytes), { code: 'IPNS_INVALID' })
   await clock.advance(hourMs)
   await assert.rejects(hub.republish(signer.self, older!.bytes), { code: 'IPNS_EXPIRED' })

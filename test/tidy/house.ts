@@ -20,7 +20,7 @@ interface Room {
   vendors: string[]
 }
 
-const words = ['multiformats', 'multiformats/*']
+const words = ['multiformats', 'multiformats/*', 'uint8arrays/*']
 const disk = ['node:fs', 'node:fs/promises', 'node:path']
 const component = (vendors: string[], imports: string[] = ['base', 'core']): Room => ({
   floor: 3,
@@ -31,7 +31,7 @@ const component = (vendors: string[], imports: string[] = ['base', 'core']): Roo
 /** The folders of src. One that does not exist yet has its place already. */
 const house: Record<string, Room> = {
   base: { floor: 0, imports: [], vendors: ['node:crypto', 'node:fs', 'node:timers'] },
-  core: { floor: 1, imports: ['base'], vendors: [...words, '@ipld/dag-cbor', 'node:crypto'] },
+  core: { floor: 1, imports: ['base'], vendors: [...words, '@ipld/dag-cbor', 'ipns', 'node:crypto'] },
   api: { floor: 2, imports: ['base', 'core'], vendors: [] },
   placement: { floor: 2, imports: ['base', 'core'], vendors: words },
   // `chattr` makes a file that is written in place.
@@ -81,7 +81,16 @@ const house: Record<string, Room> = {
   gateway: {
     floor: 7,
     imports: ['base', 'core', 'files', 'http', 'node'],
-    vendors: [...words, 'node:crypto', 'node:http', 'node:zlib'],
+    vendors: [
+      ...words,
+      'node:crypto',
+      'node:http',
+      'node:stream',
+      'node:stream/promises',
+      'mime',
+      'modern-tar',
+      'zip-stream',
+    ],
   },
   bench: { floor: 7, imports: 'below', vendors: [...words, 'node:*', 'libp2p', '@libp2p/*'] },
   // Runs in a browser, and knows the peer only by its API.

@@ -60,11 +60,6 @@ export class LinkPages {
     this.#door = new Door(deps)
   }
 
-  /** Whether this URL is one of links. */
-  static has(url: string): boolean {
-    return /^\/link(\/|\?|$)/.test(url)
-  }
-
   async answer(request: LinkRequest): Promise<void> {
     const { url, headers, signal, send } = request
     const [, secret = '', below, search = ''] = /^\/link\/([^/?]*)(\/[^?]*)?(?:\?(.*))?$/s.exec(url) ?? []

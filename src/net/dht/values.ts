@@ -121,16 +121,16 @@ export function ipnsValidator(
     const publisher = ipnsPeerOf(key)
     if (!publisher) throw new NetError('VALUE_REFUSED', 'the key of the value does not name an Ed25519 key')
     const verify = (bytes: Uint8Array) => verifyIpnsRecord(bytes, publisher, { signer, nowMs: clock.nowMs() })
-    const record = verify(value)
+    const record = await verify(value)
     const kept = await storedValue(datastore, prefix, key)
-    if (kept && isNewer(() => verify(kept), record))
+    if (kept && (await isNewer(verify(kept), record)))
       throw new NetError('VALUE_REFUSED', 'this peer keeps a newer record')
   }
 }
 
-function isNewer(verified: () => IpnsRecord, other: IpnsRecord): boolean {
+async function isNewer(verified: Promise<IpnsRecord>, other: IpnsRecord): Promise<boolean> {
   try {
-    return compareIpnsRecords(verified(), other) < 0
+    return compareIpnsRecords(await verified, other) < 0
   } catch (error) {
     // An expired record may be replaced.
     if (codeOf(error)?.startsWith('IPNS_')) return false

@@ -1,0 +1,52 @@
+// Shared by the TAR and ZIP writers: safe entry paths, and the buffer between an archive library and the response.
+import { Refused } from './reply.ts'
+
+const batchBytes = 64 * 1024
+
+/**
+ * Collects a library's output and joins small writes. The writers drain it before they supply more input, so a slow client
+ * holds back reading however much the library itself would queue.
+ */
+export class ArchiveOutput {
+  readonly #ready: Uint8Array[] = []
+  readonly #batch: Uint8Array[] = []
+  #batchedBytes = 0
+
+  write(chunk: Uint8Array): void {
+    if (chunk.byteLength >= batchBytes) {
+      this.#closeBatch()
+      this.#ready.push(chunk)
+      return
+    }
+    this.#batch.push(chunk)
+    this.#batchedBytes += chunk.byteLength
+    if (this.#batchedBytes >= batchBytes) this.#closeBatch()
+  }
+
+  /** Removes and returns the complete batches. */
+  takeBatches(): Uint8Array[] {
+    return this.#ready.splice(0)
+  }
+
+  /** Removes and returns everything written so far. */
+  takeAll(): Uint8Array[] {
+    this.#closeBatch()
+    return this.takeBatches()
+  }
+
+  #closeBatch(): void {
+    if (this.#batchedBytes > 0) this.#ready.push(Buffer.concat(this.#batch.splice(0)))
+    this.#batchedBytes = 0
+  }
+}
+
+/** The segments of a path, with `.` and `..` resolved. Throws Refused if the path leaves its root. */
+export function insideOf(path: string): string[] {
+  const inside: string[] = []
+  for (const name of path.split('/')) {
+    if (name === '..' && inside.pop() === undefined)
+      throw new Refused(422, `the folder has an entry '${path.slice(0, 80)}', which would be outside of it`)
+    if (name !== '' && name !== '.' && name !== '..') inside.push(name)
+  }
+  return inside
+}
