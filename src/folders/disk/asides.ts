@@ -16,7 +16,7 @@ import { machineOf } from '../map/entries.ts'
 import { nameBeside } from '../map/shown.ts'
 import type { DiskOptions, FolderState, Wanted } from '../types.ts'
 import type { AsidePlaces } from './aside-places.ts'
-import { hasSameBytes, itemOf } from './decide.ts'
+import { hasSameBytes, isUntouched, itemOf } from './decide.ts'
 import { type Aside, type Change, folderOf, type Memory, nameOf } from './known.ts'
 import { pathIn } from './looking.ts'
 import { contentOf } from './reading.ts'
@@ -50,7 +50,6 @@ export class Asides {
   readonly #claimed = new Set<string>()
   #bytes = 0
   #tidiedAtMs = Number.NEGATIVE_INFINITY
-  #isRecovered = false
 
   constructor(deps: AsidesDeps, { mode }: Pick<DiskOptions, 'mode'>) {
     this.#deps = deps
@@ -67,19 +66,24 @@ export class Asides {
     return this.#bytes
   }
 
-  /** After a crash: what was moved away and not noted yet has not been deleted by anybody. Once, before anybody looks for changes. */
+  /** After a crash: what was moved away and not noted yet has not been deleted by anybody. Before the first scan. */
   async recover(): Promise<void> {
-    if (this.#isRecovered) return
     const { files, memory, root, places } = this.#deps
     for (const aside of memory.asides()) {
+      const { path, tag, cid, seen, mtimeMs = 0 } = aside
       const isThere = (await places.find(aside)) !== undefined
-      const changes: Change[] = isThere ? [] : [{ dropped: aside.file }]
-      const isMoved = isThere && memory.get(aside.path)?.tag === aside.tag
-      if (isMoved && !(await files.look(root.at(aside.path)).catch(() => undefined)))
-        changes.push({ forget: aside.path })
+      const known = memory.get(path)
+      if (isThere && known?.tag !== tag) continue
+      const now = await files.look(root.at(path)).catch(() => undefined)
+      const changes: Change[] = !isThere ? [{ dropped: aside.file }] : now ? [] : [{ forget: path }]
+      // The other way round: it was noted, and the disk has lost the move. Nobody has brought the old file back.
+      if (cid && known?.tag !== tag && now?.kind === 'file' && isUntouched(seen, now)) {
+        const item = { type: 'file', cid, sizeBytes: now.sizeBytes, dagBytes: 0, mode: now.mode, mtimeMs } as const
+        const wanted = memory.wanted(path) ?? { path, item: known?.item, tag: known?.tag }
+        changes.push({ known: { path, tag, item, seen: now, isMount: false } }, { wanted })
+      }
       if (changes.length > 0) await memory.write(changes)
     }
-    this.#isRecovered = true
   }
 
   /** The name of a file here that has the content and the time of a wanted one. */

@@ -1,16 +1,20 @@
 // Tells crash damage from edits. Some disks acknowledge a sync that they have not done, and after a power cut a received file is then
-// missing, short, zeroed or its earlier version. Such a file is written again; no other machine hears of it.
+// missing, short or zeroed. Such a file is written again; no other machine hears of it.
+
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../base/clock.ts'
 import { limits } from '../../core/limits.ts'
+import type { BlockStore } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { readFile } from '../../files/read.ts'
 import { tagOf } from '../map/tags.ts'
-import type { FolderState, Item } from '../types.ts'
+import type { FolderState, Item, Wanted } from '../types.ts'
+import { isSameContent } from './decide.ts'
 import { type Change, folderOf, type Known, type Memory, nameOf } from './known.ts'
 import type { Looked } from './looking.ts'
 import type { Root } from './root.ts'
 import type { UserFiles } from './user-files.ts'
+import { groupsOf } from './walk.ts'
 
 const zeroSector = Buffer.alloc(512)
 
@@ -19,6 +23,7 @@ interface DamageDeps {
   memory: Memory
   root: Root
   state: Pick<FolderState, 'reader'>
+  store: Pick<BlockStore, 'has'>
   clock: Clock
 }
 
@@ -33,21 +38,32 @@ export class Damage {
     this.#deps = deps
   }
 
-  /** Before the first scan after a start, or after the disk was away. After a crash the files received last are read again. */
+  /**
+   * After a start, or after the disk was away, and before anything is written to it: the times of its directories are the evidence.
+   * After a crash the files received last are read again.
+   */
   async suspect(): Promise<void> {
-    const { memory } = this.#deps
+    const { memory, files, root } = this.#deps
     const { lastWrite } = memory
     if (!lastWrite || Number.isFinite(this.#doubtSinceMs)) return
     this.#doubtSinceMs = lastWrite.atMs - times.folderWrittenBackMs
     this.#hasCrashed = !lastWrite.isClosed
-    if (!this.#hasCrashed) return
-    const changes: Change[] = []
-    for (const known of memory.all()) {
-      if (known.item.type === 'file' && this.#isInDoubt(known))
-        changes.push({ known: { ...known, seen: { ...known.seen, changedMs: 0 } } })
-      if (changes.length >= limits.folderEditsAtOnce) await memory.write(changes.splice(0))
+    const recent = memory.all().filter((known) => this.#isInDoubt(known))
+    for (const group of groupsOf(recent, limits.folderEditsAtOnce)) {
+      const seen = await files.lookAll(group.map(({ path }) => root.at(path)))
+      const changes: Change[] = []
+      for (const [at, known] of group.entries()) {
+        const { path, item, tag } = known
+        if (!seen[at] && (await this.#isLost(path, known.receivedAtMs!)))
+          changes.push(
+            { forget: path },
+            ...(tag === undefined || memory.wanted(path) ? [] : [{ wanted: { path, item, tag } }]),
+          )
+        else if (this.#hasCrashed && item.type === 'file')
+          changes.push({ known: { ...known, seen: { ...known.seen, changedMs: 0 } } })
+      }
+      if (changes.length > 0) await memory.write(changes)
     }
-    if (changes.length > 0) await memory.write(changes)
   }
 
   /** After a full scan. A power cut can follow a clean stop, so only time ends the doubt about the last writes. */
@@ -68,45 +84,57 @@ export class Damage {
   }
 
   /** The changes that get a damaged file written again; undefined if `found` is somebody's doing. */
-  async repairOf(looked: Looked, found: Item | undefined): Promise<Change[] | undefined> {
+  async repairOf(looked: Looked, found: Item | undefined, wanted: Wanted | undefined): Promise<Change[] | undefined> {
     const { path, known, now } = looked
-    if (!known?.received || !(await this.#isDamage(looked, known, found))) return undefined
+    if (!found || !now) return undefined
+    const isDamage = known?.receivedAtMs !== undefined && (await this.#isDamage(looked, known, found))
+    if (
+      !isDamage &&
+      !(wanted?.item && !isSameContent(wanted.item, found) && (await this.#isUnrecorded(looked, wanted)))
+    )
+      return undefined
     // A tag without writes: should the user edit the remnant, that replaces nothing.
     const tag = tagOf({ entries: [], row: nameOf(path) })
-    const there = found && now ? { known: { path, tag, item: found, seen: now, isMount: false } } : { forget: path }
-    return this.#deps.memory.wanted(path) ? [there] : [there, { wanted: { path, item: known.item, tag: known.tag } }]
+    const there = { known: { path, tag, item: found, seen: now, isMount: false } }
+    return wanted || !known ? [there] : [there, { wanted: { path, item: known.item, tag: known.tag } }]
   }
 
   async #isDamage({ path, now, volume }: Looked, known: Known, found: Item | undefined): Promise<boolean> {
-    const { item, seen, received } = known
+    const { item, seen, receivedAtMs = 0 } = known
     const isInDoubt = this.#isInDoubt(known)
-    // Whoever changes a file or a directory gives it a later time. A coarse clock shows that only after a tick.
-    const isOlder = (timeMs: number): boolean => timeMs + volume.timeStepMs - 1 <= received!.atMs
-    if (!now) return isInDoubt && isOlder(await this.#directoryTime(path))
-    if (item.type !== 'file' || found?.type !== 'file' || found.cid.equals(item.cid)) return false
-    if (isInDoubt && received!.replaced?.equals(found.cid) && isOlder(now.changedMs)) return true
+    // Whoever changes a file gives it a later time. A coarse clock shows that only after a tick.
+    const isOlder = (timeMs: number): boolean => timeMs + volume.timeStepMs - 1 <= receivedAtMs
+    if (!now || item.type !== 'file' || found?.type !== 'file' || found.cid.equals(item.cid)) return false
     // A file system check may stamp a file that it truncates.
     if (isInDoubt && found.sizeBytes === 0 && this.#hasCrashed) return true
     const keptTime = now.mtimeMs === seen.mtimeMs && (isInDoubt || isOlder(now.mtimeMs))
-    if (found.sizeBytes > item.sizeBytes || !(keptTime || (isInDoubt && now.mtimeMs <= received!.atMs))) return false
+    if (found.sizeBytes > item.sizeBytes || !(keptTime || (isInDoubt && now.mtimeMs <= receivedAtMs))) return false
     // Without a crash, a few zeroed sectors are more likely a write through a memory map.
     return (
       found.sizeBytes === 0 || (await this.#isRemnant(path, item.cid, isInDoubt || found.sizeBytes < item.sizeBytes))
     )
   }
 
-  #isInDoubt({ received }: Known): boolean {
-    return received !== undefined && received.atMs >= this.#doubtSinceMs
+  /** The crash came after the file had taken its place and before that was recorded. It has the time that was meant for it. */
+  async #isUnrecorded({ path, now, volume }: Looked, { item }: Wanted): Promise<boolean> {
+    if (item?.type !== 'file' || now?.kind !== 'file' || now.sizeBytes > item.sizeBytes) return false
+    if (Math.abs(now.mtimeMs - item.mtimeMs) >= volume.timeStepMs || !this.#deps.store.has(item.cid)) return false
+    return await this.#isRemnant(path, item.cid, true)
   }
 
-  /** When the nearest existing directory above a path last gained or lost an entry. */
-  async #directoryTime(path: string): Promise<number> {
-    const { files, root } = this.#deps
+  #isInDoubt({ receivedAtMs }: Known): boolean {
+    return receivedAtMs !== undefined && receivedAtMs >= this.#doubtSinceMs
+  }
+
+  /** True if nobody can have deleted a missing entry: the nearest directory above it has not changed since it arrived. */
+  async #isLost(path: string, receivedAtMs: number): Promise<boolean> {
+    const { files, root, memory } = this.#deps
     const folder = folderOf(path)
+    if (memory.get(folder)?.isMount && !(await files.mountPoints()).has(root.at(folder))) return false
     const seen = await files.look(root.at(folder)).catch(() => undefined)
-    if (seen?.kind !== 'folder' && folder !== '') return await this.#directoryTime(folder)
-    // The top directory of FAT has no time.
-    return seen?.mtimeMs || Number.POSITIVE_INFINITY
+    if (seen?.kind !== 'folder') return folder !== '' && (await this.#isLost(folder, receivedAtMs))
+    // FAT has coarse times, none for its top directory, and drivers that leave those of directories alone.
+    return seen.mtimeMs <= receivedAtMs && !(seen.isMarkWeak && seen.mtimeMs % 10 === 0)
   }
 
   /** True if each sector of the file is zeros or, with `allowsIntact`, what was written there. */

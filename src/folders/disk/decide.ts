@@ -139,6 +139,6 @@ export function stepTo({ item, tag }: Wanted, known: Known | undefined, now: See
   return isSameContent(known.item, item) ? 'adjust' : 'replace'
 }
 
-function isSameContent(a: Item, b: Item): boolean {
+export function isSameContent(a: Item, b: Item): boolean {
   return a.type !== 'folder' && b.type !== 'folder' && a.type === b.type && a.cid.equals(b.cid)
 }

@@ -118,6 +118,7 @@ export class Disk implements FolderDisk {
   readonly #closing = new AbortController()
   #cancelHeard: (() => void) | undefined
   #isScanned = false
+  #isRecovered = false
   #isWriting = false
   /** Of the folder that was there last. */
   #mark: string | undefined
@@ -300,6 +301,7 @@ export class Disk implements FolderDisk {
     const { clock, volumes, damage, turns } = this.#deps
     const top = await this.#root.require()
     const { mark } = top
+    if (!this.#isRecovered) await turns.run(() => damage.suspect())
     await volumes.at('', top)
     if (mark !== this.#mark && this.#mark !== undefined) {
       // The system goes on telling of the folder that was there.
@@ -307,8 +309,8 @@ export class Disk implements FolderDisk {
       this.#scannedAtMs = Number.NEGATIVE_INFINITY
     }
     this.#mark = mark
-    await this.#asides.recover()
-    if (!this.#isScanned) await turns.run(() => damage.suspect())
+    if (!this.#isRecovered) await turns.run(() => this.#asides.recover())
+    this.#isRecovered = true
     await this.prepare({ signal })
     this.#paused = undefined
     const isDue = clock.monotonicMs() - this.#scannedAtMs >= this.#scanEveryMs
@@ -375,6 +377,7 @@ export class Disk implements FolderDisk {
       this.#watching.stop()
       if (!(await this.#root.require().catch(() => undefined))) {
         this.#isScanned = false
+        this.#isRecovered = false
         this.#deps.volumes.forget('')
       }
       return { next: 'later', delayMs: times.folderScanMs }

@@ -12,7 +12,7 @@ import { Lanes } from '../../files/lanes.ts'
 import { type Edit, type FolderMode, type FolderState, unappliedKinds } from '../types.ts'
 import type { Damage } from './damage.ts'
 import { databaseOf, hasDatabaseSize, journalPaths } from './databases.ts'
-import { isRacy, isSameItem, isSameLook, isUntouched } from './decide.ts'
+import { isRacy, isSameContent, isSameItem, isSameLook, isUntouched } from './decide.ts'
 import { Growing } from './growing.ts'
 import { type Change, folderOf, type Known } from './known.ts'
 import { diskLimits } from './limits.ts'
@@ -142,7 +142,7 @@ export class Finding {
 
   /** Those of the paths that have to be read or told. */
   async #changedAt(paths: readonly string[]): Promise<Looked[]> {
-    const { looking, reports, localChanges, leftOut, mode, files, root } = this.#deps
+    const { looking, reports, localChanges, leftOut, mode, files, root, memory } = this.#deps
     const changed: Looked[] = []
     for (const each of await looking.at(paths)) {
       const { path } = each
@@ -152,6 +152,13 @@ export class Finding {
         if (each.now && !(await files.look(root.at(databaseOf(path)!))))
           reports.problems.set(path, 'it is the journal of a SQLite database that is not there')
       } else if (!differs(each)) localChanges.found.delete(path)
+      // It was made for the files in it, and gets its mode in its own turn.
+      else if (
+        each.now?.kind === 'folder' &&
+        each.known?.tag === undefined &&
+        memory.wanted(path)?.item?.type === 'folder'
+      )
+        continue
       else if (each.journals.isHot)
         reports.problems.set(
           path,
@@ -174,6 +181,7 @@ export class Finding {
     for (const path of busy) this.again.set(path, 'busy')
     await writer.flush({ signal })
     const [edited, changes, damaged]: [Read[], Change[], string[]] = [[], [], []]
+    const { hasWanted } = memory
     for (const one of read) {
       const { looked, item } = one
       const { path, known } = looked
@@ -181,7 +189,15 @@ export class Finding {
         changes.push({ known: this.#knownOf(one, known, lookedAtMs) })
         continue
       }
-      const repair = known && (await damage.repairOf(looked, item))
+      // It was written just before a crash, and not recorded.
+      const wanted = hasWanted ? memory.wanted(path) : undefined
+      if (item && wanted?.item && isSameContent(wanted.item, item) && !(known && isSameContent(known.item, item))) {
+        changes.push({
+          known: this.#knownOf({ ...one, item: wanted.item }, { ...wanted, receivedAtMs: lookedAtMs }, lookedAtMs),
+        })
+        continue
+      }
+      const repair = await damage.repairOf(looked, item, wanted)
       if (repair) {
         changes.push(...repair)
         damaged.push(path)
@@ -207,7 +223,7 @@ export class Finding {
 
   #knownOf(
     { looked, item, unsent }: Read,
-    { tag, received, losses = [] }: Pick<Known, 'tag' | 'received' | 'losses'>,
+    { tag, receivedAtMs, losses = [] }: Pick<Known, 'tag' | 'receivedAtMs' | 'losses'>,
     lookedAtMs: number,
   ): Known {
     const { path, now, isMount, volume } = looked
@@ -215,7 +231,7 @@ export class Finding {
     if (isUnsure) this.again.set(path, 'racy')
     const all = [...unappliedKinds.filter((kind) => losses.includes(kind)), ...unsent]
     const seen = isUnsure ? { ...now!, changedMs: 0 } : now!
-    return { path, tag, item: item!, seen, isMount, received, losses: all.length > 0 ? all : undefined }
+    return { path, tag, item: item!, seen, isMount, receivedAtMs, losses: all.length > 0 ? all : undefined }
   }
 
   /** Release 0.1 shared journals. They must leave the folder together with the version of the database that they belong to. */
@@ -234,8 +250,8 @@ export class Finding {
   async #sync(changes: readonly Change[], files: UserFiles): Promise<void> {
     const { root, clock } = this.#deps
     const sinceMs = clock.nowMs() - times.folderWrittenBackMs
-    const isFresh = ({ seen, received }: Known) =>
-      seen.kind === 'file' && !received && (seen.changedMs || seen.mtimeMs) > sinceMs
+    const isFresh = ({ seen, receivedAtMs }: Known) =>
+      seen.kind === 'file' && !receivedAtMs && (seen.changedMs || seen.mtimeMs) > sinceMs
     const fresh = changes.flatMap((change) => ('known' in change && isFresh(change.known) ? [change.known.path] : []))
     await files.syncAll(fresh.map((path) => root.at(path))).catch(() => {})
     await using lanes = new Lanes(limits.filesInFlightMax, {})

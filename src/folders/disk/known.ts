@@ -25,7 +25,6 @@ const seen = row('look', {
   journal: maybe(text('mark', any)),
 }) as Shape<Seen>
 
-const received = row('receipt', { atMs: time, replaced: maybe(cid('CID')) })
 const losses = list('list of losses', word<Loss>('loss', [...unsentKinds, ...unappliedKinds]), any)
 
 /** What lay at a path. */
@@ -37,8 +36,8 @@ export interface Known {
   seen: Seen
   /** True for a folder on which another disk was mounted. */
   isMount: boolean
-  /** When this program wrote it, and which content it replaced; undefined for a user's own file. */
-  received?: TypeOf<typeof received> | undefined
+  /** When this program wrote it; undefined for a user's own file. */
+  receivedAtMs?: number | undefined
   losses?: readonly Loss[] | undefined
 }
 
@@ -65,7 +64,7 @@ const knownRows = message(
     item,
     seen,
     isMount: flag,
-    received: maybe(received),
+    receivedAtMs: maybe(time),
     losses: maybe(losses),
   }) as Shape<Known>,
   { refuse: invalid },

@@ -71,8 +71,8 @@ export class Parents {
     if (!seen || memory.get(folder)?.seen.mark === seen.mark) return
     // If it is to go again before its own turn comes, it must be known that it is there.
     const item = itemOf(undefined, seen, undefined, looked.volume)
-    const received = { atMs: clock.nowMs(), replaced: undefined }
-    await memory.write([{ known: { path: folder, tag: undefined, item, seen, isMount: false, received } }])
+    const receivedAtMs = clock.nowMs()
+    await memory.write([{ known: { path: folder, tag: undefined, item, seen, isMount: false, receivedAtMs } }])
   }
 
   /** A directory was renamed by case alone, and the old one has stayed for ignored files such as `.DS_Store`. */

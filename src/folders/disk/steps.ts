@@ -108,7 +108,7 @@ export class Steps {
   }
 
   /** What to record of something that has just been put at its path. */
-  placed({ wanted, aside, temporary, volume }: Placement, now: Seen, lost: readonly Loss[] = []): Change[] {
+  placed({ wanted, temporary, volume }: Placement, now: Seen, lost: readonly Loss[] = []): Change[] {
     const { path, tag } = wanted
     const [item, atMs] = [wanted.item!, this.#deps.clock.nowMs()]
     const losses = [...unappliedOf(item, now, volume), ...lost]
@@ -117,8 +117,15 @@ export class Steps {
       item.type !== 'file' ||
       (now.sizeBytes === item.sizeBytes && Math.abs(now.mtimeMs - item.mtimeMs) < volume.timeStepMs)
     const seen = isSame && !isRacy(now, volume, atMs) ? now : { ...now, changedMs: 0 }
-    const received = { atMs, replaced: aside?.cid }
-    const known = { path, tag, item, seen, isMount: false, received, losses: losses.length > 0 ? losses : undefined }
+    const known = {
+      path,
+      tag,
+      item,
+      seen,
+      isMount: false,
+      receivedAtMs: atMs,
+      losses: losses.length > 0 ? losses : undefined,
+    }
     return [{ known }, { done: path, was: wanted }, ...(temporary?.aside ? [{ dropped: temporary.aside }] : [])]
   }
 
@@ -176,7 +183,15 @@ export class Steps {
     const after = (await files.look(place)) ?? now!
     // Somebody may have written to the file just before it got its old time: it is read again.
     const seen = item.type === 'file' ? { ...after, changedMs: 0, journal: now!.journal } : readOnly.shown(path, after)
-    return { path, tag, item, seen, isMount, received: known?.received, losses: unappliedOf(item, after, volume) }
+    return {
+      path,
+      tag,
+      item,
+      seen,
+      isMount,
+      receivedAtMs: known?.receivedAtMs,
+      losses: unappliedOf(item, after, volume),
+    }
   }
 
   /** Gives the path where it is then. */
