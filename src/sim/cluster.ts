@@ -32,6 +32,8 @@ export interface MachinePorts {
   table(name: string): Table
   /** Opens the store of the machine. */
   openStore(linksOf: LinksOf): Promise<Store>
+  /** Calls back if this run ends in a power cut. */
+  onPowerLoss(listener: () => void): void
   zone: string
   capacity: number
   /** What people call the others. */
@@ -50,6 +52,7 @@ interface Run<P> {
   disk: MountedDisk
   /** Undefined until it has started. */
   program: P | undefined
+  onPowerLoss?: () => void
 }
 
 export interface SimulatedPeer<P> {
@@ -181,6 +184,9 @@ export class Cluster<P extends AsyncDisposable> {
       table: (name) => disk.table(name),
       openStore: (linksOf) =>
         openMemoryStore({ disk: peer.disk.blocks.memory, linksOf, clock, commit: () => disk.commit() }),
+      onPowerLoss: (listener) => {
+        run.onPowerLoss = listener
+      },
       zone: machine.zone,
       capacity: peer.capacity,
       nameOf: (other) => this.nameOf(other),
@@ -212,6 +218,7 @@ export class Cluster<P extends AsyncDisposable> {
     if (!run) return
     run.network.kill({ isTold: !power })
     peer.machine.isOn = !power
+    if (power) run.onPowerLoss?.()
     this.#end(peer, run)
     this.fabric.changed()
   }

@@ -16,7 +16,7 @@ import type { MachinePorts } from '../cluster.ts'
 import type { Leaving } from '../faults.ts'
 import { noDht, type PinPeerOptions } from '../pins/peer.ts'
 import { meetInviters } from '../records/peer.ts'
-import type { UserDisk } from './user-disk.ts'
+import { sharedPath, type UserDisk } from './user-disk.ts'
 
 export interface FolderPeerOptions extends Pick<PinPeerOptions, 'copies' | 'graceMs' | 'linksOf' | 'measureDag'> {
   /** The user's own, which stays when the machine crashes. */
@@ -80,7 +80,7 @@ export async function startFolderPeer(ports: MachinePorts, options: FolderPeerOp
       measure,
       copies: () => copies,
       machine: () => ports.name,
-      openDisk: async (state) => disk.open(store, state),
+      openDisk: (state, opened) => disk.open({ store, state, table: table('folders') }, opened),
       clock,
       random,
       log,
@@ -107,7 +107,7 @@ function programOf({ clock }: MachinePorts, { components, folders, store, opened
     },
     async open() {
       if (folders.get(name)) return
-      const wish = { name, path: '/shared', mode: 'both', keepMs } as const
+      const wish = { name, path: sharedPath, mode: 'both', keepMs } as const
       try {
         await folders.join(wish)
       } catch (error) {

@@ -2,6 +2,7 @@
 // runs or not, while machines crash, sleep, lose their power, their clocks or each other. In the end all have the same, and every
 // text that ever rested in the folder is in it or can be brought back.
 
+import { wantedBetween } from '../../folders/map/differences.ts'
 import { Clients } from '../clients.ts'
 import type { StartProgram } from '../cluster.ts'
 import { Faults } from '../faults.ts'
@@ -9,7 +10,7 @@ import { type Finding, History, type OperationBase, storyOf } from '../history.t
 import { fork, pick } from '../random.ts'
 import { Model, type ModelDeps, type RunOptions, type RunResult, runModel } from '../run.ts'
 import type { FolderProgram } from './peer.ts'
-import { UserDisk } from './user-disk.ts'
+import { UserDisk, type Writings } from './user-disk.ts'
 
 export type FoldersResult = RunResult<FolderHistory>
 
@@ -25,8 +26,8 @@ class FolderHistory extends History<Operation> {
 
 const settleEveryMs = 10_000
 /** Everything is told, fetched and written out within this once all is healed. */
-const settleLimitMs = 20 * 60_000
-const paths = ['a', 'b', 'c.txt', 'd', 'd/a', 'd/b.txt', 'd/e/a', 'E', 'e']
+const settleLimitMs = 30 * 60_000
+const paths = ['a', 'b', 'c.txt', 'd', 'd/a', 'd/b.txt', 'd/e/a', 'E', 'e', '\u00e9']
 
 /** `start` gets the disk of the machine's user, which outlives the program. */
 export function runFolders(
@@ -34,14 +35,15 @@ export function runFolders(
   options: RunOptions,
 ): Promise<FoldersResult> {
   const disks = new Map<string, UserDisk>()
-  const diskOf = (name: string) => {
-    const disk = disks.get(name) ?? new UserDisk()
-    disks.set(name, disk)
-    return disk
-  }
+  const writings: Writings = new Map()
+  const diskOf = (name: string) => disks.get(name)!
   return runModel(
     {
-      start: (ports) => start(ports, diskOf(ports.name)),
+      start: (ports) => {
+        if (!disks.has(ports.name)) disks.set(ports.name, new UserDisk(ports, writings))
+        diskOf(ports.name).attach(ports)
+        return start(ports, diskOf(ports.name))
+      },
       cluster: { zones: 2 },
       history: (nowMs) => new FolderHistory(nowMs),
       model: (deps) => new FoldersModel(deps, diskOf),
@@ -68,17 +70,10 @@ class Users extends Clients<FolderProgram, Operation> {
     const [chance, path, to] = [random.unit(), pick(random, paths), pick(random, paths)]
     if (chance < 0.6) {
       const text = `text ${++this.#written} of ${name}`
-      if (disk.write(path, text)) history.did(name, `${name} writes '${text}' to ${path}`)
+      if (disk.write(path, text, { isPrivate: chance < 0.2 })) history.did(name, `${name} writes '${text}' to ${path}`)
     } else if (chance < 0.8) {
-      const text = disk.files.get(path)
-      if (typeof text !== 'string' || path === to) return
-      disk.remove(path)
-      if (!disk.write(to, text)) disk.write(path, text)
-      else history.did(name, `${name} renames ${path} to ${to}`)
-    } else if (disk.files.has(path)) {
-      disk.remove(path)
-      history.did(name, `${name} deletes ${path}`)
-    }
+      if (disk.rename(path, to)) history.did(name, `${name} renames ${path} to ${to}`)
+    } else if (disk.remove(path)) history.did(name, `${name} deletes ${path}`)
   }
 
   protected giveUp(): void {}
@@ -127,35 +122,74 @@ class FoldersModel extends Model<FolderProgram, Operation> {
   async judge(): Promise<Finding[]> {
     const { time } = this.cluster
     const untilMs = time.nowMs + settleLimitMs
-    while (time.nowMs < untilMs && !this.#isSettled()) {
+    for (const { name } of this.cluster.peers)
+      this.#history.event(`the disk of ${name}: ${this.#diskOf(name).description}`)
+    while (time.nowMs < untilMs && !(await time.until(this.#isSettled(), settleLimitMs))) {
       await time.run(settleEveryMs)
       this.look()
     }
     this.#history.event('the cluster has come to rest')
-    return [...this.unfinished(), ...this.#different(), ...(await time.until(this.#lost(), settleLimitMs))]
+    return [
+      ...this.unfinished(),
+      ...this.#invented(),
+      ...(await time.until(this.#different(), settleLimitMs)),
+      ...(await time.until(this.#lost(), settleLimitMs)),
+    ]
   }
 
-  #isSettled(): boolean {
+  async #isSettled(): Promise<boolean> {
     if (!this.faults.isIdle || !this.agree()) return false
     const folders = this.members().map(({ run }) => run!.program!.folder)
     const isDone = folders.every((folder) => folder?.state.done === folder?.state.root && folder?.state.isWhole)
-    return isDone && this.#different().length === 0
+    return isDone && (await this.#different()).length === 0 && (await this.#lost({ collects: false })).length === 0
   }
 
-  #different(): Finding[] {
+  /** Each disk has the shared state, and its status says so. Of two names that a disk takes for one, it has one and reports the other. */
+  async #different(): Promise<Finding[]> {
     const roots = new Set(this.members().map(({ run }) => run!.program!.folder?.state.root))
-    const trees = Map.groupBy(this.cluster.peers, ({ name }) => this.#diskOf(name).tree)
-    if (trees.size === 1 && roots.size === 1) return []
-    const told = Array.from(trees, ([tree, peers]) => `${peers.map(({ name }) => name).join(' ')}: ${tree}`)
-    return [{ checker: 'all have the same', sentence: `${roots.size} states; ${told.join('; ')}` }]
+    const sentences = roots.size === 1 && !roots.has(undefined) ? [] : [`there are ${roots.size} states`]
+    for (const { name, run } of this.members()) {
+      const { folder } = run!.program!
+      if (!folder) continue
+      const { tree, foldsCase } = this.#diskOf(name)
+      const extra = new Set(tree.keys())
+      const collides = (path: string): boolean =>
+        foldsCase &&
+        tree
+          .keys()
+          .some((other) => `${path}/`.toLowerCase().startsWith(`${other}/`.toLowerCase()) && !path.startsWith(other))
+      let lacks = false
+      for await (const { path, item } of wantedBetween(folder.state.nodes, undefined, folder.state.state.top)) {
+        extra.delete(path)
+        if (tree.get(path) === (item?.type === 'folder' ? null : `${item?.cid}`)) continue
+        lacks = true
+        if (!collides(path)) sentences.push(`${name} ${tree.has(path) ? 'has another' : 'lacks'} ${path}`)
+      }
+      sentences.push(...extra.values().map((path) => `${name} alone has ${path}`))
+      const { missing, why } = folder.disk.status()
+      if (lacks !== missing.files > 0 || why)
+        sentences.push(`${name} reports ${missing.files} missing files: ${why ?? missing.why}`)
+    }
+    return sentences.map((sentence) => ({ checker: 'all have the same', sentence }))
   }
 
-  async #lost(): Promise<Finding[]> {
+  #invented(): Finding[] {
+    const checker = 'only changes of users are reported'
+    return this.cluster.peers.flatMap(({ name }) => {
+      const { inventions, checked } = this.#diskOf(name)
+      return (checked === 0 ? ['nothing'] : inventions).map((what) => ({
+        checker,
+        sentence: `${name} reported ${what}`,
+      }))
+    })
+  }
+
+  async #lost({ collects = true } = {}): Promise<Finding[]> {
     const found: Finding[] = []
-    const rested = new Set(this.cluster.peers.flatMap(({ name }) => [...this.#diskOf(name).rested]))
+    const rested = new Set(this.cluster.peers.flatMap(({ name }) => [...this.#diskOf(name).owed]))
     for (const { name, run } of this.members()) {
       const program = run!.program!
-      await program.collect()
+      if (collects) await program.collect()
       const kept = await program.contents()
       for (const text of rested)
         if (!kept.has(text)) found.push({ checker: 'no text is lost', sentence: `${name} has no '${text}'` })

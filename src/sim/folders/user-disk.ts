@@ -1,150 +1,169 @@
-// The folder of a simulated machine's user: a map from path to text, which somebody changes whether the program runs or not, and
-// which stays when the machine crashes. Beside it is what the program knows of it. It keeps the promises of a real one to the
-// shared state, and has no speed, no permissions and no strange names.
-import type { Abortable } from '../../base/abort.ts'
-import type { Worker } from '../../base/worker.ts'
+// The disk of a simulated machine's user, which stays when the machine crashes. The real folder code runs on it. Each disk has the quirks
+// of a real file system, and remembers what its user did, so that every change that the program reports can be checked against that.
+import type { CID } from 'multiformats/cid'
+import { sleep } from '../../base/clock.ts'
+import type { Random } from '../../base/random.ts'
 import { Block, codecs } from '../../core/block.ts'
-import type { BlockStore } from '../../core/ports.ts'
-import type { Edit, FolderDisk, FolderState, Item, Wanted } from '../../folders/types.ts'
+import { isOutOfTheWay } from '../../folders/disk/aside-places.ts'
+import { Disk, type DiskDeps } from '../../folders/disk/disk.ts'
+import { folderOf } from '../../folders/disk/known.ts'
+import { fatDisk, MemoryFiles } from '../../folders/disk/memory-files.ts'
+import type { DiskOptions, Edit, FolderDisk } from '../../folders/types.ts'
+import type { MachinePorts } from '../cluster.ts'
+import { fork, pick } from '../random.ts'
 
-/** Null: a folder. */
-type Text = string | null
+export const sharedPath = '/shared'
+const home = '/home'
 
-const lookEveryMs = 2_000
-const mode = 0o755
+const fileSystems = {
+  ext4: {},
+  exFAT: fatDisk,
+  'HFS+': { foldsCase: true, unicode: 'rewritten' },
+  FUSE: { remote: true, stableInodes: false, birthTimes: false },
+} as const
+
+/** What the users of all machines have written, by CID. `isPrivate`: with mode 0600. */
+export type Writings = Map<string, { text: string; isPrivate: boolean }>
 
 export class UserDisk {
-  readonly files = new Map<string, Text>()
-  /** What the program last saw or wrote. */
-  readonly #known = new Map<string, { tag: string; text: Text }>()
-  /** Texts that the shared state has taken in. */
-  readonly rested = new Set<string>()
+  readonly description: string
+  /** Texts that must be in the folder or its versions: all but those that the user destroyed before they were reported. */
+  readonly owed = new Set<string>()
+  /** Reported changes that the user did not make. */
+  readonly inventions: string[] = []
+  /** How many reported changes were checked. */
+  checked = 0
+  readonly #files: MemoryFiles
+  readonly #random: Random
+  readonly #writings: Writings
+  readonly #reported = new Set<string>()
+  /** The paths that the user has vacated, and as `path text` those that were filled. */
+  readonly #done = new Set<string>()
+  #ports: MachinePorts
 
-  /** The files as one text, to be compared. */
-  get tree(): string {
-    return JSON.stringify([...this.files].sort(([a], [b]) => (a < b ? -1 : 1)))
+  constructor(ports: MachinePorts, writings: Writings) {
+    const random = fork(ports.random)
+    this.#random = random
+    this.#ports = ports
+    this.#writings = writings
+    const [type, quirks] = pick(random, Object.entries(fileSystems))
+    const lostShare = pick(random, [0, 0, 0.3, 1])
+    this.#files = new MemoryFiles({ clock: { nowMs: () => this.#ports.clock.nowMs() }, ...quirks })
+    this.#files.losesEvent = () => random.unit() < lostShare
+    this.#files.liesAbout = pick(random, ['nothing', 'bytes'] as const)
+    this.#files.makeFolder(home, pick(random, [1, 2]))
+    // A disk without birth times is recognized by its files. No user touches this one.
+    this.write('keep', 'keep', { isPrivate: false })
+    this.description = `${type}, loses ${lostShare * 100} % of events, its sync lies about ${this.#files.liesAbout}`
   }
 
-  write(path: string, text: string): boolean {
-    const parts = path.split('/')
-    const above = parts.slice(1).map((_, at) => parts.slice(0, at + 1).join('/'))
-    if (above.some((folder) => typeof this.files.get(folder) === 'string') || this.files.get(path) === null)
+  get foldsCase(): boolean {
+    return this.#files.capabilities.foldsCase
+  }
+
+  /** The CID of each file, and null for each directory. */
+  get tree(): Map<string, string | null> {
+    const entries = [...this.#files.nodes].filter(([path]) => path.startsWith(`${sharedPath}/`) && !isOutOfTheWay(path))
+    return new Map(
+      entries.map(([path, { kind, bytes }]) => [
+        path.slice(sharedPath.length + 1).normalize(),
+        kind === 'folder' ? null : `${cidOf(bytes)}`,
+      ]),
+    )
+  }
+
+  /** The machine has been started. */
+  attach(ports: MachinePorts): void {
+    this.#ports = ports
+    this.#files.watchers.clear()
+    ports.onPowerLoss(() => this.#files.losePower(this.#random))
+  }
+
+  write(path: string, text: string, { isPrivate }: { isPrivate: boolean }): boolean {
+    if (!this.#mayHoldFile(path)) return false
+    const bytes = Buffer.from(text)
+    this.#writings.set(`${cidOf(bytes)}`, { text, isPrivate: isPrivate && this.#files.capabilities.modes })
+    this.#act(path, () => this.#files.put(at(path), bytes, { mode: isPrivate ? 0o600 : 0o644 }))
+    this.owed.add(text)
+    return true
+  }
+
+  rename(from: string, to: string): boolean {
+    const [node, target] = [from, to].map((path) => this.#files.nodeAt(at(path)))
+    if (!node || `${to}/`.startsWith(`${from}/`) || !this.#mayHoldFile(to) || (node.kind === 'folder' && target))
       return false
-    for (const folder of above) this.files.set(folder, null)
-    this.files.set(path, text)
+    const moved = [...this.tree].filter(([path]) => `${path}/`.toLowerCase().startsWith(`${from}/`.toLowerCase()))
+    // Whoever renames the remnant of a crash has made it a file of their own.
+    if (moved.some(([, cid]) => cid !== null && !this.#writings.has(cid))) return false
+    this.#act(to, () => {
+      this.#files.makeFoldersAbove(at(to))
+      this.#files.rename(at(from), at(to))
+    })
     return true
   }
 
   /** With all that is in it. */
-  remove(path: string): void {
-    for (const other of [...this.files.keys()])
-      if (other === path || other.startsWith(`${path}/`)) this.files.delete(other)
-  }
-
-  open(store: BlockStore, state: FolderState): FolderDisk {
-    const missing = { files: 0, bytes: 0 }
-    let wake = () => {}
-    const stop = state.onChange(() => wake())
-    const worker: Worker = {
-      name: 'disk of a user',
-      status: () => `${missing.files} files are missing`,
-      onWork: (given) => {
-        wake = given
-      },
-      step: async (signal) => {
-        await this.#scan(store, state, signal)
-        missing.files = await this.#writeOut(store, state, signal)
-        return { next: 'later', delayMs: lookEveryMs }
-      },
-    }
-    return {
-      workers: [worker],
-      status: () => ({ state: 'watching', missing, extraBytes: 0, problems: [] }),
-      scan: ({ signal }: Abortable = {}) => this.#scan(store, state, signal),
-      forget: async () => this.#known.clear(),
-      [Symbol.asyncDispose]: async () => stop(),
-    }
-  }
-
-  async #scan(store: BlockStore, state: FolderState, signal: AbortSignal | undefined): Promise<void> {
-    using lease = store.lease('scan')
-    await using writer = store.writer(lease)
-    const edits: (Edit & { text: Text | undefined })[] = []
-    for (const [path, text] of this.files) {
-      const known = this.#known.get(path)
-      if (known?.text === text) continue
-      if (text !== null) await writer.put(blockOf(text))
-      edits.push({ path, before: known?.tag, now: itemOf(text), text })
-    }
-    for (const [path, { tag }] of this.#known)
-      if (!this.files.has(path)) edits.push({ path, before: tag, now: undefined, text: undefined })
-    if (edits.length === 0) return
-    await writer.flush({ signal })
-    const tags = await state.edit(edits, { signal })
-    for (const [at, { path, text }] of edits.entries()) {
-      if (text === undefined) this.#known.delete(path)
-      else this.#known.set(path, { tag: tags[at]!, text })
-      if (text) this.rested.add(text)
-    }
-  }
-
-  async #writeOut(store: BlockStore, state: FolderState, signal: AbortSignal): Promise<number> {
-    const { root, isAll, wanted } = state.changes({ signal })
-    if (root === '' || root === state.done) return 0
-    const others = new Set(isAll ? this.#known.keys() : [])
-    let missing = 0
-    for await (const one of wanted) {
-      others.delete(one.path)
-      if (!(await this.#take(store, state, one, signal))) missing++
-    }
-    for (const path of [...others].sort().reverse())
-      if (!(await this.#take(store, state, { path, item: undefined, tag: undefined }, signal))) missing++
-    if (missing === 0) await state.written(root)
-    return missing
-  }
-
-  /** False if it cannot be done now: the user has changed it meanwhile, or nobody gives the content. */
-  async #take(
-    store: BlockStore,
-    state: FolderState,
-    { path, item, tag }: Wanted,
-    signal: AbortSignal,
-  ): Promise<boolean> {
-    const known = this.#known.get(path)
-    if (known?.tag === tag) return true
-    const isSame = () => this.files.get(path) === known?.text && this.files.has(path) === (known !== undefined)
-    let text: Text = null
-    if (item && item.type !== 'folder') {
-      try {
-        await state.bring(item.cid, { signal })
-        text = Buffer.from((await store.get(item.cid, { signal })).bytes).toString()
-      } catch {
-        signal.throwIfAborted()
-        return false
-      }
-    }
-    const isFull = [...this.files.keys()].some((other) => other.startsWith(`${path}/`))
-    const above = path.split('/').slice(0, -1)
-    const isBelowFile = above.some((_, at) => typeof this.files.get(above.slice(0, at + 1).join('/')) === 'string')
-    if (!isSame() || isBelowFile || (isFull && item?.type !== 'folder')) return false
-    if (!item) {
-      this.files.delete(path)
-      this.#known.delete(path)
-      return true
-    }
-    this.files.set(path, text)
-    this.#known.set(path, { tag: tag!, text })
+  remove(path: string): boolean {
+    if (!this.#files.nodeAt(at(path))) return false
+    this.#act(path, () => this.#files.delete(at(path)))
     return true
   }
+
+  async open(deps: Pick<DiskDeps, 'state' | 'store' | 'table'>, options: DiskOptions): Promise<FolderDisk> {
+    const { clock, random, log } = this.#ports
+    const { state } = deps
+    const edit = state.edit.bind(state)
+    state.edit = async (edits, how) => {
+      const tags = await edit(edits, how)
+      for (const one of edits) this.#check(one)
+      return tags
+    }
+    // The clock of a machine that has crashed stands still.
+    const files = this.#files.process(() => sleep(clock, 1 + 4 * this.#random.unit()))
+    return await Disk.open({ ...deps, files, home, asides: home, clock, random, log }, options)
+  }
+
+  #check({ path, now, copyOfMs }: Edit): void {
+    if (now?.type === 'folder') return
+    this.checked++
+    if (!now) {
+      if (!this.#done.has(path)) this.inventions.push(`the deletion of ${path}`)
+      return
+    }
+    const written = this.#writings.get(`${now.cid}`)
+    if (!written) return void this.inventions.push(`${now.sizeBytes} damaged bytes at ${path}`)
+    this.#reported.add(written.text)
+    this.owed.add(written.text)
+    if (copyOfMs === undefined && !this.#done.has(`${path} ${now.cid}`))
+      this.inventions.push(`'${written.text}' at ${path}`)
+    if (now.type === 'file' && (now.mode & 0o111 || (written.isPrivate && now.mode !== 0o600)))
+      this.inventions.push(`mode ${now.mode.toString(8)} of '${written.text}' at ${path}`)
+  }
+
+  /** What users do is durable at once: a file that a power cut damages is always one that the program wrote. */
+  #act(path: string, change: () => void): void {
+    const before = this.tree
+    change()
+    const after = this.tree
+    for (const [each, cid] of after) {
+      if (before.get(each) === cid) continue
+      this.#done.add(`${each} ${cid}`)
+      this.#files.sync(at(each), 'nothing')
+    }
+    this.#files.sync(at(path), 'nothing')
+    for (const [each, cid] of before) {
+      if (!after.has(each)) this.#done.add(each)
+      const text = this.#writings.get(cid ?? '')?.text
+      if (text && !this.#reported.has(text) && !after.values().some((other) => other === cid)) this.owed.delete(text)
+    }
+  }
+
+  #mayHoldFile(path: string): boolean {
+    for (let above = folderOf(path); above !== ''; above = folderOf(above))
+      if (this.#files.nodeAt(at(above))?.kind === 'file') return false
+    return this.#files.nodeAt(at(path))?.kind !== 'folder'
+  }
 }
 
-function blockOf(text: string): Block {
-  return Block.of(codecs.raw, Buffer.from(text))
-}
-
-function itemOf(text: Text): Item {
-  if (text === null) return { type: 'folder', mode }
-  const { cid, bytes } = blockOf(text)
-  const sizeBytes = bytes.byteLength
-  return { type: 'file', cid, sizeBytes, dagBytes: sizeBytes, mode, mtimeMs: 0 }
-}
+const at = (path: string): string => `${sharedPath}/${path}`
+const cidOf = (bytes: Uint8Array): CID => Block.of(codecs.raw, bytes).cid

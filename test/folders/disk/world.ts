@@ -42,12 +42,8 @@ export class World {
   readonly #resting = new Set<string>()
   readonly #deleted = new Set(['folder'])
 
-  private constructor(
-    store: Awaited<ReturnType<typeof openMemoryStore>>,
-    blocks: MemoryDisk,
-    { homeDisk, folds }: { homeDisk: number; folds: boolean },
-  ) {
-    this.files = new MemoryFiles({ clock: this.clock, folds })
+  private constructor(store: Awaited<ReturnType<typeof openMemoryStore>>, blocks: MemoryDisk, { homeDisk, quirks }) {
+    this.files = new MemoryFiles({ clock: this.clock, ...quirks })
     this.#store = store
     this.#blocks = blocks
     const elsewhere = new MemoryBlocks()
@@ -66,10 +62,13 @@ export class World {
   }
 
   /** `folds`: its disk takes names for one that differ in case alone. */
-  static async open({ homeDisk = 1, canClone = true, folds = false } = {}): Promise<World> {
+  static async open({ homeDisk = 1, canClone = true, folds = false, quirks = {} } = {}): Promise<World> {
     const disk = new MemoryDisk()
     const userFile = (path: string) => (canClone ? world.files.bytesAt(path) : undefined)
-    const world: World = new World(await openMemoryStore({ disk, linksOf, userFile }), disk, { homeDisk, folds })
+    const world: World = new World(await openMemoryStore({ disk, linksOf, userFile }), disk, {
+      homeDisk,
+      quirks: { foldsCase: folds, ...quirks },
+    })
     return world
   }
 
@@ -146,14 +145,26 @@ export class World {
   }
 
   /** Another machine saves a file. `isAway`: it cannot be asked for it until the returned function is called. */
-  async saveElsewhere(path: string, text: string, { isAway = false } = {}): Promise<() => Promise<void>> {
+  async saveElsewhere(
+    path: string,
+    text: string,
+    { isAway = false, ...attributes } = {},
+  ): Promise<() => Promise<void>> {
     const block = blockOf(text)
     const giveBack = () => this.state.elsewhere.put(block)
     if (!isAway) await giveBack()
     const bytes = block.bytes.byteLength
     // It takes a while to come here: nobody saves anything at that very moment.
     const mtimeMs = this.clock.nowMs() - 10
-    const item: Item = { type: 'file', cid: block.cid, sizeBytes: bytes, dagBytes: bytes, mode: 0o644, mtimeMs }
+    const item: Item = {
+      type: 'file',
+      cid: block.cid,
+      sizeBytes: bytes,
+      dagBytes: bytes,
+      mode: 0o644,
+      mtimeMs,
+      ...attributes,
+    }
     this.state.elsewhereDone(path, item)
     return giveBack
   }
@@ -207,6 +218,20 @@ export class World {
     const bytes = this.files.bytesAt(path)
     return bytes && Buffer.from(bytes).toString()
   }
+}
+
+/** A world whose process runs until the test ends. */
+export async function started(context, { mode = 'both', ...options } = {}) {
+  const world = await World.open(options)
+  world.mode = mode
+  await world.start()
+  context.after(() => world.kill())
+  return world
+}
+
+export function textAt(world, path) {
+  const bytes = world.files.bytesAt(`${root}/${path}`)
+  return bytes && Buffer.from(bytes).toString()
 }
 
 function blockOf(text: string): Block {

@@ -1,0 +1,81 @@
+// Real SQLite databases: what is shared is the file that SQLite's own checkpoint makes, and journals are told from files with such names.
+import assert from 'node:assert/strict'
+import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { DatabaseSync } from 'node:sqlite'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import { seededRandom } from '../../../src/base/random.ts'
+import { discardingWriter } from '../../../src/files/add.ts'
+import { AddRun } from '../../../src/files/add-file.ts'
+import { defaultProfile } from '../../../src/files/profiles.ts'
+import { Databases, noJournals, withJournal } from '../../../src/folders/disk/databases.ts'
+import { Memory } from '../../../src/folders/disk/known.ts'
+import { Root } from '../../../src/folders/disk/root.ts'
+import { userFiles } from '../../../src/folders/disk/user-files.ts'
+import { temporaryFolder } from '../../files/trees.ts'
+import { MemoryTable } from '../../twins/table.ts'
+
+const files = userFiles({ random: seededRandom(1) })
+const run = () => new AddRun(discardingWriter, { profile: defaultProfile })
+
+async function folderOf(context) {
+  const [folder, memory] = [await temporaryFolder(context), new Memory(new MemoryTable(), 'id')]
+  const databases = new Databases({ files, memory, root: new Root({ files, memory }, folder), writer: 'id' })
+  return { databases, at: (name) => join(folder, name) }
+}
+
+test('a snapshot equals a checkpoint, also of a log that is reused, torn or ends in an open transaction', async (context) => {
+  const statement = fc.constantFrom(
+    "insert into t values (printf('%.3000c', 'a'))",
+    "insert into t values (printf('%.700000c', 'b'))",
+    'delete from t where rowid % 2',
+    'vacuum',
+    'pragma wal_checkpoint(passive)',
+  )
+  const holds = async (pageBytes, statements, tornBytes) => {
+    const { databases, at } = await folderOf(context)
+    using live = new DatabaseSync(at('live'))
+    live.exec(`pragma page_size=${pageBytes}; pragma synchronous=off; pragma journal_mode=wal; create table t(a)`)
+    live.exec(
+      [
+        ...statements,
+        'insert into t values (1)',
+        'pragma cache_size=1',
+        'begin',
+        'insert into t values (zeroblob(300000))',
+      ].join(';'),
+    )
+    copyFileSync(at('live'), at('db'))
+    const wal = readFileSync(at('live-wal'))
+    writeFileSync(at('db-wal'), wal.subarray(0, wal.byteLength - tornBytes))
+    const journals = (await databases.journalsOf(['db'])).get('db') ?? noJournals
+    const snapshot = await databases.add(run(), 'db', withJournal(await files.look(at('db')), journals))
+    {
+      using copy = new DatabaseSync(at('db'))
+      copy.exec('pragma synchronous=off; pragma wal_checkpoint(truncate)')
+    }
+    assert.equal(`${snapshot.cid}`, `${(await files.add(run(), at('db'))).cid}`)
+  }
+  await fc.assert(
+    fc.asyncProperty(fc.constantFrom(512, 4_096, 65_536), fc.array(statement, { maxLength: 6 }), fc.nat(500), holds),
+    { seed: 1, numRuns: 15 },
+  )
+})
+
+test('journals are recognized by content, and an open transaction by its journal', async (context) => {
+  const { databases, at } = await folderOf(context)
+  using database = new DatabaseSync(at('db'))
+  database.exec(
+    'pragma journal_mode=persist; pragma cache_size=1; create table t(a); begin; insert into t values (zeroblob(300000))',
+  )
+  const isHot = async () => (await databases.journalsOf(['db'])).get('db').isHot
+  assert.equal(await isHot(), true)
+  database.exec('commit')
+  assert.equal(await isHot(), false)
+  for (const name of ['travel', 'travel-journal', 'stone-wal']) writeFileSync(at(name), 'x'.repeat(512))
+  const verdicts = await Promise.all(
+    ['db-journal', 'travel-journal', 'stone-wal'].map((name) => databases.isJournal(name)),
+  )
+  assert.deepEqual(verdicts, [true, false, false])
+})
