@@ -17,28 +17,28 @@ export type PeerConnection = TypeOf<typeof connection>
 
 export const member = object({
   peerId: text<PeerId>(),
-  name: optional(text('what people call the machine')),
+  name: optional(text('machine name')),
   self: flag('true for this peer'),
   state: word<MemberState>(['joined', 'leaving', 'left']),
   liveness: word<Liveness>(['alive', 'suspect', 'dead']),
   zone: text(),
-  capacity: count('bytes that it gives'),
-  used: nullable(count(), 'bytes that it holds and has promised to hold; null if it does not say'),
-  share: number('part of the ring for which this member comes first, 0 to 1'),
+  capacity: count('bytes offered to the cluster'),
+  used: nullable(count(), 'bytes stored or reserved; null if not reported'),
+  share: number('fraction of the ring for which this member is the first owner, 0 to 1'),
   latencyMs: optional(number()),
   addresses: addresses(),
-  trouble: optional(text('what is wrong with it that only people can mend, and how')),
+  trouble: optional(text('a problem that needs manual action, and how to fix it')),
 })
 export type MemberInfo = TypeOf<typeof member>
 
 const joined = object({
-  bootstrap: addresses('addresses that the invite line carried'),
-  connected: flag('true if a running peer has changed over to the cluster; false if the next start will'),
+  bootstrap: addresses('addresses contained in the invite'),
+  connected: flag('true if the running peer has switched to the cluster; false if it will at the next start'),
 })
 export type Joined = TypeOf<typeof joined>
 
 const rotated = object({
-  generation: count('how often the secret has been replaced'),
+  generation: count('number of times the secret has been replaced'),
   reached: list(text<PeerId>(), 'members that have the new secret'),
   missed: list(text<PeerId>(), 'members that did not answer'),
 })
@@ -47,7 +47,13 @@ export type Rotated = TypeOf<typeof rotated>
 const who = object({ peerId: text<PeerId>() })
 
 export const clusterOperations = {
-  peers: operation({ path: 'peers', summary: 'Connected peers', allows: 'read', gives: 'many', result: connection }),
+  peers: operation({
+    path: 'peers',
+    summary: 'List connected peers',
+    allows: 'read',
+    gives: 'many',
+    result: connection,
+  }),
   connect: operation({
     path: 'connect',
     summary: 'Connect to a peer',
@@ -57,45 +63,50 @@ export const clusterOperations = {
   }),
   members: operation({
     path: 'members',
-    summary: 'Who belongs to the cluster, and who of them is alive',
+    summary: 'List cluster members and their liveness',
     allows: 'read',
     gives: 'many',
     result: member,
   }),
   machines: operation({
     path: 'machines',
-    summary: 'What people call the machines of the cluster, by PeerId',
+    summary: 'Get machine names by peer ID',
     allows: 'read',
     result: record(text()),
   }),
   /** The peer stays up, alone, until it stops. */
-  leave: operation({ path: 'leave', summary: 'Hand everything off and leave', allows: 'manage', result: who }),
+  leave: operation({
+    path: 'leave',
+    summary: 'Hand off all data and leave the cluster',
+    allows: 'manage',
+    result: who,
+  }),
   forget: operation({
     path: 'forget',
-    summary: 'Drop a lost member for good',
+    summary: 'Remove a permanently lost member',
     allows: 'manage',
-    positional: positional<[peer: string]>({ peer: text('name, PeerId or the end of it') }),
+    positional: positional<[peer: string]>({ peer: text('machine name, peer ID or a suffix of the peer ID') }),
     result: who,
   }),
   invite: operation({
     path: 'invite',
-    summary: 'A line that lets another machine join',
+    summary: 'Create an invite for another machine',
     allows: 'manage',
-    options: { hub: optional(flag('for a machine that relays and reads nothing')) },
-    result: object({ line: text(), note: optional(text('from where it cannot be used, and what to do about it')) }),
+    options: { hub: optional(flag('invite a hub, which relays but cannot read content')) },
+    result: object({ line: text(), note: optional(text('where the invite will not work, and how to fix that')) }),
   }),
   join: operation({
     path: 'join',
-    summary: 'Join the cluster of an invite line',
+    summary: 'Join a cluster with an invite',
     allows: 'manage',
-    positional: positional<[line: string]>({ line: text('what `potluck invite` printed') }),
+    positional: positional<[line: string]>({ line: text('the output of `potluck invite`') }),
     result: joined,
   }),
   rotate: operation({
     path: 'rotate',
-    summary: "Replace the cluster's secret and hand the new one to its members",
+    summary: 'Replace the cluster secret and distribute it to the members',
     allows: 'manage',
-    options: { exclude: optional(list(text(), 'names or PeerIds of members to shut out at once')) },
+    options: { exclude: optional(list(text(), 'names or peer IDs of members to exclude immediately')) },
     result: rotated,
   }),
 }

@@ -27,42 +27,44 @@ const copies = (description: string) => count(description, { minimum: 1, maximum
 
 /** How a pin is kept; all of it needs a running member of a cluster. */
 export const keeping = {
-  copies: optional(copies("members that shall hold it; may be more than there are; default: the config's `copies`")),
-  wait: optional(copies('return when so many members hold all of it; without it, when it is safe here')),
-  expiresMs: optional(quantity('future', 'when the pin ends: wall time, milliseconds since 1970; default: never')),
+  copies: optional(copies('number of replicas; may exceed the number of members; default: the `copies` setting')),
+  wait: optional(
+    copies('wait until this many members hold all of the content; default: until it is durable on this peer'),
+  ),
+  expiresMs: optional(quantity('future', 'expiry time of the pin, milliseconds since 1970; default: never')),
 }
 
 export type KeepOptions = ObjectOf<typeof keeping>
 
 const added = object({
   cid: text(),
-  path: text('as it was given; `-` for a stream'),
+  path: text('the path as given; `-` for a stream'),
   size: count('content bytes'),
   blocks: count(),
-  skipped: count("entries passed over: pipes, sockets and devices, which have no content, and the peer's own home"),
+  skipped: count("entries skipped: pipes, sockets, devices and the peer's home directory"),
   hidden: count('entries left out because their names begin with a dot'),
   misnamed: count('files and folders left out because their names are not UTF-8'),
-  copies: optional(count('members that shall hold it; only for what the cluster keeps')),
-  held: optional(count('members that hold all of it')),
-  note: optional(text('a sentence for whoever asked, if not all of it can be had now')),
+  copies: optional(count('requested replicas; present only for cluster pins')),
+  held: optional(count('members that hold a complete replica')),
+  note: optional(text('explanation if the request cannot be fully met yet')),
 })
 export type Added = TypeOf<typeof added>
 
 const got = object({
   cid: text(),
-  path: text('where it was written'),
+  path: text('output path'),
   size: count('content bytes'),
   seconds: number(),
-  sources: record(count(), 'bytes by the peer that sent them; empty when everything was here'),
+  sources: record(count(), 'bytes received from each peer; empty if all content was local'),
   removed: optional(count('files that `delete` removed')),
-  foreign: optional(list(text(), 'paths that are not part of the content and that `delete` left; the first of them')),
+  foreign: optional(list(text(), 'the first paths that are not part of the content and that `delete` kept')),
 })
 export type Got = TypeOf<typeof got>
 
 const entry = object({
   name: text('name in the folder; with `recursive`, the path below the REF'),
   cid: text(),
-  size: nullable(count(), 'content bytes; null for folders, and for what is not UnixFS'),
+  size: nullable(count(), 'content bytes; null for directories and non-UnixFS data'),
   type: text(),
 })
 export type Entry = TypeOf<typeof entry>
@@ -72,15 +74,15 @@ export const addresses = (description?: string) => list(text(), description)
 const found = object({
   peerId: text<PeerId>(),
   addresses: addresses(),
-  via: word<FoundVia>(['own', 'ring', 'peers', 'dht', 'hub'], 'by which way it was found'),
+  via: word<FoundVia>(['own', 'ring', 'peers', 'dht', 'hub'], 'how the provider was found'),
 })
 export type Found = TypeOf<typeof found>
 
 const imported = object({
-  cid: text('a root'),
+  cid: text('root CID'),
   blocks: count(),
   bytes: count(),
-  note: optional(text('a sentence, if fewer copies can be made than are wanted')),
+  note: optional(text('explanation if fewer replicas are possible than requested')),
 })
 export type Imported = TypeOf<typeof imported>
 
@@ -96,58 +98,58 @@ export const contentOperations = {
     body: 'path',
     options: {
       ...keeping,
-      offload: optional(flag('keep no copy here once others hold all that are wanted; if they cannot it stays')),
-      reference: optional(flag("leave the bytes in the user's file, and remember where they are")),
-      profile: optional(text("unixfs-v1-2025 or unixfs-v0-2015; default: the config's")),
-      pin: optional(flag('keep the content and announce it; default true')),
-      label: optional(text('what lists of pins call it; default: the name of the file or folder')),
+      offload: optional(flag('drop the local copy once other members hold all replicas; it is kept if they cannot')),
+      reference: optional(flag('reference the files in place instead of copying them')),
+      profile: optional(text('unixfs-v1-2025 or unixfs-v0-2015; default: the `profile` setting')),
+      pin: optional(flag('pin and announce the content; default: true')),
+      label: optional(text('label in pin listings; default: the name of the file or directory')),
       onlyHash: optional(flag('compute the CID and store nothing')),
-      hidden: optional(flag('take entries whose names begin with a dot')),
-      ignore: optional(list(text(), 'globs of entries to leave out')),
-      preserveMode: optional(flag('keep permissions; this gives other CIDs')),
-      preserveMtime: optional(flag('keep the times of the last changes; this gives other CIDs')),
+      hidden: optional(flag('include entries whose names begin with a dot')),
+      ignore: optional(list(text(), 'glob patterns to exclude')),
+      preserveMode: optional(flag('store permissions; changes the CIDs')),
+      preserveMtime: optional(flag('store modification times; changes the CIDs')),
     },
     result: added,
   }),
   get: operation({
     path: 'get',
-    summary: "Fetch, verify and write to a path of the peer's machine",
+    summary: "Fetch and verify content and write it to a path on the peer's machine",
     allows: 'write',
     positional: byRef,
     options: {
-      output: optional(path('where to; in the library by default the last name of the REF, in the working folder')),
-      overwrite: optional(flag('replace files that are there with other content; without it they are an error')),
-      delete: optional(
-        flag('remove what an earlier `get` wrote there, nobody has changed, and the content has no more'),
+      output: optional(
+        path('output path; the library defaults to the last segment of the REF, in the working directory'),
       ),
-      preserveMode: optional(flag('restore permissions that were kept when it was added')),
-      preserveMtime: optional(flag('restore times that were kept when it was added')),
+      overwrite: optional(flag('replace existing files whose content differs; otherwise they cause an error')),
+      delete: optional(flag('delete unmodified files written by an earlier `get` that the source no longer has')),
+      preserveMode: optional(flag('restore stored permissions')),
+      preserveMtime: optional(flag('restore stored modification times')),
     },
     result: got,
   }),
   cat: operation({
     path: 'cat',
-    summary: 'The bytes of a file',
+    summary: 'Read a file',
     allows: 'read',
     positional: byRef,
     options: {
       offset: optional(quantity('size', 'bytes to skip')),
-      length: optional(quantity('size', 'bytes to give at most')),
+      length: optional(quantity('size', 'maximum number of bytes to return')),
     },
     gives: 'bytes',
   }),
   ls: operation({
     path: 'ls',
-    summary: 'The entries of a folder',
+    summary: 'List a directory',
     allows: 'read',
     positional: byRef,
-    options: { recursive: optional(flag('folders below too')) },
+    options: { recursive: optional(flag('include subdirectories')) },
     gives: 'many',
     result: entry,
   }),
   find: operation({
     path: 'find',
-    summary: 'Who provides it',
+    summary: 'Find providers of content',
     allows: 'read',
     positional: byRef,
     gives: 'many',
@@ -155,18 +157,18 @@ export const contentOperations = {
   }),
   exportCar: operation({
     path: 'export',
-    summary: 'All of it as CAR v1',
+    summary: 'Export content as CAR v1',
     allows: 'read',
     positional: byRef,
     gives: 'bytes',
   }),
   importCar: operation({
     path: 'import',
-    summary: 'Take the blocks of a CAR (v1 or v2)',
+    summary: 'Import a CAR file (v1 or v2)',
     allows: 'write',
-    positional: positional<[car: Bytes]>({ car: bytes('the CAR') }),
+    positional: positional<[car: Bytes]>({ car: bytes('the CAR data') }),
     body: 'car',
-    options: { pin: optional(flag('keep the roots; default true')) },
+    options: { pin: optional(flag('pin the roots; default: true')) },
     result: list(imported),
   }),
 }

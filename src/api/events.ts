@@ -7,17 +7,17 @@ import { peerStatus } from './peer.ts'
 import { count, either, list, object, optional, type TypeOf, text, word } from './schema.ts'
 
 const traffic = object({
-  sentPerSecond: count('bytes of content that go to other machines'),
-  receivedPerSecond: count('bytes of content that come from them'),
+  sentPerSecond: count('content bytes sent per second'),
+  receivedPerSecond: count('content bytes received per second'),
 })
 export type Traffic = TypeOf<typeof traffic>
 
-const id = text('for `since`')
+const id = text('event ID; pass it as `since` to resume')
 
 const event = either([
   object({ id, topic: word(['status']), value: peerStatus }),
-  object({ id, topic: word(['members']), value: list(member, 'empty on a machine that is none') }),
-  object({ id, topic: word(['folders']), value: list(folderStatus, 'those that are open here') }),
+  object({ id, topic: word(['members']), value: list(member, 'empty if this peer is not a member') }),
+  object({ id, topic: word(['folders']), value: list(folderStatus, 'folders open on this peer') }),
   object({ id, topic: word(['traffic']), value: traffic }),
 ])
 export type PeerEvent = TypeOf<typeof event>
@@ -26,9 +26,9 @@ export const eventOperations = {
   /** Until the signal aborts. */
   events: operation({
     path: 'events',
-    summary: 'How this peer, its machines and its folders are, now and each time that it changes',
+    summary: 'Stream the current state of this peer, its members and its folders, and every change to it',
     allows: 'read',
-    options: { since: optional(text('the id of the last event that came: what has not changed since is left out')) },
+    options: { since: optional(text('ID of the last event received; topics unchanged since then are omitted')) },
     gives: 'watch',
     result: event,
   }),

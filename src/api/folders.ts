@@ -21,20 +21,20 @@ const byName = positional<[name: string]>({ name: text('the name of a folder') }
 const mode = optional(
   word(
     ['both', 'send', 'receive'],
-    '`send` writes nothing here, `receive` tells nothing of what is done here; default: both',
+    '`send` does not apply remote changes, `receive` does not send local changes; default: both',
   ),
 )
 
 const inFolder = text('a path in the folder')
 const aFile = positional<[name: string, file: string]>({ ...byName.fields, file: inFolder })
-const time = quantity('past', 'wall time, milliseconds since 1970')
+const time = quantity('past', 'milliseconds since 1970')
 
-const opened = object({ name: text(), path: text('where it is on the machine of the peer') })
+const opened = object({ name: text(), path: text("directory on the peer's machine") })
 export type OpenedFolder = TypeOf<typeof opened>
 
 const listed = object({
   name: text(),
-  path: nullable(text(), 'where it is open on the machine of the peer; null if it is not'),
+  path: nullable(text(), "directory on the peer's machine; null if the folder is not open there"),
   files: nullable(count()),
   size: nullable(count('bytes')),
 })
@@ -43,16 +43,16 @@ export type ListedFolder = TypeOf<typeof listed>
 const changed = object({
   path: text(),
   change: word(['added', 'changed', 'deleted']),
-  at: text('ISO 8601, as the clock of that machine said'),
+  at: text('ISO 8601, by the clock of the machine that made the change'),
   machine: text(),
   size: count('bytes'),
-  cid: nullable(text(), 'of what was put there; null for a deletion'),
+  cid: nullable(text(), 'CID of the new content; null for a deletion'),
 })
 export type FolderChange = TypeOf<typeof changed>
 
 const retention = {
   keepMs: count('how long earlier versions are kept, milliseconds'),
-  keep: text('the same for people: `30 days`'),
+  keep: text('the same period as text, such as `30 days`'),
   keepLimit: optional(
     object(
       { keepMs: count(), keep: text(), machines: list(text()) },
@@ -84,36 +84,36 @@ export const folderStatus = object({
   name: text(),
   path: text(),
   mode,
-  cid: nullable(text(), 'of all that is in it now; null while it is empty'),
+  cid: nullable(text(), 'CID of the current content; null while the folder is empty'),
   state: word(['in step', 'syncing', 'paused', 'conflicts']),
   why: optional(text()),
   files: count(),
   size: count('bytes'),
-  extra: count('bytes of files that others have replaced, kept here for a while'),
+  extra: count('bytes of files replaced by other machines and kept temporarily'),
   ...retention,
   // Only if that was asked for.
   disk: optional(
     object({
-      shared: count('bytes of its files that the store keeps without a second copy of them'),
-      besides: count('bytes that it takes besides its files: second copies, versions, and what others have replaced'),
-      versions: count('of these, bytes that only earlier versions have'),
+      shared: count('bytes that the store shares with the files on disk'),
+      besides: count('bytes used in addition to the files: second copies, versions and replaced files'),
+      versions: count('the part of `besides` used only by earlier versions'),
     }),
   ),
-  machines: count('that have it open, this one included'),
-  holders: list(text<PeerId>(), 'those of them that have all of it'),
+  machines: count('machines that have the folder open, including this one'),
+  holders: list(text<PeerId>(), 'those of `machines` that have all of its content'),
   behind: list(
     object({
       machine: text(),
       peerId: optional(text<PeerId>()),
-      files: nullable(count(), 'null: not known'),
+      files: nullable(count(), 'null if unknown'),
       bytes: nullable(count()),
       why: text(),
     }),
-    'machines that lack something',
+    'machines that are not up to date',
   ),
   problems: list(
     object({ path: text(), why: text() }),
-    'what is in the folder here and cannot be shared: unreadable files, names that are not UTF-8',
+    'local entries that cannot be shared, such as unreadable files and names that are not UTF-8',
   ),
   warnings: optional(
     list(
@@ -124,7 +124,7 @@ export const folderStatus = object({
   localChanges: optional(
     list(
       object({ path: text(), change: word(['added', 'changed', 'deleted']) }),
-      'what was done on a receive-only disk; at most 1,000',
+      'local changes in a receive-only folder; at most 1,000',
     ),
   ),
   lastScan: optional(nullable(text(), 'ISO 8601: when the size and time of every file were last checked')),
@@ -133,13 +133,13 @@ export const folderStatus = object({
   conflicts: list(
     object({
       path: text(),
-      file: text('the one that has the name now'),
-      machine: text('that wrote the other'),
+      file: text('the file that kept the original name'),
+      machine: text('the machine that wrote the conflict copy'),
       at: text('ISO 8601'),
     }),
-    'files that lost their names to other versions',
+    'conflict copies',
   ),
-  changes: list(changed, 'the last ones, newest first'),
+  changes: list(changed, 'recent changes, newest first'),
 })
 export type FolderInfo = TypeOf<typeof folderStatus>
 
@@ -147,10 +147,10 @@ const entry = object({
   name: text(),
   type: word(['file', 'link', 'folder']),
   cid: nullable(text(), 'null for an empty folder'),
-  size: count('bytes, of a folder with all that is in it'),
-  files: count('of a folder: all that are in it'),
-  changedMs: count('when its content changed last, milliseconds since 1970'),
-  conflict: flag('it lost its name to another version'),
+  size: count('bytes; for a directory, the total of its contents'),
+  files: count('for a directory, the total number of files in it'),
+  changedMs: count('time of the last content change, milliseconds since 1970'),
+  conflict: flag('true for a conflict copy'),
 })
 export type FolderEntry = TypeOf<typeof entry>
 
@@ -158,7 +158,7 @@ export type FolderEntry = TypeOf<typeof entry>
 const fileOperations = {
   files: operation({
     path: 'folder/files',
-    summary: 'What is in a folder, or in one below it',
+    summary: 'List a folder or one of its subdirectories',
     allows: 'read',
     positional: positional<[name: string, file?: string]>({ ...byName.fields, file: optional(inFolder) }),
     gives: 'many',
@@ -166,45 +166,45 @@ const fileOperations = {
   }),
   put: operation({
     path: 'folder/put',
-    summary: 'Put content into a folder as a file; one that is there becomes a version',
+    summary: 'Write a file into a folder; a replaced file is kept as a version',
     allows: 'write',
     positional: positional<[name: string, file: string, content: AsyncIterable<Uint8Array>]>({
       ...aFile.fields,
-      content: bytes('of the file'),
+      content: bytes('file content'),
     }),
     body: 'content',
-    options: { modifiedMs: optional(count('when it was changed last, milliseconds since 1970; default: now')) },
+    options: { modifiedMs: optional(count('modification time, milliseconds since 1970; default: now')) },
     result: object({ name: text(), file: text(), cid: text(), size: count() }),
   }),
   delete: operation({
     path: 'folder/delete',
-    summary: 'Delete a file or folder in a folder, on all machines; it can be restored',
+    summary: 'Delete a file or directory from a folder on all machines; it can be restored',
     allows: 'write',
     positional: aFile,
-    result: object({ name: text(), file: text(), files: count('that were deleted') }),
+    result: object({ name: text(), file: text(), files: count('number of files deleted') }),
   }),
   settle: operation({
     path: 'folder/settle',
-    summary: 'End a conflict: the one that is not kept becomes a version',
+    summary: 'Resolve a conflict; the discarded file is kept as a version',
     allows: 'write',
     positional: positional<[name: string, file: string, keep: 'copy' | 'file' | 'both']>({
       ...byName.fields,
-      file: text('the copy that lost its name, as `conflicts` of a status has it'),
+      file: text('path of the conflict copy, as listed in `conflicts` of the folder status'),
       keep: word(
         ['copy', 'file', 'both'],
-        'copy: it gets the name; file: the one that has it stays; both: under two names',
+        'copy: the conflict copy replaces the file; file: discard the conflict copy; both: keep both',
       ),
     }),
-    result: object({ name: text(), file: text('where what was kept is now') }),
+    result: object({ name: text(), file: text('path of the file that was kept') }),
   }),
   places: operation({
     path: 'folder/places',
-    summary: 'Folders on the disk of the peer, to choose one that shall be shared',
+    summary: "Browse directories on the peer's machine, to choose one to share",
     allows: 'manage',
-    positional: positional<[path?: string]>({ path: optional(text('default: the home of its user')) }),
+    positional: positional<[path?: string]>({ path: optional(text("default: the user's home directory")) }),
     result: object({
       path: text(),
-      above: nullable(text(), 'null at the top'),
+      above: nullable(text(), 'parent directory; null at the root'),
       folders: list(
         object({ name: text(), path: text(), folder: optional(text('the name under which it is shared')) }),
       ),
@@ -218,9 +218,9 @@ export const folderOperations = {
     path: 'folder/share',
     summary: 'Share a folder: other machines can open it by its name',
     allows: 'write',
-    positional: positional<[path: string]>({ path: path('a folder') }),
+    positional: positional<[path: string]>({ path: path('the directory to share') }),
     options: {
-      name: optional(text("default: the folder's own name")),
+      name: optional(text('default: the name of the directory')),
       keepMs: optional(quantity('duration', 'how long versions are kept, milliseconds; default: 30 days')),
       mode,
     },
@@ -228,11 +228,11 @@ export const folderOperations = {
   }),
   open: operation({
     path: 'folder/open',
-    summary: 'Have a folder that others share on this machine too',
+    summary: 'Synchronize a shared folder to this machine',
     allows: 'write',
     positional: positional<[name: string, path: string]>({
       ...byName.fields,
-      path: path('where it shall be; what is there already is merged with it'),
+      path: path('local directory; existing files are merged into the folder'),
     }),
     options: { mode },
     result: opened,
@@ -247,17 +247,17 @@ export const folderOperations = {
   }),
   list: operation({
     path: 'folder/ls',
-    summary: 'All folders that are shared',
+    summary: 'List shared folders',
     allows: 'read',
     gives: 'many',
     result: listed,
   }),
   status: operation({
     path: 'folder/status',
-    summary: 'Whether a folder that is open here is the same everywhere, and if not why',
+    summary: 'Get the sync state of folders open on this peer',
     allows: 'read',
-    positional: positional<[name?: string]>({ name: optional(text('default: all that are open here')) }),
-    options: { disk: optional(flag('say what it costs on the disk: goes through the whole folder')) },
+    positional: positional<[name?: string]>({ name: optional(text('default: all folders open on this peer')) }),
+    options: { disk: optional(flag('also measure disk usage, which traverses the whole folder')) },
     gives: 'many',
     result: folderStatus,
   }),
@@ -283,16 +283,16 @@ export const folderOperations = {
   }),
   versions: operation({
     path: 'folder/versions',
-    summary: 'What happened to a folder, or to something in it, newest first',
+    summary: 'List the history of a folder or a path in it, newest first',
     allows: 'read',
     positional: positional<[name: string, file?: string]>({ ...byName.fields, file: optional(inFolder) }),
-    options: { most: optional(count('default: 1,000', { minimum: 1 })) },
+    options: { most: optional(count('maximum number of results; default: 1,000', { minimum: 1 })) },
     gives: 'many',
     result: changed,
   }),
   diff: operation({
     path: 'folder/diff',
-    summary: 'What is another now than it was at a time',
+    summary: 'List changes since a given time',
     allows: 'read',
     positional: positional<[name: string, sinceMs: number]>({ ...byName.fields, sinceMs: time }),
     gives: 'many',
@@ -300,38 +300,40 @@ export const folderOperations = {
   }),
   restore: operation({
     path: 'folder/restore',
-    summary: 'Bring back what a folder, or something in it, was at a time: on all machines, or beside it',
+    summary: 'Restore a folder or a path in it to an earlier state, on all machines or to a separate path',
     allows: 'write',
     positional: positional<[name: string, atMs: number]>({ ...byName.fields, atMs: time }),
     options: {
       file: optional(inFolder),
-      deletedOnly: optional(flag('in the folder: bring back what has been deleted since, and leave all that is there')),
-      output: optional(text('write it to this path of the machine of the peer, and change nothing in the folder')),
+      deletedOnly: optional(
+        flag('when restoring in place, restore only deleted files and leave existing ones unchanged'),
+      ),
+      output: optional(text("restore to this path on the peer's machine and leave the folder unchanged")),
     },
     result: object({
       name: text(),
-      path: text('where it is'),
-      files: count('that were brought back or taken away'),
+      path: text('location of the restored content'),
+      files: count('number of files restored or removed'),
       note: optional(text('why it is not on this disk yet')),
     }),
   }),
   purge: operation({
     path: 'folder/purge',
-    summary: 'Delete all earlier versions of something in a folder, on all machines',
+    summary: 'Permanently delete the earlier versions of a path on all machines',
     allows: 'write',
     positional: positional<[name: string, file: string]>({ ...byName.fields, file: inFolder }),
-    result: object({ name: text(), file: text(), versions: count('that are no more') }),
+    result: object({ name: text(), file: text(), versions: count('number of versions deleted') }),
   }),
   remove: operation({
     path: 'folder/rm',
-    summary: 'End a folder on all machines; the files stay where they are',
+    summary: 'Stop sharing a folder on all machines; its files stay on disk',
     allows: 'write',
     positional: byName,
     result: object({ name: text() }),
   }),
   close: operation({
     path: 'folder/close',
-    summary: 'Keep a folder on this machine in step no longer; its files stay',
+    summary: 'Stop synchronizing a folder on this machine; its files stay on disk',
     allows: 'write',
     positional: byName,
     result: opened,

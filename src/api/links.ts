@@ -4,50 +4,48 @@ import { operation, positional } from './operation.ts'
 import { flag, list, nullable, object, optional, quantity, type TypeOf, text, word } from './schema.ts'
 
 const link = object({
-  url: text('whoever has it sees what the link shows, and nothing else'),
+  url: text('grants read access to the linked content only'),
   opens: word(
     ['machine', 'home', 'everybody'],
-    'who can open it, as far as that could be tried: this machine alone, the network that it is in, or everybody',
+    'who can open the link, as far as tested: this machine, its local network or everybody',
   ),
-  expires: nullable(text(), 'ISO 8601; null for one that ends only when it is removed'),
-  ref: text('what it shows, as it was given'),
-  name: text('what people see it called'),
+  expires: nullable(text(), 'ISO 8601; null if the link does not expire'),
+  ref: text('the linked REF, as given'),
+  name: text('title shown to visitors'),
   type: word(['file', 'directory']),
-  follows: flag('shows what a name or folder holds at any time; false: always the same'),
-  password: flag('whether it asks for one'),
+  follows: flag('true if the link follows changes to a name or folder; false for a snapshot'),
+  password: flag('whether a password is required'),
   made: text('ISO 8601'),
-  note: optional(text('sentences for whoever asked: what was tried, and what to do so that more people can open it')),
+  note: optional(text('the reachability checks made, and how to make the link more widely reachable')),
 })
 export type LinkInfo = TypeOf<typeof link>
 
 export const linkOperations = {
   create: operation({
     path: 'link',
-    summary: 'Make a URL that shows a file or folder to people without potluck',
+    summary: 'Create a URL that shows a file or folder to people without potluck',
     allows: 'write',
     positional: byRef,
     options: {
-      expiresMs: optional(
-        quantity('future', 'when it ends: wall time, milliseconds since 1970; default: when it is removed'),
-      ),
-      password: optional(text('what people must know besides the URL')),
-      name: optional(text('what they see it called; default: the last name of the REF')),
-      asItIsNow: optional(flag('go on showing what a name or folder holds now, also when that changes')),
+      expiresMs: optional(quantity('future', 'expiry time, milliseconds since 1970; default: never')),
+      password: optional(text('password that visitors must enter')),
+      name: optional(text('title shown to visitors; default: the last segment of the REF')),
+      asItIsNow: optional(flag('link to a snapshot instead of following changes to the name or folder')),
     },
     result: link,
   }),
   list: operation({
     path: 'link/ls',
-    summary: 'All links of this machine',
+    summary: 'List the links served by this machine',
     allows: 'read',
     gives: 'many',
     result: link,
   }),
   remove: operation({
     path: 'link/rm',
-    summary: 'End a link, also for those who have it open; or all links of a REF',
+    summary: 'Revoke a link, or all links to a REF; also affects visitors who have it open',
     allows: 'write',
-    positional: positional<[link: string]>({ link: text('its URL, or the REF that it shows') }),
-    result: object({ urls: list(text(), 'the links that have ended') }),
+    positional: positional<[link: string]>({ link: text('the URL of a link, or a linked REF') }),
+    result: object({ urls: list(text(), 'the revoked links') }),
   }),
 }

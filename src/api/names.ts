@@ -4,16 +4,16 @@ import { type OptionsOf, operation, positional } from './operation.ts'
 import { count, either, flag, list, nullable, object, optional, quantity, type TypeOf, text, word } from './schema.ts'
 
 const byName = positional<[name: string]>({ name: text('a name, such as team/handbook') })
-const byPrefix = positional<[prefix?: string]>({ prefix: optional(text('how the names begin; default: all')) })
+const byPrefix = positional<[prefix?: string]>({ prefix: optional(text('name prefix; default: all names')) })
 
 const name = object({
   name: text(),
   value: nullable(text(), 'the value to use; null when the name has none (removed, or never set)'),
-  version: text('for `ifVersion`'),
-  conflicts: list(nullable(text()), 'what others wrote at the same time; null stands for a removal'),
-  acks: count('answers or durable copies that counted'),
-  wanted: count('how many were wanted'),
-  stale: optional(flag('fewer owners answered than a quorum: there may be something newer')),
+  version: text('pass as `ifVersion` for a conditional write'),
+  conflicts: list(nullable(text()), 'concurrently written values; null represents a removal'),
+  acks: count('number of replies or durable writes counted'),
+  wanted: count('number of replies or durable writes wanted'),
+  stale: optional(flag('fewer than a quorum of owners replied, so a newer value may exist')),
 })
 export type NameInfo = TypeOf<typeof name>
 
@@ -21,7 +21,7 @@ const past = object({
   name: text(),
   value: nullable(text(), 'null for a removal, and for a value that was not kept'),
   author: text(),
-  at: text('wall time of its author, ISO 8601'),
+  at: text("ISO 8601, by the author's clock"),
 })
 export type PastValue = TypeOf<typeof past>
 
@@ -35,21 +35,21 @@ const resolved = object(ipnsFields)
 export type IpnsInfo = TypeOf<typeof resolved>
 const published = object({
   ...ipnsFields,
-  servers: count('servers of the DHT that took it; with none it is published as soon as one is reachable'),
+  servers: count('DHT servers that accepted the record; if 0, it is published once a server is reachable'),
 })
 
-const level = either([word(['one', 'quorum', 'all']), count(undefined, { minimum: 1 })], 'one, quorum, all, a number')
-const strict = { strict: optional(flag('count owners only, a quorum of them at least')) }
+const level = either([word(['one', 'quorum', 'all']), count(undefined, { minimum: 1 })], 'one, quorum, all or a number')
+const strict = { strict: optional(flag('count only owners, and require at least a quorum')) }
 const writing = {
   w: optional(level),
   ...strict,
-  ifVersion: optional(text('write only if this is the present version; `none` if there must be no value')),
+  ifVersion: optional(text('write only if this is the current version; `none` requires that the name has no value')),
 }
 
 export const nameOperations = {
   get: operation({
     path: 'name/get',
-    summary: 'The value of a name',
+    summary: 'Get the value of a name',
     allows: 'read',
     positional: byName,
     options: { r: optional(level), ...strict },
@@ -61,7 +61,7 @@ export const nameOperations = {
     summary: 'Set a name to a CID or text',
     allows: 'write',
     positional: positional<[name: string, value: string]>({ ...byName.fields, value: text('a CID or text') }),
-    options: { ...writing, merge: optional(flag('in place of all values of a conflict')) },
+    options: { ...writing, merge: optional(flag('replace all conflicting values')) },
     result: name,
   }),
   remove: operation({
@@ -74,7 +74,7 @@ export const nameOperations = {
   }),
   list: operation({
     path: 'name/ls',
-    summary: 'Names that begin with a prefix',
+    summary: 'List names that begin with a prefix',
     allows: 'read',
     positional: byPrefix,
     gives: 'many',
@@ -83,7 +83,7 @@ export const nameOperations = {
   /** Every change, until the signal aborts. */
   watch: operation({
     path: 'name/watch',
-    summary: 'Changes of names, until the request is closed',
+    summary: 'Stream changes to names until the request is closed',
     allows: 'read',
     positional: byPrefix,
     gives: 'watch',
@@ -91,7 +91,7 @@ export const nameOperations = {
   }),
   history: operation({
     path: 'name/history',
-    summary: 'Values that were replaced, newest first',
+    summary: 'List the earlier values of a name, newest first',
     allows: 'read',
     positional: byName,
     gives: 'many',
@@ -99,19 +99,19 @@ export const nameOperations = {
   }),
   publish: operation({
     path: 'name/publish',
-    summary: "IPNS: point this peer's name at content",
+    summary: "Point this peer's IPNS name at content",
     allows: 'write',
     positional: byRef,
     options: {
       lifetimeMs: optional(
-        quantity('duration', 'how long the record is valid after this peer was last there; default 48 h'),
+        quantity('duration', 'how long the record stays valid after this peer last republished it; default: 48 hours'),
       ),
     },
     result: published,
   }),
   resolve: operation({
     path: 'name/resolve',
-    summary: 'IPNS: what the name of a key points at',
+    summary: 'Resolve an IPNS name',
     allows: 'read',
     positional: positional<[name: string]>({ name: text('k51…, 12D3KooW… or /ipns/…') }),
     result: resolved,

@@ -6,74 +6,74 @@ import { count, flag, list, nullable, object, optional, type TypeOf, text, word 
 const happening = object({
   at: text('ISO 8601'),
   about: word(['folder', 'content', 'machine']),
-  text: text('a sentence without its full stop'),
-  machine: optional(text('the name of the machine that did it, or that it is about')),
+  text: text('description of the event, without a final period'),
+  machine: optional(text('name of the machine that caused the event or is its subject')),
   peerId: optional(text<PeerId>()),
   folder: optional(text()),
-  path: optional(text('in the folder, where it is about one file')),
+  path: optional(text('path in the folder, if the event concerns one file')),
   cid: optional(text()),
 })
 export type Happening = TypeOf<typeof happening>
 
 const sample = object({
   at: text('ISO 8601'),
-  used: count('bytes of the store of this peer'),
-  free: nullable(count('bytes that its disk had left')),
+  used: count("bytes in this peer's store"),
+  free: nullable(count('free bytes on its disk')),
 })
 export type SpaceSample = TypeOf<typeof sample>
 
 const match = object({
   kind: word(['file', 'folder', 'name', 'content']),
-  name: text('what matched: a file, a folder, a name of the cluster, or what kept content is called'),
-  ref: text('for `get`, `ls`, `cat` and links'),
-  folder: optional(text('the shared folder that it is in')),
-  path: optional(text('where in that folder')),
+  name: text('the matching file name, folder name, cluster name or pin label'),
+  ref: text('REF for `get`, `ls`, `cat` and links'),
+  folder: optional(text('the shared folder that contains the match')),
+  path: optional(text('path in that folder')),
   size: nullable(count('bytes')),
 })
 export type Match = TypeOf<typeof match>
 
 const setting = object({
   key: text(),
-  value: text('in force now, as people write it'),
-  next: optional(text('what it will be from the next start on, if that is another')),
+  value: text('the value in effect, as text'),
+  next: optional(text('the value after the next start, if different')),
   explain: text(),
   kind: word(['text', 'list', 'number', 'size', 'time', 'flag', 'choice']),
   choices: optional(list(text())),
-  atOnce: flag('a change counts at once; false: from the next start on'),
-  isDefault: flag('nobody has set it'),
+  atOnce: flag('true if a change applies immediately; false if it needs a restart'),
+  isDefault: flag('true if the setting has not been set'),
 })
 export type SettingInfo = TypeOf<typeof setting>
 
 export const overviewOperations = {
   activity: operation({
     path: 'activity',
-    summary: 'What has happened: in folders, to content that is kept, and to machines; newest first',
+    summary: 'List recent events for folders, pins and machines, newest first',
     allows: 'read',
-    options: { most: optional(count('default: 100', { minimum: 1, maximum: 1000 })) },
+    options: { most: optional(count('maximum number of events; default: 100', { minimum: 1, maximum: 1000 })) },
     gives: 'many',
     result: happening,
   }),
   search: operation({
     path: 'search',
-    summary: 'Files, folders, names and kept content whose names contain some words',
+    summary: 'Search files, folders, names and pins by name',
     allows: 'read',
     positional: positional<[words: string]>({
-      words: text('all must be in the name or the path; case does not matter'),
+      words: text('words that must all occur in the name or path, ignoring case'),
     }),
-    options: { most: optional(count('default: 200', { minimum: 1, maximum: 10_000 })) },
+    options: { most: optional(count('maximum number of results; default: 200', { minimum: 1, maximum: 10_000 })) },
     gives: 'many',
     result: match,
   }),
   space: operation({
     path: 'space',
-    summary: 'How full this peer was: each hour of the last week, each day of the last year, and now',
+    summary: "Get this peer's disk usage: current, hourly for a week and daily for a year",
     allows: 'read',
     gives: 'many',
     result: sample,
   }),
   settings: operation({
     path: 'settings',
-    summary: 'All settings, with what they mean and what they may be; `config` changes them',
+    summary: 'List all settings with descriptions and allowed values; `config` changes them',
     allows: 'manage',
     gives: 'many',
     result: setting,

@@ -20,8 +20,8 @@ import {
 } from './schema.ts'
 
 const reachability = object({
-  kind: word(['direct', 'relayed', 'unreachable', 'unknown'], 'unknown while nobody has tried'),
-  addresses: addresses('what this peer tells others'),
+  kind: word(['direct', 'relayed', 'unreachable', 'unknown'], 'unknown until reachability has been tested'),
+  addresses: addresses('addresses that this peer announces'),
   relays: list(text<PeerId>(), 'relays where it has a reservation now'),
   mapped: flag('whether a router maps a port to it'),
   why: text('how this peer is reached, and what to do about it if it is not'),
@@ -31,42 +31,42 @@ const relaying = object({
   serving: flag('whether it grants reservations now'),
   reservations: count('peers that have a reservation here'),
   circuits: count('connections that run through this peer now'),
-  relayedBytes: count('of all of them since the start, both directions'),
+  relayedBytes: count('bytes relayed since the start, in both directions'),
 })
 
 const replicas = object({
   pins: count('pins that this peer holds, or is about to'),
   heldBytes: count(),
-  reservedBytes: count('promised and not fetched yet'),
+  reservedBytes: count('bytes reserved but not yet fetched'),
   capacity: count(),
-  driven: count('pins that this peer drives'),
-  underReplicated: count('how many of these have fewer copies than wanted'),
+  driven: count('pins whose replication this peer coordinates'),
+  underReplicated: count('coordinated pins with fewer replicas than requested'),
   bytesToHandOver: count(),
 })
 
 const waiting = object(
   {
     pins: count(),
-    reasons: list(object({ why: text(), pins: count() }), 'the commonest'),
-    unreached: list(text<PeerId>(), 'members that did not say: there may be more'),
+    reasons: list(object({ why: text(), pins: count() }), 'the most common reasons'),
+    unreached: list(text<PeerId>(), 'members that did not reply; the count may be incomplete'),
   },
-  'pins of the whole cluster that have too few copies and get no more for now; only of a member',
+  'under-replicated pins in the cluster that cannot currently get more replicas; members only',
 )
 
 const worker = object({
   name: text(),
   status: text(),
   errors: count(),
-  failuresInARow: count('steps that have failed since one worked: 0 while all is well'),
+  failuresInARow: count('consecutive failed steps; 0 when healthy'),
   lastError: optional(text()),
 })
 
 const checked = object({
-  check: text('what was looked at, in a word or two'),
+  check: text('short name of the check'),
   ok: flag(),
-  message: text('a sentence on how it is'),
-  mend: optional(text('what to do about it, if it is not well')),
-  copying: optional(flag('it is well as soon as copies have been made that are on their way')),
+  message: text('result of the check'),
+  mend: optional(text('suggested fix, if the check failed')),
+  copying: optional(flag('the check will pass once replication in progress completes')),
 })
 export type CheckResult = TypeOf<typeof checked>
 
@@ -82,22 +82,22 @@ export const peerStatus = object({
     referencedBytes: count(),
     pins: count(),
   }),
-  peerId: optional(text<PeerId>('this and all that follows: only of a running peer')),
-  name: optional(text('what people call this machine')),
+  peerId: optional(text<PeerId>('this and the following fields are present only for a running peer')),
+  name: optional(text('machine name')),
   safety: optional(checked),
   addresses: optional(addresses()),
   reachability: optional(reachability),
   network: optional(word(['private', 'open'])),
   connections: optional(count()),
-  connectionsRelayed: optional(count('peers of those that are connected through a relay, and not directly')),
+  connectionsRelayed: optional(count('peers connected only through a relay')),
   relaying: optional(relaying),
   dhtServers: optional(count()),
-  membership: optional(text("a sentence on this peer's place in its cluster")),
-  troubles: optional(list(text(), 'what is wrong in the cluster and only people can mend, with what to do')),
-  members: optional(count('of this cluster, this peer included; those that left are not counted')),
+  membership: optional(text("description of this peer's membership")),
+  troubles: optional(list(text(), 'cluster problems that need manual action, with suggested fixes')),
+  members: optional(count('cluster members, including this peer and excluding those that left')),
   membersAlive: optional(count()),
   records: optional(count('records that this peer keeps as an owner')),
-  hints: optional(count('writes that it keeps for owners that were away')),
+  hints: optional(count('writes held for owners that were offline')),
   partitionsToHandOver: optional(count()),
   replicas: optional(replicas),
   waiting: optional(waiting),
@@ -105,7 +105,7 @@ export const peerStatus = object({
   bytesReceived: optional(count()),
   workers: optional(list(worker)),
   uptimeSeconds: optional(count()),
-  gateway: optional(text('where browsers of this machine read content')),
+  gateway: optional(text('gateway URL for browsers on this machine')),
 })
 export type Status = TypeOf<typeof peerStatus>
 
@@ -115,7 +115,7 @@ const setting = either([text(), number(), flag(), texts])
 export const peerOperations = {
   status: operation({
     path: 'status',
-    summary: 'This peer, or one pin, or what a change of members would move',
+    summary: 'Get the status of this peer or one pin, or preview a membership change',
     allows: 'read',
     positional: positional<[ref?: string]>({ ref: optional(text('a pin')) }),
     options: { preview: optional(text('leave, forget=PEER or zone=NAME; without a ref')) },
@@ -123,14 +123,14 @@ export const peerOperations = {
   }),
   doctor: operation({
     path: 'doctor',
-    summary: 'What is wrong with this peer, and how to mend it',
+    summary: 'Diagnose this peer and suggest fixes',
     allows: 'read',
     gives: 'many',
     result: checked,
   }),
   config: operation({
     path: 'config',
-    summary: 'What is set; with a value, set it: at once where that is possible, else for the next start',
+    summary: 'Read settings or change one; a change applies immediately if possible, otherwise at the next start',
     allows: 'manage',
     positional: positional<[key?: string, value?: string]>({ key: optional(text()), value: optional(text()) }),
     result: record(setting),
@@ -143,7 +143,7 @@ export const peerOperations = {
   }),
   ui: operation({
     path: 'ui',
-    summary: 'A link that opens the page of this peer in a browser; it works once',
+    summary: "Create a single-use login link for this peer's web page",
     allows: 'manage',
     result: object({ url: text() }),
   }),

@@ -9,38 +9,38 @@ const place = object({
   peerId: text<PeerId>(),
   zone: text(),
   state: word(['held', 'fetching', 'asked', 'full', 'away', 'failing']),
-  bytes: count('bytes that it has of this pin, as far as it told'),
+  bytes: count('bytes of this pin that the member has reported'),
   why: optional(text()),
 })
 export type PlaceInfo = TypeOf<typeof place>
 
 export const pin = object({
   cid: text(),
-  label: optional(text('what people call it; several may be called the same')),
-  by: optional(text<PeerId>('who pinned it')),
-  since: optional(text('when that was, ISO 8601')),
-  copies: count('copies that are wanted'),
-  held: count('copies that are confirmed'),
-  holders: list(text<PeerId>(), 'who holds all of it'),
-  open: optional(count('of a shared folder: machines that have it open, and are not among the holders')),
+  label: optional(text('display name; not necessarily unique')),
+  by: optional(text<PeerId>('the peer that created the pin')),
+  since: optional(text('creation time, ISO 8601')),
+  copies: count('requested replicas'),
+  held: count('confirmed replicas'),
+  holders: list(text<PeerId>(), 'members that hold a complete replica'),
+  open: optional(count('for a shared folder: machines that have it open and are not among the holders')),
   state: word(
     ['held', 'copying', 'waiting', 'incomplete'],
-    'copying: on the way there; waiting: for what `why` says; incomplete: kept on this peer alone, with blocks missing',
+    'copying: replication in progress; waiting: blocked, see `why`; incomplete: a local pin with missing blocks',
   ),
   why: optional(text()),
-  size: nullable(count(), 'bytes of all its blocks, each counted once; null for what this peer keeps alone'),
-  places: list(place, 'members that shall hold it, or hold it'),
+  size: nullable(count(), 'total bytes of its distinct blocks; null for a local pin'),
+  places: list(place, 'assigned and current holders'),
   bytesToGo: count('bytes that members still have to fetch'),
-  bytesPerSecond: number('how fast they do now'),
-  expires: optional(text('ISO 8601; never without it')),
-  note: optional(text('a sentence for whoever asked, if not all of it can be had now')),
+  bytesPerSecond: number('current replication rate'),
+  expires: optional(text('ISO 8601; absent if the pin does not expire')),
+  note: optional(text('explanation if the request cannot be fully met yet')),
 })
 export type PinInfo = TypeOf<typeof pin>
 
 const collected = object({
   blocks: count(),
   bytes: count(),
-  kept: count('blocks that stay'),
+  kept: count('blocks retained'),
   incomplete: list(text(), 'pinned roots with missing blocks; while there are any, nothing is deleted below them'),
 })
 export type Collected = TypeOf<typeof collected>
@@ -57,17 +57,17 @@ export const preview = object({
   peerId: text<PeerId>(),
   zone: optional(text()),
   pins: count('pins that would get a new holder'),
-  bytes: count('bytes that would be copied: less, where some of their blocks are there already'),
-  byPeer: record(count(), 'bytes by the member that takes them'),
-  short: count('pins that would have fewer copies than wanted'),
-  unreached: list(text<PeerId>(), 'members that did not say which pins they know: there may be more'),
+  bytes: count('upper bound on the bytes that would be copied'),
+  byPeer: record(count(), 'bytes per receiving member'),
+  short: count('pins that would be under-replicated'),
+  unreached: list(text<PeerId>(), 'members that did not report their pins; the totals may be incomplete'),
 })
 export type PreviewInfo = TypeOf<typeof preview>
 
 export const pinOperations = {
   pinAdd: operation({
     path: 'pin/add',
-    summary: 'Fetch all of it and keep it',
+    summary: 'Fetch and pin content',
     allows: 'write',
     positional: byRef,
     options: keeping,
@@ -75,18 +75,18 @@ export const pinOperations = {
   }),
   pinRemove: operation({
     path: 'pin/rm',
-    summary: 'Let it go, everywhere; for a week it can be restored',
+    summary: 'Unpin content on all members; it can be restored for up to 7 days',
     allows: 'write',
     positional: byRef,
     options: {
-      now: optional(flag('free its room at once: it cannot be restored')),
-      force: optional(flag('also what a name still shows')),
+      now: optional(flag('skip the trash, so that garbage collection can free the space; cannot be undone')),
+      force: optional(flag('unpin even if a name points to the content')),
     },
     result: pin,
   }),
   pinRestore: operation({
     path: 'pin/restore',
-    summary: 'Keep again what was removed',
+    summary: 'Restore a removed or expired pin',
     allows: 'write',
     positional: byRef,
     result: pin,
@@ -94,14 +94,19 @@ export const pinOperations = {
   /** Throws PINS_UNREACHED at the end if some may be missing. */
   pinList: operation({
     path: 'pin/ls',
-    summary: 'All pins of the cluster, and what this peer keeps alone',
+    summary: "List the cluster's pins and this peer's local pins",
     allows: 'read',
     gives: 'many',
-    options: { removed: optional(flag('what was removed, or has ended, and can be restored, instead')) },
+    options: { removed: optional(flag('list removed and expired pins that can be restored instead')) },
     result: pin,
   }),
-  gc: operation({ path: 'gc', summary: 'Delete what no pin needs', allows: 'write', result: collected }),
-  verify: operation({ path: 'verify', summary: 'Re-hash every block', allows: 'read', result: verified }),
+  gc: operation({ path: 'gc', summary: 'Delete blocks that no pin needs', allows: 'write', result: collected }),
+  verify: operation({
+    path: 'verify',
+    summary: 'Check every stored block against its hash',
+    allows: 'read',
+    result: verified,
+  }),
 }
 
 export type PinOptions = OptionsOf<typeof pinOperations.pinAdd>

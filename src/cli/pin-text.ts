@@ -14,10 +14,10 @@ import { expiresFlag } from './typed-flags.ts'
 export const keepFlags: [flag: string, explain: string][] = [
   [
     '--copies <n>',
-    `members that shall hold it, 1 to ${limits.copiesMax} (default: the setting 'copies'); fewer than before count only after 'pin rm'`,
+    `number of replicas, 1 to ${limits.copiesMax} (default: the 'copies' setting); to lower it, run 'pin rm' first`,
   ],
-  ['--wait <n>', 'return when so many members hold all of it, after fsync'],
-  ['--expires <time>', 'let it go by itself after this long or on a date: 30d, 2027-06-30'],
+  ['--wait <n>', 'wait until this many members have all of the content on disk'],
+  ['--expires <time>', 'unpin after a duration or on a date: 30d, 2027-06-30'],
 ]
 
 /** Throws REQUEST_INVALID, TIME_INVALID. */

@@ -12,9 +12,9 @@ const octets = { 'application/octet-stream': { schema: { type: 'string', format:
 const progress: Schema<Progress> = object({
   phase: text<Phase>(),
   done: count('units done so far'),
-  total: optional(count('units in all, as far as known by now; may grow')),
+  total: optional(count('total units known so far; may grow')),
   unit: word(['bytes', 'blocks', 'files', 'peers', 'partitions']),
-  note: optional(text('what it is doing right now')),
+  note: optional(text('current activity')),
 })
 
 const ref = (name: string) => ({ $ref: `#/components/schemas/${name}` })
@@ -23,8 +23,8 @@ const schemas = {
   Error: object({
     error: object({
       code: word(errorCodes),
-      message: text('a sentence for people'),
-      exit: count('what the command would exit with'),
+      message: text('human-readable message'),
+      exit: count('exit code of the equivalent command'),
     }),
   }),
   Progress: progress,
@@ -59,8 +59,8 @@ function describe({ name, operation, isLegacyStream }: Route): object {
     ...(body !== undefined && { parameters: queryOf(beside) }),
     requestBody: { required: true, content: body === undefined ? json : { ...json, ...octets } },
     responses: {
-      200: { description: 'How it went', content: answersOf(operation, isLegacyStream) },
-      default: { description: 'Why it failed', content: { 'application/json': { schema: ref('Error') } } },
+      200: { description: 'The result of the operation', content: answersOf(operation, isLegacyStream) },
+      default: { description: 'The operation failed', content: { 'application/json': { schema: ref('Error') } } },
     },
   }
 }
@@ -70,7 +70,7 @@ function queryOf({ properties }: Schema): object[] {
   return Object.entries(properties as Record<string, Schema>).map(([name, { description, ...schema }]) => ({
     name,
     in: 'query',
-    description: `with a body of bytes: ${description ?? name}`,
+    description: `when the request body is binary: ${description ?? name}`,
     schema,
   }))
 }
@@ -78,7 +78,7 @@ function queryOf({ properties }: Schema): object[] {
 function answersOf({ gives, result }: Operation, onlyLines = false): object {
   if (gives === 'bytes') return octets
   const line = {
-    description: 'One JSON document a line: progress, then results; an error is the last line',
+    description: 'One JSON document per line: progress, then results; an error is the last line',
     anyOf: [object({ progress: ref('Progress') }), object({ result }), ref('Error')],
   }
   const lines = { 'application/x-ndjson': { schema: line } }

@@ -16,15 +16,15 @@ export const registerBench: Register = (parent) =>
     name: 'bench',
     args: '[name]',
     summary:
-      "measure: 'compare' (beside rsync, Syncthing, Kubo and etcd where they are installed), 'add' (files into the store), 'line' (over a slow line with a delay), 'rest' (a peer that does nothing), these four without a name; 'fetch' (between two processes), 'records' (of three members), 'repair' (of five), 'reach' (through relays), 'folder' (the same on two machines, beside Syncthing), 'http' (the gateway, beside nginx)",
+      "run benchmarks: 'compare' (against rsync, Syncthing, Kubo and etcd, if installed), 'add' (importing files), 'line' (a slow link with latency) and 'rest' (an idle peer) run by default; the others are 'fetch' (two processes), 'records' (three members), 'repair' (five members), 'reach' (relays), 'folder' (sync, against Syncthing) and 'http' (the gateway, against nginx)",
     flags: [
-      ['--runs <count>', 'runs; medians are shown (default 5, without a name 3, for repair and folder 1)'],
+      ['--runs <count>', 'number of runs; medians are shown (default 5; 3 without a name; 1 for repair and folder)'],
       ['--size <size>', 'size of the large file (default 256MiB)'],
       ['--files <count>', 'number of 4 KiB files (default 10000)'],
-      ['--pins <count>', 'contents that are held while members are killed (default 200)'],
-      ['--pinned <size>', 'size of all these together (default 2GiB)'],
-      ['--budget <size>', 'what each member may copy in a second while others read (default 20MB)'],
-      ['--dir <path>', 'work on the disk of this folder (default: the temporary folder)'],
+      ['--pins <count>', 'repair: number of pins stored while members are killed (default 200)'],
+      ['--pinned <size>', 'repair: total size of the pins (default 2GiB)'],
+      ['--budget <size>', 'repair: bytes per second that each member may copy while clients read (default 20MB)'],
+      ['--dir <path>', 'directory for the test data (default: the temporary directory)'],
     ],
     examples: [
       'potluck bench',

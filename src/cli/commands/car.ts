@@ -17,8 +17,8 @@ export const registerCar: Register = (parent) => {
   define(parent, {
     name: 'export',
     args: '<ref>',
-    summary: 'write all of it to a CAR file (v1)',
-    flags: [['-o, --output <file>', "the file; '-' is stdout (default: the last name of the REF, with .car)"]],
+    summary: 'export content as a CAR v1 file',
+    flags: [['-o, --output <file>', "output file; '-' is stdout (default: the last segment of REF, plus .car)"]],
     examples: ['potluck export bafy… -o photos.car', 'potluck export bafy… -o - | ssh other potluck import -'],
     async action(context, [ref = ''], flags) {
       const path = (flags.output as string | undefined) ?? `${lastName(ref)}.car`
@@ -32,8 +32,8 @@ export const registerCar: Register = (parent) => {
   define(parent, {
     name: 'import',
     args: '<file...>',
-    summary: "take the blocks of CAR files (v1 or v2) and keep their roots; '-' is stdin",
-    flags: [['--no-pin', 'do not keep the roots from gc']],
+    summary: "import CAR files (v1 or v2) and pin their roots; '-' reads stdin",
+    flags: [['--no-pin', 'do not pin the roots, so gc may delete them']],
     examples: ['potluck import photos.car', 'curl https://example.org/x.car | potluck import -'],
     action: onAnyPeer('import', async ({ peer, output, signal }, files, flags) => {
       for (const file of files) {

@@ -9,7 +9,7 @@ import { readInvite } from '../read-invite.ts'
 export const registerCluster: Register = (parent) => {
   define(parent, {
     name: 'peers',
-    summary: 'connected peers: address, direct or relayed, latency',
+    summary: 'list connected peers with address, connection type and latency',
     examples: ['potluck peers', 'potluck --json peers'],
     action: onPeer(async ({ peer, output, signal }) => {
       for await (const other of peer.peers({ signal })) {
@@ -31,8 +31,8 @@ export const registerCluster: Register = (parent) => {
   })
   define(parent, {
     name: 'invite',
-    summary: 'print one line that lets another machine join this cluster; whoever has it can read everything',
-    flags: [['--hub', 'a line for a rented machine: it connects and relays, and reads nothing']],
+    summary: 'print an invite for another machine; anyone who has it can read everything in the cluster',
+    flags: [['--hub', 'invite a hub, which can connect and relay but cannot read content']],
     examples: ['potluck invite', 'ssh laptop potluck join "$(potluck invite)"', 'potluck invite --hub'],
     action: onPeer(async ({ peer, output, signal }, _args, { hub }) => {
       const invited = await peer.invite({ signal, hub: hub === true })
@@ -45,7 +45,7 @@ export const registerCluster: Register = (parent) => {
   define(parent, {
     name: 'join',
     args: '<line...>',
-    summary: "join the cluster of an invite line; before the first 'potluck start' or while a peer runs",
+    summary: 'join a cluster with an invite; works with or without a running peer',
     examples: ['potluck join potluck1-…', 'potluck join potluck1-… && potluck start', 'potluck join - < mail.txt'],
     async action(context, words) {
       const { output, signal } = context
@@ -68,8 +68,8 @@ export const registerCluster: Register = (parent) => {
 const registerRotate: Register = (parent) =>
   define(parent, {
     name: 'rotate',
-    summary: "replace the cluster's secret; lines of 'potluck invite' from before let nobody in any more",
-    flags: [['--exclude <peer...>', 'members to shut out at once, by name or PeerId']],
+    summary: 'replace the cluster secret, which invalidates earlier invites',
+    flags: [['--exclude <peer...>', 'members to exclude immediately, by name or peer ID']],
     examples: ['potluck rotate', 'potluck rotate --exclude laptop'],
     action: onPeer(async ({ peer, output, signal }, _args, { exclude = [] }) => {
       const excluded = exclude as string[]

@@ -8,7 +8,7 @@ export const registerConfig: Register = (parent) =>
   define(parent, {
     name: 'config',
     args: '[key] [value]',
-    summary: 'show the settings, explain one, or set one; what needs a restart says so',
+    summary: 'list the settings, explain one or change one; reports when a restart is needed',
     examples: [
       'potluck config',
       'potluck config listen',

@@ -13,7 +13,7 @@ export const registerFolderFiles: Register = (folder) => {
   define(folder, {
     name: 'put',
     args: '<name> <source> [file]',
-    summary: 'put a file, or `-` for stdin, into a folder; one that is there becomes a version',
+    summary: "write a file ('-' for stdin) into a folder; a replaced file is kept as a version",
     examples: ['potluck folder put photos beach.jpg', 'date | potluck folder put notes - log/last-run.txt'],
     action: onPeer(async ({ peer, output, signal }, [name = '', source = '', file = basename(source)]) => {
       if (file === '-') throw new NodeError('REQUEST_INVALID', 'say what it shall be called in the folder')
@@ -25,7 +25,7 @@ export const registerFolderFiles: Register = (folder) => {
   define(folder, {
     name: 'delete',
     args: '<name> <file>',
-    summary: 'delete a file or folder in a folder, on all machines; it can be restored',
+    summary: 'delete a file or directory from a folder on all machines; it can be restored',
     examples: ['potluck folder delete photos 2026/blurred.jpg'],
     action: onPeer(async ({ peer, output, signal }, [name = '', file = '']) => {
       const deleted = await peer.folders.delete(name, file, { signal })
@@ -35,11 +35,11 @@ export const registerFolderFiles: Register = (folder) => {
   define(folder, {
     name: 'settle',
     args: '<name> <copy>',
-    summary: 'end a conflict that `folder status` shows; what is not kept becomes a version',
+    summary: "resolve a conflict listed by 'folder status'; the discarded file is kept as a version",
     flags: [
       [
         '--keep <which>',
-        'copy: it gets the name back; file: the one that has it stays; both: under two names (default)',
+        'copy: the conflict copy replaces the file; file: discard the conflict copy; both: keep both (default)',
       ],
     ],
     examples: ["potluck folder settle notes 'todo (conflict of ben, 2026-12-24 18.05.11).txt' --keep copy"],

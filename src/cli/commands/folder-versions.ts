@@ -16,13 +16,13 @@ interface Flags {
   output?: string
 }
 
-const when = "a time ago (10m, 2h, 3d), yesterday, or a date: '2026-12-24 18:00'"
+const when = "a duration ago (10m, 2h, 3d), yesterday, or a date such as '2026-12-24 18:00'"
 
 export const registerVersions: Register = (folder) => {
   define(folder, {
     name: 'versions',
     args: '<name> [file]',
-    summary: 'what happened to a folder, or to something in it, newest first',
+    summary: 'list the history of a folder or a path in it, newest first',
     examples: ['potluck folder versions photos', 'potluck folder versions photos 2026/beach.jpg'],
     action: onPeer(async ({ peer, output, signal }, [name = '', file]) => {
       for await (const one of peer.folders.versions(name, file, { signal })) await output.result(one, line(one))
@@ -31,7 +31,7 @@ export const registerVersions: Register = (folder) => {
   define(folder, {
     name: 'diff',
     args: '<name>',
-    summary: 'what is another now than it was at a time',
+    summary: 'show changes since a given time',
     flags: [['--since <time>', when]],
     examples: ['potluck folder diff photos --since 2h', "potluck folder diff photos --since '2026-12-24 18:00'"],
     async action(context, [name = ''], flags) {
@@ -47,7 +47,7 @@ export const registerVersions: Register = (folder) => {
   define(folder, {
     name: 'purge',
     args: '<name> <file>',
-    summary: 'delete all earlier versions of something in a folder, on all machines; what is there now stays',
+    summary: 'permanently delete the earlier versions of a path on all machines; the current version stays',
     examples: ['rm ~/Documents/secret.txt; potluck folder purge Documents secret.txt'],
     action: onPeer(async ({ peer, output, signal }, [name = '', file = '']) => {
       const purged = await peer.folders.purge(name, file, { signal })
@@ -63,16 +63,13 @@ const registerRestore: Register = (folder) =>
   define(folder, {
     name: 'restore',
     args: '<name> [file]',
-    summary: 'bring back what a folder, or something in it, was at a time; what is there now becomes a version',
+    summary: 'restore a folder or a path in it to an earlier state; the current state is kept as a version',
     flags: [
-      [
-        '--at <time>',
-        `${when}; without it: what a file was before its last change, or the folder before its last deletions`,
-      ],
-      ['-o, --output <path>', 'write it there, and change nothing in the folder'],
+      ['--at <time>', `${when} (default: undo a file's last change, or the folder's last deletions)`],
+      ['-o, --output <path>', 'restore to this path and leave the folder unchanged'],
     ],
     examples: [
-      "potluck folder restore photos     right after 'rm -rf' by mistake",
+      "potluck folder restore photos     undo an accidental 'rm -rf'",
       'potluck folder restore photos --at 10m',
       'potluck folder restore photos 2026/beach.jpg',
       'potluck folder restore photos 2026 --at 2026-12-24 -o /tmp/as-it-was',

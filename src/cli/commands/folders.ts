@@ -22,18 +22,18 @@ interface Flags {
 }
 
 const oneWay: [string, string][] = [
-  ['--send-only', 'write nothing here: what others change stays with them'],
-  ['--receive-only', 'tell nothing of what is changed here'],
+  ['--send-only', 'send local changes, but do not apply those of other machines'],
+  ['--receive-only', 'apply the changes of other machines, but do not send local ones'],
 ]
 
 export const registerFolders: Register = (parent) => {
-  const folder = parent.command('folder').description('folders that are the same on every machine that has them open')
+  const folder = parent.command('folder').description('synchronize folders between machines, with version history')
   define(folder, {
     name: 'share',
     args: '<path>',
-    summary: 'share a folder under a name',
+    summary: 'share a local directory as a synchronized folder',
     flags: [
-      ['--name <name>', "default: the folder's own name"],
+      ['--name <name>', 'name of the folder (default: the name of the directory)'],
       ['--keep <time>', 'how long versions are kept (default: 30d)'],
       ...oneWay,
     ],
@@ -51,7 +51,7 @@ export const registerFolders: Register = (parent) => {
   define(folder, {
     name: 'open',
     args: '<name> [path]',
-    summary: 'have a shared folder on this machine too; what is at the path is merged with it',
+    summary: 'synchronize a shared folder to this machine; existing files at the path are merged into it',
     flags: oneWay,
     examples: ['potluck folder open photos', 'potluck folder open team/papers ~/Documents'],
     action: onPeer(async ({ peer, output, signal }, [name = '', path = basename(name)], flags) => {
@@ -61,7 +61,7 @@ export const registerFolders: Register = (parent) => {
   })
   define(folder, {
     name: 'ls',
-    summary: 'all shared folders, and where they are open here',
+    summary: 'list shared folders and their local paths',
     examples: ['potluck folder ls'],
     action: onPeer(async ({ peer, output, signal }) => {
       for await (const one of peer.folders.list({ signal }))
@@ -71,8 +71,8 @@ export const registerFolders: Register = (parent) => {
   define(folder, {
     name: 'status',
     args: '[name]',
-    summary: 'whether a folder is the same everywhere: who lacks what and why, conflicts, the last changes',
-    flags: [['--disk', 'say what it takes on this disk besides its files: some seconds for 100,000 files']],
+    summary: 'show sync state, machines that are behind, conflicts and recent changes',
+    flags: [['--disk', "also measure the folder's extra disk usage (several seconds for 100,000 files)"]],
     examples: ['potluck folder status', 'potluck folder status photos --disk', 'potluck --json folder status photos'],
     action: onPeer(async ({ peer, output, signal }, [name], flags) => {
       const { disk = false } = flags as Flags
@@ -90,7 +90,7 @@ const registerEnds: Register = (folder) => {
   define(folder, {
     name: 'close',
     args: '<name>',
-    summary: 'keep a folder in step no longer on this machine; its files stay',
+    summary: 'stop synchronizing a folder on this machine; its files stay on disk',
     examples: ['potluck folder close photos'],
     action: onPeer(async ({ peer, output, signal }, [name = '']) => {
       const closed = await peer.folders.close(name, { signal })
@@ -100,7 +100,7 @@ const registerEnds: Register = (folder) => {
   define(folder, {
     name: 'rm',
     args: '<name>',
-    summary: 'end a folder on all machines; the files stay where they are',
+    summary: 'stop sharing a folder on all machines; its files stay on disk',
     examples: ['potluck folder rm photos'],
     action: onPeer(async ({ peer, output, signal }, [name = '']) => {
       const ended = await peer.folders.remove(name, { signal })

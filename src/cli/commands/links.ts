@@ -22,18 +22,15 @@ export const registerLinks: Register = (parent) => {
   define(parent, {
     name: 'link',
     args: '<ref>',
-    summary: 'make a URL that shows a file or folder, also one of this disk, to people without potluck',
+    summary: 'create a URL that shows a REF or a local path to people without potluck',
     flags: [
-      ['--expires <time>', "when it ends, such as 7d (default: when 'potluck link rm' ends it)"],
-      [
-        '--password',
-        'ask for a password that people must know besides the URL; in a pipe it is the first line of stdin',
-      ],
-      ['--name <name>', 'what people see it called (default: the last name of the REF)'],
-      ['--as-it-is-now', 'go on showing what a name or folder holds now, also when that changes'],
+      ['--expires <time>', 'expire after a duration or on a date, such as 7d (default: never)'],
+      ['--password', 'protect the link with a password, read from a prompt or the first line of piped stdin'],
+      ['--name <name>', 'title shown to visitors (default: the last segment of REF)'],
+      ['--as-it-is-now', 'link to a snapshot instead of following changes to the name or folder'],
     ],
     examples: [
-      'potluck link photos/summer --expires 7d     shows the folder as it is at any time',
+      'potluck link photos/summer --expires 7d     follows changes to the folder',
       'potluck link ~/Videos/party.mp4 --expires 2d',
       'potluck link bafy… --name "Summer 2026" --password',
       'potluck link ls',
@@ -67,7 +64,7 @@ export const registerLinks: Register = (parent) => {
   const link = parent.commands.find((command) => command.name() === 'link')!
   define(link, {
     name: 'ls',
-    summary: 'all links of this machine',
+    summary: 'list the links served by this machine',
     examples: ['potluck link ls', 'potluck --json link ls'],
     action: onPeer(async ({ peer, output, signal }) => {
       for await (const one of peer.links.list({ signal })) await output.result(one, line(one))
@@ -76,7 +73,7 @@ export const registerLinks: Register = (parent) => {
   define(link, {
     name: 'rm',
     args: '<link...>',
-    summary: 'end links, also for those who have them open: by URL, or all links of a REF',
+    summary: 'revoke a link by URL, or all links to a REF; also affects visitors who have it open',
     examples: ['potluck link rm http://192.168.1.7:8101/link/…', 'potluck link rm photos/summer'],
     action: onPeer(async ({ peer, output, signal }, links) => {
       for (const one of links) {

@@ -7,8 +7,7 @@ import { define, onPeer, type Register } from '../define.ts'
 export const registerMembers: Register = (parent) => {
   define(parent, {
     name: 'members',
-    summary:
-      'who belongs to this cluster, who is here, and what each keeps and gives; with --verbose its share of the ring',
+    summary: 'list members with their availability, usage and capacity; --verbose adds their share of the ring',
     examples: ['potluck members', 'potluck --json members'],
     action: onPeer(async ({ peer, output, signal }) => {
       const members = await Array.fromAsync(peer.members({ signal }))
@@ -20,8 +19,12 @@ export const registerMembers: Register = (parent) => {
   })
   define(parent, {
     name: 'leave',
-    summary: 'hand everything off to the other members and leave the cluster; the machine may join again later',
-    examples: ['potluck status --preview leave     what it would move', 'potluck leave', 'potluck leave --timeout 10m'],
+    summary: 'hand off all data to the other members and leave the cluster; the machine can rejoin later',
+    examples: [
+      'potluck status --preview leave     show what would be copied',
+      'potluck leave',
+      'potluck leave --timeout 10m',
+    ],
     action: onPeer(async ({ peer, output, signal }) => {
       const left = await peer.leave({ signal, onProgress: output.progress })
       await output.result(left, 'left: all that this peer kept for others is with them')
@@ -30,7 +33,7 @@ export const registerMembers: Register = (parent) => {
   define(parent, {
     name: 'forget',
     args: '<peer>',
-    summary: 'drop a member that is lost for good; its machine can come back only as a new peer',
+    summary: 'remove a permanently lost member; its machine can rejoin only as a new peer',
     examples: ['potluck forget laptop', 'potluck forget 12D3KooW…'],
     action: onPeer(async ({ peer, output, signal }, [given = '']) => {
       const forgotten = await peer.forget(given, { signal })

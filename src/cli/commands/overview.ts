@@ -8,8 +8,8 @@ import { oneLine } from '../output.ts'
 export const registerOverview: Register = (parent) => {
   define(parent, {
     name: 'activity',
-    summary: 'what has happened in folders, to content that is kept, and to machines; newest first',
-    flags: [['--most <count>', 'so many lines (default 100)']],
+    summary: 'list recent events for folders, pins and machines, newest first',
+    flags: [['--most <count>', 'maximum number of events (default 100)']],
     examples: ['potluck activity', 'potluck activity --most 10', 'potluck --json activity | jq .text'],
     action: onPeer(async ({ peer, output, signal }, _args, { most }) => {
       for await (const happening of peer.overview.activity({ most: countOf(most), signal })) {
@@ -21,8 +21,8 @@ export const registerOverview: Register = (parent) => {
   define(parent, {
     name: 'search',
     args: '<words...>',
-    summary: 'find files, folders, names and kept content by their names; capitals and accents do not matter',
-    flags: [['--most <count>', 'so many results (default 200)']],
+    summary: 'search files, folders, names and pins by name, ignoring case and accents',
+    flags: [['--most <count>', 'maximum number of results (default 200)']],
     examples: ['potluck search beach', 'potluck search 2026 invoice', 'potluck get "$(potluck search handbook.pdf)"'],
     action: onPeer(async ({ peer, output, signal }, words, { most }) => {
       let found = 0
@@ -35,7 +35,7 @@ export const registerOverview: Register = (parent) => {
   })
   define(parent, {
     name: 'space',
-    summary: 'how full this peer was: each hour of the last week, each day of the last year, and now',
+    summary: "show this peer's disk usage: current, hourly for a week and daily for a year",
     examples: ['potluck space', 'potluck --json space'],
     action: onPeer(async ({ peer, output, signal }) => {
       for await (const sample of peer.overview.space({ signal })) await output.result(sample, spaceLine(sample))

@@ -7,11 +7,11 @@ import { oneLine } from '../output.ts'
 import { copiesText, exactPinLine, keepFlags, keepOptions, pinLine, pinValue, removedLine } from '../pin-text.ts'
 
 export const registerPins: Register = (parent) => {
-  const pin = parent.command('pin').description('keep content on several members, let it go, or list what is kept')
+  const pin = parent.command('pin').description('manage pins, which keep content replicated in the cluster')
   define(pin, {
     name: 'add',
     args: '<ref...>',
-    summary: 'fetch all of it, announce it, and have the cluster keep it',
+    summary: 'fetch content, announce it and replicate it in the cluster',
     flags: keepFlags,
     examples: [
       'potluck pin add bafy…',
@@ -32,10 +32,10 @@ export const registerPins: Register = (parent) => {
   define(pin, {
     name: 'rm',
     args: '<ref...>',
-    summary: "no longer keep it, on any member; for 7 days 'pin restore' brings it back",
+    summary: "unpin content on all members; 'pin restore' can undo this for up to 7 days",
     flags: [
-      ['--now', 'free its room at once: it cannot be restored'],
-      ['--force', 'also what a name still shows'],
+      ['--now', 'skip the trash, so that gc can free the space; cannot be undone'],
+      ['--force', 'unpin even if a name points to the content'],
     ],
     examples: ['potluck pin rm bafy…', 'potluck pin rm bafy… --now && potluck gc'],
     action: onPeer(async ({ peer, output, signal }, refs, { now = false, force = false }) => {
@@ -57,7 +57,7 @@ const registerKept: Register = (pin) => {
   define(pin, {
     name: 'restore',
     args: '<ref...>',
-    summary: 'keep again what was removed, or has ended by itself, within the last 7 days',
+    summary: 'restore a pin that was removed or expired within the last 7 days',
     examples: [
       'potluck pin ls --removed',
       'potluck pin restore bafy…',
@@ -74,8 +74,8 @@ const registerKept: Register = (pin) => {
   define(pin, {
     name: 'ls',
     summary:
-      'what is kept, since when, from whom, on how many machines; in a pipe CID and name; without a running peer, what is kept here',
-    flags: [['--removed', "what was removed, or has ended, and 'pin restore' can bring back"]],
+      'list pins with date, origin and replica count (in a pipe: CID and label); without a running peer, local pins only',
+    flags: [['--removed', 'list removed and expired pins that can be restored']],
     examples: ['potluck pin ls', 'potluck --verbose pin ls     with CIDs', 'potluck pin ls --removed'],
     action: onReadingPeer('pin ls', async ({ peer, output, signal }, _, { removed = false }) => {
       const line = removed === true ? removedLine : pinLine

@@ -18,21 +18,21 @@ const registerGet: Register = (parent) =>
   define(parent, {
     name: 'get',
     args: '<ref>',
-    summary: 'fetch a file or folder, verify every byte, and write it here',
+    summary: 'fetch and verify a file or directory and write it to disk; run it again to resume',
     flags: [
-      ['-o, --output <path>', "where to write; '-' is stdout (default: the last name of the REF)"],
-      ['--overwrite', 'replace files that are there with other content'],
+      ['-o, --output <path>', "output path; '-' is stdout (default: the last segment of REF)"],
+      ['--overwrite', 'replace existing files whose content differs'],
       [
         '--delete',
-        'remove what an earlier get wrote there and is gone at the source; what you have put there or changed stays',
+        'delete files written by an earlier get that the source no longer has; files you added or changed are kept',
       ],
-      ['--preserve-mode', 'restore the permissions that `add --preserve-mode` kept'],
-      ['--preserve-mtime', 'restore the times that `add --preserve-mtime` kept'],
+      ['--preserve-mode', "restore the permissions stored by 'add --preserve-mode'"],
+      ['--preserve-mtime', "restore the modification times stored by 'add --preserve-mtime'"],
     ],
     examples: [
       'potluck get bafy… -o photos',
       'potluck get team/handbook',
-      'potluck get team/site -o /srv/site --overwrite --delete     the same as the source, again and again',
+      'potluck get team/site -o /srv/site --overwrite --delete     update a mirror',
       'potluck get /ipns/k51…/2024',
     ],
     async action(context, [ref = ''], flags) {
@@ -81,7 +81,7 @@ const registerCat: Register = (parent) =>
   define(parent, {
     name: 'cat',
     args: '<ref>',
-    summary: 'print the bytes of a file',
+    summary: 'write a file to stdout',
     flags: [
       ['--offset <size>', 'skip this many bytes'],
       ['--length <size>', 'print at most this many bytes'],
@@ -100,8 +100,8 @@ const registerLs: Register = (parent) =>
   define(parent, {
     name: 'ls',
     args: '<ref>',
-    summary: 'list a folder: CID, size and name of each entry',
-    flags: [['-r, --recursive', 'folders below too']],
+    summary: 'list a directory: CID, size and name of each entry',
+    flags: [['-r, --recursive', 'include subdirectories']],
     examples: ['potluck ls bafy…', 'potluck --json ls -r bafy…/2024'],
     action: onReadingPeer('ls', async ({ peer, output, signal }, [ref = ''], flags) => {
       for await (const entry of peer.ls(ref, { recursive: flags.recursive === true, signal })) {
@@ -119,7 +119,7 @@ const registerFind: Register = (parent) =>
   define(parent, {
     name: 'find',
     args: '<ref>',
-    summary: 'list who has it, and how each was found: own (this peer), ring (members that keep it), peers, dht or hub',
+    summary: 'list providers and how each was found: own (this peer), ring (replica holders), peers, dht or hub',
     examples: ['potluck find bafy…', 'potluck --json find bafy…'],
     action: onPeer(async ({ peer, output, signal }, [ref = ''], _flags) => {
       let count = 0

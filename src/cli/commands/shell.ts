@@ -8,7 +8,7 @@ export const registerShell: Register = (parent) => {
   define(parent, {
     name: 'completion',
     args: '<shell>',
-    summary: `print what completes commands and flags in a shell: ${shells.join(', ')}`,
+    summary: `print a shell completion script: ${shells.join(', ')}`,
     examples: [
       'potluck completion bash > ~/.local/share/bash-completion/completions/potluck',
       'potluck completion zsh >> ~/.zshrc',

@@ -5,8 +5,8 @@ import { NodeError } from '../../node/errors.ts'
 import type { Output } from '../output.ts'
 
 export const lookupFlags: [flag: string, explain: string][] = [
-  ['--gone <share>', 'lookup: nodes that are gone, while all others still list them (default 25%)'],
-  ['--charts <folder>', 'lookup, sweep, scale: also write charts there, as SVG files'],
+  ['--gone <share>', 'lookup: share of nodes that are offline but still in routing tables (default 25%)'],
+  ['--charts <folder>', 'lookup, sweep, scale: write SVG charts to this directory'],
 ]
 
 const defaultSizes = '200,10000,1000000,10000000'

@@ -7,11 +7,11 @@ import type { Output } from '../output.ts'
 export const networkFlags: [flag: string, explain: string][] = [
   [
     '--nodes <counts>',
-    'network: peers (default 200); lookup: sizes of the network (default 200,10000,1000000,10000000)',
+    'network: number of peers (default 200); lookup: network sizes (default 200,10000,1000000,10000000)',
   ],
-  ['--processes <count>', 'network: processes that they run in (default 4)'],
-  ['--churn <share>', 'network: peers that are killed, and others started, in a minute (default 10%/min)'],
-  ['--minutes <count>', 'network: how long there is churn (default 1)'],
+  ['--processes <count>', 'network: number of processes (default 4)'],
+  ['--churn <share>', 'network: share of peers killed and replaced per minute (default 10%/min)'],
+  ['--minutes <count>', 'network: duration of the churn (default 1)'],
 ]
 
 const nodesMax = 1_000

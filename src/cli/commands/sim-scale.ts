@@ -8,7 +8,7 @@ import { keptBytes } from './kept-bytes.ts'
 import { wholeNumber, writeCharts } from './sim-lookup.ts'
 
 export const scaleFlags: [flag: string, explain: string][] = [
-  ['--names <count>', 'scale: names and pins that the cluster keeps (default 1000000)'],
+  ['--names <count>', 'scale: number of names and pins (default 1000000)'],
 ]
 
 const tokenCounts = [16, 64, 256, 1_024, 4_096]

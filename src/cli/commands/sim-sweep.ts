@@ -10,9 +10,9 @@ import { keptBytes } from './kept-bytes.ts'
 import { shareOf, wholeNumber, writeCharts } from './sim-lookup.ts'
 
 export const sweepFlags: [flag: string, explain: string][] = [
-  ['--cids <count>', 'sweep: things that are announced (default 1000000)'],
-  ['--servers <count>', 'sweep: servers of the DHT (default 10000)'],
-  ['--replaced <share>', 'sweep: servers that are replaced in 22 hours (default 50%)'],
+  ['--cids <count>', 'sweep: number of CIDs to announce (default 1000000)'],
+  ['--servers <count>', 'sweep: number of DHT servers (default 10000)'],
+  ['--replaced <share>', 'sweep: share of servers replaced every 22 hours (default 50%)'],
 ]
 
 const cycles = 2

@@ -16,19 +16,19 @@ export const registerSim: Register = (parent) =>
     name: 'sim',
     args: '<name>',
     summary:
-      "simulate: 'records', 'pins' or 'folders' (faults of every kind; are the promises kept?), 'members' (traffic by cluster size), 'network' (hundreds of real peers that come and go), 'lookup' (how ten million nodes find a record), 'sweep' (announcing a million things) or 'scale' (what clusters of up to 1,000 cost their members)",
+      "run a simulation: 'records', 'pins' or 'folders' (check guarantees under injected faults), 'members' (traffic by cluster size), 'network' (hundreds of real peers with churn), 'lookup' (routing among ten million nodes), 'sweep' (announcing a million CIDs) or 'scale' (cost per member in clusters of up to 1,000)",
     flags: [
-      ['--seeds <count>', 'records, pins, folders: runs, each of another seed (default 100; with --seed 1)'],
+      [
+        '--seeds <count>',
+        'records, pins, folders: number of runs, each with a different seed (default 100, or 1 with --seed)',
+      ],
       [
         '--seed <number>',
-        'records, pins, folders, network, lookup, sweep, scale: the first seed; a failed run prints the one to give here (default 1)',
+        'records, pins, folders, network, lookup, sweep, scale: first seed; a failed run prints its seed (default 1)',
       ],
-      ['--peers <count>', 'records, pins, folders: peers at the beginning (default 5)'],
-      ['--steps <count>', 'records, pins, folders: operations of clients in a run (default 200)'],
-      [
-        '--members <counts>',
-        'members, scale: sizes of the cluster (default 5,20,50,100,200,500; for scale 10,100,1000)',
-      ],
+      ['--peers <count>', 'records, pins, folders: initial number of peers (default 5)'],
+      ['--steps <count>', 'records, pins, folders: client operations per run (default 200)'],
+      ['--members <counts>', 'members, scale: cluster sizes (default 5,20,50,100,200,500; for scale 10,100,1000)'],
       [
         '--bug <name>',
         'inject a bug that must be found; records: ack-before-fsync, wall-clock-wins, no-overlap, dots-per-key or two-proofs; pins: held-too-soon, trims-too-soon or names-blindly',

@@ -15,10 +15,10 @@ import { define, type Register } from '../define.ts'
 import { type Service, serviceFor } from '../system-services.ts'
 
 export const registerService: Register = (parent) => {
-  const service = parent.command('service').description('start the peer with this machine, and again when it ends')
+  const service = parent.command('service').description('run the peer as a service that starts automatically')
   define(service, {
     name: 'install',
-    summary: 'start the peer now and with the machine; as root for the system, otherwise for you alone',
+    summary: 'install and start the service: system-wide as root, otherwise for the current user',
     examples: ['potluck service install', 'sudo potluck --home /srv/potluck service install'],
     async action(context) {
       const { name, file, text, install, linger, status, log } = await serviceOf(context)
@@ -42,7 +42,7 @@ export const registerService: Register = (parent) => {
   })
   define(service, {
     name: 'remove',
-    summary: 'stop the peer, and start it with the machine no more; its home stays',
+    summary: 'stop and uninstall the service; the home directory is kept',
     examples: ['potluck service remove'],
     async action(context) {
       const { name, file, remove } = await serviceOf(context)
@@ -54,7 +54,7 @@ export const registerService: Register = (parent) => {
   })
   define(service, {
     name: 'status',
-    summary: 'whether it is installed, and runs',
+    summary: 'show whether the service is installed and running',
     examples: ['potluck service status'],
     async action(context) {
       const { name, file, status, log } = await serviceOf(context)

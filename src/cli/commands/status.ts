@@ -11,7 +11,7 @@ export const registerStatus: Register = (parent) =>
   define(parent, {
     name: 'status',
     args: '[ref]',
-    summary: 'whether all is safe; with --verbose all about this peer; or one pin: copies, holders, what is missing',
+    summary: 'show whether all data is replicated (--verbose adds peer details), or the replicas of one pin',
     flags: [
       [
         '--preview <change>',

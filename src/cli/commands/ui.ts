@@ -7,8 +7,8 @@ import { define, onPeer, type Register } from '../define.ts'
 export const registerUi: Register = (parent) =>
   define(parent, {
     name: 'ui',
-    summary: 'open the page of the running peer in a browser: your folders, machines and settings',
-    flags: [['--no-open', 'print the link, and open nothing']],
+    summary: "open the running peer's web page to manage folders, machines and settings",
+    flags: [['--no-open', 'print the login link without opening a browser']],
     examples: ['potluck ui', 'potluck ui --no-open', 'ssh -L 5101:127.0.0.1:5101 attic potluck ui --no-open'],
     action: onPeer(async ({ peer, output }, _args, { open }) => {
       const { url } = await peer.ui()

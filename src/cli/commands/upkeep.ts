@@ -26,7 +26,7 @@ export const registerUpkeep: Register = (parent) => {
   })
   define(parent, {
     name: 'verify',
-    summary: 'read every block again and compare it with its hash',
+    summary: 'check every stored block against its hash',
     examples: ['potluck verify', 'potluck --json verify'],
     action: onReadingPeer('verify', async ({ peer, isHomeMissing, output, signal }) => {
       // Success would hide that the disk with the home is not mounted.
@@ -40,7 +40,7 @@ export const registerUpkeep: Register = (parent) => {
   })
   define(parent, {
     name: 'doctor',
-    summary: 'check this peer, and say what is wrong and how to mend it; exit code 1 if anything is',
+    summary: 'diagnose this peer and suggest fixes; exits with code 1 if it finds a problem',
     examples: ['potluck doctor', 'potluck --json doctor'],
     action: onReadingPeer('doctor', async ({ peer, isHomeMissing, output, signal }) => {
       let found = 0
