@@ -36,8 +36,7 @@ export function changesOf(path: string, { live, past }: Row): Change[] {
 /** An edit of a file in conflict ends the other versions with its next dots, and keeps them under their conflict names. */
 function wasMovedToCopy({ dot: own, by, untilMs }: Version, all: readonly Entry[]): boolean {
   return all.some(
-    ({ dot, atMs }) =>
-      atMs === untilMs && dot.writer === by?.writer && dot.writer !== own.writer && dot.count < by.count,
+    ({ dot, atMs }) => atMs === untilMs && dot.writer === by?.writer && !isSameDot(dot, own) && dot.count < by.count,
   )
 }
 
