@@ -646,6 +646,12 @@ export const limits = {
   folderNodesKeptBytes: 16 * MiB,
   /** What is read of the rules by which a folder leaves things out. */
   folderRulesBytesMax: MiB,
+  /** The largest `packed-refs` or reflog that is read to repair a git repository: about 200,000 refs. */
+  gitFileBytesMax: 16 * MiB,
+  /** Commits searched for an ancestor. Beyond that a ref counts as diverged, which costs only an extra branch. */
+  gitAncestorsMax: 1_000,
+  /** Levels in the name of a ref that a repair writes; real ones have a handful. */
+  gitRefLevelsMax: 16,
   /** Things of a folder that cannot be shared and are shown with the reason. */
   folderProblemsShown: 1_000,
   /** States of a folder that others told and that are not read again: each machine tells every one of them. */

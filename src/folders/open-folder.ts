@@ -11,6 +11,7 @@ import type { PeerId, PeerInfo } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { Arrival } from './arrival.ts'
+import { GitRepairer } from './git/repairer.ts'
 import { Completing, Copying, type KeepingDeps } from './keeping.ts'
 import { writerPrefix } from './map/entries.ts'
 import { includes } from './map/join.ts'
@@ -142,8 +143,10 @@ export class OpenFolder implements AsyncDisposable {
   #start(telling: Telling): void {
     const { clock, log } = this.#deps
     const keeping = [new Completing(this, this.#deps), new Copying(this, this.#deps)]
+    const { name, mode } = this.options
+    const repairing = mode === 'receive' ? [] : [new GitRepairer({ ...this.#deps, state: this.state }, name)]
     const ofDisk = this.disk.workers.map((worker) => this.arrival.delaying(worker))
-    for (const worker of [this.#hearing, telling, ...keeping, ...ofDisk]) {
+    for (const worker of [this.#hearing, telling, ...keeping, ...repairing, ...ofDisk]) {
       const loop = new WorkerLoop({ worker, clock, log })
       loop.start()
       this.#scope.defer(() => loop.stop())

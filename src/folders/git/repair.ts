@@ -1,0 +1,127 @@
+// Plans the edits that make a git directory valid after concurrent changes were merged file by file, and that keep every
+// machine's commits reachable. The plan depends only on the shared state, so machines that repair at once write the same files.
+import { Block, codecs, sha256Text } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import { conflictRefName, originalOf } from '../map/conflict-names.ts'
+import { isName } from '../map/encoding.ts'
+import type { Edit } from '../types.ts'
+import type { GitFile, Repository } from './repository.ts'
+
+export interface Repair {
+  /** Paths are relative to the git directory. */
+  edits: Edit[]
+  /** The content of new refs. */
+  blocks: Block[]
+}
+
+/** Caches, scratch files and differently compressed copies of one object. The folder keeps the other copy as a version. */
+const expendable =
+  /^(index|(ORIG|FETCH)_HEAD|AUTO_MERGE|(COMMIT|TAG)_EDITMSG|gc\.log|info\/refs|objects\/([0-9a-f]{2}\/\w+|info\/(packs|commit-graph.*)|pack\/multi-pack-index))$/
+
+/** One round of repairs; repeat until there are no edits. Throws what fetching throws. */
+export async function planRepair(repository: Repository): Promise<Repair> {
+  const plan = new Plan(repository)
+  for (const copy of await repository.conflictCopies()) await plan.resolve(copy)
+  if (plan.edits.length === 0) await plan.rescueShadowedRefs()
+  return plan
+}
+
+class Plan implements Repair {
+  readonly edits: Edit[] = []
+  readonly blocks: Block[] = []
+  readonly #repository: Repository
+
+  constructor(repository: Repository) {
+    this.#repository = repository
+  }
+
+  async resolve(copy: GitFile): Promise<void> {
+    const original = originalOf(copy.path)!
+    const role = original.replace(/^worktrees\/[^/]+\//, '')
+    let isResolved = false
+    if (role === 'HEAD' || role.startsWith('refs/')) {
+      const id = await this.#repository.target(copy)
+      isResolved = !id || this.#addConflictRef(role === 'HEAD' ? 'refs/heads/detached' : original, id, copy)
+    } else if (role.startsWith('logs/')) {
+      // Older stashes are reachable only through a reflog.
+      const path = conflictRefName(original, copy.machine, sha256Text(copy.item.cid.toString(), 'hex'))
+      isResolved = this.#add({ path, before: undefined, now: copy.item })
+    } else if (role === 'packed-refs') isResolved = await this.#unpack(copy)
+    else if (expendable.test(role)) isResolved = (await this.#repository.file(original)) !== undefined
+    if (isResolved) this.edits.push({ path: copy.path, before: copy.tag, now: undefined })
+  }
+
+  /** Writes what only the losing `packed-refs` has as loose refs. False if it has to stay an ordinary conflict. */
+  async #unpack(copy: GitFile): Promise<boolean> {
+    const repository = this.#repository
+    const winner = await repository.file('packed-refs')
+    if (Math.max(copy.item.sizeBytes, winner?.item.sizeBytes ?? 0) > limits.gitFileBytesMax) return false
+    const [packed, lost] = [await repository.packedRefs(winner), await repository.packedRefs(copy)]
+    const differing = [...lost].filter(([ref, id]) => packed.get(ref) !== id)
+    if (!differing.every(([ref, id]) => isPath(ref) && isPath(conflictRefName(ref, copy.machine, id)))) return false
+    for (const [ref, id] of differing) {
+      const loose = await repository.file(ref)
+      const current = loose ? await repository.target(loose) : packed.get(ref)
+      const isOutdated = current !== undefined && (await repository.hasMoved(ref, id, current))
+      if (isOutdated && (loose || !(await repository.hasMoved(ref, current, id)))) continue
+      if (!loose && (!current || (!isOutdated && (await repository.hasMoved(ref, current, id)))))
+        this.#addRef(ref, id, copy)
+      else this.#addConflictRef(ref, id, copy)
+    }
+    return true
+  }
+
+  /**
+   * If one machine commits and packs its refs while another commits, no file conflicts, but the loose ref hides the packed one.
+   * A commit after `git gc` looks the same, except that the ref has moved on from the packed commit.
+   */
+  async rescueShadowedRefs(): Promise<void> {
+    const repository = this.#repository
+    const file = await repository.file('packed-refs')
+    if (!file) return
+    const refs = (await repository.filesBelow('refs')).filter(({ path }) => !path.startsWith('refs/remotes/'))
+    const foreign = refs.filter(({ writer }) => writer !== file.writer)
+    if (foreign.length === 0) return
+    const packed = await repository.packedRefs(file)
+    const conflictRefs = Map.groupBy(refs, ({ path }) => originalOf(path))
+    for (const loose of foreign) {
+      const id = packed.get(loose.path)
+      if (!id || (await this.#isSuperseded(loose.path, id, [loose, ...(conflictRefs.get(loose.path) ?? [])]))) continue
+      // A conflict ref that someone has deleted stays deleted.
+      const name = conflictRefName(loose.path, file.machine, id)
+      if (!packed.has(name) && !(await repository.hasHad(name))) this.#addConflictRef(loose.path, id, file)
+    }
+  }
+
+  async #isSuperseded(ref: string, id: string, tips: readonly GitFile[]): Promise<boolean> {
+    for (const tip of tips) {
+      const target = await this.#repository.target(tip)
+      if (target && (await this.#repository.hasMoved(ref, id, target))) return true
+    }
+    return false
+  }
+
+  #addConflictRef(ref: string, id: string, source: GitFile): boolean {
+    return this.#addRef(conflictRefName(ref, source.machine, id), id, source, source.atMs)
+  }
+
+  #addRef(path: string, id: string, source: GitFile, copyOfMs?: number): boolean {
+    const block = Block.of(codecs.raw, Buffer.from(`${id}\n`))
+    const sizeBytes = block.bytes.byteLength
+    this.blocks.push(block)
+    const now = { ...source.item, cid: block.cid, sizeBytes, dagBytes: sizeBytes }
+    return this.#add({ path, before: undefined, now, copyOfMs })
+  }
+
+  #add(edit: Edit): boolean {
+    if (!isPath(edit.path)) return false
+    this.edits.push(edit)
+    return true
+  }
+}
+
+/** Ref names come from the content of a file, which can be anything. */
+function isPath(path: string): boolean {
+  const names = path.split('/')
+  return names.length <= limits.gitRefLevelsMax && names.every(isName)
+}

@@ -1,0 +1,64 @@
+// Repairs the git directories of a folder whenever they change. Repairs are ordinary edits, so all releases compute the same
+// names and UnixFS view from the map, and members that run an earlier release receive a working repository too.
+import type { StepResult, Worker } from '../../base/worker.ts'
+import type { BlockStore } from '../../core/ports.ts'
+import { times } from '../../core/times.ts'
+import type { Directory } from '../map/types.ts'
+import type { SharedState } from '../state.ts'
+import { readContent } from '../state-lookup.ts'
+import { planRepair } from './repair.ts'
+import { changedRepositories, Repository } from './repository.ts'
+
+export class GitRepairer implements Worker {
+  readonly name: string
+  readonly #state: SharedState
+  readonly #store: BlockStore
+  #checked: Directory | undefined
+
+  constructor(deps: { state: SharedState; store: BlockStore }, folderName: string) {
+    this.name = `git repositories in folder ${folderName}`
+    this.#state = deps.state
+    this.#store = deps.store
+  }
+
+  onWork(wake: () => void): void {
+    this.#state.onChange(wake)
+  }
+
+  status(): string {
+    return this.#checked === this.#state.state.top ? 'waiting for changes' : 'checking for conflicting refs'
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { nodes, state } = this.#state
+    const changedSince = (before?: Directory) => Array.fromAsync(changedRepositories(nodes, before, state.top))
+    // A single writer has no conflicts. Garbage collection may have deleted the state that was checked last.
+    const changed = state.vector.size < 2 ? [] : await changedSince(this.#checked).catch(() => changedSince())
+    const failures: unknown[] = []
+    for (const [prefix, directory] of changed) {
+      signal.throwIfAborted()
+      await this.#repair(prefix, directory, signal).catch((error: unknown) => failures.push(error))
+    }
+    if (failures.length > 0) throw failures[0]
+    this.#checked = state.top
+    return { next: 'later', delayMs: times.folderRetryMostMs }
+  }
+
+  async #repair(prefix: string, directory: Directory, signal: AbortSignal): Promise<void> {
+    const state = this.#state
+    const repository = new Repository(
+      { nodes: state.nodes, read: (file) => readContent(state, file, { signal }) },
+      directory,
+    )
+    const { edits, blocks } = await planRepair(repository)
+    if (edits.length === 0) return
+    using lease = this.#store.lease('repair of a git repository')
+    await using writer = this.#store.writer(lease)
+    for (const block of blocks) await writer.put(block)
+    await writer.flush({ signal })
+    await state.edit(
+      edits.map((edit) => ({ ...edit, path: prefix + edit.path })),
+      { signal },
+    )
+  }
+}
