@@ -1,5 +1,4 @@
 // Reads a git directory from a folder's map: refs, reflogs and loose commits. It never runs git or touches the disk.
-import { inflateSync } from 'node:zlib'
 import type { CID } from 'multiformats/cid'
 import { limits } from '../../core/limits.ts'
 import { machineOfCopy, originalOf } from '../map/conflict-names.ts'
@@ -120,17 +119,20 @@ export class Repository {
   /** None for a commit that is packed, missing or damaged. */
   async #parentsOf(id: string): Promise<string[]> {
     const compressed = await this.#read(await this.file(`objects/${id.slice(0, 2)}/${id.slice(2)}`))
-    try {
-      const object = inflateSync(compressed, { maxOutputLength: limits.blockBytesMax }).toString()
-      return /^commit \d+.tree \w+\n((?:parent \w+\n)*)/.exec(object)?.[1]?.match(/[0-9a-f]{40,64}/g) ?? []
-    } catch {
-      return []
-    }
+    const start = await inflateStart(compressed).catch(() => '')
+    return /^commit \d+.tree \w+\n((?:parent \w+\n)*)/.exec(start)?.[1]?.match(/[0-9a-f]{40,64}/g) ?? []
   }
 
   async #read(file: GitFile | undefined): Promise<Buffer> {
     return file && file.item.sizeBytes <= limits.gitFileBytesMax ? await this.#deps.read(file.item) : Buffer.alloc(0)
   }
+}
+
+/** The first chunk of a loose object, which contains a commit's parents. */
+async function inflateStart(compressed: Uint8Array): Promise<string> {
+  const input = new Blob([compressed.slice(0, 4_096)]).stream()
+  for await (const chunk of input.pipeThrough(new DecompressionStream('deflate'))) return Buffer.from(chunk).toString()
+  return ''
 }
 
 function fileOf(path: string, shown: Shown): GitFile | undefined {
