@@ -86,7 +86,29 @@ test('compiled code is kept once, and used for nothing but the program that it w
   }
 })
 
-test('the program is started with the heap that it is measured with', async () => {
+test('the first line gives env no options, which BusyBox does not support', async () => {
   const launcher = await readFile(join(import.meta.dirname, '../../src/cli/launch.js'), 'utf8')
-  assert.equal(launcher.split('\n')[0], `#!/usr/bin/env -S node ${heapFlags.join(' ')}`)
+  assert.equal(launcher.split('\n')[0], '#!/usr/bin/env node')
+})
+
+test('a peer runs with the heap flags, in the process that was started', {
+  skip: process.platform === 'win32' && 'Windows cannot replace a process',
+}, async () => {
+  const launcher = join(top, 'flags/src/cli/launch.js')
+  await cp(join(import.meta.dirname, '../../src/cli/launch.js'), launcher)
+  const report = 'JSON.stringify([process.pid, process.execArgv, process.argv.slice(2)])'
+  await put('flags/package.json', '{ "type": "module" }')
+  await put('flags/dist/cli/main.js', `export const main = () => console.log(${report})`)
+  const ownFlags = ['--max-semi-space-size=8']
+  for (const [flags, args, expected] of [
+    [[], ['--home', 'a b', 'start'], heapFlags],
+    [ownFlags, ['start'], ownFlags],
+    [[], ['status'], []],
+    [[], ['add', '--name', 'start', '/dev/fd/63'], []],
+  ]) {
+    const running = promisify(execFile)(process.execPath, [...flags, launcher, ...args])
+    const { stdout, stderr } = await running
+    assert.deepEqual(JSON.parse(stdout), [running.child.pid, expected, args])
+    assert.equal(stderr, '')
+  }
 })
