@@ -3,12 +3,13 @@
 // whatever Node.js runs npm.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
-import { relative, sep } from 'node:path'
+import { join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { stateOfSources } from '../src/cli/sources.js'
 
 const root = fileURLToPath(new URL('..', import.meta.url)).replace(/[\\/]$/, '')
 const outdir = `${root}/dist/bundle`
+const nativePackages = JSON.parse(readFileSync(`${root}/tools/native-packages.json`, 'utf8'))
 
 // src/cli/joined.js calls this function.
 const asFunction = {
@@ -29,9 +30,9 @@ const ownUrls = {
   setup(build) {
     build.onLoad({ filter: /[\\/]src[\\/].*\.ts$/ }, async ({ path }) => {
       const text = await readFile(path, 'utf8')
-      if (path.includes('node_modules') || !text.includes('import.meta.url')) return undefined
+      if (relative(root, path).includes('node_modules') || !text.includes('import.meta.url')) return undefined
       const module = relative(`${root}/src`, path).split(sep).join('/').replace(/\.ts$/, '')
-      const url = `import { urlOf as urlOfModule } from '${root.split(sep).join('/')}/tools/module-url.js'\n`
+      const url = `import { urlOf as urlOfModule } from ${JSON.stringify(join(root, 'tools/module-url.js'))}\n`
       return { contents: url + text.replaceAll('import.meta.url', `urlOfModule('${module}')`), loader: 'ts' }
     })
   },
@@ -79,8 +80,8 @@ if (esbuild) {
     bundle: true,
     platform: 'node',
     target: 'esnext',
-    // The first brings a library of machine code, and finds it by its own place. The others are never asked for.
-    external: ['lmdb', '@fastify/ajv-compiler', '@fastify/fast-json-stringify-compiler'],
+    // Native packages find their binaries relative to their own files. The others are never asked for.
+    external: [...nativePackages, '@fastify/ajv-compiler', '@fastify/fast-json-stringify-compiler'],
     plugins: [ownUrls, late],
     minifyWhitespace: true,
     logLevel: 'error',

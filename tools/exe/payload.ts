@@ -1,0 +1,66 @@
+// Selects the files that the single executable carries. They keep the layout of an installed package, so the program finds them
+// in the usual way.
+import { existsSync, globSync, readFileSync, statSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { join, relative, sep } from 'node:path'
+import { buildSync } from 'esbuild'
+import nativePackages from '../native-packages.json' with { type: 'json' }
+import { root } from '../npm.js'
+
+const ownFiles = ['package.json', 'LICENSE', 'src/cli/{launch,joined}.js', 'src/page/**', 'dist/bundle/*.js']
+
+/** Returns the contents by path, relative to the package. */
+export function payloadFiles(): Map<string, Uint8Array> {
+  const packages = withDependencies([...nativePackages, ...pagePackages()], root, new Set())
+  const patterns = [...packages].flatMap((path) => [`${path}/**/*.{js,cjs,mjs,json,node}`, `${path}/LICENSE*`])
+  const files = new Map<string, Uint8Array>()
+  for (const path of find([...ownFiles, ...patterns])) files.set(path, readFileSync(join(root, path)))
+  for (const path of workerScripts()) files.set(path, bundled(path))
+  return files
+}
+
+function find(patterns: string[]): string[] {
+  return globSync(patterns, { cwd: root })
+    .filter((path) => statSync(join(root, path)).isFile())
+    .map((path) => path.replaceAll(sep, '/'))
+    .sort()
+}
+
+/** The packages that the peer serves to browsers. */
+function pagePackages(): string[] {
+  const entryPoints = [join(root, 'src/page/main.js')]
+  const options = { bundle: true, format: 'esm', packages: 'external', write: false, metafile: true } as const
+  return Object.values(buildSync({ entryPoints, ...options }).metafile.outputs)
+    .flatMap(({ imports }) => imports)
+    .map(({ path }) => path.split('/', path.startsWith('@') ? 2 : 1).join('/'))
+}
+
+/** Adds the directories of these packages and their dependencies to `found`. Those for other systems are not installed. */
+function withDependencies(names: string[], importer: string, found: Set<string>): Set<string> {
+  for (const name of names) {
+    const candidates = createRequire(join(importer, 'package.json')).resolve.paths(name) ?? []
+    const directory = candidates
+      .map((path) => join(path, name))
+      .find((path) => path.startsWith(root) && existsSync(path))
+    if (!directory) continue
+    const path = relative(root, directory).replaceAll(sep, '/')
+    if (found.has(path)) continue
+    found.add(path)
+    const { dependencies, optionalDependencies } = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8'))
+    withDependencies(Object.keys({ ...dependencies, ...optionalDependencies }), directory, found)
+  }
+  return found
+}
+
+/** Worker threads are started by path, so the main bundle does not contain them. */
+function workerScripts(): string[] {
+  return find(['dist/**/*.js']).filter(
+    (path) => !path.startsWith('dist/bundle/') && /\bparentPort\b/.test(readFileSync(join(root, path), 'utf8')),
+  )
+}
+
+function bundled(path: string): Uint8Array {
+  const banner = { js: "const require = process.getBuiltinModule('node:module').createRequire(import.meta.url);" }
+  const options = { bundle: true, platform: 'node', format: 'esm', write: false, banner } as const
+  return buildSync({ entryPoints: [join(root, path)], external: nativePackages, ...options }).outputFiles[0]!.contents
+}
