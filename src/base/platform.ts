@@ -1,0 +1,62 @@
+// What differs between operating systems. Only this file reads `process.platform`; other code asks for the property that it depends
+// on. What differs between the disks of one system is probed instead (src/files/system/capabilities.ts).
+
+export interface Platform {
+  /** For reports, and for pure functions that take the system as an argument. */
+  readonly name: NodeJS.Platform
+  /** inotify, `syncfs` and the type numbers of `statfs` exist. So does /proc, if it is mounted. */
+  readonly hasLinuxCalls: boolean
+  /** Permission bits control access. Windows invents them and uses access control lists. */
+  readonly hasModes: boolean
+  /** `fsync` fails on a descriptor that is open for reading only. */
+  readonly syncNeedsWriteAccess: boolean
+  /** lmdb writes its meta page with O_DSYNC, which on macOS leaves it in the drive's cache. */
+  readonly commitNeedsFlush: boolean
+  /** A program that has a file open can prevent others from opening, renaming or deleting it. */
+  readonly hasSharingViolations: boolean
+  /** Several connections can be dialed from one local port, which hole punching needs. */
+  readonly sharesDialPorts: boolean
+  /** How to find the files that other programs are using. */
+  readonly openFilesFrom: 'proc' | 'lsof' | 'exclusive open'
+  /** How a process shows that it is alive. On macOS a socket with a full backlog looks like one whose process is gone. */
+  readonly pulse: 'socket' | 'named pipe' | 'none'
+  /** The longest path that a native library can open, in characters. Node.js itself is not bound by MAX_PATH. */
+  readonly nativePathMax: number
+}
+
+const unix: Omit<Platform, 'name'> = {
+  hasLinuxCalls: false,
+  hasModes: true,
+  syncNeedsWriteAccess: false,
+  commitNeedsFlush: false,
+  hasSharingViolations: false,
+  sharesDialPorts: true,
+  openFilesFrom: 'lsof',
+  pulse: 'none',
+  nativePathMax: Number.POSITIVE_INFINITY,
+}
+
+const differences: Partial<Record<NodeJS.Platform, Partial<Platform>>> = {
+  linux: { hasLinuxCalls: true, openFilesFrom: 'proc', pulse: 'socket' },
+  darwin: { commitNeedsFlush: true },
+  win32: {
+    hasModes: false,
+    syncNeedsWriteAccess: true,
+    hasSharingViolations: true,
+    sharesDialPorts: false,
+    openFilesFrom: 'exclusive open',
+    pulse: 'named pipe',
+    nativePathMax: 259,
+  },
+}
+
+export function platformOf(name: NodeJS.Platform): Platform {
+  return { name, ...unix, ...differences[name] }
+}
+
+export const platform: Platform = platformOf(process.platform)
+
+/** The full path of a program that comes with Windows, which would otherwise search the working directory first. */
+export function windowsProgram(name: string): string {
+  return `${process.env.SystemRoot ?? 'C:\\Windows'}\\System32\\${name}.exe`
+}

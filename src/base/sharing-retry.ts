@@ -1,0 +1,38 @@
+// On Windows, virus scanners and indexers open new files for a moment, and renaming or deleting those files fails meanwhile. Such a
+// call is repeated for a short time. On other systems it runs once.
+import { type Clock, sleep, systemClock } from './clock.ts'
+import { codeOf } from './errors.ts'
+import { platform } from './platform.ts'
+
+const waitsMs = [10, 20, 40, 80, 160, 320, 640, 1_280]
+/** A missing permission has the same error code, and waiting in vain for each of 10,000 files would take hours. */
+const pauseAfterFailureMs = 10_000
+
+export type Retry = <T>(call: () => Promise<T>) => Promise<T>
+
+/** After a call has used up its attempts, the returned function tries further calls only once for a while. */
+export function sharingRetry(clock: Clock = systemClock): Retry {
+  let pausedUntilMs = Number.NEGATIVE_INFINITY
+  const retry: Retry = async (call) => {
+    if (clock.monotonicMs() < pausedUntilMs) return await call()
+    for (let attempt = 0; ; attempt++) {
+      try {
+        return await call()
+      } catch (error) {
+        if (!mayBeSharingViolation(error)) throw error
+        const waitMs = waitsMs[attempt]
+        if (waitMs === undefined) {
+          pausedUntilMs = clock.monotonicMs() + pauseAfterFailureMs
+          throw error
+        }
+        await sleep(clock, waitMs)
+      }
+    }
+  }
+  return (call) => (platform.hasSharingViolations ? retry(call) : call())
+}
+
+/** EPERM is reported when the target of a rename is open, or a deletion is pending. */
+function mayBeSharingViolation(error: unknown): boolean {
+  return [error, (error as Error | undefined)?.cause].some((each) => ['EBUSY', 'EPERM'].includes(codeOf(each) ?? ''))
+}
