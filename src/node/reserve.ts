@@ -1,11 +1,13 @@
 // A file in the home that holds nothing but room. On a disk that is full not even the lock can be written, so not even `gc`
 // could run that frees it: then the file goes, and what cannot wait has its place. It is made again once there is
 // room for more than it. Nothing depends on it being there.
-import { open, rm, stat, statfs } from 'node:fs/promises'
+
+import { open, rm, stat } from 'node:fs/promises'
 import { codeOf } from '../base/errors.ts'
 import type { Random } from '../base/random.ts'
 import { limits } from '../core/limits.ts'
 import type { Roots } from '../pins/types.ts'
+import { diskSpace } from '../store/disk-space.ts'
 import type { Home } from './home.ts'
 
 const name = 'reserve'
@@ -32,8 +34,7 @@ export async function makeReserve({ home, random }: { home: Home; random: Random
   try {
     const present = await stat(path).catch(() => undefined)
     if (present?.size === limits.reserveBytes) return
-    const { bavail, bsize } = await statfs(home.path)
-    if (bavail * bsize < 2 * limits.reserveBytes) return
+    if ((await diskSpace(home.path)).freeBytes < 2 * limits.reserveBytes) return
     await using file = await open(path, 'w', 0o600)
     // Chance, since a file system that compresses keeps no room for anything else.
     for (let at = 0; at < limits.reserveBytes; at += pieceBytes) await file.write(random.bytes(pieceBytes))

@@ -3,19 +3,22 @@
 // counts only once the catalog names it, and one that no entry names is an orphan, with which `adoptOrphans` deals.
 //
 // Beside them are clones, `blocks/clones/ID`: files of users as they were at a moment, whose bytes lie on the disk once where the file
-// system can do that (btrfs, XFS, APFS, ZFS). Each holds many blocks; see clones.ts.
+// system can do that (btrfs, XFS and ZFS on Linux). Each holds many blocks; see clones.ts.
+
 import { constants } from 'node:fs'
 import { chmod, copyFile, lstat, mkdir, open, readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { codeOf } from '../base/errors.ts'
 import { whenFree } from '../base/open-files.ts'
 import type { Random } from '../base/random.ts'
+import { sharingRetry } from '../base/sharing-retry.ts'
 import { limits } from '../core/limits.ts'
 import type { Clone } from '../core/ports.ts'
 import { BlockMemory } from './block-memory.ts'
 import { DurableFiles } from './durable-files.ts'
 import { StoreError, writeError } from './errors.ts'
 import type { HomeWatch } from './home-watch.ts'
+import { syncDirectory } from './sync-directory.ts'
 
 /** Where a block's file lies: its key in the catalog and its id. */
 export interface FileName {
@@ -69,6 +72,8 @@ export interface BlockFiles {
 
 /** The file system has no clones, or the two are on different ones. Other failures may concern one file alone. */
 const cannotClone = ['ENOTSUP', 'EOPNOTSUPP', 'EXDEV', 'ENOTTY', 'ENOSYS']
+
+const retry = sharingRetry()
 
 export class DiskFiles implements BlockFiles {
   readonly #directory: string
@@ -145,7 +150,7 @@ export class DiskFiles implements BlockFiles {
     try {
       await this.#syncShardNames()
       const shards = new Set(names.map(({ key }) => shardOf(key)))
-      await Promise.all(Array.from(shards, (shard) => syncFolder(join(this.#directory, shard))))
+      await Promise.all(Array.from(shards, (shard) => syncDirectory(join(this.#directory, shard))))
     } catch (error) {
       if (codeOf(error) !== 'ENOENT') throw writeError(error, this.#directory)
       this.#home.requireBlocks()
@@ -170,7 +175,7 @@ export class DiskFiles implements BlockFiles {
 
   async read(name: FileName, place?: Place): Promise<Uint8Array | undefined> {
     try {
-      await using file = await whenFree(() => open(this.#path(name), 'r'))
+      await using file = await retry(() => whenFree(() => open(this.#path(name), 'r')))
       const { size } = await file.stat()
       // One that has grown past any block has rotted, and reading some of it shows that as well.
       const bytes = Buffer.allocUnsafeSlow(place?.sizeBytes ?? Math.min(size, limits.blockBytesMax + 1))
@@ -184,7 +189,7 @@ export class DiskFiles implements BlockFiles {
   }
 
   async readInto(bytes: Uint8Array, name: FileName, offset: number): Promise<number | undefined> {
-    await using file = await whenFree(() => open(this.#path(name), 'r'))
+    await using file = await retry(() => whenFree(() => open(this.#path(name), 'r')))
     // Before the bytes: what changes them later has another time.
     const { ctimeMs, mtimeMs } = await file.stat()
     const { bytesRead } = await file.read(bytes, 0, bytes.byteLength, offset)
@@ -195,13 +200,13 @@ export class DiskFiles implements BlockFiles {
     // Those of another home are not ours to delete.
     if (names.length > 0) this.#home.requireBlocks()
     for (let at = 0; at < names.length; at += 64)
-      await Promise.all(names.slice(at, at + 64).map((name) => rm(this.#path(name), { force: true })))
+      await Promise.all(names.slice(at, at + 64).map((name) => retry(() => rm(this.#path(name), { force: true }))))
   }
 
   async quarantine(name: FileName): Promise<void> {
     this.#home.requireBlocks()
     const move = () =>
-      rename(this.#path(name), join(this.#quarantine, fileName(name))).catch((error) => {
+      retry(() => rename(this.#path(name), join(this.#quarantine, fileName(name)))).catch((error) => {
         if (codeOf(error) !== 'ENOENT') throw error
         return 'gone'
       })
@@ -221,7 +226,7 @@ export class DiskFiles implements BlockFiles {
   }
 
   #syncShardNames(): Promise<void> {
-    const synced = this.#shardNamesSynced ?? syncFolder(this.#directory)
+    const synced = this.#shardNamesSynced ?? syncDirectory(this.#directory)
     this.#shardNamesSynced = synced
     synced.catch(() => {
       if (this.#shardNamesSynced === synced) this.#shardNamesSynced = undefined
@@ -245,7 +250,7 @@ export class DiskFiles implements BlockFiles {
   // Never the home itself: where that is gone, another one must not appear.
   async #makeFolders(shard: string): Promise<void> {
     this.#home.requireBlocks()
-    if (await makeFolder(this.#directory)) await syncFolder(dirname(this.#directory))
+    if (await makeFolder(this.#directory)) await syncDirectory(dirname(this.#directory))
     await makeFolder(shard)
   }
 
@@ -271,7 +276,7 @@ function parseFileName(text: string): FileName | undefined {
 /** Makes the folder for blocks if it is missing. */
 export async function makeBlocksFolder(home: string): Promise<void> {
   await mkdir(join(home, 'blocks'), { recursive: true, mode: 0o700 })
-  await syncFolder(home)
+  await syncDirectory(home)
 }
 
 /** False if it is there already. */
@@ -293,9 +298,4 @@ async function namesIn(folder: string): Promise<string[]> {
     if (!['ENOENT', 'ENOTDIR'].includes(codeOf(error) ?? '')) throw error
     return []
   }
-}
-
-async function syncFolder(path: string): Promise<void> {
-  await using folder = await whenFree(() => open(path, 'r'))
-  await folder.sync()
 }

@@ -8,9 +8,11 @@ import { open } from 'lmdb'
 import { copyOf, textOf } from '../base/bytes.ts'
 import { sentenceOf } from '../base/errors.ts'
 import { asOne } from '../base/leave.ts'
+import { platform } from '../base/platform.ts'
 import { limits } from '../core/limits.ts'
 import { headProblem } from './catalog-head.ts'
 import { Clones } from './clones.ts'
+import { commitFlusher } from './commit-flush.ts'
 import { decodeEntry, type Entry, encodeEntry } from './entry.ts'
 import { catalogDamaged, isDamage, StoreError, writeError } from './errors.ts'
 import { DiskHomeWatch, type HomeWatch, noHome } from './home-watch.ts'
@@ -64,6 +66,7 @@ export class Catalog implements AsyncDisposable {
   readonly inline: OrderedMap
   readonly clones: Clones
   readonly #root: Environment
+  readonly #flush: (() => Promise<void>) | undefined
   readonly #index: OrderedMap
   readonly #meta: OrderedMap<number, string>
   readonly #held = new Map<string, number>()
@@ -76,11 +79,12 @@ export class Catalog implements AsyncDisposable {
   #heldSince: number
 
   /** `directory` is where errors say that it lies. Throws HOME_TOO_NEW. */
-  constructor(root: Environment, directory: string, home: HomeWatch = noHome) {
+  constructor(root: Environment, directory: string, home: HomeWatch = noHome, flush?: () => Promise<void>) {
     const binary = { encoding: 'binary', keyEncoding: 'binary' } as const
     this.directory = directory
     this.home = home
     this.#root = root
+    this.#flush = flush
     const map = (name: string) => new ReadableMap(root.openDB<Uint8Array, Uint8Array>({ name, ...binary }), directory)
     this.#index = map('index')
     this.inline = map('inline')
@@ -114,6 +118,7 @@ export class Catalog implements AsyncDisposable {
 
   static async open(directory: string): Promise<Catalog> {
     const path = join(directory, 'catalog')
+    requireSupported(directory)
     try {
       await mkdir(path, { recursive: true, mode: 0o700 })
       const problem = await headProblem(join(path, 'data.mdb'))
@@ -131,7 +136,8 @@ export class Catalog implements AsyncDisposable {
         mapSize: limits.catalogMappedBytes,
       })
       const lastTransaction = () => (root.getStats() as { lastTxnId: number }).lastTxnId
-      return new Catalog(root, path, new DiskHomeWatch(directory, lastTransaction))
+      const flush = platform.commitNeedsFlush ? commitFlusher(join(path, 'data.mdb')) : undefined
+      return new Catalog(root, path, new DiskHomeWatch(directory, lastTransaction), flush)
     } catch (error) {
       if (error instanceof StoreError) throw error
       throw catalogDamaged(path, sentenceOf(error), error)
@@ -171,13 +177,16 @@ export class Catalog implements AsyncDisposable {
   }
 
   async #commit<T>(transaction: () => Promise<T>, onFailure?: () => void): Promise<T> {
+    let isCommitted = false
     try {
       const done = await asOne(transaction)
+      isCommitted = true
+      if (this.#flush) await this.#flush().finally(() => this.home.requireCatalog())
       // Durable, but perhaps in a file that nobody will find again.
       this.home.requireCatalog()
       return done
     } catch (error) {
-      onFailure?.()
+      if (!isCommitted) onFailure?.()
       throw writeError(await reasonOf(error), this.directory)
     }
   }
@@ -311,4 +320,16 @@ class ReadableMap<Key> implements OrderedMap<Uint8Array, Key> {
 async function reasonOf(error: unknown): Promise<unknown> {
   const { commitError } = error as { commitError?: Promise<never> }
   return commitError ? await commitError.catch((reason) => reason) : error
+}
+
+/** Without this check, either limit would be reported as a damaged catalog. */
+function requireSupported(home: string): void {
+  if (!/64|s390x/.test(process.arch))
+    throw new StoreError('STORE_FAILED', `potluck needs a 64-bit Node.js; this one is for ${process.arch}`)
+  const lengthMax = platform.nativePathMax - '/catalog/data.mdb'.length
+  if (home.length > lengthMax)
+    throw new StoreError(
+      'STORE_FAILED',
+      `the path of a home is limited to ${lengthMax} characters on this system: ${home}`,
+    )
 }

@@ -1,7 +1,9 @@
 // What can go wrong between blocks and the disk. Errors of the file system and of the database end here: nobody above
 // sees one.
+
 import { statfsSync } from 'node:fs'
 import { CodedError, codeOf, sentenceOf } from '../base/errors.ts'
+import { spaceOf } from './disk-space.ts'
 
 export type StoreErrorCode =
   | 'NOT_FOUND'
@@ -51,8 +53,7 @@ const nearlyNothingBytes = 64 * 1024
 
 function isFull(directory: string): boolean {
   try {
-    const { bavail, bsize } = statfsSync(directory)
-    return bavail * bsize < nearlyNothingBytes
+    return spaceOf(statfsSync(directory)).freeBytes < nearlyNothingBytes
   } catch {
     return false
   }

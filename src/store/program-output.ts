@@ -1,0 +1,12 @@
+// Runs one of the system's own programs, for something that Node.js has no call for.
+import childProcess from 'node:child_process'
+
+const timeoutMs = 15_000
+
+/** Its standard output, independent of language and time zone. Undefined if it is missing, fails or takes too long. */
+export function programOutput(program: string, args: string[]): Promise<string | undefined> {
+  const options = { env: { ...process.env, LC_ALL: 'C', TZ: 'UTC' }, timeout: timeoutMs, windowsHide: true }
+  return new Promise<string | undefined>((resolve) => {
+    childProcess.execFile(program, args, options, (error, output) => resolve(error ? undefined : output))
+  }).catch(() => undefined)
+}
