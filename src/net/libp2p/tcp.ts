@@ -11,6 +11,7 @@ import { type TCPComponents, type TCPDialOptions, tcp } from '@libp2p/tcp'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { abortable, linkedController } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
+import { platform } from '../../base/platform.ts'
 import type { Random } from '../../base/random.ts'
 import { limits } from '../../core/limits.ts'
 import { tcpEndpoint } from '../addresses.ts'
@@ -103,7 +104,7 @@ export class TcpTransport {
 
   async #dial(to: Multiaddr, options: TCPDialOptions): Promise<Connection> {
     const more = { ...options, upgrader: withFewerRoundTrips(options.upgrader) }
-    for (let tries = 0; tries < limits.dialPortsTried; tries++) {
+    for (let tries = 0; platform.sharesDialPorts && tries < limits.dialPortsTried; tries++) {
       const localPort = ports.first + Math.floor(this.#random.unit() * ports.count)
       try {
         return await this.#dialAs(to, more, localPort)

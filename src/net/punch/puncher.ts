@@ -2,6 +2,7 @@
 // directly or punches a hole (dcutr.ts), and it answers peers that we have connected to. Failed attempts are repeated with
 // a backoff as long as the relayed connection stands, and everything uses that one meanwhile. After success it is closed
 // once it is idle.
+
 import { isIP } from 'node:net'
 import type { Connection, IdentifyResult, Libp2p, Stream } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
@@ -11,6 +12,7 @@ import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'
+import { platform } from '../../base/platform.ts'
 import type { Scope } from '../../base/scope.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -57,6 +59,8 @@ interface Dialing {
 const outerInterfaces: Interfaces = () =>
   machineInterfaces().filter((own) => !own.startsWith('127.') && !own.startsWith('::1/'))
 
+const unavailable = 'hole punching is not available on this system'
+
 export class Puncher {
   readonly #node: Libp2p
   readonly #tcp: TcpTransport
@@ -72,6 +76,7 @@ export class Puncher {
   readonly #dials = new Map<string, { role: Role; done: Promise<void> }>()
   readonly #closing = new Set<Connection>()
   #cancelTimer = () => {}
+  #hasReportedFallback = false
 
   constructor(deps: { node: Libp2p; tcp: TcpTransport; clock: Clock; log: Log; interfaces?: Interfaces }) {
     this.#node = deps.node
@@ -106,6 +111,10 @@ export class Puncher {
   }
 
   #onOpen = ({ detail }: CustomEvent<Connection>): void => {
+    if (!detail.direct && !platform.sharesDialPorts && !this.#hasReportedFallback) {
+      this.#hasReportedFallback = true
+      this.#log.info(`${unavailable}: connections stay on the relay unless one side can be dialed`)
+    }
     if (!this.#isDirect(remotePeerOf(detail))) return
     for (const connection of this.#node.getConnections(detail.remotePeer))
       if (!connection.direct && !this.#closing.has(connection)) void this.#closeRelayed(connection)
@@ -220,6 +229,7 @@ export class Puncher {
 
   /** Where the relay of this connection sees us: a NAT that maps ports by destination gives another port anyway. */
   #observedBy(relayed: Connection): Observed {
+    if (!platform.sharesDialPorts) throw new NetError('DIAL_FAILED', unavailable)
     const relay = relayOfAddress(relayed.remoteAddr)
     for (const connection of relay ? this.#node.getConnections(libp2pPeerId(relay)) : []) {
       const address = this.#observed.get(connection)

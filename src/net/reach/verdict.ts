@@ -1,5 +1,6 @@
 // Decides how others reach this peer (directly, through relays, or not at all) and says so in a sentence. Pure. What peers
 // found when they dialed back counts for more than the addresses that this peer believes it has.
+import { platform } from '../../base/platform.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { isLocalIp } from '../ip.ts'
 
@@ -90,8 +91,9 @@ export function whyOf(facts: ReachFacts): string {
   }
   if (verdict === 'unknown') return 'it is not known yet whether others can reach this peer: none has tried'
   const hidden = whyUndialable(facts)
+  const noPunching = platform.sharesDialPorts ? '' : ', and hole punching is not available on this system'
   if (relayCount > 0)
-    return `${hidden}; others reach it through ${relayCount} ${relayCount === 1 ? 'relay' : 'relays'}. ${portAdvice(facts)}`
+    return `${hidden}; others reach it through ${relayCount} ${relayCount === 1 ? 'relay' : 'relays'}${noPunching}. ${portAdvice(facts)}`
   return `${hidden}, and no peer that it is connected to relays. ${noRelayAdvice(facts)}`
 }
 

@@ -1,5 +1,6 @@
 // Relayed connections that become direct ones, over real sockets on loopback. What NATs add is in the laboratory; here are
 // the ports, the roles, what happens to the relayed connection, and people who ask for holes that they shall not have.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { peerIdFromString } from '@libp2p/peer-id'
@@ -20,13 +21,14 @@ import { Puncher, startPunching } from '../../../src/net/punch/puncher.ts'
 import { keepReachable } from '../../../src/net/reach/keep-reachable.ts'
 import { Ed25519Signer } from '../../../src/net/signer.ts'
 import { VirtualClock } from '../../twins/clock.ts'
+import { actAs } from '../../twins/platform.ts'
 import { MemoryTable } from '../../twins/table.ts'
 import { until } from '../../twins/until.ts'
 import { addressOf, testHost } from '../hosts.ts'
 
 /** A peer of the open network that nobody can dial; with `loopback`, that is a network like any other to it. */
-async function hidden(scope: Scope, relay: string, { loopback }: { loopback: boolean }) {
-  const deps = { clock: systemClock, random: systemRandom, log: silentLog }
+async function hidden(scope: Scope, relay: string, { loopback, log = silentLog }) {
+  const deps = { clock: systemClock, random: systemRandom, log }
   const identity = newIdentity()
   const datastore = TableDatastore.open({ table: new MemoryTable(), ...deps })
   const options = { identity, listen: [], keyring: undefined, mdns: false }
@@ -71,6 +73,20 @@ test('a relayed connection becomes a direct one, with agreed roles, and ends', a
   await channel.write([Uint8Array.of(1, 2, 3)])
   assert.deepEqual(Buffer.concat((await channel.read()) ?? []), Buffer.of(1, 2, 3))
   assert.equal(caller.network.connected().find((each) => each.peer === peer)?.relayed, false)
+})
+
+test('where ports cannot be shared, the relay is kept and the log says why', async (t) => {
+  actAs(t, 'win32')
+  await using scope = new Scope()
+  const [info, debug] = [[], []]
+  const log = { ...silentLog, info: (line) => info.push(line), debug: (line) => debug.push(line) }
+  const relay = scope.use(await testHost(relaying))
+  const caller = await hidden(scope, addressOf(relay), { loopback: true })
+  const called = await hidden(scope, addressOf(relay), { loopback: true, log })
+  const peer = await caller.network.connect(called.address())
+  await until('it gives up', () => debug.some((line) => /stays behind a relay: hole punching is not/.test(line)))
+  assert.equal(info.filter((line) => /connections stay on the relay/.test(line)).length, 1)
+  assert.equal(caller.network.connected().find((each) => each.peer === peer)?.relayed, true)
 })
 
 function relayId(relay: Awaited<ReturnType<typeof testHost>>) {
