@@ -1,7 +1,7 @@
 // The service that starts a peer with the machine: which of the system's managers does that, what it is told, and the commands
 // for it. Nothing is run or written here.
 import { basename } from 'node:path'
-import { heapFlags } from '../node/heap.ts'
+import { windowsLoginItem } from './windows-login.ts'
 
 /** As much of a machine as matters. */
 export interface Machine {
@@ -18,9 +18,10 @@ export interface ServiceOptions {
   home: string
   /** Whether that is the home without `--home`: one more peer on the machine has a service of its own. */
   isDefaultHome: boolean
-  /** The Node.js and the program that run now. */
-  node: string
-  program: string
+  /** What starts potluck, without its arguments. */
+  command: readonly string[]
+  /** Different for every installation. */
+  installId: string
 }
 
 export interface Service {
@@ -31,19 +32,28 @@ export interface Service {
   /** Lets it go on without a session. Undefined where it does anyway. */
   linger?: string[]
   remove: string[][]
-  status: string[]
+  /** Succeeds while it runs. Undefined where there is no service manager to ask. */
+  status?: string[]
+  /** Without a service manager: starts it now, and runs for as long as the peer does. */
+  launch?: string[]
+  /** It starts when the user logs in, not with the machine. */
+  needsLogin?: boolean
   /** Where the log is read. */
   log: string
 }
 
-/** Undefined where neither systemd nor launchd starts things. */
+/** Undefined where none of systemd, launchd and Windows starts things. */
 export function serviceFor(machine: Machine, options: ServiceOptions): Service | undefined {
   const suffix = options.isDefaultHome ? '' : `-${basename(options.home).replace(/[^\w]/g, '') || 'peer'}`
+  if (machine.platform === 'win32') {
+    const name = `potluck${suffix}`
+    return { name, needsLogin: true, ...windowsLoginItem({ ...machine, ...options, name }) }
+  }
   if (machine.platform === 'darwin') return launchd(machine, options, `org.potluck${suffix}`)
   return machine.platform === 'linux' && machine.hasSystemd ? systemd(machine, options, `potluck${suffix}`) : undefined
 }
 
-function systemd({ uid, userHome }: Machine, { home, node, program }: ServiceOptions, name: string): Service {
+function systemd({ uid, userHome }: Machine, { home, command }: ServiceOptions, name: string): Service {
   const forSystem = uid === 0
   const scope = forSystem ? [] : ['--user']
   const control = (...words: string[]) => ['systemctl', ...scope, ...words]
@@ -61,7 +71,7 @@ StartLimitIntervalSec=0
 [Service]
 # A disk that comes later shall not be taken for a new home.
 ExecStartPre=/usr/bin/test -f ${quoted(`${home}/config.json`)}
-ExecStart=${[node, ...heapFlags, program, '--home', home, 'start'].map(quoted).join(' ')}
+ExecStart=${[...command, '--home', home, 'start'].map(quoted).join(' ')}
 Restart=on-failure
 RestartSec=10
 TimeoutStopSec=15
@@ -77,13 +87,13 @@ WantedBy=${forSystem ? 'multi-user' : 'default'}.target
   }
 }
 
-function launchd({ uid, userHome }: Machine, { home, node, program }: ServiceOptions, name: string): Service {
+function launchd({ uid, userHome }: Machine, { home, command }: ServiceOptions, name: string): Service {
   const forSystem = uid === 0
   const domain = forSystem ? 'system' : `gui/${uid}`
   const file = `${forSystem ? '' : userHome}/Library/${forSystem ? 'LaunchDaemons' : 'LaunchAgents'}/${name}.plist`
   const log = `${home}/service.log`
-  const start = `test -f "$3/config.json" && exec "$1" ${heapFlags.join(' ')} "$2" --home "$3" start --log text`
-  const words = ['/bin/sh', '-c', start, 'potluck', node, program, home]
+  const start = 'test -f "$1/config.json" && shift && exec "$@"'
+  const words = ['/bin/sh', '-c', start, 'potluck', home, ...command, '--home', home, 'start', '--log', 'text']
   return {
     name,
     file,
@@ -108,7 +118,9 @@ ${words.map((word) => `    <string>${markup(word)}</string>`).join('\n')}
       ['/bin/sh', '-c', `launchctl bootout ${domain}/${name}; exec launchctl bootstrap ${domain} "$1"`, name, file],
     ],
     remove: [['launchctl', 'bootout', `${domain}/${name}`]],
-    status: ['launchctl', 'print', `${domain}/${name}`],
+    // A job stays loaded after its process has stopped.
+    status: ['/bin/sh', '-c', `launchctl print ${domain}/${name} | grep -q 'state = running'`],
+    needsLogin: !forSystem,
     log,
   }
 }

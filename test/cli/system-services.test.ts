@@ -11,8 +11,8 @@ const anna = { platform: 'linux', uid: 1000, userHome: '/home/anna', hasSystemd:
 const options = {
   home: '/home/anna/.potluck',
   isDefaultHome: true,
-  node: '/usr/bin/node',
-  program: '/opt/potluck/launch.js',
+  command: ['/usr/bin/node', '--max-semi-space-size=4', '/opt/potluck/launch.js'],
+  installId: '0123',
 }
 
 test('a user gets a service that outlives the session, and waits for the home', () => {
@@ -63,5 +63,5 @@ test('odd names of homes steer neither systemd nor launchd', () => {
 
 test('where nothing starts services there is none', () => {
   assert.equal(serviceFor({ ...anna, hasSystemd: false }, options), undefined)
-  assert.equal(serviceFor({ ...anna, platform: 'win32' }, options), undefined)
+  assert.equal(serviceFor({ ...anna, platform: 'freebsd' }, options), undefined)
 })

@@ -1,10 +1,17 @@
-// `potluck service`: starts the peer of this home with the machine, and again when it ends.
-import { execFile } from 'node:child_process'
-import { existsSync } from 'node:fs'
+// `potluck service`: starts the peer of this home with the machine, and again when it fails.
+
+import { execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, realpathSync } from 'node:fs'
 import { rm, writeFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { dirname } from 'node:path'
+import { isSea } from 'node:sea'
+import { sleep, systemClock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { platform } from '../../base/platform.ts'
+import { systemRandom } from '../../base/random.ts'
+import { times } from '../../core/times.ts'
 import { makeFolders } from '../../files/make-folders.ts'
 import { readSettings, writeSettings } from '../../node/config.ts'
 import { NodeError } from '../../node/errors.ts'
@@ -12,7 +19,9 @@ import { homePath } from '../../node/home.ts'
 import { isTaken } from '../../node/lock.ts'
 import type { Context } from '../context.ts'
 import { define, type Register } from '../define.ts'
+import { type ServiceCommand, serviceCommand } from '../stable-command.ts'
 import { type Service, serviceFor } from '../system-services.ts'
+import { stopPeer } from './stop.ts'
 
 export const registerService: Register = (parent) => {
   const service = parent.command('service').description('run the peer as a service that starts automatically')
@@ -20,35 +29,18 @@ export const registerService: Register = (parent) => {
     name: 'install',
     summary: 'install and start the service: system-wide as root, otherwise for the current user',
     examples: ['potluck service install', 'sudo potluck --home /srv/potluck service install'],
-    async action(context) {
-      const { name, file, text, install, linger, status, log } = await serviceOf(context)
-      const isBesideAnother = !(await succeeds(status)) && (await isTaken(context.home))
-      // The service waits for this file, since the disk of the home may come later.
-      await writeSettings(context.home, await readSettings(context.home))
-      await makeFolders(dirname(file))
-      await writeFile(file, text)
-      for (const command of install) await run(command)
-      const lingers = !linger || (await succeeds(linger))
-      const sentences = [
-        isBesideAnother
-          ? `${name} is installed, and takes over as soon as you stop the peer that runs now`
-          : `${name} runs${lingers ? ', and starts with this machine' : ''}`,
-        `its log: ${log}`,
-        // Where users may not decide that themselves, as on a Debian without polkit.
-        ...(lingers ? [] : ["it ends when you log out, until you type 'sudo loginctl enable-linger $USER'"]),
-      ]
-      await context.output.result({ name, file, log, lingers }, sentences.join('; '))
-    },
+    action: installService,
   })
   define(service, {
     name: 'remove',
     summary: 'stop and uninstall the service; the home directory is kept',
     examples: ['potluck service remove'],
     async action(context) {
-      const { name, file, remove } = await serviceOf(context)
+      const { name, file, remove, launch } = await serviceOf(context)
       if (!existsSync(file)) throw new NodeError('REQUEST_INVALID', `there is no service ${name} (${file})`)
       for (const command of remove) await run(command)
       await rm(file, { force: true })
+      if (launch && (await isTaken(context.home))) await stopPeer(context)
       await context.output.result({ name, file }, `${name} is stopped and removed; ${context.home.path} stays`)
     },
   })
@@ -59,7 +51,7 @@ export const registerService: Register = (parent) => {
     async action(context) {
       const { name, file, status, log } = await serviceOf(context)
       const installed = existsSync(file)
-      const running = installed && (await succeeds(status))
+      const running = installed && (await (status ? succeeds(status) : isTaken(context.home)))
       const text = running
         ? `${name} runs`
         : installed
@@ -70,20 +62,79 @@ export const registerService: Register = (parent) => {
   })
 }
 
+async function installService(context: Context): Promise<void> {
+  const { name, file, text, install, launch, linger, needsLogin, status, log } = await serviceOf(context)
+  const isBesideAnother = status && !(await succeeds(status)) && (await isTaken(context.home))
+  // The service waits for this file, since the disk of the home may come later.
+  await writeSettings(context.home, await readSettings(context.home))
+  await makeFolders(dirname(file))
+  await writeFile(file, text)
+  for (const command of install) await run(command)
+  if (launch) await launchDetached(context, launch, log)
+  const lingers = !needsLogin && (!linger || (await succeeds(linger)))
+  const starts = needsLogin ? ', and starts when you log in' : lingers ? ', and starts with this machine' : ''
+  const { versionedPath } = ownCommand()
+  if (versionedPath)
+    context.output.say(
+      `the service uses ${versionedPath}; run 'potluck service install' again if an upgrade removes that`,
+    )
+  const sentences = [
+    isBesideAnother
+      ? `${name} is installed, and takes over as soon as you stop the peer that runs now`
+      : `${name} runs${starts}`,
+    `its log: ${log}`,
+    // Where users may not decide that themselves, as on a Debian without polkit.
+    ...(lingers || needsLogin ? [] : ["it ends when you log out, until you type 'sudo loginctl enable-linger $USER'"]),
+  ]
+  await context.output.result({ name, file, log, lingers }, sentences.join('; '))
+}
+
+/** Replaces a running peer by the service, and waits until that serves its API. */
+async function launchDetached(context: Context, [program = '', ...args]: string[], log: string): Promise<void> {
+  const { home, signal } = context
+  if (await isTaken(home)) await stopPeer(context)
+  const oldToken = (await home.readApi())?.token
+  // The working directory of a process cannot be deleted on Windows.
+  const child = spawn(program, args, { cwd: homedir(), detached: true, stdio: 'ignore' })
+  await once(child, 'spawn').catch((error) => {
+    throw new NodeError('SERVICE_FAILED', `${program} cannot be started: ${sentenceOf(error)}`, { cause: error })
+  })
+  child.unref()
+  const untilMs = systemClock.monotonicMs() + times.apiAnswerMs
+  while ((await home.readApi())?.token === oldToken) {
+    if (child.exitCode !== null || systemClock.monotonicMs() > untilMs)
+      throw new NodeError(
+        'SERVICE_FAILED',
+        `the service is installed, but the peer has not started; see ${log}, and check that ${program} is allowed to run scripts`,
+      )
+    await sleep(systemClock, 100, signal)
+  }
+}
+
+function ownCommand(): ServiceCommand {
+  return serviceCommand({
+    execPath: process.execPath,
+    script: process.argv[1]!,
+    isSingleExecutable: isSea(),
+    searchPath: process.env.PATH ?? '',
+    realPath: (path) => (existsSync(path) ? realpathSync(path) : undefined),
+  })
+}
+
 /** Throws SERVICE_FAILED where nothing starts services. */
 async function serviceOf({ home }: Context): Promise<Service> {
   const machine = {
-    platform: process.platform,
+    platform: platform.name,
     uid: process.getuid?.() ?? -1,
     userHome: homedir(),
-    hasSystemd: await runsSystemd(),
+    hasSystemd: platform.name === 'linux' && (await runsSystemd()),
   }
   const isDefaultHome = home.path === homePath(undefined, {})
   const service = serviceFor(machine, {
     home: home.path,
     isDefaultHome,
-    node: process.execPath,
-    program: process.argv[1]!,
+    command: ownCommand().command,
+    installId: Buffer.from(systemRandom.bytes(8)).toString('hex'),
   })
   if (service) return service
   const why = "neither systemd nor launchd runs here: have 'potluck start' run by what starts programs on this machine"

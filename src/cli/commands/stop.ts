@@ -23,7 +23,7 @@ export const registerStop: Register = (parent) =>
   })
 
 /** Returns the process ID that the peer had. Throws NO_PEER, TIMED_OUT. */
-async function stopPeer(context: Context): Promise<number> {
+export async function stopPeer(context: Context): Promise<number> {
   const pid = await requestStop(context)
   const untilMs = systemClock.monotonicMs() + times.apiAnswerMs
   while ((await runningPeerProcess(context.home))?.pid === pid) {
