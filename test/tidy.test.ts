@@ -1,8 +1,10 @@
 // Style is a test: what the design says about the house is checked here on the whole tree. What each check is for, and that
 // it can fail, is in test/tidy. A finding says what to do; an exception needs a reason, and goes when it is not needed.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as house from './tidy/house.ts'
+import { platformReads } from './tidy/platform.ts'
 import * as promises from './tidy/promises.ts'
 import { type Finding, readSources, readTracked, trackedPaths } from './tidy/source.ts'
 import * as style from './tidy/style.ts'
@@ -45,6 +47,7 @@ check('files open with prose', () => style.openings(sources))
 check('files have names that say something', () => style.fileNames(paths))
 check('files and functions are short', () => style.lengths(sources, tooLong))
 check('time and chance come from ports', () => style.ports(sources, ownTime))
+check('one module knows the operating system', () => platformReads(sources))
 check('nothing is silenced without a reason', () => style.silenced(sources))
 check('types vanish without a trace', () => style.plainSyntax(sources))
 check('options are read', () => promises.unreadOptions(sources))

@@ -1,6 +1,8 @@
 // Figures as people can trust them: the machine, medians of several runs, and each figure beside the ceiling that was
 // measured in the same run, as a ratio. Nothing here judges.
+
 import { cpus, loadavg, totalmem } from 'node:os'
+import { platform } from '../base/platform.ts'
 import { formatSize } from '../core/units.ts'
 import { version } from '../node/version.ts'
 
@@ -43,7 +45,7 @@ export function median(values: number[]): number {
 
 function machine(): string {
   const processors = cpus()
-  return `potluck ${version}, Node.js ${process.versions.node}, ${process.platform} ${process.arch}, ${processors.length} x ${processors[0]?.model.trim()}, ${formatSize(totalmem())}, load ${loadavg()[0]!.toFixed(1)}`
+  return `potluck ${version}, Node.js ${process.versions.node}, ${platform.name} ${process.arch}, ${processors.length} x ${processors[0]?.model.trim()}, ${formatSize(totalmem())}, load ${loadavg()[0]!.toFixed(1)}`
 }
 
 /** One line per figure: median, range, and the median of the ratios. */

@@ -1,11 +1,13 @@
 // What a peer costs while it does nothing: how soon it is ready, what it takes of memory and processor then, and how soon
 // `potluck status` has answered. Memory and processor are told on Linux alone.
+
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { sleep, systemClock } from '../base/clock.ts'
+import { platform } from '../base/platform.ts'
 import { heapFlags } from '../node/heap.ts'
 import { run, secondsOf } from './others/program.ts'
 import type { BenchOptions, BenchResult, Figure } from './report.ts'
@@ -34,7 +36,7 @@ export async function benchRest({ directory, runs, signal, say }: BenchOptions):
       ready.values.push(await secondsOf(() => once(child.stdout, 'data', { signal })))
       await sleep(systemClock, settleMs, signal)
       status.values.push(await secondsOf(() => run(process.execPath, [...heapFlags, launcher, ...home, 'status'])))
-      if (process.platform !== 'linux') continue
+      if (!platform.hasLinuxCalls) continue
       const before = await usageOf(child.pid!)
       await sleep(systemClock, restMs, signal)
       const after = await usageOf(child.pid!)

@@ -48,7 +48,7 @@ export class Context {
     const controller = new AbortController()
     this.signal = controller.signal
     let abortedMs = 0
-    for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
+    for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGBREAK'] as const) {
       process.on(name, () => {
         // A terminal and a launcher may both pass on one Ctrl-C; a later one is from somebody who will not wait.
         if (controller.signal.aborted && systemClock.monotonicMs() - abortedMs > 500) leave(exitCodes.interrupted)

@@ -5,6 +5,8 @@ import fs from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { codeOf } from '../base/errors.ts'
 import { whenFree } from '../base/open-files.ts'
+import { platform } from '../base/platform.ts'
+import { sharingRetry } from '../base/sharing-retry.ts'
 import { limits } from '../core/limits.ts'
 import { diskError, FilesError } from './errors.ts'
 import { makeFolders as makeAll } from './make-folders.ts'
@@ -27,6 +29,7 @@ function call<T>(doing: string, path: string, start: (done: (error: unknown, val
   })
 }
 
+const retry = sharingRetry()
 const reading = new Slots(limits.userFilesOpenMax)
 const writing = new Slots(limits.userFilesOpenMax)
 /** By descriptor, how to let another be opened. */
@@ -44,7 +47,7 @@ async function openFile(
       new Promise<number>((resolve, reject) => {
         fs.open(path, how.flags, how.mode, (error, descriptor) => (error ? reject(error) : resolve(descriptor)))
       })
-    const descriptor = await whenFree(opening)
+    const descriptor = await retry(() => whenFree(opening))
     open.set(descriptor, giveBack)
     return descriptor
   } catch (error) {
@@ -85,8 +88,14 @@ export async function openBegun(path: string, mostBytes: number): Promise<number
 }
 
 /** Opens a file that was written, to make it durable: some systems want that from a writer. */
-export function openToSync(path: string, target: string): Promise<number> {
-  return openFile('write', path, { slots: writing, flags: fs.constants.O_WRONLY | noFollow, target })
+export async function openToSync(path: string, target: string): Promise<number> {
+  const opening = (): Promise<number> =>
+    openFile('write', path, { slots: writing, flags: fs.constants.O_WRONLY | noFollow, target })
+  const stats = await describe(path)
+  if (!stats?.isFile() || stats.mode & 0o200) return await opening()
+  const mode = stats.mode & 0o777
+  await setAttributes(path, { mode: mode | 0o200 })
+  return await opening().finally(() => setAttributes(path, { mode }))
 }
 
 /** Opens a file that is being written a second time, for writes past the page cache; undefined where there are none. */
@@ -224,7 +233,8 @@ export function syncFile(descriptor: number, path: string): Promise<void> {
 
 /** The same by path, and for a folder: the names in it. Where the system cannot do that there is nothing to wait for. */
 export async function syncPath(path: string): Promise<void> {
-  const descriptor = await openToRead(path)
+  const writable = platform.syncNeedsWriteAccess ? await openToSync(path, path).catch(() => undefined) : undefined
+  const descriptor = writable ?? (await openToRead(path))
   try {
     await call<void>('write', path, (done) =>
       fs.fsync(descriptor, (error) =>
@@ -237,7 +247,7 @@ export async function syncPath(path: string): Promise<void> {
 }
 
 export function rename(from: string, to: string): Promise<void> {
-  return call<void>('write', to, (done) => fs.rename(from, to, done))
+  return retry(() => call<void>('write', to, (done) => fs.rename(from, to, done)))
 }
 
 /** Gives a file a second name; false if something has that name already. Throws what the disk throws if it knows no second names. */
@@ -262,7 +272,7 @@ export async function moveNew(from: string, to: string): Promise<boolean> {
 }
 
 export function remove(path: string): Promise<void> {
-  return call<void>('remove', path, (done) => fs.unlink(path, done))
+  return retry(() => call<void>('remove', path, (done) => fs.unlink(path, done)))
 }
 
 export function realPath(path: string): Promise<string> {
@@ -296,8 +306,10 @@ export function makeFolder(path: string): Promise<boolean> {
 /** Removes an empty folder; false if something is in it. */
 export function removeFolder(path: string): Promise<boolean> {
   const isFull = (error: unknown) => ['ENOTEMPTY', 'EEXIST'].includes(codeOf(error) ?? '')
-  return call<boolean>('remove', path, (done) =>
-    fs.rmdir(path, (error) => (isFull(error) ? done(undefined, false) : done(error, true))),
+  return retry(() =>
+    call<boolean>('remove', path, (done) =>
+      fs.rmdir(path, (error) => (isFull(error) ? done(undefined, false) : done(error, true))),
+    ),
   )
 }
 

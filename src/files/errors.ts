@@ -1,5 +1,7 @@
 // What can go wrong between a user's files and a DAG: names, permissions, full disks, and data that lies about itself.
+
 import { CodedError, codeOf, sentenceOf } from '../base/errors.ts'
+import { platform } from '../base/platform.ts'
 
 export type FilesErrorCode =
   | 'NOT_FOUND_PATH'
@@ -40,7 +42,7 @@ export function diskError(error: unknown, doing: string, path: string): FilesErr
       return failed('NOT_FOUND_PATH', 'there is no such file or folder')
     case 'EACCES':
     case 'EPERM':
-      return failed('PERMISSION', 'you do not have permission')
+      return failed('PERMISSION', `you do not have permission${windowsHint(error)}`)
     case 'EROFS':
       return failed('PERMISSION', 'the disk is read-only')
     case 'ENOSPC':
@@ -63,4 +65,11 @@ export function diskError(error: unknown, doing: string, path: string): FilesErr
     default:
       return failed('DISK_FAILED', sentenceOf(error), true)
   }
+}
+
+/** Windows has two more reasons to deny access. */
+function windowsHint(error: unknown): string {
+  if (!platform.hasSharingViolations) return ''
+  const isLink = (error as NodeJS.ErrnoException).syscall === 'symlink'
+  return isLink ? '; symbolic links need Developer Mode' : ', or another program has it open'
 }

@@ -1,15 +1,17 @@
 // Doing the same with many small files at once, in a thread of their own. Each call to the file system that the main thread makes and
 // waits for costs it more than the call itself, and a small file takes about ten.
+
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { systemClock } from '../base/clock.ts'
+import { platform } from '../base/platform.ts'
 import type { Random } from '../base/random.ts'
 import { Turns } from '../base/turns.ts'
 import { cidFrom } from '../core/cid.ts'
 import { limits } from '../core/limits.ts'
 import { times } from '../core/times.ts'
 import type { AddRun } from './add-file.ts'
-import type { Attributes } from './disk.ts'
+import { type Attributes, describe, moveNew, rename } from './disk.ts'
 import { diskError } from './errors.ts'
 import type { Described, Done, Failed, Result, Task } from './file-thread.ts'
 import { temporaryPath, underWay } from './temporary.ts'
@@ -133,11 +135,20 @@ export async function moveAll(
   moves: { from: string; to: string }[],
   { replaces = false } = {},
 ): Promise<(Described | undefined | Error)[]> {
+  // The thread cannot wait for a virus scanner to close one file without holding up all others.
+  if (platform.hasSharingViolations)
+    return await Promise.all(moves.map(({ from, to }) => moveOne(from, to, replaces).catch((error: Error) => error)))
   const { results } = await perform({ do: 'move', moves, replaces })
   return results.map((each, at) => {
     if (isFailed(each)) return diskError(each, 'write', moves[at]!.to)
     return typeof each === 'object' ? each : undefined
   })
+}
+
+async function moveOne(from: string, to: string, replaces: boolean): Promise<Described | undefined> {
+  if (replaces) await rename(from, to)
+  else if (!(await moveNew(from, to))) return undefined
+  return await describe(to)
 }
 
 function isFailed(result: Result): result is Failed {

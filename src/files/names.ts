@@ -32,7 +32,8 @@ function problemOf(name: string): string | undefined {
 function windowsProblemOf(name: string): string | undefined {
   if (/[\\:*?"<>|\u0001-\u001f]/.test(name)) return 'whose name has characters that Windows does not allow'
   if (/[. ]$/.test(name)) return 'whose name ends in a way that Windows does not allow'
-  if (/^(con|prn|aux|nul|com\d|lpt\d)(\.|$)/i.test(name)) return 'whose name Windows keeps for a device'
+  if (/^(con|prn|aux|nul|conin\$|conout\$|(com|lpt)[\d¹²³]) *(\.|$)/i.test(name))
+    return 'whose name Windows keeps for a device'
   return undefined
 }
 

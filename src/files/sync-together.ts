@@ -2,6 +2,7 @@
 
 import { dirname, resolve } from 'node:path'
 import { codeOf } from '../base/errors.ts'
+import { platform } from '../base/platform.ts'
 import { limits } from '../core/limits.ts'
 import { closeFile, describe, openToRead, openToSync, syncFile } from './disk.ts'
 import { Lanes } from './lanes.ts'
@@ -38,6 +39,6 @@ export async function syncTogether(files: readonly Written[]): Promise<void> {
 
 async function syncOne({ at, path }: Written): Promise<void> {
   // A file that nobody may write to can be synced all the same, but not on Windows.
-  const descriptor = await (process.platform === 'win32' ? openToSync(at, path) : openToRead(at))
+  const descriptor = await (platform.syncNeedsWriteAccess ? openToSync(at, path) : openToRead(at))
   await syncFile(descriptor, path).finally(() => closeFile(descriptor, path))
 }

@@ -7,6 +7,7 @@ import { dirname, join, resolve, sep } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import { codeOf } from '../base/errors.ts'
+import { platform } from '../base/platform.ts'
 import type { Random } from '../base/random.ts'
 import type { Block } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
@@ -249,7 +250,7 @@ class Writing implements AsyncDisposable {
     const folded = new Set<string>()
     for await (const link of linksIn(this.#reader, directory, { signal: this.#lanes.signal })) {
       const { name, cid, tsize } = link
-      requireEntryName(name, process.platform)
+      requireEntryName(name, platform.name)
       // Two entries of one name, or of names that this disk does not tell apart: one would be lost.
       if (names.has(name))
         throw new FilesError('DAG_INVALID', `folder ${directory.cid} has two entries ${JSON.stringify(name)}`)

@@ -1,6 +1,6 @@
 // Lets every folder operation accept a folder as people type it: by name, as a shell completes it, or by its directory.
 import { existsSync } from 'node:fs'
-import { isAbsolute, join, resolve } from 'node:path'
+import { isAbsolute, join, resolve, sep } from 'node:path'
 import { folderOperations } from '../api/folders.ts'
 import type { PeerFolders } from '../api/operations.ts'
 import { folderName } from '../core/input/names.ts'
@@ -42,6 +42,9 @@ function openFolders(needFolders: () => Folders): { name: string; path: string }
 
 /** Accepts a file's full path on disk, unless the same text could also be a path from the top of the folder. */
 function relativeFile(file: unknown, root: string | undefined): unknown {
-  const isOnDisk = typeof file === 'string' && root && file.startsWith(`${root}/`) && !existsSync(join(root, root))
-  return isOnDisk ? file.slice(root.length + 1) : file
+  if (typeof file !== 'string') return file
+  // A folder separates names by `/` on every system.
+  const path = file.replaceAll(sep, '/')
+  const isOnDisk = root && path.startsWith(`${root.replaceAll(sep, '/')}/`) && !existsSync(join(root, root))
+  return isOnDisk ? path.slice(root.length + 1) : path
 }

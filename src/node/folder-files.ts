@@ -1,10 +1,12 @@
 // The files of a shared folder, for those who have no shell on this machine: what is in it, putting content into it and taking it out,
 // ending a conflict, and finding a folder of the disk that could be shared. All of it goes through the folder's state and not past it:
 // what is replaced or deleted stays as a version, and a change that the disk has not told yet is not lost.
+
 import { homedir } from 'node:os'
 import { dirname, extname, join } from 'node:path'
 import type { PeerFolders } from '../api/operations.ts'
 import type { Clock } from '../base/clock.ts'
+import { platform } from '../base/platform.ts'
 import { limits } from '../core/limits.ts'
 import { addStream } from '../files/add.ts'
 import { readFolder, realPath } from '../files/disk.ts'
@@ -140,7 +142,7 @@ function pathOf(file = ''): string[] {
 function newPath(file: string): string[] {
   const names = pathOf(file)
   if (names.length === 0) throw new NodeError('REQUEST_INVALID', 'say what the file shall be called')
-  for (const name of names) requireEntryName(name, process.platform)
+  for (const name of names) requireEntryName(name, platform.name)
   return names
 }
 

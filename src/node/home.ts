@@ -1,13 +1,17 @@
 // The home is the folder that makes a peer: its identity, its cluster's secret, what the user set, its blocks. This file
 // knows the names and permissions of what lies in it; it does not open the store or the network.
 
-import { open, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { codeOf, sentenceOf } from '../base/errors.ts'
 import { whenFree } from '../base/open-files.ts'
+import { platform } from '../base/platform.ts'
+import { sharingRetry } from '../base/sharing-retry.ts'
 import { decodeText } from '../base/text-file.ts'
 import { makeFolders } from '../files/make-folders.ts'
+import { syncDirectory } from '../store/sync-directory.ts'
+import { restrictToUser } from './access-list.ts'
 import { NodeError } from './errors.ts'
 import { expandPath } from './local-path.ts'
 
@@ -23,11 +27,13 @@ export interface ApiFile {
 export type HomeFile = 'cluster.key' | 'identity.key' | 'config.json'
 
 const changeFile = 'change.json'
+const retry = sharingRetry()
 
 export class Home {
   /** Absolute path. */
   readonly path: string
   #requireSame: (() => void) | undefined
+  #lacksAccessList = false
 
   constructor(path: string) {
     this.path = resolve(path)
@@ -62,11 +68,21 @@ export class Home {
     this.#requireSame?.()
     try {
       await makeFolders(this.path, { mode: 0o700 })
+      if (!platform.hasModes && (await readdir(this.path)).length === 0) await restrictToUser(this.path, 'directory')
     } catch (error) {
       throw new NodeError('HOME_INVALID', `the home ${this.path} cannot be made: ${sentenceOf(error)}`, {
         cause: error,
       })
     }
+  }
+
+  /** True if other users may be able to read the keys, as on a disk without permissions. On Windows a write reveals it. */
+  async exposesKeys(): Promise<boolean> {
+    if (!platform.hasModes) return this.#lacksAccessList
+    const modeOf = async (name: string): Promise<number> =>
+      (await stat(this.at(name)).catch(() => undefined))?.mode ?? 0
+    const keys = (await modeOf('identity.key')) | (await modeOf('cluster.key'))
+    return (keys & 0o044) !== 0 && ((await modeOf('.')) & 0o011) !== 0
   }
 
   /** A secret file, or undefined if there is none yet. */
@@ -126,7 +142,7 @@ export class Home {
   /** Another peer may have written its own since, if it found no lock. */
   async removeApi({ token }: Pick<ApiFile, 'token'>): Promise<void> {
     const text = await readFile(this.at('api.json'), 'utf8').catch(() => '')
-    if (text.includes(token)) await rm(this.at('api.json'), { force: true })
+    if (text.includes(token)) await retry(() => rm(this.at('api.json'), { force: true }))
   }
 
   async readConfig(): Promise<string | undefined> {
@@ -140,7 +156,7 @@ export class Home {
   async #read(name: string): Promise<string | undefined> {
     this.#requireSame?.()
     try {
-      const bytes = await whenFree(() => readFile(this.at(name)))
+      const bytes = await retry(() => whenFree(() => readFile(this.at(name))))
       return name === 'config.json' ? decodeText(bytes) : bytes.toString()
     } catch (error) {
       if (codeOf(error) === 'ENOENT') return undefined
@@ -151,13 +167,8 @@ export class Home {
 
   async #remove(name: string): Promise<void> {
     this.#requireSame?.()
-    await rm(this.at(name), { force: true })
-    await this.#sync()
-  }
-
-  async #sync(): Promise<void> {
-    const folder = await whenFree(() => open(this.path, 'r'))
-    await folder.sync().finally(() => folder.close())
+    await retry(() => rm(this.at(name), { force: true }))
+    await syncDirectory(this.path)
   }
 
   // Written beside its name, synced and renamed: a crash leaves the old file or the new one, never half of one.
@@ -166,9 +177,15 @@ export class Home {
     const path = this.at(name)
     const temporary = `${path}.new`
     try {
-      await whenFree(() => writeFile(temporary, text, { mode: 0o600, flush: true }))
-      await rename(temporary, path)
-      await this.#sync()
+      const write = (content: string, flag: string): Promise<void> =>
+        retry(() => whenFree(() => writeFile(temporary, content, { flag, mode: 0o600, flush: true })))
+      if (!platform.hasModes) {
+        await write('', 'w')
+        this.#lacksAccessList = !(await restrictToUser(temporary, 'file'))
+      }
+      await write(text, platform.hasModes ? 'w' : 'r+')
+      await retry(() => rename(temporary, path))
+      await syncDirectory(this.path)
     } catch (error) {
       await rm(temporary, { force: true }).catch(() => {})
       throw new NodeError('HOME_INVALID', `${path} cannot be written: ${sentenceOf(error)}`, { cause: error })

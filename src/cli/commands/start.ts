@@ -111,6 +111,10 @@ async function start(context: Context, flags: Partial<Config>, form: LogForm): P
   // Who listens on all addresses answers at this one too.
   peer.page.gateway = gateway?.address.replace('//0.0.0.0:', '//127.0.0.1:')
   await home.writeApi({ address: server.address, token, pid: process.pid })
+  if (await home.exposesKeys())
+    log.warn(
+      `other users of this machine may be able to read the keys in ${home.path}; restrict its permissions, or move it to a disk that has them`,
+    )
   const { peerId = '', addresses = [] } = peer.identity()
   const ready = {
     peerId,
@@ -163,8 +167,10 @@ async function runUntilStopped(
 
 /** Whoever reads a log shall not be let in. systemd says so which file its journal is, since a terminal may have been started by it too. */
 function isLogged(form: LogForm): boolean {
+  if (form !== 'plain') return true
+  if (!process.env.JOURNAL_STREAM) return false
   const { dev, ino } = fstatSync(process.stdout.fd)
-  return form !== 'plain' || process.env.JOURNAL_STREAM === `${dev}:${ino}`
+  return process.env.JOURNAL_STREAM === `${dev}:${ino}`
 }
 
 /** What can be read without potluck, and where on this machine. */

@@ -1,8 +1,10 @@
 // What a mounted file system can store, found by trying it on a few temporary files. Mount options change the answers as much as the
 // type does, so the type decides only what cannot be tried.
+
 import { constants } from 'node:fs'
 import fs from 'node:fs/promises'
 import { basename, join } from 'node:path'
+import { platform } from '../../base/platform.ts'
 import type { Random } from '../../base/random.ts'
 import { temporaryPath, underWay } from '../temporary.ts'
 import { hasBirthTime } from './birth-time.ts'
@@ -58,7 +60,7 @@ export async function probeCapabilities(
       unicode: await unicodeOf(directory, basename(accented)),
       modes,
       ...(await timesOf(file, modes)),
-      symlinks: await succeeds(fs.symlink('probe', symlink)),
+      symlinks: await succeeds(fs.symlink('probe', symlink).then(() => fs.readlink(symlink))),
       hardLinks: await succeeds(fs.link(file, hardLink)),
       clones: await succeeds(fs.copyFile(file, clone, constants.COPYFILE_FICLONE_FORCE)),
     }
@@ -85,7 +87,7 @@ async function estimateCapabilities(directory: string): Promise<Capabilities> {
   // Invented modes are the same for files and directories, unless the mount has two masks.
   const isUniform = sample.every(({ mode }) => (mode & 0o777) === (top.mode & 0o777))
   const isInvented = !type.stableInodes && isUniform && (isCoarse || sample.some((entry) => entry.isFile()))
-  const modes = process.platform !== 'win32' && !type.type.endsWith('FAT') && !isInvented
+  const modes = platform.hasModes && !type.type.endsWith('FAT') && !isInvented
   return {
     ...type,
     probed: false,

@@ -1,7 +1,10 @@
 // Which files a program has open for writing, mapped for writing or locked, read from /proc. Locks are visible for all users, the rest
 // for processes that this user may inspect. The calls are synchronous and many: this runs in the file thread.
+
 import fs from 'node:fs'
 import { basename, dirname } from 'node:path'
+import { platform } from '../../base/platform.ts'
+import { refusesExclusiveOpen, usedByLsof } from './in-use-without-proc.ts'
 import { parseMounts } from './mounts.ts'
 
 interface Candidate {
@@ -9,12 +12,18 @@ interface Candidate {
   stats: fs.BigIntStats
 }
 
-/** All false where there is no /proc. */
+/** All false where the system does not report it. */
 export function areInUse(paths: readonly string[]): boolean[] {
+  if (platform.openFilesFrom === 'exclusive open') return paths.map(refusesExclusiveOpen)
   const candidates = paths.flatMap((path): Candidate[] => {
     const stats = attempt(() => fs.lstatSync(path, { bigint: true }))
     return stats?.isFile() ? [{ path, stats }] : []
   })
+  const used = platform.openFilesFrom === 'lsof' ? new Set(usedByLsof(candidates)) : usedByProc(candidates)
+  return paths.map((path) => used.has(path))
+}
+
+function usedByProc(candidates: Candidate[]): Set<string> {
   const byName = Map.groupBy(candidates, ({ path }) => basename(path))
   const held = new Set(identitiesIn(readText('/proc/locks'), /^\d+: (?:POSIX|FLOCK|OFDLCK) .* (\w+):(\w+):(\d+) /gm))
   const used = new Set<string>()
@@ -29,7 +38,7 @@ export function areInUse(paths: readonly string[]): boolean[] {
     while (!mounts.has(point) && point !== dirname(point)) point = dirname(point)
     if (held.has(`${mounts.get(point)} ${stats.ino}`)) used.add(path)
   }
-  return paths.map((path) => used.has(path))
+  return used
 }
 
 /** Names are compared first: `stat` on somebody's file on a dead network mount would hang. */

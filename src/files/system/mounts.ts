@@ -1,6 +1,8 @@
 // Which file systems are mounted where, and what follows from their type. Only Linux reports either; elsewhere the table is empty and
 // every type is unknown.
+
 import { readFile, statfs } from 'node:fs/promises'
+import { platform } from '../../base/platform.ts'
 
 /** Device numbers as `major:minor`, by mount point. A bind mount is listed although `stat` cannot tell it from a directory. */
 export async function readMounts(): Promise<ReadonlyMap<string, string>> {
@@ -53,6 +55,6 @@ const types = new Map<number, FileSystemType>([
 ])
 
 export async function fileSystemAt(path: string): Promise<FileSystemType> {
-  const stats = process.platform === 'linux' ? await statfs(path).catch(() => undefined) : undefined
+  const stats = platform.hasLinuxCalls ? await statfs(path).catch(() => undefined) : undefined
   return (stats && types.get(stats.type >>> 0)) ?? { type: 'unknown', ...unknown }
 }

@@ -1,9 +1,11 @@
 // Hearing of all changes below a folder. Where the system tells of a whole tree, it does. On Linux it tells of one folder at a time: each
 // has a watcher, and files cost nothing. Node.js has that as well, but keeps the path of every file, and goes through all of them
 // whenever one is removed.
+
 import { type FSWatcher, lstatSync, readdirSync, watch } from 'node:fs'
 import { join } from 'node:path'
 import { codeOf } from '../../base/errors.ts'
+import { platform } from '../../base/platform.ts'
 import { isTemporary } from '../../files/temporary.ts'
 
 type Tell = (path: string | undefined) => void
@@ -13,7 +15,7 @@ type Tell = (path: string | undefined) => void
  * called when that ends. The returned function ends it. Throws what the system throws.
  */
 export function watchTree(root: string, tell: Tell, fail: (error: Error) => void): () => void {
-  if (process.platform === 'linux') {
+  if (platform.hasLinuxCalls) {
     const tree = new WatchedTree(root, tell, fail)
     return () => tree.close()
   }

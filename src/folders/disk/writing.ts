@@ -6,6 +6,7 @@ import { type Abortable, abortable } from '../../base/abort.ts'
 import { Breaks } from '../../base/breaks.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
+import { platform } from '../../base/platform.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockStore } from '../../core/ports.ts'
 import { discardingWriter } from '../../files/add.ts'
@@ -151,7 +152,7 @@ export class Writing implements AsyncDisposable {
       const { item } = wanted
       if (!item || !isDue(wanted)) continue
       try {
-        requirePath(wanted.path, process.platform)
+        requirePath(wanted.path, platform.name)
       } catch (error) {
         this.#postpone(wanted.path, error)
         continue
