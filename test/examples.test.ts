@@ -34,7 +34,11 @@ const expected: Record<string, { words: RegExp[] }> = {
       /^set on (\d) of \1\nthe other reads the same: true\nBe kind\.\ntoo late: VERSION_MISMATCH\nclosed for today\n$/,
     ],
   },
-  'share-a-folder.ts': { words: [/^bafkrei\w+ 26 hello\.txt\nhello from the first peer\n$/] },
+  'share-a-folder.ts': {
+    words: [
+      /^laptop received: swim\ndesktop received: swim and read\nversion by laptop: 13 bytes\n(.*\n)?version by desktop: 4 bytes\n$/,
+    ],
+  },
 }
 
 async function run(name: string, args: string[]): Promise<string> {
@@ -58,11 +62,12 @@ for (const [name, { words }] of Object.entries(expected))
     assert.deepEqual(await readdir(temporary), [])
   })
 
-test('the first example of the library works on a fresh home, and says nothing besides', {
+test('the examples of the library reference run on a fresh home and print what their comments say', {
   timeout: timeoutMs,
 }, async () => {
   const page = await readFile(new URL('../docs/LIBRARY.md', import.meta.url), 'utf8')
-  const [, example = ''] = /```ts\n([\s\S]*?)```/.exec(page) ?? []
+  const example = [...page.matchAll(/```ts\n([\s\S]*?)```/g)].map((match) => match[1]).join('\n')
+  const printed = [...example.matchAll(/console\.log.* \/\/ (.*)/g)].map((match) => match[1])
   const folder = join(temporary, 'library')
   await mkdir(join(folder, 'photos'), { recursive: true })
   await mkdir(join(folder, 'data'))
@@ -71,10 +76,11 @@ test('the first example of the library works on a fresh home, and says nothing b
   const local = { version: 1, listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
   await writeFile(join(folder, 'data/config.json'), JSON.stringify(local))
   const library = new URL('../src/index.ts', import.meta.url).href
-  await writeFile(join(folder, 'first.ts'), example.replace("'potluck'", `'${library}'`))
+  await writeFile(join(folder, 'first.ts'), example.replaceAll("'potluck'", `'${library}'`))
   const running = promisify(execFile)(process.execPath, ['first.ts'], { cwd: folder, timeout: timeoutMs })
   const { stdout, stderr } = await running
-  assert.match(stdout, /^beach.jpg 4\n12D3KooW\w+\n$/)
+  assert.match(stdout, /^beach.jpg 4\n12D3KooW\w+\n/)
+  assert.deepEqual(stdout.trim().split('\n').slice(2), printed)
   assert.equal(stderr, '')
   await rm(folder, { recursive: true })
 })
