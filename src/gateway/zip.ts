@@ -3,7 +3,7 @@
 // read whole and stored, and larger ones are streamed as deflate at level 0, which marks its own end.
 import { PassThrough } from 'node:stream'
 import { finished } from 'node:stream/promises'
-import type ZipStream from 'zip-stream'
+import type { ZipArchiveEntry, ZipArchiveOutputStream } from 'compress-commons'
 import type { Abortable } from '../base/abort.ts'
 import { limits } from '../core/limits.ts'
 import type { BlockReader } from '../core/ports.ts'
@@ -12,12 +12,14 @@ import { fileOf, readFile } from '../files/read.ts'
 import type { Resolved } from '../files/resolve.ts'
 import { ArchiveOutput, insideOf } from './archive.ts'
 import { Refused } from './reply.ts'
+import { compactDirectory } from './zip-directory.ts'
 
 const storedBytesMax = 256 * 1024
 /** The format has 16 bits for the length of a path. */
 const pathBytesMax = 0xffff
-/** Memory that an entry occupies until the archive ends, not counting its path. */
-const entryBytes = 400
+/** The size of a central directory header with ZIP64 fields, not counting the path. */
+const entryBytes = 74
+const methods = { stored: 0, deflated: 8 } as const
 
 /** A memory budget for central directories. A few blocks can describe more nested directories than fit in memory. */
 export class Room {
@@ -48,20 +50,16 @@ export interface ZipOptions extends Abortable {
   room?: Room
 }
 
-interface ZipEntry {
-  /** Ends with a slash for a directory. */
-  name: string
-  date: Date
-}
-
 /** Archives the files and directories below `cid` under `name`. Symbolic links are omitted: they are not portable in ZIP. */
 export async function* zipOf(
   reader: BlockReader,
   { cid }: Pick<Resolved, 'cid'>,
   { name: top, atMs, signal, room = roomForAll }: ZipOptions,
 ): AsyncGenerator<Uint8Array> {
-  const { default: Zip } = await import('zip-stream')
-  const zip = new Zip({ zlib: { level: 0, chunkSize: storedBytesMax } })
+  const { ZipArchiveEntry: Entry, ZipArchiveOutputStream: Zip } = await import('compress-commons')
+  // The package's type declarations omit the `zlib` option.
+  const zip = new Zip({ zlib: { level: 0, chunkSize: storedBytesMax } } as object)
+  compactDirectory(zip)
   const output = new ArchiveOutput()
   const ended = finished(zip.on('data', (chunk: Uint8Array) => output.write(chunk)))
   // An abandoned archive never ends.
@@ -70,8 +68,12 @@ export async function* zipOf(
   try {
     for await (const { name, type, cid: child } of listDirectory(reader, cid, { recursive: true, signal })) {
       if (type !== 'file' && type !== 'directory') continue
-      const entry = { name: pathOf(top, name, type), date: new Date(atMs) }
-      const costBytes = entryBytes + 2 * Buffer.byteLength(entry.name)
+      const path = pathOf(top, name, type)
+      const entry = new Entry()
+      entry.setName(path)
+      entry.setTime(new Date(atMs))
+      entry.setUnixMode(type === 'file' ? 0o644 : 0o755)
+      const costBytes = entryBytes + Buffer.byteLength(path)
       room.take(costBytes)
       takenBytes += costBytes
       const sizeBytes = type === 'file' ? fileOf(await reader.get(child, { signal })).sizeBytes : 0
@@ -80,7 +82,7 @@ export async function* zipOf(
       else await addEntry(zip, entry, Buffer.concat(await Array.fromAsync(content)))
       yield* output.takeAll()
     }
-    zip.finalize()
+    zip.finish()
     await ended
     yield* output.takeAll()
   } finally {
@@ -97,16 +99,16 @@ function pathOf(top: string, name: string, type: 'file' | 'directory'): string {
   return path
 }
 
-function addEntry(zip: ZipStream, entry: ZipEntry, source: Buffer | PassThrough): Promise<void> {
-  const data = { ...entry, mode: entry.name.endsWith('/') ? 0o755 : 0o644, store: Buffer.isBuffer(source) }
+function addEntry(zip: ZipArchiveOutputStream, entry: ZipArchiveEntry, source: Buffer | PassThrough): Promise<void> {
+  entry.setMethod(Buffer.isBuffer(source) ? methods.stored : methods.deflated)
   return new Promise((resolve, reject) => {
-    zip.entry(source, data, (error) => (error ? reject(error) : resolve()))
+    zip.entry(entry, source, (error) => (error ? reject(error) : resolve()))
   })
 }
 
 async function* streamEntry(
-  zip: ZipStream,
-  entry: ZipEntry,
+  zip: ZipArchiveOutputStream,
+  entry: ZipArchiveEntry,
   content: AsyncIterable<Uint8Array> | Uint8Array[],
   output: ArchiveOutput,
 ): AsyncGenerator<Uint8Array> {

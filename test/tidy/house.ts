@@ -89,7 +89,7 @@ const house: Record<string, Room> = {
       'node:stream/promises',
       'mime',
       'modern-tar',
-      'zip-stream',
+      'compress-commons',
     ],
   },
   bench: { floor: 7, imports: 'below', vendors: [...words, 'node:*', 'libp2p', '@libp2p/*'] },
