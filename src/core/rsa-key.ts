@@ -1,7 +1,9 @@
 // Signatures of RSA keys, with which other programs publish older IPNS names. The name is the hash of the key, so whoever shows a
 // signature brings the key along. Format: https://github.com/libp2p/specs/blob/master/peer-ids/peer-ids.md#keys
+
 import { createPublicKey, verify } from 'node:crypto'
 import { base58btc } from 'multiformats/bases/base58'
+import { equals } from 'uint8arrays/equals'
 import { fields } from '../base/protobuf.ts'
 import { sha256 } from './block.ts'
 import type { PeerId } from './peer.ts'
@@ -20,7 +22,7 @@ export function isHashOfKey(name: PeerId): boolean {
 /** True if this is the key that the name is the hash of, and has signed these bytes. */
 export function isSignedWith(key: Uint8Array, name: PeerId, bytes: Uint8Array, signature: Uint8Array): boolean {
   const hash = base58btc.baseDecode(name).subarray(2)
-  if (Buffer.compare(sha256(key), hash) !== 0) return false
+  if (!equals(sha256(key), hash)) return false
   try {
     const found = new Map([...fields(key)].map((field) => [field.number, field]))
     const type = found.get(numbers.type)?.value ?? rsa

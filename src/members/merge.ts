@@ -1,6 +1,7 @@
 // What is known of all members, and how two such lists become one. For each peer the list has one entry, and of any two
 // entries about a peer one outranks the other, the same one everywhere: so merging is commutative, associative and
 // idempotent, and members that hear the same things in any order, any number of times, end with the same list. Pure.
+import { compare as compareBytes } from 'uint8arrays/compare'
 import { sha256 } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import { epochOf, type RingMember, type View } from '../core/member.ts'
@@ -18,7 +19,7 @@ export function compareEntries(a: Entry, b: Entry): number {
   if (a.kind !== b.kind) return a.kind === 'forgotten' ? 1 : -1
   if (a.kind === 'claim' && b.kind === 'claim' && a.claim.incarnation !== b.claim.incarnation)
     return a.claim.incarnation - b.claim.incarnation
-  return Buffer.compare(a.bytes, b.bytes)
+  return compareBytes(a.bytes, b.bytes)
 }
 
 /** True if the list would take this entry: it is new, and there is room. */

@@ -1,4 +1,5 @@
 // What joining a cluster, and leaving it, changes in a home. Nothing is changed here.
+import { equals } from 'uint8arrays/equals'
 import { decodeInvite } from '../net/secrets/invite.ts'
 import { decodeSecrets, encodeSecrets, secretsOf } from '../net/secrets/secrets.ts'
 import type { Components } from './assemble.ts'
@@ -44,7 +45,7 @@ export async function leaving(home: Home): Promise<Change> {
 // A damaged key holds nothing, and is what a new line is for.
 function holds(kept: Uint8Array, key: Uint8Array): boolean {
   try {
-    return Buffer.compare(decodeSecrets(kept).current.bytes, key) === 0
+    return equals(decodeSecrets(kept).current.bytes, key)
   } catch {
     return false
   }

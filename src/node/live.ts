@@ -1,5 +1,6 @@
 // How a peer is, for those who watch it. It looks only while somebody does, once for all of them, and remembers one value of each
 // topic: a slow watcher misses what was in between, and costs nothing.
+import { toString as bytesToString } from 'uint8arrays/to-string'
 import type { PeerEvent, Traffic } from '../api/events.ts'
 import type { Peer } from '../api/operations.ts'
 import type { Abortable } from '../base/abort.ts'
@@ -50,7 +51,7 @@ export class Live {
   constructor(deps: LiveDeps, looks: Looks) {
     this.#deps = deps
     this.#looks = looks
-    this.#run = Buffer.from(deps.random.bytes(6)).toString('hex')
+    this.#run = bytesToString(deps.random.bytes(6), 'hex')
   }
 
   /** What is another than at `since`, and then each change, until the signal aborts. */

@@ -2,6 +2,7 @@
 // if that machine wrote it: nobody can rename another. Names are for people; two machines may have the same, and nothing but
 // what people type is ever looked up by one.
 
+import { toString as bytesToString } from 'uint8arrays/to-string'
 import { backOffMs } from '../base/backoff.ts'
 import { Lru } from '../base/lru.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
@@ -146,6 +147,6 @@ export class Machines implements Worker {
 function nameIn({ key, siblings }: Pick<Found, 'key' | 'siblings'>): [peer: PeerId, name: string] | undefined {
   const peer = key.slice(machinePrefix.length).replace(fullSuffix, '') as PeerId
   const own = siblings.find(({ author, value }) => author === peer && value !== undefined)
-  const name = own && Buffer.from(own.value!).toString()
+  const name = own && bytesToString(own.value!)
   return name !== undefined && isMachineName(name) ? [peer, name] : undefined
 }

@@ -1,6 +1,7 @@
 // How a browser is let in to the page of a running peer: by a link that works once. The key is in the part of the link that browsers
 // send to nobody, so that neither a log nor a program that looks at links for others can use it up. Whoever serves page and
 // gateway says here where they are.
+import { toString as bytesToString } from 'uint8arrays/to-string'
 import type { Clock } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
 import { limits } from '../core/limits.ts'
@@ -25,7 +26,7 @@ export class PageLinks {
   link(): string {
     if (this.address === undefined)
       throw new NodeError('API_FAILED', "this peer shows no page: one that 'potluck start' runs does")
-    const key = Buffer.from(this.#random.bytes(24)).toString('base64url')
+    const key = bytesToString(this.#random.bytes(24), 'base64url')
     this.#keys.set(key, this.#clock.monotonicMs() + times.pageLinkMs)
     for (const oldest of this.#keys.keys()) {
       if (this.#keys.size <= limits.pageLinksMax) break

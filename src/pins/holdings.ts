@@ -1,8 +1,10 @@
 // The copies on this peer, as durable rows: pins that it holds for the cluster, and its own copies of what was pinned here. A
 // row that says `held` is written after every block and the root are durable, and its root is removed before the row is. Whether
 // there is room for another pin is decided in room.ts.
+
 import { decode, encode } from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'
+import { equals } from 'uint8arrays/equals'
 import { TurnsByKey } from '../base/turns.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Table, TableOperation } from '../core/ports.ts'
@@ -176,7 +178,7 @@ export class Holdings {
 
   /** What was heard of a pin last is what is told if its record is ever lost. */
   async heard(held: HeldPin, pin: Pin): Promise<void> {
-    const isNew = Buffer.compare(encodePin(pin), encodePin(held.pin)) !== 0
+    const isNew = !equals(encodePin(pin), encodePin(held.pin))
     held.pin = pin
     if (isNew) await this.#write(held)
   }

@@ -1,7 +1,9 @@
 // Pins of the cluster: content that its members keep for each other. A pin is a record; the first of the record's owners that
 // is alive drives it, the holders named in it keep a copy, and everybody may ask. This file puts the parts together and is the
 // only one that others open.
+
 import { CID } from 'multiformats/cid'
+import { toString as bytesToString } from 'uint8arrays/to-string'
 import type { PinInfo } from '../api/pins.ts'
 import type { Abortable } from '../base/abort.ts'
 import { type Clock, sleep } from '../base/clock.ts'
@@ -142,7 +144,7 @@ class OpenPins implements Pins {
       throw new PinsError('COPIES_INVALID', `a pin may have 1 to ${limits.copiesMax} copies, not ${copies}`)
     const key = pinKey(cid)
     const { holdings, membership, random } = this.#parts
-    const id = Buffer.from(random.bytes(wishIdBytes)).toString('base64url')
+    const id = bytesToString(random.bytes(wishIdBytes), 'base64url')
     const endsMs = expiresMs === undefined ? undefined : Math.max(0, Math.round(this.#parts.time.atMs(expiresMs)))
     const by = membership.self
     const wish = { id, by, copies, expiresMs: endsMs, offload }

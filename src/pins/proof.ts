@@ -1,7 +1,9 @@
 // Proof that members have a content: each must hash a new nonce with some of its blocks, taken by chance. Audits ask for it
 // again and again, and so does whoever is about to let go of its own copy: the word of others may be an hour old, and their disks
 // may have lost everything since. Who has lost much is found out; a single block that has rotted may not be.
+
 import type { CID } from 'multiformats/cid'
+import { equals } from 'uint8arrays/equals'
 import { type Abortable, withDeadline } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import { codeOf, sentenceOf } from '../base/errors.ts'
@@ -79,7 +81,7 @@ export async function askForProof(
     const { hashes } = await peers.ask(peer, request, 'hashes', { signal })
     const lacks = samples.find(({ bytes }, index) => {
       const hash = hashes[index]
-      return hash === undefined || (bytes && Buffer.compare(hash, proofOf(nonce, bytes)) !== 0)
+      return hash === undefined || (bytes && !equals(hash, proofOf(nonce, bytes)))
     })
     if (lacks) return 'failed'
     return samples.every(({ bytes }) => bytes) ? 'proven' : 'unchecked'

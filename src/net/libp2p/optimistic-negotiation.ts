@@ -1,6 +1,7 @@
 // Saves a round trip of protocol negotiation where the reply is known: a relay speaks HOP, a peer with a reservation
 // speaks STOP, members secure connections alike. Data follows the proposal at once, and the reply is checked when it
 // arrives. The other side sees plain multistream-select.
+
 import type {
   MessageStream,
   MultiaddrConnection,
@@ -11,6 +12,7 @@ import type {
   Upgrader,
 } from '@libp2p/interface'
 import { Uint8ArrayList } from 'uint8arraylist'
+import { equals } from 'uint8arrays/equals'
 import { NetError } from '../errors.ts'
 import { type RawStream, rawStream } from './internals.ts'
 
@@ -109,7 +111,7 @@ function openOptimistically(stream: Stream, protocol: string): Stream {
 /** Whether the shorter of the two is the beginning of the other. */
 function startsAlike(a: Uint8Array, b: Uint8Array): boolean {
   const length = Math.min(a.byteLength, b.byteLength)
-  return Buffer.compare(a.subarray(0, length), b.subarray(0, length)) === 0
+  return equals(a.subarray(0, length), b.subarray(0, length))
 }
 
 function line(text: string): Buffer {

@@ -1,8 +1,10 @@
 // AutoNAT, by which peers of the open network ask each other whether they can be dialed. We dial whoever asks, on a new
 // connection and only at the IP address that the request came from. libp2p's own service takes the existing connection for
 // the new one and closes it, so that whoever asks loses a peer. Peers that do this to us are not asked again.
+
 import type { Connection } from '@libp2p/interface'
 import { multiaddr } from '@multiformats/multiaddr'
+import { equals } from 'uint8arrays/equals'
 import { Lru } from '../../base/lru.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -43,7 +45,7 @@ async function resultOf(
   { request, connection, signal }: { request: Uint8Array; connection: Connection; signal: AbortSignal },
 ): Promise<DialResult> {
   const { peer, addresses } = decodeQuestion(request)
-  if (Buffer.compare(peer, connection.remotePeer.toMultihash().bytes) !== 0) return { status: autonatStatus.badRequest }
+  if (!equals(peer, connection.remotePeer.toMultihash().bytes)) return { status: autonatStatus.badRequest }
   const observed = connection.direct ? ipOfAddress(connection.remoteAddr) : undefined
   // A neighbour can say nothing about what the internet sees.
   if (observed === undefined || isLocalIp(observed)) return { status: autonatStatus.dialRefused }

@@ -4,6 +4,7 @@
 //
 // Secrets are immutable values. Stored are the bare 32 bytes as long as there is nothing else, as in older homes, or a tag
 // and dag-cbor.
+import { compare as compareBytes } from 'uint8arrays/compare'
 import { sameBytes } from '../../base/bytes.ts'
 import { sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
@@ -112,7 +113,7 @@ export function rankOf({ generation, secret, excluded }: Pick<Rotation, 'generat
 export function outranks(rank: Rank, held: Rank): boolean {
   if (rank.generation !== held.generation) return rank.generation > held.generation
   if (rank.excludes !== held.excludes) return rank.excludes
-  return Buffer.compare(rank.hash, held.hash) < 0
+  return compareBytes(rank.hash, held.hash) < 0
 }
 
 export const secretShape = exactBytes('secret', secretBytes)
