@@ -21,7 +21,7 @@ import { isHidden, type Looked } from './looking.ts'
 import { type Read, type ReadingDeps, readChanged } from './reading.ts'
 import type { ScanCost } from './schedule.ts'
 import type { Seen, UserFiles } from './user-files.ts'
-import { Walk, type WalkDeps } from './walk.ts'
+import { hasOtherInode, Walk, type WalkDeps } from './walk.ts'
 
 export interface FindingDeps extends WalkDeps, ReadingDeps {
   state: FolderState
@@ -272,6 +272,7 @@ async function* newLast(paths: AsyncIterable<string>, isNew: (path: string) => b
 
 function differs({ known, now, isMount }: Looked): boolean {
   if (!now || now.kind === 'other') return known !== undefined
+  if (known && hasOtherInode(known.seen, now)) return true
   return !(known?.tag !== undefined && isUntouched(known.seen, now) && known.isMount === isMount)
 }
 

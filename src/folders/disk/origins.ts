@@ -47,10 +47,12 @@ export class Origins {
   /** What the entry at a path was before. A directory is identified by the names in it. */
   of({ path, known, volume }: Looked, now: Seen, identity: Content | string[]): Known | undefined {
     const isKnown = known?.tag !== undefined
-    if (this.#departed.size === 0 || (isKnown && (now.kind === 'folder' || known.seen.mark === now.mark))) return known
+    // Without stable inodes, two files of the same time have the same mark.
+    const isSameFile = known?.seen.mark === now.mark && (volume.stableInodes || hasContent(known, identity))
+    if (this.#departed.size === 0 || (isKnown && (now.kind === 'folder' || isSameFile))) return known
     const byInode = volume.modes ? undefined : this.#departed.get(inodeKey(now))
     const [byName, byContent] = contentKeys(path, now, identity).map((key) => this.#departed.get(key))
-    if (byInode?.seen.mtimeMs === now.mtimeMs && byInode.seen.sizeBytes === now.sizeBytes) return byInode
+    if (byInode?.seen.mtimeMs === now.mtimeMs && hasContent(byInode, identity)) return byInode
     return byName ?? byContent ?? known ?? this.#departed.get(`path ${path}`) ?? byInode
   }
 
@@ -59,6 +61,10 @@ export class Origins {
     if (this.#deps.clock.monotonicMs() - this.#notedAtMs > times.folderOriginsMs)
       this.#departed = new Lru(diskLimits.originsKept)
   }
+}
+
+function hasContent({ item }: Known, identity: Content | string[]): boolean {
+  return Array.isArray(identity) || (item.type !== 'folder' && item.cid.equals(identity.cid))
 }
 
 function inodeKey({ kind, device, inode }: Seen): string {

@@ -11,12 +11,14 @@ import { isHidden, type Looking, looksAtOnce, pathIn } from './looking.ts'
 import type { Reports } from './reports.ts'
 import type { Root } from './root.ts'
 import type { Seen, UserFiles } from './user-files.ts'
+import type { Volumes } from './volumes.ts'
 
 export interface WalkDeps {
   files: UserFiles
   memory: Memory
   root: Root
   looking: Looking
+  volumes: Volumes
   leftOut: LeftOut
   reports: Reports
 }
@@ -50,13 +52,22 @@ export class Walk {
     for (let at = 0; at < all.length; at += looksAtOnce) {
       const some = all.slice(at, at + looksAtOnce)
       const seen = await files.lookAll(some.map((path) => root.at(path)))
+      const respelled = await this.#respelled(some.filter((path, at) => path !== '' && seen[at]))
       for (const [at, path] of some.entries()) {
-        const now = seen[at]
+        const now = respelled.has(path) ? undefined : seen[at]
         this.#deps.reports.problems.delete(path)
         yield* this.#databaseOf(path)
         yield* this.#differingFrom(path, now instanceof Error ? undefined : now)
       }
     }
+  }
+
+  /** The paths that `stat` finds only because the disk folds names: after a rename to `note`, `Note` seems untouched. */
+  async #respelled(paths: readonly string[]): Promise<Set<string>> {
+    const { volumes, looking } = this.#deps
+    const folds = volumes.all.some(({ foldsCase, unicode }) => foldsCase || unicode !== 'distinct')
+    const looked = folds ? await looking.at(paths) : []
+    return new Set(looked.filter((each) => !isHidden(each) && !each.now).map(({ path }) => path))
   }
 
   async *#differingFrom(path: string, now: Seen | undefined): AsyncGenerator<string> {
@@ -69,7 +80,8 @@ export class Walk {
       if (path !== '') yield path
       yield* this.#differingIn(path, { isDeep: path !== '' && known?.seen.mark !== now.mark })
     } else if (known?.item.type === 'folder') yield* this.#allKnown(lainOf(known))
-    else if (!(known?.tag !== undefined && now && isUntouched(known.seen, now))) yield path
+    else if (!(known?.tag !== undefined && now && isUntouched(known.seen, now)) || hasOtherInode(known.seen, now))
+      yield path
   }
 
   /** What is not as it was, in a folder and, if `isDeep`, in all below; new folders are always looked through. */
@@ -157,6 +169,14 @@ export class Walk {
     if (isHidden(looked!)) reports.problems.set(looked.path, looked.why)
     return !isHidden(looked!)
   }
+}
+
+/**
+ * On exFAT nothing else shows that a file was replaced by one of the same size and time. A remount changes every inode there, so
+ * this counts only for paths that the watcher has named.
+ */
+export function hasOtherInode(before: Seen, now: Seen): boolean {
+  return now.kind === 'file' && before.inode !== undefined && before.inode !== now.inode
 }
 
 export function* groupsOf<T>(items: Iterable<T>, size: number): Generator<T[]> {
