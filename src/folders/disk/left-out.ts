@@ -17,6 +17,9 @@ import type { Memory } from './known.ts'
 import type { Root } from './root.ts'
 import type { UserFiles } from './user-files.ts'
 
+/** The names under which FUSE, NFS and SMB keep a deleted file until the last program has closed it. */
+const deletedButOpen = /(^|\/)\.(fuse_hidden[0-9a-f]{16}|nfs[0-9a-f]{24}|smbdelete[A-Z]{3}[0-9a-f.]+)$/
+
 export interface LeftOutDeps {
   files: UserFiles
   memory: Memory
@@ -46,7 +49,7 @@ export class LeftOut {
   has(path: string, isFolder: boolean): boolean {
     const { root, home } = this.#deps
     if (isOutOfTheWay(path) || `${root.at(path)}${sep}`.startsWith(`${home}${sep}`)) return true
-    if (isGitTransient(path)) return true
+    if (isGitTransient(path) || deletedButOpen.test(path)) return true
     return this.#rules?.(isFolder ? `${path}/` : path) ?? false
   }
 
