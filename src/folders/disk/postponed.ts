@@ -12,6 +12,14 @@ interface Failure {
   failures: number
 }
 
+/** Drivers for FAT, NTFS and SMB refuse a name with "no such file" or "invalid argument", which says nothing to its owner. */
+function reasonOf(path: string, error: unknown): string {
+  const isRefusal = error instanceof Error && ['ENOENT', 'EINVAL', 'EILSEQ'].includes(codeOf(error.cause) ?? '')
+  const character = isRefusal ? /[\\:*?"<>|\p{Cc}]/u.exec(path)?.[0] : undefined
+  if (character === undefined) return sentenceOf(error)
+  return `cannot write '${path}': this disk does not allow ${JSON.stringify(character)} in a name; rename it on another machine`
+}
+
 export class Postponed extends Map<string, Failure> {
   readonly #clock: Clock
 
@@ -30,7 +38,7 @@ export class Postponed extends Map<string, Failure> {
     // No event says that a file has been closed.
     const mostMs = code === 'FILE_IN_USE' ? times.folderInUseMs : times.folderRetryMostMs
     const untilMs = this.#clock.monotonicMs() + backOffMs(failures, { firstMs: times.folderRetryFirstMs, mostMs })
-    this.set(path, { code, why: sentenceOf(error), untilMs, failures })
+    this.set(path, { code, why: reasonOf(path, error), untilMs, failures })
   }
 
   /** The paths that failed with one of these codes. */
