@@ -5,7 +5,7 @@ import { dirname, join, sep } from 'node:path'
 import { pathIn } from '../../files/names.ts'
 import { FoldersError } from '../errors.ts'
 import { isShifted } from './decide.ts'
-import type { Memory } from './known.ts'
+import { type Memory, nameOf } from './known.ts'
 import type { Seen, UserFiles } from './user-files.ts'
 
 /** What is looked for where another disk seems to be. */
@@ -58,7 +58,8 @@ export class Root {
     const isWeak = now.mark !== '' && now.isMarkWeak === true
     if (before?.mark === now.mark && ((now.mark !== '' && !isWeak) || this.#sure.has(path))) return true
     this.#sure.delete(path)
-    if (!(await this.#hasKnown(path, { byName: isWeak }))) return false
+    const hasKnown = await this.#hasKnown(path, { byName: isWeak })
+    if (!hasKnown && !(now.isMarkWeak && (await this.#hasRenamed(path)))) return false
     this.#sure.add(path)
     return true
   }
@@ -83,14 +84,41 @@ export class Root {
     const folders = [top]
     let [looked, missing] = [0, 0]
     for (let folder = folders.pop(); folder !== undefined; folder = folders.pop())
-      for (const { path, seen } of this.#memory.in(folder)) {
+      for (const { path, seen, isMount } of this.#memory.in(folder)) {
         if (++looked > lookedFor) return false
         const now = await this.#files.look(this.at(path)).catch(() => undefined)
+        // Another disk, which is checked by itself.
+        if (isMount && now && byName) continue
         if (now?.kind === 'folder' && seen.kind === 'folder') folders.push(path)
         else if (now && seen.kind !== 'folder' && isAlike(seen, now)) return true
         else if (!(byName && now)) missing++
       }
     return missing === 0
+  }
+
+  /** True if a known file is there after it, or a directory above it, was renamed in place. */
+  async #hasRenamed(top: string): Promise<boolean> {
+    const pairs = [{ folder: top, place: this.at(top) }]
+    let looked = 0
+    for (let pair = pairs.pop(); pair && looked < lookedFor; pair = pairs.pop()) {
+      const { folder, place } = pair
+      const known = this.#memory.in(folder).take(lookedFor).toArray()
+      const names = (await this.#files.list(place).catch(() => ({ names: [] }))).names.slice(0, lookedFor)
+      const found = await this.#files.lookAll(names.map((name) => join(place, name)))
+      looked += 1 + names.length
+      for (const [at, name] of names.entries()) {
+        const now = found[at]
+        if (!now || now instanceof Error) continue
+        const namesake = known.find(({ path }) => nameOf(path) === name)
+        for (const { path, seen } of namesake ? [namesake] : known) {
+          if (seen.kind === 'folder' && now.kind === 'folder' && pairs.length < lookedFor)
+            pairs.push({ folder: path, place: join(place, name) })
+          // Times must be equal: among many raw photos of one size, some are a time zone apart by chance.
+          else if (now.sizeBytes > 0 && now.sizeBytes === seen.sizeBytes && now.mtimeMs === seen.mtimeMs) return true
+        }
+      }
+    }
+    return false
   }
 }
 
