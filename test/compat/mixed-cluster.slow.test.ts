@@ -59,6 +59,19 @@ for (const commit of releases)
       }
     })
 
+    test('IPNS records are accepted and resolved each way', async () => {
+      for (const [from, to] of [
+        [anna!, ben!],
+        [ben!, anna!],
+      ] as const) {
+        const path = present!.path(`published by ${from.peerId}`)
+        await writeFile(path, from.peerId)
+        const { cid } = fine(await from.run('add', path, '--no-pin'))
+        const { name } = fine(await from.run('name', 'publish', String(cid)))
+        assert.equal(fine(await to.run('name', 'resolve', String(name))).value, `/ipfs/${cid}`)
+      }
+    })
+
     test('who gives a copy away has the others prove theirs, whichever version they have', async () => {
       for (const peer of [anna!, ben!]) {
         const path = present!.path(`given by ${peer.peerId}`)
