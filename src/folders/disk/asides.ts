@@ -16,6 +16,7 @@ import { machineOf } from '../map/entries.ts'
 import { nameBeside } from '../map/shown.ts'
 import type { DiskOptions, FolderState, Wanted } from '../types.ts'
 import type { AsidePlaces } from './aside-places.ts'
+import type { Damage } from './damage.ts'
 import { hasSameBytes, isUntouched, itemOf } from './decide.ts'
 import { type Aside, type Change, folderOf, type Memory, nameOf } from './known.ts'
 import { pathIn } from './looking.ts'
@@ -33,6 +34,7 @@ export interface AsidesDeps {
   store: BlockStore
   places: AsidePlaces
   volumes: Volumes
+  damage: Damage
   turns: Turns
   /** The writer ID of this disk. */
   writer: string
@@ -48,6 +50,8 @@ export class Asides {
   readonly #movable = new Map<string, Set<string>>()
   /** Those that are being moved or removed. */
   readonly #claimed = new Set<string>()
+  /** Those that may have been through a power cut. */
+  #doubted = new Set<string>()
   #bytes = 0
   #tidiedAtMs = Number.NEGATIVE_INFINITY
 
@@ -69,6 +73,7 @@ export class Asides {
   /** After a crash: what was moved away and not noted yet has not been deleted by anybody. Before the first scan. */
   async recover(): Promise<void> {
     const { files, memory, root, places } = this.#deps
+    this.#doubted = new Set(this.#kept.keys())
     for (const aside of memory.asides()) {
       const { path, tag, cid, seen, mtimeMs = 0 } = aside
       const isThere = (await places.find(aside)) !== undefined
@@ -104,7 +109,9 @@ export class Asides {
     this.#claimed.add(aside.file)
     try {
       const found = await places.find(aside)
-      return found !== undefined && hasSameBytes(aside.seen, found.now) && (await place(found.place, aside.file))
+      if (!found || !hasSameBytes(aside.seen, found.now)) return false
+      if (this.#doubted.has(aside.file) && !(await this.#isIntact(aside, found.place, {}))) return false
+      return await place(found.place, aside.file)
     } finally {
       this.#claimed.delete(aside.file)
     }
@@ -164,12 +171,20 @@ export class Asides {
   }
 
   /** By its hash: a write need not show in `stat`, and this is the last chance to notice it. */
-  async #hasLateWrite({ cid, seen }: Aside, place: string, now: Seen, { signal }: Abortable): Promise<boolean> {
+  async #hasLateWrite(aside: Aside, place: string, now: Seen, options: Abortable): Promise<boolean> {
+    const { cid, seen } = aside
     // What is written to a hard link lives on under its other name.
     if (now.kind !== 'file' || now.unsent?.includes('hard links')) return false
     if (!cid || seen.journal !== undefined) return !hasSameBytes(seen, now)
+    if (await this.#isIntact(aside, place, options)) return false
+    // What a power cut has left of it holds nothing new.
+    const mayBeRemnant = this.#doubted.has(aside.file) && now.sizeBytes <= seen.sizeBytes
+    return !(mayBeRemnant && (await this.#deps.damage.isRemnant(place, cid, true).catch(() => false)))
+  }
+
+  async #isIntact({ cid }: Aside, place: string, { signal }: Abortable): Promise<boolean> {
     const part = await this.#deps.files.add(new AddRun(discardingWriter, { profile: defaultProfile, signal }), place)
-    return !part.cid.equals(cid)
+    return part.cid.equals(cid)
   }
 
   /** Never under its own name: the files around it have moved on. */

@@ -111,7 +111,8 @@ export class Damage {
     if (found.sizeBytes > item.sizeBytes || !(keptTime || (isInDoubt && now.mtimeMs <= receivedAtMs))) return false
     // Without a crash, a few zeroed sectors are more likely a write through a memory map.
     return (
-      found.sizeBytes === 0 || (await this.#isRemnant(path, item.cid, isInDoubt || found.sizeBytes < item.sizeBytes))
+      found.sizeBytes === 0 ||
+      (await this.isRemnant(this.#deps.root.at(path), item.cid, isInDoubt || found.sizeBytes < item.sizeBytes))
     )
   }
 
@@ -119,7 +120,7 @@ export class Damage {
   async #isUnrecorded({ path, now, volume }: Looked, { item }: Wanted): Promise<boolean> {
     if (item?.type !== 'file' || now?.kind !== 'file' || now.sizeBytes > item.sizeBytes) return false
     if (Math.abs(now.mtimeMs - item.mtimeMs) >= volume.timeStepMs || !this.#deps.store.has(item.cid)) return false
-    return await this.#isRemnant(path, item.cid, true)
+    return await this.isRemnant(this.#deps.root.at(path), item.cid, true)
   }
 
   #isInDoubt({ receivedAtMs }: Known): boolean {
@@ -138,9 +139,9 @@ export class Damage {
   }
 
   /** True if each sector of the file is zeros or, with `allowsIntact`, what was written there. */
-  async #isRemnant(path: string, written: CID, allowsIntact: boolean): Promise<boolean> {
-    const { files, root, state } = this.#deps
-    await using file = await files.open(root.at(path))
+  async isRemnant(place: string, written: CID, allowsIntact: boolean): Promise<boolean> {
+    const { files, state } = this.#deps
+    await using file = await files.open(place)
     let offset = 0
     for await (const piece of readFile(state.reader, written)) {
       const bytes = await file.read(offset, piece.byteLength)

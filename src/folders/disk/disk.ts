@@ -4,47 +4,28 @@
 
 import { join, resolve } from 'node:path'
 import type { Abortable } from '../../base/abort.ts'
-import { type Clock, sleep } from '../../base/clock.ts'
+import { sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
-import type { Log } from '../../base/log.ts'
 import { Turns } from '../../base/turns.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
-import type { BlockStore, Table } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { makeFolders, realPath } from '../../files/disk.ts'
 import { ruleFileNames } from '../ignore/patterns.ts'
-import type { DiskOptions, DiskStatus, FolderDisk, FolderState, Reverted } from '../types.ts'
-import { AsidePlaces } from './aside-places.ts'
+import type { DiskOptions, DiskStatus, FolderDisk, Reverted } from '../types.ts'
 import { Asides, timeInName } from './asides.ts'
 import { Baseline } from './baseline.ts'
-import { Damage } from './damage.ts'
-import { Databases } from './databases.ts'
 import { Finding } from './finding.ts'
 import { Memory } from './known.ts'
-import { LeftOut } from './left-out.ts'
-import { LocalChanges } from './local-changes.ts'
-import { Looking } from './looking.ts'
+import type { LeftOut } from './left-out.ts'
 import { Origins } from './origins.ts'
+import { type DiskDeps, type PartsDeps, type Shared, sharedParts } from './parts.ts'
 import { Placing } from './placing.ts'
-import { ReadOnlyDirectories } from './read-only.ts'
 import { Rehash } from './rehash.ts'
-import { Reports } from './reports.ts'
-import { Root } from './root.ts'
+import type { Root } from './root.ts'
 import { rehashPauseMs, type ScanCost, scanPauseMs } from './schedule.ts'
-import { type UserFiles, type UserFilesDeps, userFiles } from './user-files.ts'
-import { Volumes } from './volumes.ts'
+import { userFiles } from './user-files.ts'
 import { Watching } from './watching.ts'
 import { Writing } from './writing.ts'
-
-export interface DiskDeps extends UserFilesDeps {
-  state: FolderState
-  store: BlockStore
-  table: Table
-  /** The home of this peer, which is never taken; replaced files go there if it is on the same disk. */
-  home: string
-  clock: Clock
-  log: Log
-}
 
 /** Opens a folder on the disk; makes it the first time. Throws what the disk throws. */
 export async function openDisk(deps: DiskDeps, options: DiskOptions): Promise<FolderDisk> {
@@ -57,47 +38,8 @@ export async function openDisk(deps: DiskDeps, options: DiskOptions): Promise<Fo
   return await Disk.open({ ...deps, ...parts }, { ...options, path })
 }
 
-export interface PartsDeps extends DiskDeps {
-  files: UserFiles
-  /** Absolute path of a folder for replaced files. */
-  asides: string
-}
-
 const alteredReason =
   "they were changed or deleted on a receive-only machine; 'potluck folder revert' there undoes that"
-
-/** The parts that finding and writing share. */
-interface Shared extends PartsDeps, Pick<DiskOptions, 'mode'> {
-  writer: string
-  memory: Memory
-  root: Root
-  turns: Turns
-  volumes: Volumes
-  databases: Databases
-  readOnly: ReadOnlyDirectories
-  places: AsidePlaces
-  leftOut: LeftOut
-  damage: Damage
-  reports: Reports
-  looking: Looking
-  localChanges: LocalChanges
-}
-
-function sharedParts(deps: PartsDeps, { path, mode, id, shared }: DiskOptions, memory: Memory): Shared {
-  const base = { ...deps, mode, writer: id, memory, root: new Root({ ...deps, memory }, path), turns: new Turns() }
-  const parts = {
-    ...base,
-    volumes: new Volumes(base),
-    databases: new Databases(base),
-    readOnly: new ReadOnlyDirectories(base),
-    places: new AsidePlaces(base),
-    leftOut: new LeftOut({ ...base, shared }),
-    damage: new Damage(base),
-    reports: new Reports(memory),
-  }
-  const looking = new Looking(parts)
-  return { ...parts, looking, localChanges: new LocalChanges({ ...parts, looking }) }
-}
 
 export class Disk implements FolderDisk {
   readonly workers: readonly Worker[]
@@ -156,7 +98,11 @@ export class Disk implements FolderDisk {
     this.#rehash = new Rehash({ ...common, onChanged })
     this.#writing = new Writing({
       ...common,
-      placing: new Placing({ ...common, underWay: () => this.#writing.underWay }),
+      placing: new Placing({
+        ...common,
+        underWay: () => this.#writing.underWay,
+        onUnrecorded: () => this.#startOver(),
+      }),
       setAside: this.#asides,
       onChanged,
       onFree: () => this.#wakeWriter(),
@@ -270,6 +216,12 @@ export class Disk implements FolderDisk {
     if (this.#isScanned) await this.#deps.damage.close().catch(() => {})
   }
 
+  /** As after a crash, nothing more is written until the disk has been compared with what is known of it. */
+  #startOver(): void {
+    this.#isScanned = this.#isRecovered = false
+    this.#wakeFinder()
+  }
+
   #untilClosed({ signal }: Abortable): AbortSignal {
     return AbortSignal.any([this.#closing.signal, ...(signal ? [signal] : [])])
   }
@@ -324,7 +276,7 @@ export class Disk implements FolderDisk {
       this.#lastScan = { atMs: clock.nowMs(), ...(await this.#finding.scan({ signal })) }
       this.#scannedAtMs = clock.monotonicMs()
       await turns.run(() => damage.settle())
-      this.#isScanned = true
+      this.#isScanned = this.#isRecovered
     }
     if (this.#mode === 'send') await this.#leftOut.settled()
     // Nearly all that is heard of is what it has just written, and it would go through its list each time.
@@ -376,8 +328,7 @@ export class Disk implements FolderDisk {
       // What it tells of may be another disk's.
       this.#watching.stop()
       if (!(await this.#root.require().catch(() => undefined))) {
-        this.#isScanned = false
-        this.#isRecovered = false
+        this.#isScanned = this.#isRecovered = false
         this.#deps.volumes.forget('')
       }
       return { next: 'later', delayMs: times.folderScanMs }

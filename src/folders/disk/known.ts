@@ -1,88 +1,28 @@
 // What a disk remembers of its folder, durably: what lay at each path when it was looked at or written, what is still to be done
 // there, and which files were moved out of the way. Rows are found by their folder, so that one look gives all that should be in it,
 // and nothing is kept in memory.
+import type { CID } from 'multiformats/cid'
 import { sha256Text } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { Table, TableOperation } from '../../core/ports.ts'
-import { cid, count, flag, list, maybe, message, row, type Shape, type TypeOf, text, word } from '../../core/shapes.ts'
-import { invalid } from '../errors.ts'
-import { item } from '../map/encoding.ts'
-import { type Item, type Loss, unappliedKinds, unsentKinds, type Wanted } from '../types.ts'
-import type { Seen } from './user-files.ts'
+import type { Wanted } from '../types.ts'
+import {
+  type Aside,
+  asideRows,
+  type Known,
+  knownRows,
+  type LastWrite,
+  lastWriteRows,
+  type Opening,
+  openingRows,
+  type RehashProgress,
+  rehashRows,
+  rulesRows,
+  unlockedRows,
+  wantedRows,
+} from './rows.ts'
 
-const any = Number.POSITIVE_INFINITY
-/** Text, since it has fractions. */
-const time: Shape<number> = { pack: String, read: Number }
-const seen = row('look', {
-  kind: word<Seen['kind']>('kind', ['file', 'link', 'folder', 'other']),
-  sizeBytes: count('size'),
-  mode: count('mode'),
-  mtimeMs: count('time'),
-  mark: text('mark', any),
-  changedMs: time,
-  device: time,
-  inode: maybe(time),
-  journal: maybe(text('mark', any)),
-}) as Shape<Seen>
-
-const losses = list('list of losses', word<Loss>('loss', [...unsentKinds, ...unappliedKinds]), any)
-
-/** What lay at a path. */
-export interface Known {
-  path: string
-  /** What it is to the folder; undefined if the folder has let it go and it could not be removed. */
-  tag: string | undefined
-  item: Item
-  seen: Seen
-  /** True for a folder on which another disk was mounted. */
-  isMount: boolean
-  /** When this program wrote it; undefined for a user's own file. */
-  receivedAtMs?: number | undefined
-  losses?: readonly Loss[] | undefined
-}
-
-/** A file that was moved out of the way: it is the only one of its kind if somebody was writing to it just then. */
-const aside = row('replaced file', {
-  file: text('name', any),
-  path: text('path', any),
-  tag: maybe(text('tag', any)),
-  seen,
-  /** The folder's state when it was replaced. */
-  root: text('state', any),
-  atMs: count('time'),
-  /** Of what the folder had there; undefined if a version before this field wrote it. */
-  cid: maybe(cid('CID')),
-  /** Its time in the folder, which a rename keeps. */
-  mtimeMs: maybe(count('time')),
-})
-export type Aside = TypeOf<typeof aside>
-
-const knownRows = message(
-  row('row', {
-    path: text('path', any),
-    tag: maybe(text('tag', any)),
-    item,
-    seen,
-    isMount: flag,
-    receivedAtMs: maybe(time),
-    losses: maybe(losses),
-  }) as Shape<Known>,
-  { refuse: invalid },
-)
-const wantedRows = message(row('row', { path: text('path', any), tag: maybe(text('tag', any)), item: maybe(item) }), {
-  refuse: invalid,
-})
-const asideRows = message(aside, { refuse: invalid })
-const opening = row('row', { device: time, mark: text('mark', any) })
-/** The folder's root as it was seen last. */
-export type Opening = TypeOf<typeof opening>
-const openingRows = message(opening, { refuse: invalid })
-const rulesRows = message(row('row', { rules: text('rules', any) }), { refuse: invalid })
-const lastWrite = row('row', { atMs: time, isClosed: flag })
-const lastWriteRows = message(lastWrite, { refuse: invalid })
-const rehash = row('row', { after: maybe(text('path', any)), doneAtMs: maybe(time) })
-const rehashRows = message(rehash, { refuse: invalid })
-const unlockedRows = message(row('row', { path: text('path', any), mode: count('mode') }), { refuse: invalid })
+export type { Aside, Known }
 
 export class Memory {
   readonly #listeners: ((change: Change) => void)[] = []
@@ -165,6 +105,21 @@ export class Memory {
     for (const value of this.#below('aside/')) yield asideRows.decode(value)
   }
 
+  /** Files of this content, present or lately gone, with a mode or date that the disk does not show and nobody would guess. */
+  *unstored(content: CID): Generator<Known> {
+    for (const value of this.#below(`unstored/${hashOf(`${content}`)}/`).take(rowsAtOnce)) yield knownRows.decode(value)
+  }
+
+  /** Drops those that are gone. */
+  async sweepUnstored(): Promise<void> {
+    for (const some of this.#rowsBelow('unstored/')) {
+      const stale = some.filter(
+        ([key, value]) => key !== this.#prefix + unstoredKey(this.get(knownRows.decode(value).path)),
+      )
+      if (stale.length > 0) await this.#table.write(stale.map(([key]) => ({ delete: key })))
+    }
+  }
+
   aside(file: string): Aside | undefined {
     const value = this.#table.get(this.#asideKey(file))
     return value && asideRows.decode(value)
@@ -176,13 +131,13 @@ export class Memory {
   }
 
   /** When files were last written here, as long as the disk may still be holding them in a cache. */
-  get lastWrite(): TypeOf<typeof lastWrite> | undefined {
+  get lastWrite(): LastWrite | undefined {
     const value = this.#table.get(`${this.#prefix}last-write`)
     return value && lastWriteRows.decode(value)
   }
 
   /** How far the current rehash has come, and when the last one ended. */
-  get rehash(): TypeOf<typeof rehash> {
+  get rehash(): RehashProgress {
     const value = this.#table.get(`${this.#prefix}rehash`)
     return value ? rehashRows.decode(value) : { after: undefined, doneAtMs: undefined }
   }
@@ -223,7 +178,7 @@ export class Memory {
 
   /** Forgets everything but the files that were moved out of the way. */
   async clear(): Promise<void> {
-    for (const start of ['known/', 'wanted/', 'unlocked/', 'last-write', 'rehash', 'opening', 'rules'])
+    for (const start of ['known/', 'wanted/', 'unstored/', 'unlocked/', 'last-write', 'rehash', 'opening', 'rules'])
       for (;;) {
         const from = this.#prefix + start
         const to = start.endsWith('/') ? endOf(from) : `${from}!`
@@ -237,7 +192,8 @@ export class Memory {
   #operations(change: Change): TableOperation[] {
     if ('known' in change) {
       const { known } = change
-      return [{ put: this.#knownKey(known.path), value: knownRows.encode(known) }]
+      const [value, key] = [knownRows.encode(known), unstoredKey(known)]
+      return [{ put: this.#knownKey(known.path), value }, ...(key ? this.#set(key, value) : [])]
     }
     if ('forget' in change) return [{ delete: this.#knownKey(change.forget) }]
     if ('wanted' in change) {
@@ -295,6 +251,13 @@ export class Memory {
   #asideKey(file: string): string {
     return `${this.#prefix}aside/${file}`
   }
+}
+
+function unstoredKey(known: Known | undefined): string | undefined {
+  if (known?.item.type !== 'file') return undefined
+  const { path, item, seen, losses } = known
+  const isUnstored = (item.mode !== seen.mode && item.mode !== 0o644) || losses?.includes('date')
+  return isUnstored ? `unstored/${hashOf(`${item.cid}`)}/${hashOf(path)}` : undefined
 }
 
 function withOne(sum: Memory['missing'], wanted: Wanted | undefined, by: 1 | -1) {

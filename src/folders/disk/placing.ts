@@ -21,6 +21,8 @@ export interface PlacingDeps extends StepsDeps {
   turns: Turns
   /** Files that are on their way here. */
   underWay: () => number
+  /** Is told when files have taken their places and that could not be recorded, as with a full home. */
+  onUnrecorded: () => void
 }
 
 interface Waiting {
@@ -140,7 +142,11 @@ export class Placing {
     const unsure = changed.filter(({ one }) => one.isMoved && one.volume.remote)
     await files.syncAll(unsure.map(({ one }) => root.at(one.path))).catch(() => {})
     const lastWrite = { atMs: clock.nowMs(), isClosed: false }
-    if (changed.length > 0) await memory.write([...changed.flatMap(({ changes }) => changes!), { lastWrite }])
+    if (changed.length > 0)
+      await memory.write([...changed.flatMap(({ changes }) => changes!), { lastWrite }]).catch((error: unknown) => {
+        this.#deps.onUnrecorded()
+        throw error
+      })
     const reused = changed.findLast(({ one }) => one.temporary?.aside !== undefined)
     if (reused) await places.vacated(reused.one.temporary!.path)
     for (const { one, error } of results) {

@@ -77,6 +77,7 @@ export class Rehash {
         yield path
       }
     }
+    await memory.sweepUnstored()
     await memory.write([{ rehash: { after: undefined, doneAtMs: clock.nowMs() } }])
   }
 

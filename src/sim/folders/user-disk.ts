@@ -1,13 +1,15 @@
 // The disk of a simulated machine's user, which stays when the machine crashes. The real folder code runs on it. Each disk has the quirks
 // of a real file system, and remembers what its user did, so that every change that the program reports can be checked against that.
+
 import type { CID } from 'multiformats/cid'
 import { sleep } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { Block, codecs } from '../../core/block.ts'
 import { isOutOfTheWay } from '../../folders/disk/aside-places.ts'
-import { Disk, type DiskDeps } from '../../folders/disk/disk.ts'
+import { Disk } from '../../folders/disk/disk.ts'
 import { folderOf } from '../../folders/disk/known.ts'
 import { fatDisk, MemoryFiles } from '../../folders/disk/memory-files.ts'
+import type { DiskDeps } from '../../folders/disk/parts.ts'
 import type { DiskOptions, Edit, FolderDisk } from '../../folders/types.ts'
 import type { MachinePorts } from '../cluster.ts'
 import { fork, pick } from '../random.ts'

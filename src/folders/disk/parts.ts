@@ -1,0 +1,68 @@
+// What a folder's disk is given, and the parts that its workers share. This file only wires them together; disk.ts decides when each
+// of them runs.
+import type { Clock } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import { Turns } from '../../base/turns.ts'
+import type { BlockStore, Table } from '../../core/ports.ts'
+import type { DiskOptions, FolderState } from '../types.ts'
+import { AsidePlaces } from './aside-places.ts'
+import { Damage } from './damage.ts'
+import { Databases } from './databases.ts'
+import type { Memory } from './known.ts'
+import { LeftOut } from './left-out.ts'
+import { LocalChanges } from './local-changes.ts'
+import { Looking } from './looking.ts'
+import { ReadOnlyDirectories } from './read-only.ts'
+import { Reports } from './reports.ts'
+import { Root } from './root.ts'
+import type { UserFiles, UserFilesDeps } from './user-files.ts'
+import { Volumes } from './volumes.ts'
+
+export interface DiskDeps extends UserFilesDeps {
+  state: FolderState
+  store: BlockStore
+  table: Table
+  /** The home of this peer, which is never taken; replaced files go there if it is on the same disk. */
+  home: string
+  clock: Clock
+  log: Log
+}
+
+export interface PartsDeps extends DiskDeps {
+  files: UserFiles
+  /** Absolute path of a folder for replaced files. */
+  asides: string
+}
+
+/** The parts that finding and writing share. */
+export interface Shared extends PartsDeps, Pick<DiskOptions, 'mode'> {
+  writer: string
+  memory: Memory
+  root: Root
+  turns: Turns
+  volumes: Volumes
+  databases: Databases
+  readOnly: ReadOnlyDirectories
+  places: AsidePlaces
+  leftOut: LeftOut
+  damage: Damage
+  reports: Reports
+  looking: Looking
+  localChanges: LocalChanges
+}
+
+export function sharedParts(deps: PartsDeps, { path, mode, id, shared }: DiskOptions, memory: Memory): Shared {
+  const base = { ...deps, mode, writer: id, memory, root: new Root({ ...deps, memory }, path), turns: new Turns() }
+  const parts = {
+    ...base,
+    volumes: new Volumes(base),
+    databases: new Databases(base),
+    readOnly: new ReadOnlyDirectories(base),
+    places: new AsidePlaces(base),
+    leftOut: new LeftOut({ ...base, shared }),
+    damage: new Damage(base),
+    reports: new Reports(memory),
+  }
+  const looking = new Looking(parts)
+  return { ...parts, looking, localChanges: new LocalChanges({ ...parts, looking }) }
+}

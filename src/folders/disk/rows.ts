@@ -1,0 +1,87 @@
+// The stored form of what a disk remembers of its folder. Rows are positional: a new field goes to the end and is optional, so that
+// the rows of earlier releases stay readable.
+import { cid, count, flag, list, maybe, message, row, type Shape, type TypeOf, text, word } from '../../core/shapes.ts'
+import { invalid } from '../errors.ts'
+import { item } from '../map/encoding.ts'
+import { type Item, type Loss, unappliedKinds, unsentKinds } from '../types.ts'
+import type { Seen } from './user-files.ts'
+
+const any = Number.POSITIVE_INFINITY
+/** Text, since it has fractions. */
+const time: Shape<number> = { pack: String, read: Number }
+const seen = row('look', {
+  kind: word<Seen['kind']>('kind', ['file', 'link', 'folder', 'other']),
+  sizeBytes: count('size'),
+  mode: count('mode'),
+  mtimeMs: count('time'),
+  mark: text('mark', any),
+  changedMs: time,
+  device: time,
+  inode: maybe(time),
+  journal: maybe(text('mark', any)),
+}) as Shape<Seen>
+
+const losses = list('list of losses', word<Loss>('loss', [...unsentKinds, ...unappliedKinds]), any)
+
+/** What lay at a path. */
+export interface Known {
+  path: string
+  /** What it is to the folder; undefined if the folder has let it go and it could not be removed. */
+  tag: string | undefined
+  item: Item
+  seen: Seen
+  /** True for a folder on which another disk was mounted. */
+  isMount: boolean
+  /** When this program wrote it; undefined for a user's own file. */
+  receivedAtMs?: number | undefined
+  losses?: readonly Loss[] | undefined
+}
+
+/** A file that was moved out of the way: it is the only one of its kind if somebody was writing to it just then. */
+const aside = row('replaced file', {
+  file: text('name', any),
+  path: text('path', any),
+  tag: maybe(text('tag', any)),
+  seen,
+  /** The folder's state when it was replaced. */
+  root: text('state', any),
+  atMs: count('time'),
+  /** Of what the folder had there; undefined if a version before this field wrote it. */
+  cid: maybe(cid('CID')),
+  /** Its time in the folder, which a rename keeps. */
+  mtimeMs: maybe(count('time')),
+})
+export type Aside = TypeOf<typeof aside>
+
+export const knownRows = message(
+  row('row', {
+    path: text('path', any),
+    tag: maybe(text('tag', any)),
+    item,
+    seen,
+    isMount: flag,
+    receivedAtMs: maybe(time),
+    losses: maybe(losses),
+  }) as Shape<Known>,
+  { refuse: invalid },
+)
+export const wantedRows = message(
+  row('row', { path: text('path', any), tag: maybe(text('tag', any)), item: maybe(item) }),
+  {
+    refuse: invalid,
+  },
+)
+export const asideRows = message(aside, { refuse: invalid })
+const opening = row('row', { device: time, mark: text('mark', any) })
+/** The folder's root as it was seen last. */
+export type Opening = TypeOf<typeof opening>
+export const openingRows = message(opening, { refuse: invalid })
+export const rulesRows = message(row('row', { rules: text('rules', any) }), { refuse: invalid })
+const lastWrite = row('row', { atMs: time, isClosed: flag })
+export const lastWriteRows = message(lastWrite, { refuse: invalid })
+const rehash = row('row', { after: maybe(text('path', any)), doneAtMs: maybe(time) })
+export const rehashRows = message(rehash, { refuse: invalid })
+export const unlockedRows = message(row('row', { path: text('path', any), mode: count('mode') }), { refuse: invalid })
+
+export type LastWrite = TypeOf<typeof lastWrite>
+export type RehashProgress = TypeOf<typeof rehash>
