@@ -187,7 +187,7 @@ test('no machine tells what another one has, and garbage keeps no copies from be
     isWhole: true,
   }
   await records.tell('id', head)
-  assert.deepEqual(await records.heads('id'), [head])
+  assert.deepEqual(await records.heads('id'), [{ ...head, readsRetention: true }])
   author = eve
   assert.deepEqual(await records.heads('id'), [])
   await records.setPinned('id', ['garbage', root.toString()])
