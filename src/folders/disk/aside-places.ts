@@ -8,7 +8,7 @@ import type { Root } from './root.ts'
 import type { Seen, UserFiles } from './user-files.ts'
 
 const hiddenName = '.potluck-replaced'
-const hidden = /(^|\/)\.potluck-replaced(\/|$)/
+const hidden = /(^|\/)\.potluck-replaced(\/|$|-[0-9a-f]{24}$)/
 
 /** True for what is none of the folder's. */
 export function isOutOfTheWay(path: string): boolean {
@@ -35,8 +35,13 @@ export class AsidePlaces {
     const { files, root, asides } = this.#deps
     const atHome = `${asides}/${file}`
     if (await files.rename(root.at(path), atHome)) return atHome
-    const there = `${await this.#makeHidden(path)}/${file}`
-    if (await files.rename(root.at(path), there)) return there
+    // A full disk has no block for the hidden directory, and deleting files is how space is made.
+    const there = await this.#makeHidden(path)
+      .then(async (folder) =>
+        (await files.rename(root.at(path), `${folder}/${file}`)) ? `${folder}/${file}` : undefined,
+      )
+      .catch((error: unknown) => (codeOf(error) === 'DISK_FULL' ? this.#moveBeside(path, file) : Promise.reject(error)))
+    if (there) return there
     throw new FilesError('DISK_FAILED', `'${path}' cannot be moved out of the way: it is on a disk of its own`)
   }
 
@@ -57,6 +62,18 @@ export class AsidePlaces {
     throw new FilesError('DISK_FAILED', `'${path}' cannot be moved out of the way: it is on a disk of its own`)
   }
 
+  /** To a hidden name beside the hidden directory. */
+  async #moveBeside(path: string, file: string): Promise<string | undefined> {
+    const { files, root } = this.#deps
+    const place = `${this.#hiddenIn(this.#topOf(path))}-${file}`
+    if (!(await files.rename(root.at(path), place))) return undefined
+    // No private directory protects it here. The mode of a hard link is that of its other names too.
+    const now = await files.look(place)
+    if (folderOf(path) !== this.#topOf(path) && now?.kind === 'file' && !now.unsent?.includes('hard links'))
+      await files.setAttributes(place, { mode: now.mode & 0o700 }).catch(() => {})
+    return place
+  }
+
   async #makeHidden(path: string): Promise<string> {
     const { files } = this.#deps
     const folder = this.#hiddenIn(this.#topOf(path))
@@ -73,12 +90,14 @@ export class AsidePlaces {
     await root.require()
     for (let folder = path; folder !== ''; ) {
       folder = folderOf(folder)
-      const place = `${this.#hiddenIn(folder)}/${file}`
-      // What was a directory above it may be a file by now.
-      const now = await files
-        .look(place)
-        .catch((error: unknown) => (codeOf(error) === 'NOT_FOUND_PATH' ? undefined : Promise.reject(error)))
-      if (now) return { place, now }
+      for (const separator of ['/', '-']) {
+        const place = this.#hiddenIn(folder) + separator + file
+        // What was a directory above it may be a file by now.
+        const now = await files
+          .look(place)
+          .catch((error: unknown) => (codeOf(error) === 'NOT_FOUND_PATH' ? undefined : Promise.reject(error)))
+        if (now) return { place, now }
+      }
     }
     return undefined
   }
@@ -91,7 +110,7 @@ export class AsidePlaces {
 
   /** A file is no longer at this place. */
   async vacated(place: string): Promise<void> {
-    if (isOutOfTheWay(place)) await this.#deps.files.removeFolder(folderOf(place)).catch(() => {})
+    if (folderOf(place).endsWith(`/${hiddenName}`)) await this.#deps.files.removeFolder(folderOf(place)).catch(() => {})
   }
 
   #hiddenIn(folder: string): string {
