@@ -28,6 +28,8 @@ export class Origins {
     if (item.type !== 'link' && (!volume.modes || item.mode !== seen.mode || volume.timeStepMs > 1)) {
       const names = item.type === 'folder' ? Array.from(this.#deps.memory.in(path), (each) => nameOf(each.path)) : []
       keys.push(`path ${path}`, ...contentKeys(path, seen, item.type === 'file' ? item : names))
+      // A remount turns a date outside the disk's range into any other.
+      if (item.type === 'file' && known.losses?.includes('date')) keys.push(`undated ${item.cid}`)
     }
     for (const key of keys) {
       const other = this.#departed.get(key)
@@ -53,7 +55,8 @@ export class Origins {
     const byInode = volume.modes ? undefined : this.#departed.get(inodeKey(now))
     const [byName, byContent] = contentKeys(path, now, identity).map((key) => this.#departed.get(key))
     if (byInode?.seen.mtimeMs === now.mtimeMs && hasContent(byInode, identity)) return byInode
-    return byName ?? byContent ?? known ?? this.#departed.get(`path ${path}`) ?? byInode
+    const undated = Array.isArray(identity) ? undefined : this.#departed.get(`undated ${identity.cid}`)
+    return byName ?? byContent ?? known ?? undated ?? this.#departed.get(`path ${path}`) ?? byInode
   }
 
   /** To be called between passes. */
