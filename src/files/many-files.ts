@@ -62,7 +62,9 @@ function begin(): Worker {
 /** What is at each of these paths; undefined where nothing is. */
 export async function describeAll(paths: string[]): Promise<(Described | undefined | Error)[]> {
   const { results } = await perform({ do: 'look', paths })
-  return results.map((each, at) => (isFailed(each) ? diskError(each, 'read', paths[at]!) : (each as Described)))
+  return results.map((each, at) =>
+    isFailed(each) ? diskError(errorOf(each), 'read', paths[at]!) : (each as Described),
+  )
 }
 
 /** Those of the files that a program has open for writing or locked, as far as the system tells. */
@@ -123,7 +125,7 @@ export async function writeAll(
     for (const [at, file] of files.entries()) bytes.set(file.bytes, tasks[at]!.end - file.bytes.byteLength)
     const { results } = await perform({ do: 'write', files: tasks, bytes }, [bytes.buffer])
     const written = (each: Result, at: number) =>
-      isFailed(each) ? diskError(each, 'write', files[at]!.path) : temporaries[at]!
+      isFailed(each) ? diskError(errorOf(each), 'write', files[at]!.path) : temporaries[at]!
     await place(results.map(written))
   } finally {
     for (const path of temporaries) underWay.delete(path)
@@ -140,7 +142,7 @@ export async function moveAll(
     return await Promise.all(moves.map(({ from, to }) => moveOne(from, to, replaces).catch((error: Error) => error)))
   const { results } = await perform({ do: 'move', moves, replaces })
   return results.map((each, at) => {
-    if (isFailed(each)) return diskError(each, 'write', moves[at]!.to)
+    if (isFailed(each)) return diskError(errorOf(each), 'write', moves[at]!.to)
     return typeof each === 'object' ? each : undefined
   })
 }
@@ -153,4 +155,9 @@ async function moveOne(from: string, to: string, replaces: boolean): Promise<Des
 
 function isFailed(result: Result): result is Failed {
   return typeof result === 'object' && 'message' in result
+}
+
+/** A failure comes from the thread as plain data. */
+function errorOf({ code, message }: Failed): Error {
+  return Object.assign(new Error(message), { code })
 }
