@@ -51,12 +51,26 @@ export class Origins {
     const isKnown = known?.tag !== undefined
     // Without stable inodes, two files of the same time have the same mark.
     const isSameFile = known?.seen.mark === now.mark && (volume.stableInodes || hasContent(known, identity))
-    if (this.#departed.size === 0 || (isKnown && (now.kind === 'folder' || isSameFile))) return known
+    if ((volume.modes && this.#departed.size === 0) || (isKnown && (now.kind === 'folder' || isSameFile))) return known
     const byInode = volume.modes ? undefined : this.#departed.get(inodeKey(now))
     const [byName, byContent] = contentKeys(path, now, identity).map((key) => this.#departed.get(key))
     if (byInode?.seen.mtimeMs === now.mtimeMs && hasContent(byInode, identity)) return byInode
     const undated = Array.isArray(identity) ? undefined : this.#departed.get(`undated ${identity.cid}`)
-    return byName ?? byContent ?? known ?? undated ?? this.#departed.get(`path ${path}`) ?? byInode
+    return (
+      byName ??
+      byContent ??
+      (volume.modes ? undefined : this.#stored(now, identity)) ??
+      known ??
+      undated ??
+      this.#departed.get(`path ${path}`) ??
+      byInode
+    )
+  }
+
+  /** The old path may have been noticed before a restart, or not yet. */
+  #stored({ mtimeMs }: Seen, identity: Content | string[]): Known | undefined {
+    if (Array.isArray(identity)) return undefined
+    return this.#deps.memory.unstored(identity.cid).find(({ seen }) => Math.abs(seen.mtimeMs - mtimeMs) < 2_000)
   }
 
   /** To be called between passes. */
