@@ -14,9 +14,16 @@ export function payloadFiles(): Map<string, Uint8Array> {
   const packages = withDependencies([...nativePackages, ...pagePackages()], root, new Set())
   const patterns = [...packages].flatMap((path) => [`${path}/**/*.{js,cjs,mjs,json,node}`, `${path}/LICENSE*`])
   const files = new Map<string, Uint8Array>()
-  for (const path of find([...ownFiles, ...patterns])) files.set(path, readFileSync(join(root, path)))
+  for (const path of find([...ownFiles, ...patterns]).filter(fitsThisNode))
+    files.set(path, readFileSync(join(root, path)))
   for (const path of workerScripts()) files.set(path, bundled(path))
   return files
+}
+
+/** Native packages also ship builds for other versions of Node.js. */
+function fitsThisNode(path: string): boolean {
+  const abi = /\.abi(\d+)\.[^/]*node$/.exec(path)?.[1]
+  return abi === undefined || abi === process.versions.modules
 }
 
 function find(patterns: string[]): string[] {
