@@ -13,11 +13,14 @@ export const isGlobalInstall =
 /** Whether this is the temporary clone that npm makes to install from a git URL. */
 export const isTemporaryClone = basename(root).startsWith('git-clone')
 
+/** @param {string} prefix */
+export const globalPath = (prefix) => join(prefix, process.platform === 'win32' ? '' : 'lib', 'node_modules/potluck')
+
 /** The path of the globally installed package if that is a symbolic link to this directory. */
 export function globalLink() {
   const prefix = process.env.npm_config_global_prefix
   if (!isGlobalInstall || !prefix) return undefined
-  const path = join(prefix, process.platform === 'win32' ? '' : 'lib', 'node_modules/potluck')
+  const path = globalPath(prefix)
   const isLinked = existsSync(path) && lstatSync(path).isSymbolicLink() && realpathSync(path) === realpathSync(root)
   return isLinked ? path : undefined
 }

@@ -86,10 +86,14 @@ async function checkLibrary(cwd) {
   await checkCommand(join(cwd, 'node_modules/.bin', script('potluck')), withCurrentNode)
 }
 
-test("the README's global install from a clone", async () => {
+test("the README's global install from a clone, over an earlier version", async () => {
   assert.match(await readFile(join(root, 'README.md'), 'utf8'), /npm install --global \.(\s|`)/)
   const prefix = join(top, 'from clone')
+  const earlier = join(prefix, isWindows ? '' : 'lib', 'node_modules/potluck')
+  await mkdir(earlier, { recursive: true })
+  await writeFile(join(earlier, 'package.json'), '{ "name": "potluck", "version": "0.1.0" }')
   await withClone((clone) => npm(clone, 'install', '--global', '.', '--prefix', prefix), "anna's clone")
+  assert.deepEqual(await readdir(dirname(earlier)), ['potluck'])
   await checkGlobal(prefix)
 })
 
