@@ -40,18 +40,16 @@ export class Rehash {
   /** The next slice of the current pass. */
   async slice(options: Abortable): Promise<void> {
     const { memory, clock } = this.#deps
-    const untilMs = clock.monotonicMs() + times.folderRehashSliceMs
-    for await (const after of this.#check(memory.rehash.after, options))
-      if (clock.monotonicMs() >= untilMs) return await memory.write([{ rehash: { ...memory.rehash, after } }])
+    await this.#check(memory.rehash.after, clock.monotonicMs() + times.folderRehashSliceMs, options)
   }
 
   /** A whole pass from the start. */
   async all(options: Abortable): Promise<void> {
-    for await (const _ of this.#check(undefined, options)) options.signal?.throwIfAborted()
+    await this.#check(undefined, Number.POSITIVE_INFINITY, options)
   }
 
-  /** Yields each path when it is done, and records the end of the pass. */
-  async *#check(after: string | undefined, { signal }: Abortable): AsyncGenerator<string> {
+  /** Records how far it has come. */
+  async #check(after: string | undefined, untilMs: number, { signal }: Abortable): Promise<void> {
     const { files, memory, root, looking, databases, clock } = this.#deps
     const rows = memory.all(after).filter(({ item }) => item.type === 'file')
     for (const group of groupsOf(rows, filesAtOnce)) {
@@ -68,26 +66,34 @@ export class Rehash {
         run,
         small.map(({ path }) => root.at(path)),
       )
+      const changed: Known[] = []
+      let stoppedAt: string | undefined
       for (const known of untouched) {
         const { path, item, seen } = known
         // A file that cannot be read is taken in again as well, which reports the reason.
         const part = parts[small.indexOf(known)] ?? (await databases.add(run, path, seen).catch(() => undefined))
         signal?.throwIfAborted()
-        if (item.type === 'file' && !part?.cid.equals(item.cid)) await this.#distrust(known)
-        yield path
+        if (item.type === 'file' && !part?.cid.equals(item.cid)) changed.push(known)
+        if (clock.monotonicMs() < untilMs) continue
+        stoppedAt = path
+        break
       }
+      if (changed.length > 0) await this.#distrust(changed)
+      if (stoppedAt !== undefined) return await memory.write([{ rehash: { ...memory.rehash, after: stoppedAt } }])
     }
     await memory.sweepUnstored()
     await memory.write([{ rehash: { after: undefined, doneAtMs: clock.nowMs() } }])
   }
 
-  async #distrust({ path, tag }: Known): Promise<void> {
+  /** Together, so that two files that were swapped are recognized as each other. */
+  async #distrust(changed: readonly Known[]): Promise<void> {
     const { memory, turns, onChanged } = this.#deps
     await turns.run(async () => {
-      const known = memory.get(path)
-      if (known && known.tag === tag)
-        await memory.write([{ known: { ...known, seen: { ...known.seen, changedMs: 0 } } }])
+      const current = changed.flatMap(({ path, tag }) =>
+        memory.get(path)?.tag === tag ? (memory.get(path) ?? []) : [],
+      )
+      await memory.write(current.map((known) => ({ known: { ...known, seen: { ...known.seen, changedMs: 0 } } })))
     })
-    onChanged(path)
+    for (const { path } of changed) onChanged(path)
   }
 }

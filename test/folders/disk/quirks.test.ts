@@ -36,6 +36,17 @@ for (const isRunning of [true, false])
     assert.deepEqual([itemAt(world, 'note').mode, itemAt(world, 'new').mode], [0o640, 0o644])
   })
 
+test('files of one size and time that were swapped on FAT take their modes along', async (context) => {
+  const world = await started(context, { quirks: fatDisk })
+  await world.saveElsewhere('a', 'one', { mode: 0o600 })
+  await world.saveElsewhere('b', 'two')
+  await world.rest()
+  world.files.losesEvent = () => true
+  for (const [from, to] of ['ac', 'ba', 'cb']) world.files.rename(`${root}/${from}`, `${root}/${to}`)
+  await world.clock.until(world.disk.scan({ rehash: true }))
+  assert.deepEqual([itemAt(world, 'a').mode, itemAt(world, 'b').mode], [0o644, 0o600])
+})
+
 test('two saves of the same size within one tick of FAT are both found', async (context) => {
   const world = await started(context, { quirks: fatDisk })
   await world.clock.advance(4_000 - (world.clock.nowMs() % 2_000))
