@@ -10,7 +10,7 @@ const commit = 'git -c user.name=Anna -c user.email=anna@example.org commit -q'
 
 lab('after a clean stop', { concurrency: 24 }, (scenario) => {
   scenario('a remount changes nothing, and renames keep modes', own, async ({ a, b, disk, share, outage, synced }) => {
-    await share(`mkdir -m 700 dir; for f in Note same dir/in gone x y; do echo $f > $f; done; chmod 600 Note same dir/in x y
+    await share(`mkdir -m 700 dir; for f in Note same dir/in gone x y; do echo $f > $f; done; chmod 600 Note same dir/in x
       touch -d @1500000001.25 Note x y; touch -d @86400 same dir/in`)
     const attributes = await a.sh('stat -c "%a %.3Y" Note same dir/in x y')
     await outage(async () => {
@@ -18,7 +18,7 @@ lab('after a clean stop', { concurrency: 24 }, (scenario) => {
       await b.sh('mv Note n; mv n note; mv dir moved; rm gone; mv x t; mv y x; mv t y')
       await disk.remount()
     })
-    // On exFAT only a rehash shows the swap. It reports one file at a time, so different modes may not follow.
+    // On exFAT only a rehash shows the swap.
     if (!disk.isPosix) await b.folders.scan(b.name)
     await synced({ note: 'Note', same: 'same', 'moved/in': 'dir/in', x: 'y', y: 'x' })
     assert.equal(await a.sh('stat -c "%a %.3Y" note same moved/in y x'), attributes)
