@@ -2,14 +2,27 @@
 // working tree and uses the Node.js that runs npm, which may be too old for potluck. Needs git and the npm registry.
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
-import { cp, lstat, mkdir, mkdtemp, readdir, readFile, realpath, rename, rm, writeFile } from 'node:fs/promises'
+import {
+  chmod,
+  chown,
+  cp,
+  lstat,
+  mkdir,
+  mkdtemp,
+  readdir,
+  readFile,
+  realpath,
+  rename,
+  rm,
+  writeFile,
+} from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import manifest from '../../package.json' with { type: 'json' }
 import { trackedPaths } from '../tidy/source.ts'
-import { checkFiles, mainJob, run, writeFiles } from './main-job.ts'
+import { checkFiles, mainJob, run, startPeer, writeFiles } from './main-job.ts'
 
 const maxPackages = 299
 const maxMegabytes = 150
@@ -133,4 +146,27 @@ test('a typed library from the tarball, within the size limits', async (t) => {
 
 test('the single executable, with nothing on the PATH', async () => {
   await checkCommand(executable, { ...env, PATH: join(top, 'nothing') })
+})
+
+test('the executable installs a service whose command works after the cache is cleared', {
+  skip: process.platform !== 'linux' && 'uses a stand-in for systemd',
+}, async () => {
+  const home = join(top, 'service user')
+  await mkdir(home)
+  for (const name of ['systemctl', 'loginctl'])
+    await writeFile(join(home, name), '#!/bin/sh\necho running\n', { mode: 0o755 })
+  // As root, the unit would be written to /etc.
+  const user = process.getuid() === 0 ? { uid: 65534, gid: 65534 } : undefined
+  if (user) await Promise.all([chmod(top, 0o755), chown(home, user.uid, user.gid)])
+  const options = { ...user, cwd: home, env: { HOME: home, PATH: home } }
+
+  const { file } = JSON.parse(await run(executable, ['--json', 'service', 'install'], options))
+  const [, line] = /^ExecStart=(.*)$/m.exec(await readFile(file, 'utf8'))
+  const words = [...line.matchAll(/"([^"]*)"|\S+/g)].map(([word, quoted]) => quoted ?? word)
+  assert.deepEqual(words, [executable, '--home', join(home, '.potluck'), 'start'])
+
+  await rm(join(home, '.cache'), { recursive: true })
+  await using scope = new AsyncDisposableStack()
+  const { api } = await startPeer(scope, words[0], words[2], options)
+  assert.equal((await fetch(api)).status, 200)
 })

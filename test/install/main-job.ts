@@ -79,7 +79,7 @@ async function checkRemoteEdit(local, remote) {
   if (hasAttribute) assert.equal(await run('getfattr', ['--only-values', '-n', 'user.tag', local]), 'red')
 }
 
-async function startPeer(scope, command, home, options) {
+export async function startPeer(scope, command, home, options) {
   const child = start(command, ['--home', home, '--json', 'start', ...loopback], options)
   const [stderr, closed] = [text(child.stderr), once(child, 'close')]
   scope.defer(async () => {
