@@ -126,11 +126,18 @@ export function isTemporary(path: string): boolean {
  */
 export async function removeLeftovers(folder: string, except: ReadonlySet<string> = new Set()): Promise<string[]> {
   const names: string[] = []
-  for (const entry of (await readFolder(folder)).entries) {
+  const { entries } = await readFolder(folder)
+  // By their random ends: a disk may list a file under another spelling than it was made with.
+  let active: Set<string> | undefined
+  const isActive = (name: string): boolean => {
+    active ??= new Set(underWay.values().map((path) => path.slice(-16)))
+    return active.has(name.slice(-16))
+  }
+  for (const entry of entries) {
     const writer = entry.isFile() || entry.isSymbolicLink() ? pattern.exec(entry.name)?.[1] : undefined
     const path = join(folder, entry.name)
     if (writer === undefined) names.push(entry.name)
-    else if (!underWay.has(path) && !except.has(path) && !isOtherProcess(Number(writer)))
+    else if (!isActive(entry.name) && !except.has(path) && !isOtherProcess(Number(writer)))
       await remove(path).catch(() => {})
   }
   return names

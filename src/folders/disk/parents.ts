@@ -57,7 +57,7 @@ export class Parents {
     })
   }
 
-  async #make(folder: string): Promise<void> {
+  async #make(folder: string, isRetry = false): Promise<void> {
     const { files, root, looking, memory, readOnly, clock } = this.#deps
     const [looked] = folder === '' ? [] : await looking.at([folder])
     if (!looked) return
@@ -66,7 +66,11 @@ export class Parents {
     if (looked.now) throw new FilesError('TARGET_EXISTS', `'${folder}' is no folder on this machine, and shall be one`)
     await this.need(folderOf(folder))
     if (looked.isTaken) await this.#respell(folder)
-    else if (!(await files.makeFolder(root.at(folder)))) return
+    else if (!(await files.makeFolder(root.at(folder)))) {
+      // What has come there meanwhile may be a link, or another spelling of the name.
+      if (isRetry) throw nameTaken(folder)
+      return await this.#make(folder, true)
+    }
     const seen = await files.look(root.at(folder))
     if (!seen || memory.get(folder)?.seen.mark === seen.mark) return
     // If it is to go again before its own turn comes, it must be known that it is there.

@@ -2,6 +2,7 @@
 // mounted everything is missing, and nothing has been deleted.
 
 import { dirname, join, sep } from 'node:path'
+import { sentenceOf } from '../../base/errors.ts'
 import { pathIn } from '../../files/names.ts'
 import { FoldersError } from '../errors.ts'
 import { isShifted } from './decide.ts'
@@ -34,7 +35,10 @@ export class Root {
 
   /** Throws FOLDER_PAUSED, with the reason, if the root is not there or another one is. */
   async require(): Promise<Seen> {
-    const now = await this.#files.look(this.path)
+    const now = await this.#files.look(this.path).catch((error: unknown) => {
+      this.isAway('')
+      throw new FoldersError('FOLDER_PAUSED', `${sentenceOf(error)}; is its disk connected?`)
+    })
     if (now?.kind !== 'folder') {
       this.isAway('')
       throw new FoldersError('FOLDER_PAUSED', `'${this.path}' is not there; is its disk connected? ${undoing}`)

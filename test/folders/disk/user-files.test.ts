@@ -4,7 +4,7 @@ import { mkdir, readdir, rmdir, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { test } from 'node:test'
 import { seededRandom } from '../../../src/base/random.ts'
-import { temporaryPath } from '../../../src/files/temporary.ts'
+import { temporaryPath, underWay } from '../../../src/files/temporary.ts'
 import { userFiles } from '../../../src/folders/disk/user-files.ts'
 import { temporaryFolder } from '../../files/trees.ts'
 
@@ -28,4 +28,14 @@ test('what a get has begun stays where the rest of what was left is removed', as
   for (const path of [begun, left]) await writeFile(path, 'half')
   await userFiles({ random, begun: () => new Set([begun]) }).removeLeftovers(folder)
   assert.deepEqual(await readdir(folder), [basename(begun)])
+})
+
+test('a file that is being written is no leftover, however the disk spells it', async (context) => {
+  const [folder, random] = [await temporaryFolder(context), seededRandom(1)]
+  const path = temporaryPath(join(folder, 'caf\u00e9'), random)
+  underWay.add(path)
+  context.after(() => underWay.delete(path))
+  await writeFile(path.normalize('NFD'), 'half')
+  await userFiles({ random }).removeLeftovers(folder)
+  assert.equal((await readdir(folder)).length, 1)
 })
