@@ -5,6 +5,7 @@ import { folderOperations } from '../api/folders.ts'
 import type { PeerFolders } from '../api/operations.ts'
 import { folderName } from '../core/input/names.ts'
 import type { Folders } from '../folders/folders.ts'
+import { NodeError } from './errors.ts'
 
 type Method = (...args: unknown[]) => unknown
 
@@ -47,4 +48,16 @@ function relativeFile(file: unknown, root: string | undefined): unknown {
   const path = file.replaceAll(sep, '/')
   const isOnDisk = root && path.startsWith(`${root.replaceAll(sep, '/')}/`) && !existsSync(join(root, root))
   return isOnDisk ? path.slice(root.length + 1) : path
+}
+
+/** Calls to the library do not pass through the validation of the HTTP API. Throws REQUEST_INVALID. */
+export function requireChoice(argument: string, value: string, choices: readonly string[]): void {
+  if (!choices.includes(value))
+    throw new NodeError('REQUEST_INVALID', `${argument} must be one of: ${choices.join(', ')}`)
+}
+
+/** Also accepts what converts to a number, such as a Date. Throws REQUEST_INVALID. */
+export function requireTime(argument: string, value: unknown, latestMs = Number.POSITIVE_INFINITY): void {
+  if ((value || value === 0) && Number(value) <= latestMs) return
+  throw new NodeError('REQUEST_INVALID', `${argument} must be a time in milliseconds since 1970`)
 }

@@ -21,6 +21,7 @@ import type { Shown } from '../folders/map/shown.ts'
 import type { OpenFolder } from '../folders/open-folder.ts'
 import type { Store } from '../store/open.ts'
 import { NodeError } from './errors.ts'
+import { requireChoice, requireTime } from './folder-arguments.ts'
 import type { Home } from './home.ts'
 import type { Operations } from './operations.ts'
 
@@ -53,6 +54,7 @@ export function folderFiles(deps: FolderFilesDeps): Methods {
     put: (name, file, content, { modifiedMs, ...options } = {}) =>
       operations.run(options, async (signal) => {
         const folder = writable(needFolders().need(name))
+        requireTime('modifiedMs', modifiedMs ?? 0, Number.MAX_SAFE_INTEGER)
         const names = newPath(file)
         await requireFile(folder, names)
         using lease = store.lease('put into a folder')
@@ -84,6 +86,7 @@ export function folderFiles(deps: FolderFilesDeps): Methods {
     settle: (name, file, keep, options = {}) =>
       operations.run(options, async (signal) => {
         const folder = writable(needFolders().need(name))
+        requireChoice('keep', keep, ['copy', 'file', 'both'])
         const original = originalOf(pathOf(file).join('/'))
         const copy = await folder.state.nodes.shownAt(folder.state.state.top, pathOf(file))
         if (original === undefined || !copy || copy.item.type === 'folder')

@@ -38,7 +38,7 @@ import type { Store } from '../store/open.ts'
 import type { Components } from './assemble.ts'
 import type { Config } from './config.ts'
 import { NodeError } from './errors.ts'
-import { withFolderArguments } from './folder-arguments.ts'
+import { requireChoice, requireTime, withFolderArguments } from './folder-arguments.ts'
 import { folderChecks, shownChecks } from './folder-checks.ts'
 import { type FolderFilesDeps, folderFiles, writable } from './folder-files.ts'
 import type { Home } from './home.ts'
@@ -89,11 +89,14 @@ export function peerFolders(deps: PeerFoldersDeps): PeerFolders {
   return withFolderArguments(folderMethods(deps), deps.needFolders)
 }
 
+const modes = ['both', 'send', 'receive']
+
 function folderMethods(deps: PeerFoldersDeps): PeerFolders {
   const { home, operations, needFolders } = deps
   return {
     share: (path, { name = basename(path), keepMs = times.folderKeepMs, mode = 'both', ...options } = {}) =>
       operations.run(options, async (signal) => {
+        requireChoice('mode', mode, modes)
         const real = await realPath(path)
         if (!(await stat(real)).isDirectory())
           throw new FilesError('NOT_DIRECTORY', `'${path}' is not a folder; put it into one, and share that`)
@@ -104,6 +107,7 @@ function folderMethods(deps: PeerFoldersDeps): PeerFolders {
       }),
     open: (name, path, { mode = 'both', ...options } = {}) =>
       operations.run(options, async (signal) => {
+        requireChoice('mode', mode, modes)
         const real = await futurePath(path)
         await requireOutside(home, real)
         return opened(await needFolders().join({ name, path: real, mode, signal }))
@@ -168,11 +172,13 @@ function histories({
     diff: (name, sinceMs, options = {}) =>
       operations.stream(options, async function* () {
         const { nodes, state } = needFolders().need(name).state
+        requireTime('sinceMs', sinceMs)
         for await (const change of changedSince(nodes, state.top, sinceMs)) yield changeOf(change)
       }),
     restore: (name, atMs, { file, output, deletedOnly, ...options } = {}) =>
       operations.run(options, async (signal) => {
         const folder = needFolders().need(name)
+        requireTime('atMs', atMs)
         const names = namesOf(file)
         if (output === undefined)
           return await restoreInPlace(needFolders(), folder, { names, atMs, deletedOnly, signal })
