@@ -30,6 +30,7 @@ class Plan implements Repair {
   readonly edits: Edit[] = []
   readonly blocks: Block[] = []
   readonly #repository: Repository
+  readonly #added = new Set<string>()
 
   constructor(repository: Repository) {
     this.#repository = repository
@@ -46,9 +47,19 @@ class Plan implements Repair {
       // Older stashes are reachable only through a reflog.
       const path = conflictRefName(original, copy.machine, sha256Text(copy.item.cid.toString(), 'hex'))
       isResolved = this.#add({ path, before: undefined, now: copy.item })
+      if (isResolved && role === 'logs/refs/stash') await this.#keepStash(copy)
     } else if (role === 'packed-refs') isResolved = await this.#unpack(copy)
     else if (expendable.test(role)) isResolved = (await this.#repository.file(original)) !== undefined
     if (isResolved) this.edits.push({ path: copy.path, before: copy.tag, now: undefined })
+  }
+
+  /** If one machine's `refs/stash` wins and its reflog loses, git does not list that stash, and the next `git stash pop` drops it. */
+  async #keepStash(reflog: GitFile): Promise<void> {
+    const repository = this.#repository
+    const id = await repository.newestIn(reflog)
+    if (!id) return
+    const path = conflictRefName('refs/stash', reflog.machine, id)
+    if (!(await repository.hasHad(path))) this.#addConflictRef('refs/stash', id, reflog)
   }
 
   /** Writes what only the losing `packed-refs` has as loose refs. False if it has to stay an ordinary conflict. */
@@ -113,9 +124,11 @@ class Plan implements Repair {
     return this.#add({ path, before: undefined, now, copyOfMs })
   }
 
-  #add(edit: Edit): boolean {
+  #add(edit: Edit & { now: GitFile['item'] }): boolean {
     if (!isPath(edit.path)) return false
-    this.edits.push(edit)
+    const key = `${edit.path} ${edit.now.cid}`
+    if (!this.#added.has(key)) this.edits.push(edit)
+    this.#added.add(key)
     return true
   }
 }

@@ -94,6 +94,11 @@ export class Repository {
     return /^([0-9a-f]{40,64})\s*$/.exec((await this.#read(ref)).toString())?.[1]
   }
 
+  /** The object ID of a reflog's last entry. */
+  async newestIn(reflog: GitFile): Promise<string | undefined> {
+    return [...(await this.#read(reflog)).toString().matchAll(/^[0-9a-f]+ ([0-9a-f]{40,64}) /gm)].at(-1)?.[1]
+  }
+
   /** Object IDs by ref name. */
   async packedRefs(file: GitFile | undefined): Promise<Map<string, string>> {
     const lines = (await this.#read(file)).toString().matchAll(/^([0-9a-f]{40,64}) (refs\/.+)$/gm)
