@@ -3,6 +3,7 @@ import type { FolderInfo } from '../../api/folders.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { FilesError } from '../../files/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
+import { oneLine } from '../output.ts'
 import { count } from './folder-versions.ts'
 
 /** Lines of one kind in a status; `--json` has more. */
@@ -29,7 +30,8 @@ export function registerFolderChecks(folder: Parameters<Register>[0], statusText
       const reverted = await peer.folders.revert(name, { signal })
       await output.result(reverted, `${reverted.name}  ${count(reverted.files, 'local change')} reverted`)
       for (const directory of reverted.savedIn) output.say(`the local files are kept in ${directory}`)
-      for (const { path, why } of reverted.skipped.slice(0, linesMost)) output.say(`not reverted: ${path}: ${why}`)
+      for (const { path, why } of reverted.skipped.slice(0, linesMost))
+        output.say(oneLine(`not reverted: ${path}: ${why}`))
       if (reverted.skipped.length > 0)
         throw new FilesError('DISK_FAILED', `${count(reverted.skipped.length, 'local change')} could not be reverted`)
     }),

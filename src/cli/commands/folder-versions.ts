@@ -8,6 +8,7 @@ import { systemClock } from '../../base/clock.ts'
 import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../node/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
+import { oneLine } from '../output.ts'
 import { pastFlag } from '../typed-flags.ts'
 
 interface Flags {
@@ -130,7 +131,7 @@ async function beforeDeletions(peer: Peer, name: string, signal: AbortSignal): P
 }
 
 export function line({ at, machine, change, path, size }: FolderChange): string {
-  return `${shownTime(Date.parse(at))}  ${machine}  ${change}  ${path}${change === 'deleted' ? '' : `  ${formatSize(size)}`}`
+  return `${shownTime(Date.parse(at))}  ${machine}  ${change}  ${oneLine(path)}${change === 'deleted' ? '' : `  ${formatSize(size)}`}`
 }
 
 /** As the clock on the wall of whoever reads it says. */

@@ -7,6 +7,7 @@ import { shellWord } from '../../base/shell-word.ts'
 import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../node/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
+import { oneLine } from '../output.ts'
 import { durationFlag } from '../typed-flags.ts'
 import { checkLines, registerFolderChecks } from './folder-checks.ts'
 import { registerFolderFiles } from './folder-files.ts'
@@ -158,7 +159,7 @@ function text({
     // A running peer of an older release does not report it.
     ...(keep ? [`  ${retentionText({ keep, keepLimit })}`] : []),
   ]
-  return lines.join('\n')
+  return lines.map(oneLine).join('\n')
 }
 
 /** What a folder takes besides its files. */
