@@ -170,7 +170,7 @@ function seenOf(stats: Described, hasStableInode: boolean): Seen {
     device: dev,
     inode: ino,
     isMarkWeak: kind === 'folder' && !hasBirthTime(stats),
-    unsent: kind === 'file' ? unsentOf(stats) : undefined,
+    unsent: kind === 'file' ? unsentOf(stats) : kind === 'folder' && mode & 0o7000 ? ['special mode'] : undefined,
   }
 }
 

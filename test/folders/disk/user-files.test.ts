@@ -1,6 +1,6 @@
 // What a real disk says of what lies on it.
 import assert from 'node:assert/strict'
-import { mkdir, readdir, rmdir, writeFile } from 'node:fs/promises'
+import { chmod, mkdir, readdir, rmdir, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { test } from 'node:test'
 import { seededRandom } from '../../../src/base/random.ts'
@@ -38,4 +38,10 @@ test('a file that is being written is no leftover, however the disk spells it', 
   await writeFile(path.normalize('NFD'), 'half')
   await userFiles({ random }).removeLeftovers(folder)
   assert.equal((await readdir(folder)).length, 1)
+})
+
+test('special mode bits of a directory are reported', { skip: process.platform === 'win32' }, async (context) => {
+  const path = await temporaryFolder(context)
+  await chmod(path, 0o1777)
+  assert.deepEqual((await userFiles({ random: seededRandom(1) }).look(path)).unsent, ['special mode'])
 })
