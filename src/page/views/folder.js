@@ -15,7 +15,7 @@ import { chosenFiles, uploadTo } from '../uploads.js'
 import { agoText, compareNames, counted, sentence, sizeText } from '../words.js'
 import { Conflicts } from './conflicts.js'
 import { Deleted } from './deleted.js'
-import { FolderChecks } from './folder-checks.js'
+import { Findings, FolderChecks } from './folder-checks.js'
 import { FolderMore } from './folder-more.js'
 import { LinkButton } from './links.js'
 import { Viewer } from './viewer.js'
@@ -77,9 +77,7 @@ function DownloadAll({ name, cid, path }) {
 const Problems = ({ problems }) => html`
   <details class="banner care">
     <summary>${counted(problems.length, 'file')} here cannot be shared with your other machines</summary>
-    <ul>
-      ${problems.slice(0, 50).map(({ path, why }) => html`<li key=${path}>${path}: ${why}</li>`)}
-    </ul>
+    <${Findings} findings=${problems} />
   </details>
 `
 
