@@ -92,8 +92,9 @@ test('the page loads from here alone, is small, and runs no script of others', a
     const code = await file.text()
     sizes.set(path, Buffer.byteLength(code))
     if (!path.endsWith('.js')) continue
+    // TypeScript files are named only in JSDoc types, which browsers do not load.
     for (const [, name = ''] of code.matchAll(/\b(?:from|import)\s*\(?["']([^"']+)["']/g))
-      waiting.push(imports[name] ?? new URL(name, `http://x${path}`).pathname)
+      if (!name.endsWith('.ts')) waiting.push(imports[name] ?? new URL(name, `http://x${path}`).pathname)
   }
   const all = [...sizes.values()].reduce((sum, size) => sum + size, 0)
   assert.ok(sizes.size > 10 && all < 250_000, `${all} bytes in ${sizes.size} files`)
