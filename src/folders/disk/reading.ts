@@ -78,6 +78,8 @@ async function describe(
   const place = root.at(path)
   const identity = content ?? (volume.modes ? [] : (await files.list(place).catch(() => ({ names: [] }))).names)
   const item = itemOf(origins.of(looked, now, identity), now, content, volume)
+  // Directories inherit the setgid bit, so only the topmost one is reported.
+  if (now.kind === 'folder' && looked.parent?.unsent?.includes('special mode')) return { looked, item, unsent: [] }
   const hasMore = now.kind === 'file' && (await files.hasExtendedAttributes(place))
   return { looked, item, unsent: [...(now.unsent ?? []), ...(hasMore ? (['local attributes'] as const) : [])] }
 }

@@ -42,9 +42,8 @@ export class Reports {
 
   note({ path, losses }: Known): void {
     this.#losses.delete(path)
-    // Some trees consist of hard links or setgid directories. They must leave room for what is rarer.
-    const most =
-      limits.folderProblemsShown / (losses?.every((loss) => loss === 'hard links' || loss === 'special mode') ? 2 : 1)
+    // Some trees consist of hard links. They must leave room for what is rarer.
+    const most = limits.folderProblemsShown / (losses?.every((loss) => loss === 'hard links') ? 2 : 1)
     if (losses?.length && this.#losses.size < most) this.#losses.set(path, losses)
   }
 }
