@@ -38,7 +38,7 @@ const fatTimes: TimeCapabilities = {
   earliestMs: Date.UTC(1980, 0, 2),
   latestMs: Date.UTC(2107, 11, 30),
 }
-const exactTimes: TimeCapabilities = { timeStepMs: 1, earliestMs: 0, latestMs: Date.UTC(2262, 0) }
+const exactTimes: TimeCapabilities = { timeStepMs: 1, earliestMs: 0, latestMs: Date.UTC(9999, 0) }
 
 /** Leaves nothing behind, and writes nothing without `mayWrite`. Throws if the directory is missing. */
 export async function probeCapabilities(
