@@ -2,12 +2,15 @@
 // without listing it. A partition's hash is the exclusive or of its records' hashes: it follows every change without reading
 // the rest, and does not depend on order. In memory; counted anew from the table when that is opened.
 import { sha256 } from '../core/block.ts'
+import { limits } from '../core/limits.ts'
 
 export const hashBytes = 16
 
 export type Digest = Uint8Array
 
 const nothing: Digest = new Uint8Array(hashBytes)
+/** The hash of so many empty partitions. Most of the small ranges in a comparison are empty. */
+const emptyHashes: Digest[] = []
 
 export class PartitionDigests {
   readonly #partitions = new Map<number, Uint8Array>()
@@ -54,6 +57,11 @@ export class PartitionDigests {
   over(partitions: readonly number[]): Uint8Array {
     const known = this.#known?.get(partitions)
     if (known) return known
+    const { length } = partitions
+    if (length <= limits.recordRangesMax && !partitions.some((partition) => this.holds(partition))) {
+      emptyHashes[length] ??= sha256(new Uint8Array(length * hashBytes)).slice(0, hashBytes)
+      return emptyHashes[length]
+    }
     const joined = new Uint8Array(partitions.length * hashBytes)
     partitions.forEach((partition, index) => {
       const hash = this.#partitions.get(partition)
