@@ -88,6 +88,19 @@ export const clusterOperations = {
     positional: positional<[peer: string]>({ peer: text('machine name, peer ID or a suffix of the peer ID') }),
     result: who,
   }),
+  recover: operation({
+    path: 'recover',
+    summary: 'Resume strict operations after a majority of their owners is lost for good',
+    allows: 'manage',
+    options: {
+      acceptLoss: optional(flag('accept that writes held only by the lost members are gone; default: only report')),
+    },
+    result: object({
+      needed: flag('a majority had been lost'),
+      recovered: flag(),
+      lost: list(text<PeerId>(), 'members that were forgotten, left or lost their data'),
+    }),
+  }),
   invite: operation({
     path: 'invite',
     summary: 'Create an invite for another machine',

@@ -14,6 +14,12 @@ const name = object({
   acks: count('number of replies or durable writes counted'),
   wanted: count('number of replies or durable writes wanted'),
   stale: optional(flag('fewer than a quorum of owners replied, so a newer value may exist')),
+  olderMembers: optional(
+    list(
+      text(),
+      'members that need an upgrade; until then strict operations are safe only while the membership does not change',
+    ),
+  ),
 })
 export type NameInfo = TypeOf<typeof name>
 
@@ -39,12 +45,17 @@ const published = object({
 })
 
 const level = either([word(['one', 'quorum', 'all']), count(undefined, { minimum: 1 })], 'one, quorum, all or a number')
-const strict = { strict: optional(flag('count only owners, and require at least a quorum')) }
+const strict = { strict: optional(flag('linearizable; needs a majority of the owners')) }
 const writing = {
   w: optional(level),
   ...strict,
   ifVersion: optional(text('write only if this is the current version; `none` requires that the name has no value')),
 }
+
+const allowStale = { r: optional(word(['one'], 'under a strict policy, answer without a majority')) }
+const policyFields = { prefix: text('name prefix; empty for all names'), policy: word(['strict', 'available']) }
+const policy = object(policyFields)
+export type NamePolicy = TypeOf<typeof policy>
 
 export const nameOperations = {
   get: operation({
@@ -77,6 +88,7 @@ export const nameOperations = {
     summary: 'List names that begin with a prefix',
     allows: 'read',
     positional: byPrefix,
+    options: allowStale,
     gives: 'many',
     result: name,
   }),
@@ -94,8 +106,23 @@ export const nameOperations = {
     summary: 'List the earlier values of a name, newest first',
     allows: 'read',
     positional: byName,
+    options: allowStale,
     gives: 'many',
     result: past,
+  }),
+  policy: operation({
+    path: 'name/policy',
+    summary: 'Make all names with a prefix strict or available',
+    allows: 'manage',
+    positional: positional<[prefix: string, policy: NamePolicy['policy']]>(policyFields),
+    result: object({ ...policyFields, unreached: list(text(), 'members that have not received the policy yet') }),
+  }),
+  policies: operation({
+    path: 'name/policies',
+    summary: 'List the policies of names',
+    allows: 'read',
+    gives: 'many',
+    result: policy,
   }),
   publish: operation({
     path: 'name/publish',

@@ -89,7 +89,8 @@ export class LeftFolders implements Worker {
   async #letGo({ id, name, atMs, hasEnded: hadEnded }: Left, options: Abortable): Promise<void> {
     const { records, pins, table, store, clock } = this.#deps
     // It may have been brought back since, and ended once more.
-    const hasEnded = hadEnded && !(await records.get(name, options))?.ids.includes(id)
+    const hasEnded = hadEnded && (await records.lacksId(name, id, options))
+    if (hasEnded === undefined) return
     if (hasEnded) {
       const pinned = await records.pinned(id, options)
       for (const cid of pinned) await pins.unpin(CID.parse(cid), options)

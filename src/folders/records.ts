@@ -162,6 +162,12 @@ export class FolderRecords {
     await this.#records.remove(endedPrefix + ids[0], options)
   }
 
+  /** True if the folder does not have this ID. Undefined if too few members answered to tell. */
+  async lacksId(name: string, id: string, options: Abortable = {}): Promise<boolean | undefined> {
+    const found = await this.#records.get(keyOf(name), options)
+    return found.stale && found.siblings.length === 0 ? undefined : !definitionOf(found)?.ids.includes(id)
+  }
+
   /** What all machines say that have it open. */
   async heads(id: string, { signal }: Abortable = {}): Promise<Head[]> {
     const found: Head[] = []

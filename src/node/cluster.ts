@@ -56,7 +56,14 @@ export async function openCluster(ports: ClusterPorts, options: ClusterOptions):
     ...ports,
     network: membersOnly(ports.network, { ...ports, membership: members }),
   })
-  const deps = { ...ports, rules, membership: members, table: ports.tables.records, openCalls }
+  const deps = {
+    ...ports,
+    rules,
+    membership: members,
+    table: ports.tables.records,
+    clusterTable: ports.tables.members,
+    openCalls,
+  }
   const records = scope.use(await openRecords(deps, { copies, isInvited }))
   const loops = [...opened.loops, ...runWorkers(scope, ports, records.workers)]
   const closing = scope.move()

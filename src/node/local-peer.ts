@@ -271,9 +271,11 @@ export class LocalPeer implements Peer {
 
   forget(peer: string, options: Abortable = {}): Promise<{ peerId: PeerId }> {
     const components = this.#needMember()
-    const run = (signal: AbortSignal) => forgetMember(components, this.machineNames, peer, { signal })
-    return this.#operations.run(options, async (signal) => ({ peerId: await run(signal) }))
+    return this.#operations.run(options, (signal) => forgetMember(components, this.machineNames, peer, { signal }))
   }
+
+  readonly recover: Peer['recover'] = (options = {}) =>
+    this.#operations.run(options, (signal) => this.#needMember().records.recover({ ...options, signal }))
 
   connect(address: string, options: Abortable = {}): Promise<{ peerId: PeerId }> {
     const { network } = this.#needOnline().host

@@ -125,7 +125,7 @@ export async function forgetMember(
   names: MachineNames,
   given: string,
   { signal }: Abortable,
-): Promise<PeerId> {
+): Promise<{ peerId: PeerId }> {
   const member = memberNamed(members, names, given)
   if (member.peer === members.self)
     throw new NodeError('REQUEST_INVALID', "a peer cannot forget itself: 'potluck leave' is the way out")
@@ -135,7 +135,7 @@ export async function forgetMember(
       `${member.peer} is alive: run 'potluck leave' there, so that it hands off what it holds`,
     )
   await abortable(members.forget(member.peer), signal)
-  return member.peer
+  return { peerId: member.peer }
 }
 
 /** Makes a new secret. Who is excluded is shut out and forgotten. Throws CONFIG_INVALID in an open network, REQUEST_INVALID. */

@@ -1,11 +1,13 @@
 // The names of a running peer as commands and programs use them: each call is an operation, which ends with the peer. Names of
 // the cluster are its members'; IPNS is everybody's who has a DHT, in the open network too.
+
 import type { CID } from 'multiformats/cid'
 import type { PeerNames } from '../api/operations.ts'
 import type { Abortable } from '../base/abort.ts'
 import { parseIpnsName } from '../core/ipns-name.ts'
 import { parseRef } from '../core/ref.ts'
 import type { Folders } from '../folders/folders.ts'
+import { parsePolicy } from '../records/names.ts'
 import { ipnsInfo } from '../routing/ipns.ts'
 import type { Components } from './assemble.ts'
 import { NodeError } from './errors.ts'
@@ -41,9 +43,14 @@ export function peerNames({ operations, needOnline }: NamesDeps): PeerNames {
       operations.run(options, (signal) => needNames().set(name, value, { ...given(options), signal })),
     remove: (name, options = {}) =>
       operations.run(options, (signal) => needNames().remove(name, { ...given(options), signal })),
-    list: (prefix = '', options = {}) => operations.stream(options, (signal) => needNames().list(prefix, { signal })),
+    list: (prefix = '', options = {}) =>
+      operations.stream(options, (signal) => needNames().list(prefix, { r: options.r, signal })),
     watch: (prefix = '', options = {}) => operations.stream(options, (signal) => needNames().watch(prefix, { signal })),
-    history: (name, options = {}) => operations.stream(options, (signal) => needNames().history(name, { signal })),
+    history: (name, options = {}) =>
+      operations.stream(options, (signal) => needNames().history(name, { r: options.r, signal })),
+    policy: (prefix, policy, options = {}) =>
+      operations.run(options, (signal) => needNames().policy(prefix, parsePolicy(policy), { signal })),
+    policies: (options = {}) => operations.stream(options, () => needNames().policies()),
   }
 }
 
@@ -74,7 +81,7 @@ export async function requireUnnamed(
 ): Promise<void> {
   if (members.standing !== 'member') return
   const root = cid.toV1().toString()
-  for await (const { name, value, conflicts } of names.list('', options)) {
+  for await (const { name, value, conflicts } of names.list('', { ...options, r: 'one' })) {
     if (![value, ...conflicts].some((value) => value !== null && rootIn(value) === root)) continue
     const what = `the name '${name}' shows it: 'potluck name rm ${name}' first, or --force`
     throw new NodeError('STILL_NAMED', `${cid} is kept: ${what}`)

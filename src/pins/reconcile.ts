@@ -128,7 +128,7 @@ export class ReconcileWorker implements Worker {
   /** True if nothing is lost when this peer's copy of a pin goes: nobody wishes for it, or all who shall hold it prove now that they do. */
   async isSafeToDrop(key: string, { signal }: Abortable = {}): Promise<boolean> {
     const told = (await askDrivers(this.#deps, [key], { signal })).get(key)
-    const record = await this.#deps.records.get(key, { strict: true, signal })
+    const record = await this.#deps.records.get(key, { ownersOnly: true, signal })
     const pin = pinOf(record)
     return pin !== undefined && !record.stale && (isTrash(pin) || (await this.#isProven(pin, told, signal)))
   }
@@ -265,7 +265,7 @@ export class ReconcileWorker implements Worker {
     const isNeeded = !held || (isNamed && !isHalfTrash(held, says))
     if (says && isNeeded && (!kept || isWished(kept, says, self))) return
     // Others may know better than whoever answered. What only stand-ins and few owners say may be old.
-    const record = await records.get(key, { strict: true, signal })
+    const record = await records.get(key, { ownersOnly: true, signal })
     const pin = pinOf(record)
     if (record.stale && pin?.wishes.length !== 0) return void this.#unproven.set(key, askedAtMs)
     if (kept && (await this.#resolve(key, pin))) return

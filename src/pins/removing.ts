@@ -59,7 +59,7 @@ async function recordOf(
   { signal }: Abortable,
 ): Promise<{ record: PinRecord; pin: Pin | undefined }> {
   // What stand-ins lack says nothing, and what few owners have is ended as far as it is seen.
-  const record = await records.get(pinKey(cid), { strict: true, signal })
+  const record = await records.get(pinKey(cid), { ownersOnly: true, signal })
   const pin = pinOf(record)
   if (pin || !record.stale) return { record, pin }
   throw new PinsError(

@@ -50,7 +50,7 @@ export async function oldestTrash(deps: TrashDeps, needBytes: number, { signal }
 
 /** Somebody may have restored it, and nobody have told yet. False while that cannot be found out. */
 async function isStillTrash({ records, holdings }: TrashDeps, held: HeldPin, { signal }: Abortable): Promise<boolean> {
-  const record = await records.get(held.key, { strict: true, signal }).catch(() => undefined)
+  const record = await records.get(held.key, { ownersOnly: true, signal }).catch(() => undefined)
   signal?.throwIfAborted()
   if (!record || record.stale) return false
   const pin = pinOf(record)

@@ -32,10 +32,10 @@ export interface PinRecord {
 
 /** The records of the cluster, as pins need them. */
 export interface PinRecords {
-  /** `strict`: only owners count, and `stale` says that they were too few. */
+  /** `ownersOnly`: only owners count, and `stale` says that they were too few. */
   get(
     key: string,
-    options?: Abortable & { strict?: boolean },
+    options?: Abortable & { ownersOnly?: boolean },
   ): Promise<PinRecord & { stale?: boolean; acks: number; wanted: number }>
   /** Succeeds with one durable copy. */
   put(

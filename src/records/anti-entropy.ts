@@ -73,7 +73,7 @@ export class AntiEntropyWorker implements Worker {
     const { peers, rings, replica } = this.#deps
     const answer = expect(await peers.ask(peer, { type: 'hashes', ranges }, { signal }), 'hashes')
     return ranges.filter((range, index) => {
-      const own = replica.digests.over(rings.sharedWithin(peer, range))
+      const own = replica.digests.over(rings.sharedWithin(peer, range, answer.copies))
       const other = answer.hashes[index]
       return other !== undefined && !sameBytes(own, other)
     })

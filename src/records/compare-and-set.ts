@@ -1,3 +1,5 @@
+// Used only while some member runs a release without layouts; otherwise see strict/proposer.ts.
+//
 // Compare and set: of several callers that saw the same version at most one writes. Each key has a register that its owners
 // hold together, after "CASPaxos: Replicated State Machines without logs" (Rystsov, 2018): a proposer has a majority promise
 // to accept nothing below its ballot, learns from the same majority what the version is and whether an earlier proposer may
@@ -26,7 +28,16 @@ import { contextOf } from './results.ts'
 import type { Rings } from './rings.ts'
 import type { Rules } from './rules.ts'
 import type { Verifier } from './verifier.ts'
-import { emptySet, knows, type SiblingSet, sameVersion, type Version, versionOf, type Write } from './version.ts'
+import {
+  emptySet,
+  knows,
+  matches,
+  type SiblingSet,
+  sameVersion,
+  type Version,
+  versionOf,
+  type Write,
+} from './version.ts'
 
 export interface CompareAndSetDeps {
   membership: Membership
@@ -61,7 +72,9 @@ export async function compareAndSet(deps: CompareAndSetDeps, request: CompareAnd
     const set = mergedSet(deps, key, prepared.answers)
     const begun = unfinished(deps, set, prepared.answers)
     if (own && knows(set, own.id)) return await deps.coordinator.write(own, asked)
-    if (!begun && !sameVersion(versionOf(set), expected)) throw mismatch(key, set)
+    if (!begun && !matches(set, expected)) throw mismatch(key, set)
+    // `none` also matches a later removal, which the write signed earlier would not replace.
+    if (!begun && own && !sameVersion(own.context, versionOf(set))) break
     own ??= begun ? undefined : await sign(versionOf(set))
     const write = begun ?? own!
     const accepted = await majority(deps, key, { type: 'accept', key, ballot, write: write.bytes }, asked)
@@ -138,7 +151,7 @@ function unfinished({ verifier }: CompareAndSetDeps, set: SiblingSet, answers: r
   return write
 }
 
-function mismatch(key: string, set: SiblingSet): RecordsError {
+export function mismatch(key: string, set: SiblingSet): RecordsError {
   return new RecordsError(
     'VERSION_MISMATCH',
     `'${shownKey(key)}' has another version by now: ${contextOf(set)}; read it, and decide again`,

@@ -1,6 +1,7 @@
 // Reads and writes of one key, for whichever peer a client talks to. A write is issued by one owner (or, when none can be
 // reached, by a stand-in), and nobody is told that it was written before its issuer keeps it; its whole set of siblings goes to
 // the other owners, and to stand-ins for those that do not answer. A read takes what enough owners have, and mends those that are behind.
+
 import { abortable } from '../base/abort.ts'
 import { sameBytes } from '../base/bytes.ts'
 import type { Clock } from '../base/clock.ts'
@@ -13,7 +14,7 @@ import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import type { BatchedPuts } from './batched-puts.ts'
 import { decodeSet, encodeSet } from './encoding.ts'
-import { RecordsError } from './errors.ts'
+import { RecordsError, shownKey } from './errors.ts'
 import type { Answer, Carried, Request } from './messages.ts'
 import { type Peers, setsOf } from './peers.ts'
 import { countOf, needOf, type Plan } from './quorum.ts'
@@ -22,11 +23,12 @@ import type { Readiness } from './readiness.ts'
 import type { Replica } from './replica.ts'
 import type { Rings } from './rings.ts'
 import type { Rules } from './rules.ts'
+import { isConclusive, type SearchDeps, search } from './search.ts'
 import type { Level, Sources } from './types.ts'
 import type { Verifier } from './verifier.ts'
-import { emptySet, type SiblingSet, type Write } from './version.ts'
+import { emptySet, isRemoved, type SiblingSet, type Write } from './version.ts'
 
-export interface CoordinatorDeps {
+export interface CoordinatorDeps extends SearchDeps {
   membership: Membership
   rings: Rings
   readiness: Readiness
@@ -67,6 +69,8 @@ export interface Outcome {
   from: Sources
   /** Every group of owners gave what was wanted. */
   isEnough: boolean
+  /** Members of earlier releases, because of which a strict operation ran without a layout. */
+  older?: PeerId[]
 }
 
 export class Coordinator {
@@ -84,7 +88,7 @@ export class Coordinator {
   async read(key: string, asked: Asked, what: 'read' | 'write' = 'read'): Promise<Outcome> {
     return await this.#planned(async () => {
       const plan = this.#plan(key, asked, { asksAll: false })
-      const request: Request = { type: 'get', key, strict: asked.isStrict }
+      const request: Request = { type: 'get', key, strict: asked.isStrict, isSearch: false }
       const { self } = this.#deps.membership
       const known = new Map<PeerId, Answer>()
       if (this.#counts(self, plan))
@@ -100,6 +104,9 @@ export class Coordinator {
       const nothingHeard = call.answers.size === 0 && (!own || asked.isStrict)
       if (nothingHeard || (!isEnough && asked.level !== undefined && !asked.isStrict))
         throw this.#unavailable(plan, outcome, asked, what, 'none')
+      const isPlainWrite = what === 'write' && asked.level === undefined && !asked.isStrict
+      if (isEnough && !isPlainWrite && !isConclusive(plan.groups[0]!, call.answers))
+        await this.#search(key, plan, asked, outcome)
       this.#repair(key, plan, call, outcome.set).catch((error: unknown) =>
         this.#deps.log.debug(`'${key}' is not the same at all owners: ${sentenceOf(error)}`),
       )
@@ -127,6 +134,46 @@ export class Coordinator {
     if (this.#deps.rings.isOwner(partitionOf(key), self)) return this.#deps.replica.read(key)?.set ?? emptySet
     const { signal } = asked
     return (await this.read(key, { level: undefined, isStrict: false, signal }, 'write')).set
+  }
+
+  /** Stores a chosen value at the owners. Throws QUORUM_UNAVAILABLE. */
+  async replicate(key: string, set: SiblingSet, asked: Asked): Promise<Outcome> {
+    const record: Carried = [key, encodeSet(set)]
+    return await this.#planned(async () => {
+      const whole = this.#plan(key, asked, { asksAll: true })
+      // Former owners store nothing, and the layout has already fenced them.
+      const plan = { ...whole, groups: whole.groups.slice(0, 1) }
+      const call = this.#newCall(plan, asked, new Map(), (peer) => this.#deps.batchedPuts.put(peer, record))
+      const isEnough = await call.run().finally(() => void this.#leaveHints(key, record[1], plan, call))
+      const outcome = { ...this.#outcome(key, plan, call, isEnough), set }
+      if (!isEnough) throw this.#unavailable(plan, outcome, asked, 'write')
+      return outcome
+    })
+  }
+
+  /** Throws QUORUM_UNAVAILABLE if the key has fewer owners than the level asks for. */
+  requireLevel(key: string, { level = 'quorum' }: Asked): void {
+    const owners = this.#deps.rings.owners(partitionOf(key)).length
+    if (owners === 0 || needOf(level, owners) === undefined) throw tooFewOwners(level, owners)
+  }
+
+  /** Adds what other members hold to a read that too few complete owners answered. */
+  async #search(key: string, plan: Plan, { level, isStrict, signal }: Asked, outcome: Outcome): Promise<void> {
+    const { peers, rules, rings } = this.#deps
+    const needsQuorum = level !== undefined && level !== 'one' && level !== 1
+    if (!needsQuorum && !isStrict && !isRemoved(outcome.set)) return
+    const options = { signal, timeoutMs: needsQuorum ? times.recordIssueMs : times.recordSettleMs }
+    const ask = async (peer: PeerId) =>
+      this.#checked(key, await peers.ask(peer, { type: 'get', key, strict: false, isSearch: true }, options))
+    const { epoch } = rings
+    const { answers, isExhaustive } = await search(this.#deps, key, plan.groups[0]!, ask)
+    signal?.throwIfAborted()
+    for (const bytes of answers.flatMap(setsOf)) outcome.set = rules.merge(outcome.set, decodeSet(key, bytes))
+    if ((isExhaustive && epoch === rings.epoch) || !isRemoved(outcome.set)) return
+    outcome.isEnough = false
+    if (!needsQuorum || isStrict) return
+    const sentence = `too few members answered to tell whether '${shownKey(key)}' exists; try again when more are back`
+    throw new RecordsError(epoch === rings.epoch ? 'QUORUM_UNAVAILABLE' : 'RING_CHANGED', sentence, { retryable: true })
   }
 
   async #writeOnce(write: Write, asked: Asked): Promise<Outcome> {

@@ -5,6 +5,7 @@ import { CodedError } from '../base/errors.ts'
 export type RecordsErrorCode =
   | 'KEY_INVALID'
   | 'LEVEL_INVALID'
+  | 'MEMBERS_OUTDATED'
   | 'NAME_NOT_FOUND'
   | 'NO_CONFLICT'
   | 'NOT_MEMBER'

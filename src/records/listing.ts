@@ -18,7 +18,7 @@ import type { Rules } from './rules.ts'
 import { expect } from './sync.ts'
 import type { Listed, ListOptions, PastWrite } from './types.ts'
 import type { Verifier } from './verifier.ts'
-import { isRemoved, type SiblingSet, type Write } from './version.ts'
+import type { SiblingSet, Write } from './version.ts'
 
 export interface ListingDeps {
   membership: Membership
@@ -34,6 +34,7 @@ interface Page {
   more: boolean
 }
 
+/** Removed keys are included, without a winner. */
 export async function listRecords(deps: ListingDeps, prefix: string, options: ListOptions): Promise<Listed> {
   const { after = '', limit = limits.recordsListed, signal } = options
   const most = Math.min(Math.max(1, limit), limits.recordsListed)
@@ -53,7 +54,7 @@ export async function listRecords(deps: ListingDeps, prefix: string, options: Li
   const keys = [...sets.keys()].sort(compareByCodePoint)
   const shown = keys.slice(0, most)
   const next = shown.length < keys.length ? shown.at(-1) : end
-  const entries = shown.filter((key) => !isRemoved(sets.get(key)!)).map((key) => foundOf(key, sets.get(key)!))
+  const entries = shown.map((key) => foundOf(key, sets.get(key)!))
   return { entries, next, unreached }
 }
 
@@ -113,7 +114,7 @@ async function askAll(
 ): Promise<{ pages: Page[]; unreached: PeerId[] }> {
   const pages: Page[] = []
   const unreached: PeerId[] = []
-  const holders = membership.view().members.filter(({ peer, capacity }) => capacity > 0 || peer === membership.self)
+  const holders = membership.members().filter(({ state, capacity }) => state !== 'left' && capacity > 0)
   const asked = new Set([membership.self, ...holders.map(({ peer }) => peer)])
   await Promise.all(
     [...asked].map(async (peer) => {

@@ -1,11 +1,34 @@
 // What members ask each other about records, as DAG-CBOR. Every request carries the epoch of its sender's ring: who sees
 // another ring answers with its claims instead. Whatever arrives is checked field by field before anything is done with it.
+
 import { limits, partitionCount } from '../core/limits.ts'
-import { bytes, count, flag, list, maps, message, nullable, row, type TypeOf, text, tuple } from '../core/shapes.ts'
+import {
+  bytes,
+  count,
+  flag,
+  list,
+  maps,
+  maybe,
+  message,
+  nullable,
+  row,
+  type TypeOf,
+  text,
+  tuple,
+} from '../core/shapes.ts'
 import type { Accepted, Ballot } from './ballot.ts'
 import { hashBytes } from './digests.ts'
 import { key, peer } from './encoding.ts'
 import { invalid } from './errors.ts'
+import {
+  copies,
+  type Layout,
+  type Ballot as LayoutBallot,
+  layout,
+  ballot as layoutBallot,
+  peerList,
+  voterId,
+} from './strict/layout.ts'
 
 /** How a key begins, or the last one seen. */
 const partOfKey = text('key', limits.recordKeyBytesMax)
@@ -33,9 +56,35 @@ export type PartitionRange = TypeOf<typeof range>
 export const ballot = tuple<Ballot>('ballot', count('ballot'), peer)
 export const accepted = nullable(tuple<Accepted>('accepted write', ballot, nullable(write)))
 
+export const acceptedSet = nullable(tuple<readonly [LayoutBallot, Uint8Array]>('accepted value', layoutBallot, set))
+export type AcceptedSet = TypeOf<typeof acceptedSet>
+export const acceptedLayout = nullable(tuple<readonly [LayoutBallot, Layout]>('accepted layout', layoutBallot, layout))
+const stamp = text('layout stamp', 64)
+
+/** Earlier releases refuse these. A request with a `stamp` is served only under exactly that layout. */
+const layoutRequests = {
+  status: {},
+  adopt: { layout },
+  /** Promise a ballot for the next layout, or accept `next`. */
+  elect: { stamp, ballot: layoutBallot, next: nullable(layout) },
+  /** Report a register, and promise the ballot if there is one. */
+  query: { stamp, key, ballot: nullable(layoutBallot) },
+  propose: { stamp, key, ballot: layoutBallot, set, isUnprepared: flag },
+  /** Copy the registers that the receiver takes over in this transition. */
+  fill: { stamp },
+  registers: { stamp, after: partOfKey },
+  /** Gossip the record of this key. */
+  announce: { key },
+}
+export type LayoutRequest = Extract<Request, { type: keyof typeof layoutRequests }>
+
+export function isLayoutRequest(request: Request): request is LayoutRequest {
+  return request.type in layoutRequests
+}
+
 const request = maps('request', 'type', {
   /** The record of a key; a strict one only from a store that lacks nothing. */
-  get: { key, strict: flag },
+  get: { key, strict: flag, isSearch: maybe(flag) },
   /** Give a signed write its dot and keep it. */
   issue: { write, missing },
   /**
@@ -57,27 +106,49 @@ const request = maps('request', 'type', {
   drop: { keys: keyHashes },
   /** Whether all that others own has been handed over. */
   settled: {},
+  ...layoutRequests,
 })
 export type Request = TypeOf<typeof request>
 
 const answer = maps('answer', 'type', {
   epoch: { claims },
-  refused: { code: text('code', 64), sentence: text('sentence', 4_096) },
-  record: { set: nullable(set), isOwner: flag },
+  refused: { code: text('code', 64), sentence: text('sentence', 4_096), hasLayouts: flag },
+  /** `isPartial`: the sender has not received all of the key's partition. */
+  record: { set: nullable(set), isOwner: flag, isPartial: flag },
   /** `news`: what is here afterwards, null where it is what was sent or nothing was asked. */
   kept: { news: list('answer', nullable(set), limits.recordsPerMessage), isOwner: flag },
   promised: { set: nullable(set), accepted },
   outbid: { ballot },
   records: { records, more: flag },
   past: { writes: list('history', bytes('write', limits.recordPastBytesMax), limits.recordPastMax) },
-  hashes: { hashes: list('list of hashes', bytes('hash', hashBytes), limits.recordRangesMax) },
+  hashes: { hashes: list('list of hashes', bytes('hash', hashBytes), limits.recordRangesMax), copies: maybe(copies) },
   keys: { keys: keyHashes, more: flag },
   done: { isDone: flag },
+  /** The request was not served because the two members have different layouts. */
+  layout: { layout: nullable(layout) },
+  status: { id: voterId, copies, older: peerList },
+  elected: { accepted: acceptedLayout },
+  rejected: { round: count('ballot') },
+  register: { id: voterId, accepted: acceptedSet, set: nullable(set), isPartial: flag },
+  registers: {
+    entries: list(
+      'list of registers',
+      tuple<readonly [string, AcceptedSet]>('register', key, acceptedSet),
+      limits.recordsPerMessage,
+    ),
+    more: flag,
+  },
 })
 export type Answer = TypeOf<typeof answer>
 
-/** A request on its way: who sends it sees the ring so, and knows these claims. */
-const envelope = row('request', { epoch: text('epoch', 128), claims, request })
+/** A request on its way: who sends it sees the ring so, and knows these claims. Earlier releases send no `stamp`. */
+const envelope = row('request', {
+  epoch: text('epoch', 128),
+  claims,
+  request,
+  stamp: maybe(stamp),
+  copies: maybe(copies),
+})
 export type Envelope = TypeOf<typeof envelope>
 
 export const bounds = { bytesMax: limits.callBytesMax, refuse: invalid }

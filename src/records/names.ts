@@ -1,12 +1,22 @@
 // Names for people: a name is a key, its value is text, most often a CID. Values written at the same time by peers that did
 // not see each other are all kept and all shown, the same one first at everybody, until somebody chooses. This file says
 // what a name may look like and how records are told to people; keeping them is the records' affair.
-import type { NameInfo, PastValue } from '../api/names.ts'
+import type { NameInfo, NamePolicy, PastValue } from '../api/names.ts'
 import type { Abortable } from '../base/abort.ts'
 import { Lru } from '../base/lru.ts'
 import { limits } from '../core/limits.ts'
 import { RecordsError } from './errors.ts'
-import type { Found, GetOptions, Level, PutOptions, PutResult, Records, RemoveOptions, ShownSibling } from './types.ts'
+import type {
+  Found,
+  GetOptions,
+  Level,
+  PutOptions,
+  PutResult,
+  Records,
+  RemoveOptions,
+  ShownSibling,
+  StaleOptions,
+} from './types.ts'
 
 export interface SetOptions extends PutOptions {
   /** Write only if there is a conflict, in place of all its values. */
@@ -31,7 +41,7 @@ export class Names {
   async set(name: string, value: string, { merge = false, ...options }: SetOptions = {}): Promise<NameInfo> {
     const key = keyOf(name)
     if (!merge) return written(await this.#records.put(key, Buffer.from(value), options))
-    const { siblings, context } = await this.#records.get(key, { signal: options.signal })
+    const { siblings, context } = await this.#records.get(key, readBefore(options))
     if (siblings.length < 2)
       throw new RecordsError('NO_CONFLICT', `${shown(name)} has no conflict to merge; set it without --merge`)
     return written(await this.#records.put(key, Buffer.from(value), { ...options, context }))
@@ -39,19 +49,39 @@ export class Names {
 
   /** Throws KEY_INVALID, NAME_NOT_FOUND and what `Records.remove` throws. */
   async remove(name: string, options: RemoveOptions = {}): Promise<NameInfo> {
-    const present = await this.#records.get(keyOf(name), { signal: options.signal })
-    if (!present.winner) throw notFound(name)
-    return written(await this.#records.remove(keyOf(name), options))
+    const reading = readBefore(options)
+    const present = await this.#records.get(keyOf(name), reading)
+    // A minority cannot tell that the name is absent; the strict write reports that.
+    if (!present.winner && !(reading.strict && present.stale)) throw notFound(name)
+    return written(await this.#records.remove(keyOf(name), { ...options, mustExist: true }))
+  }
+
+  /** Sets the policy of all names that begin with `start`. Throws KEY_INVALID, MEMBERS_OUTDATED, QUORUM_UNAVAILABLE. */
+  async policy(
+    start: string,
+    policy: NamePolicy['policy'],
+    options: Abortable = {},
+  ): Promise<NamePolicy & { unreached: string[] }> {
+    if (!isName(start) && !isName(`${start}x`))
+      throw new RecordsError('KEY_INVALID', `no name can begin with ${shown(start)}`)
+    const normalized = start.normalize('NFC')
+    const unreached = await this.#records.setPolicy(prefix + normalized, policy === 'strict', options)
+    return { prefix: normalized, policy, unreached }
+  }
+
+  async *policies(): AsyncGenerator<NamePolicy> {
+    for (const each of this.#records.policies())
+      yield { prefix: each.prefix.slice(prefix.length), policy: each.isStrict ? 'strict' : 'available' }
   }
 
   /** Names that begin with the prefix, in order. Calls `onUnreached` with members that did not answer. */
   async *list(
     start: string,
-    { signal, onUnreached }: Abortable & { onUnreached?: (peers: string[]) => void } = {},
+    { r, signal, onUnreached }: StaleOptions & { onUnreached?: (peers: string[]) => void } = {},
   ): AsyncGenerator<NameInfo> {
     let after: string | undefined
     do {
-      const page = await this.#records.list(prefix + start, { signal, ...(after !== undefined && { after }) })
+      const page = await this.#records.list(prefix + start, { r, signal, ...(after !== undefined && { after }) })
       if (page.unreached.length > 0) onUnreached?.(page.unreached)
       for (const found of page.entries) yield infoOf({ ...found, acks: 0, wanted: 0 })
       after = page.next
@@ -86,7 +116,7 @@ export class Names {
   }
 
   /** Replaced values, newest first: as many as the replicas keep. */
-  async *history(name: string, options: Abortable = {}): AsyncGenerator<PastValue> {
+  async *history(name: string, options: StaleOptions = {}): AsyncGenerator<PastValue> {
     for (const { value, author, atMs } of await this.#records.history(keyOf(name), options))
       yield { name, value: value ? textOf(value) : null, author, at: timeOf(atMs) }
   }
@@ -111,6 +141,11 @@ export function isName(name: string): boolean {
 /** Throws KEY_INVALID with what is wrong. */
 export function requireName(name: string): void {
   keyOf(name)
+}
+
+/** A read that precedes a write is as strict as the write. */
+function readBefore({ strict = false, ifVersion, signal }: RemoveOptions): GetOptions {
+  return { strict: strict || ifVersion !== undefined, signal }
 }
 
 function keyOf(name: string): string {
@@ -142,8 +177,8 @@ function notFound(name: string): RecordsError {
   return new RecordsError('NAME_NOT_FOUND', `there is no name ${shown(name)}; 'potluck name ls' shows all`)
 }
 
-function infoOf(found: Found & { acks: number; wanted: number; stale?: boolean }): NameInfo {
-  const { key, siblings, winner, context, acks, wanted, stale } = found
+function infoOf(found: Found & { acks: number; wanted: number; older?: string[] | undefined }): NameInfo {
+  const { key, siblings, winner, context, acks, wanted, stale, older } = found
   const others = siblings.filter((sibling) => sibling !== winner && sibling.writeId !== winner?.writeId)
   return {
     name: key.slice(prefix.length),
@@ -154,6 +189,7 @@ function infoOf(found: Found & { acks: number; wanted: number; stale?: boolean }
     acks,
     wanted,
     ...(stale && { stale }),
+    ...(older && { olderMembers: older }),
   }
 }
 
@@ -161,9 +197,9 @@ function weightOfFound({ siblings }: Found): number {
   return siblings.reduce((sum, { value }) => sum + (value?.byteLength ?? 0), 1_024)
 }
 
-function written({ key, version, siblings, acks, wanted }: PutResult): NameInfo {
+function written({ key, version, siblings, acks, wanted, older }: PutResult): NameInfo {
   const winner = siblings.find(({ value }) => value !== undefined)
-  return infoOf({ key, siblings, winner, context: version, acks, wanted })
+  return infoOf({ key, siblings, winner, context: version, acks, wanted, older })
 }
 
 function shownValue({ value }: ShownSibling): string | null {
@@ -185,4 +221,10 @@ export function parseLevel(text: string): Level {
   const count = /^\d{1,3}$/.test(text) ? Number(text) : 0
   if (count < 1) throw new RecordsError('LEVEL_INVALID', `'${text}' is not one, quorum, all or a number of peers`)
   return count
+}
+
+/** Throws LEVEL_INVALID. */
+export function parsePolicy(text: string): NamePolicy['policy'] {
+  if (text === 'strict' || text === 'available') return text
+  throw new RecordsError('LEVEL_INVALID', `'${text}' is not a policy; choose strict or available`)
 }

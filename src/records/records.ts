@@ -1,5 +1,7 @@
 // Records: keys with versioned values, kept by as many owners as the cluster's copies say, readable and writable through
 // any member. This file puts the parts together and is the only one that others open.
+
+import { abortable } from '../base/abort.ts'
 import { copyOf } from '../base/bytes.ts'
 import { sentenceOf } from '../base/errors.ts'
 import { Scope } from '../base/scope.ts'
@@ -9,8 +11,8 @@ import { Acceptor } from './acceptor.ts'
 import { AntiEntropyWorker } from './anti-entropy.ts'
 import { BatchSigner } from './batch-signer.ts'
 import { BatchedPuts } from './batched-puts.ts'
-import { compareAndSet } from './compare-and-set.ts'
 import { type Asked, Coordinator, type Outcome } from './coordinator.ts'
+import { CatchUpWorker, Coverage } from './coverage.ts'
 import { Dots } from './dots.ts'
 import { decodeSet, keyFault, parseVersion } from './encoding.ts'
 import { RecordsError } from './errors.ts'
@@ -19,7 +21,7 @@ import { Gossip, type News } from './gossip.ts'
 import { GroupCommitTable } from './group-commit.ts'
 import { HandOffWorker } from './hand-off.ts'
 import { HintDelivery } from './hint-delivery.ts'
-import { historyOf, listRecords } from './listing.ts'
+import { historyOf } from './listing.ts'
 import { Peers } from './peers.ts'
 import { Ticker } from './quorum-call.ts'
 import { Readiness } from './readiness.ts'
@@ -28,6 +30,13 @@ import { contextOf, foundOf, shownSiblings } from './results.ts'
 import { Rings } from './rings.ts'
 import { realRules } from './rules.ts'
 import { act, answerCalls, issueHere, type ServeDeps } from './serve.ts'
+import { isStrictStore, type WriteRequest } from './strict/change.ts'
+import { LayoutStore } from './strict/layout-store.ts'
+import { LayoutWorker } from './strict/layout-worker.ts'
+import { isUnavailable, StrictOperations } from './strict/operations.ts'
+import { Reconfigurer } from './strict/reconfigure.ts'
+import { Registers } from './strict/registers.ts'
+import { Transfer } from './strict/transfer.ts'
 import { TombstoneCollector } from './tombstones.ts'
 import type { PutResult, Records, RecordsDeps, RecordsOptions, RemoveOptions } from './types.ts'
 import { Verifier } from './verifier.ts'
@@ -37,10 +46,9 @@ import { Watchers } from './watchers.ts'
 const protocol = '/potluck/records/1.0.0'
 const writeIdBytes = 12
 
-/** Opens this peer's part of the records. Its workers run only when something runs them. Closing leaves the table as it is. */
-export async function openRecords(deps: RecordsDeps, { copies, isInvited }: RecordsOptions): Promise<Records> {
-  await using opening = new Scope()
-  const { membership, signer, clock, random, log, rules = realRules } = deps
+/** Opens the parts that keep state on this peer. */
+async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvited }: RecordsOptions) {
+  const { membership, signer, clock, random, log, rules = realRules, clusterTable = deps.table } = deps
   const table = new GroupCommitTable(deps.table)
   const rings = await Rings.open({ membership, table, rules }, { copies })
   const dots = await Dots.open({ table, random, rules })
@@ -51,39 +59,53 @@ export async function openRecords(deps: RecordsDeps, { copies, isInvited }: Reco
   const replica = new Replica({ table, dots, rings, rules, verifier, clock })
   const acceptor = new Acceptor({ table, replica, verifier })
   const readiness = new Readiness({ membership, table, clock }, { isInvited })
+  const layouts = await LayoutStore.open(
+    { ...deps, clusterTable },
+    { store: dots.store, isInvited, isComplete: !readiness.isIncomplete },
+  )
+  opening.defer(() => layouts.close())
   await readiness.compared(undefined)
+  const coverage = new Coverage({ membership, clusterTable, rings, layouts })
+  if (layouts.isUpgrade && rings.earlier.length === 0) await coverage.markCurrent()
+  const registers = new Registers({ membership, table, layouts, replica, coverage, verifier })
   const watchers = new Watchers({ log, rules })
+  watchers.isHidden = (key, { siblings }) =>
+    layouts.policyOf(key) !== undefined && !siblings.some(({ dots }) => dots.some(({ store }) => isStrictStore(store)))
   const followers = new Followers({ replica, log })
   replica.onChange = (key, set) => {
     acceptor.noticed(key, set)
     for (const listeners of [watchers, followers]) listeners.tell(key, set)
   }
   replica.onGone = (key) => followers.tell(key, emptySet)
+  const stores = { table, clusterTable, rings, dots, replica, acceptor, readiness, layouts, coverage, registers }
+  return { ...deps, ...stores, rules, verifier, watchers, followers }
+}
+
+/** Opens this peer's part of the records. Its workers run only when something runs them. Closing leaves the table as it is. */
+export async function openRecords(deps: RecordsDeps, options: RecordsOptions): Promise<Records> {
+  await using opening = new Scope()
+  const storage = await openStorage(opening, deps, options)
+  const { membership, signer, clock, log, rings, layouts, verifier } = storage
+  let transfer: Transfer | undefined
   let handOff: HandOffWorker | undefined
   let gossip: Gossip | undefined
   const serving: ServeDeps = {
-    membership,
-    rings,
-    replica,
-    acceptor,
-    readiness,
+    ...storage,
+    fill: async (stamp) => (await transfer?.fill(stamp)) ?? false,
     isDrained: () => handOff?.toHandOver().length === 0,
     onIssued: (key) => gossip?.tell(key),
   }
   const calls = opening.use(await deps.openCalls({ protocol, answer: answerCalls(serving) }))
-  const peers = new Peers({ membership, rings, calls, local: (request) => act(serving, request, membership.self) })
-  const components = {
-    ...deps,
-    table,
-    readiness,
-    rules,
+  const peers = new Peers({
+    membership,
     rings,
-    dots,
-    verifier,
+    layouts,
+    calls,
+    local: (request) => act(serving, request, membership.self),
+  })
+  const components = {
+    ...storage,
     batchSigner: new BatchSigner({ signer, verifier }),
-    replica,
-    watchers,
-    followers,
     peers,
     batchedPuts: new BatchedPuts(peers),
     ticker: new Ticker(clock),
@@ -95,30 +117,28 @@ export async function openRecords(deps: RecordsDeps, { copies, isInvited }: Reco
   const hints = new HintDelivery(components)
   const antiEntropy = new AntiEntropyWorker(components)
   handOff = new HandOffWorker(components)
+  transfer = new Transfer(components)
+  const catchUp = new CatchUpWorker({ ...components, antiEntropy })
+  const reconfigurer = new Reconfigurer(components)
+  const layoutWorker = new LayoutWorker({ ...components, reconfigurer })
+  layouts.onChange = () => layoutWorker.wake({ view: false })
   gossip = opening.use(new Gossip(components, (news) => void hear(components, coordinator, news)))
   opening.defer(
     membership.onChange(({ view }) => {
       if (view) void rings.update().catch((error) => log.warn(`the ring was not kept: ${sentenceOf(error)}`))
       if (view) handOff.wake()
       hints.wake()
+      catchUp.wake()
+      layoutWorker.wake({ view })
     }),
   )
-  return new OpenRecords(
-    { ...components, coordinator, handOff, workers: [hints, antiEntropy, handOff, new TombstoneCollector(components)] },
-    opening.move(),
-  )
+  const all = { ...components, coordinator, handOff, catchUp, reconfigurer, layoutWorker }
+  const workers = [hints, antiEntropy, handOff, new TombstoneCollector(components), catchUp, layoutWorker]
+  return new OpenRecords({ ...all, strict: new StrictOperations(all), workers }, opening.move())
 }
 
-type Components = Omit<RecordsDeps, 'rules'> & {
-  rules: typeof realRules
-  readiness: Readiness
-  rings: Rings
-  dots: Dots
-  verifier: Verifier
+type Components = Awaited<ReturnType<typeof openStorage>> & {
   batchSigner: BatchSigner
-  replica: Replica
-  watchers: Watchers
-  followers: Followers
   peers: Peers
   batchedPuts: BatchedPuts
   ticker: Ticker
@@ -140,7 +160,15 @@ async function hear(components: Components, coordinator: Coordinator, [key, set,
   }
 }
 
-type OpenComponents = Components & { coordinator: Coordinator; handOff: HandOffWorker; workers: Records['workers'] }
+type OpenComponents = Components & {
+  coordinator: Coordinator
+  handOff: HandOffWorker
+  catchUp: CatchUpWorker
+  reconfigurer: Reconfigurer
+  layoutWorker: LayoutWorker
+  strict: StrictOperations
+  workers: Records['workers']
+}
 
 class OpenRecords implements Records {
   readonly workers: Records['workers']
@@ -155,10 +183,15 @@ class OpenRecords implements Records {
 
   async get(key: string, options: Parameters<Records['get']>[1] = {}): ReturnType<Records['get']> {
     requireKey(key)
-    const { r: level, strict: isStrict = false, signal } = options
-    const outcome = await this.#components.coordinator.read(key, { level, isStrict, signal })
-    const { set, acks, wanted, from, isEnough } = outcome
-    return { ...foundOf(key, set), acks, wanted, from, ...(!isEnough && { stale: true }) }
+    const { coordinator, layouts, strict } = this.#components
+    const { r: level, strict: isStrict = false, ownersOnly = false, signal } = options
+    const plainly = () => coordinator.read(key, { level, isStrict: ownersOnly, signal })
+    const strictly = () => strict.read(key, { level, isStrict: true, signal })
+    const allowsStale = (level === 'one' || level === 1) && (!isStrict || layouts.policyOf(key) !== undefined)
+    const outcome = await (allowsStale ? plainly() : isStrict ? strictly() : this.#byPolicy(key, plainly, strictly))
+    const { set, acks, wanted, from, isEnough, older } = outcome
+    const stale = !isEnough || (allowsStale && layouts.policyOf(key) !== undefined)
+    return { ...foundOf(key, set), acks, wanted, from, ...(stale && { stale }), ...(older && { older }) }
   }
 
   async put(key: string, value: Uint8Array, options: RemoveOptions = {}): Promise<PutResult> {
@@ -176,12 +209,30 @@ class OpenRecords implements Records {
 
   async list(prefix: string, options: Parameters<Records['list']>[1] = {}): ReturnType<Records['list']> {
     if (prefix !== '') requireKey(prefix)
-    return await listRecords(this.#components, prefix, options)
+    return await this.#components.strict.list(prefix, options)
   }
 
   async history(key: string, options: Parameters<Records['history']>[1] = {}): ReturnType<Records['history']> {
     requireKey(key)
+    if (options.r !== 'one' && this.#components.layouts.policyOf(key)) await this.get(key, { signal: options.signal })
     return await historyOf(this.#components, key, this.#components.rings.owners(partitionOf(key)), options)
+  }
+
+  policies(): ReturnType<Records['policies']> {
+    return this.#components.layouts.current?.policies ?? []
+  }
+
+  async setPolicy(
+    prefix: string,
+    isStrict: boolean,
+    { signal }: Parameters<Records['setPolicy']>[2] = {},
+  ): ReturnType<Records['setPolicy']> {
+    requireKey(prefix)
+    return await this.#components.strict.setPolicy(prefix, isStrict, signal)
+  }
+
+  recover({ acceptLoss, signal }: Parameters<Records['recover']>[0]): ReturnType<Records['recover']> {
+    return abortable(this.#components.reconfigurer.recover(acceptLoss === true), signal)
   }
 
   watch(prefix: string, listener: Parameters<Records['watch']>[1]): () => void {
@@ -207,14 +258,17 @@ class OpenRecords implements Records {
   }
 
   drained(): boolean {
-    const { handOff, replica, rings, readiness } = this.#components
+    const { handOff, replica, rings, readiness, layoutWorker } = this.#components
+    if (!rings.stays && !layoutWorker.isReleased()) return false
     if (handOff.toHandOver().length > 0 || this.pendingHints() > 0 || readiness.hasMetNobody) return false
     return replica.changing().every((key) => rings.isOwner(partitionOf(key)))
   }
 
   change({ copies }: Parameters<Records['change']>[0]): void {
-    const { rings, handOff } = this.#components
+    const { rings, handOff, catchUp, layoutWorker } = this.#components
     rings.copies = copies
+    catchUp.wake()
+    layoutWorker.wake({ view: true })
     handOff.wake()
   }
 
@@ -236,18 +290,34 @@ class OpenRecords implements Records {
 
   async #write(key: string, value: Uint8Array | undefined, options: RemoveOptions): Promise<PutResult> {
     requireKey(key)
-    const { w: level, strict: isStrict = false, context, ifVersion, signal } = options
-    const { coordinator } = this.#components
-    const asked: Asked = { level, isStrict: isStrict || ifVersion !== undefined, signal }
-    const sign = (seen: Version) => this.#sign(key, value, seen)
-    if (ifVersion !== undefined) {
-      const outcome = await compareAndSet(this.#components, { key, sign, expected: parseVersion(ifVersion), asked })
-      return putResult(key, outcome)
+    const { w: level, strict: isStrict = false, context, ifVersion, mustExist = false, signal } = options
+    const { coordinator, strict } = this.#components
+    const request: WriteRequest = {
+      key,
+      sign: (seen) => this.#sign(key, value, seen),
+      context: context === undefined ? undefined : parseVersion(context),
+      expected: ifVersion === undefined ? undefined : parseVersion(ifVersion),
+      mustExist,
     }
-    const given = context === undefined ? undefined : parseVersion(context)
-    const present = given && !isStrict ? undefined : await coordinator.present(key, asked)
-    const seen = given ?? versionOf(present ?? emptySet)
-    return putResult(key, await coordinator.write(await sign(seen), asked))
+    const strictly = () => strict.write(request, { level, isStrict: true, signal })
+    const plainly = async () => {
+      const asked: Asked = { level, isStrict: false, signal }
+      const seen = request.context ?? versionOf(await coordinator.present(key, asked))
+      return await coordinator.write(await request.sign(seen), asked)
+    }
+    return putResult(key, await (isStrict || request.expected ? strictly() : this.#byPolicy(key, plainly, strictly)))
+  }
+
+  /** A member that has missed a policy learns it from the first owner that answers, and then repeats the operation strictly. */
+  async #byPolicy(key: string, plainly: () => Promise<Outcome>, strictly: () => Promise<Outcome>): Promise<Outcome> {
+    const { layouts } = this.#components
+    try {
+      const outcome = layouts.policyOf(key) ? undefined : await plainly()
+      if (outcome && !layouts.policyOf(key)) return outcome
+    } catch (error) {
+      if (!isUnavailable(error) || !layouts.policyOf(key)) throw error
+    }
+    return await strictly()
   }
 
   #sign(key: string, given: Uint8Array | undefined, context: Version): Promise<Write> {
@@ -260,8 +330,8 @@ class OpenRecords implements Records {
   }
 }
 
-function putResult(key: string, { set, acks, wanted, from }: Outcome): PutResult {
-  return { key, version: contextOf(set), siblings: shownSiblings(set), acks, wanted, from }
+function putResult(key: string, { set, acks, wanted, from, older }: Outcome): PutResult {
+  return { key, version: contextOf(set), siblings: shownSiblings(set), acks, wanted, from, ...(older && { older }) }
 }
 
 function requireKey(key: string): void {

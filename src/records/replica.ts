@@ -110,7 +110,8 @@ export class Replica {
       if (knows(set, write.id)) return set
       verifier.check(write)
       const next = rules.issue(set, write, await dots.next(partition, set))
-      requireRoom(write.key, next)
+      const refusal = tooManySiblings(write.key, next)
+      if (refusal) throw refusal
       return next
     }
     return await this.#change(write.key, missing, change, { onDecided, onLost: () => dots.lost() })
@@ -329,11 +330,11 @@ export class Replica {
   }
 }
 
-function requireRoom(key: string, { siblings }: SiblingSet): void {
+export function tooManySiblings(key: string, { siblings }: SiblingSet): RecordsError | undefined {
   const sizeBytes = siblings.reduce((sum, { write }) => sum + write.bytes.byteLength, 0)
-  if (siblings.length < 2) return
-  if (siblings.length <= limits.recordSiblingsMax && sizeBytes <= limits.recordSiblingsBytesMax) return
-  throw new RecordsError(
+  if (siblings.length < 2) return undefined
+  if (siblings.length <= limits.recordSiblingsMax && sizeBytes <= limits.recordSiblingsBytesMax) return undefined
+  return new RecordsError(
     'TOO_MANY_SIBLINGS',
     `'${shownKey(key)}' has ${siblings.length - 1} concurrent values already; read them, merge them into one and write that with the version read`,
   )

@@ -20,7 +20,7 @@ export interface RingsDeps {
 }
 
 const ringMember = row('member of a ring', { peer, zone: text('zone', 256), capacity: count('capacity') })
-const ring = list('ring', ringMember, limits.membersMax)
+export const ring = list('ring', ringMember, limits.membersMax)
 const kept = message(list('list of rings', ring, limits.recordRingsMax + 1), { refuse: invalid })
 
 export class Rings {
@@ -28,7 +28,7 @@ export class Rings {
   #copies: number
   #present: View
   #earlier: View[]
-  #shared: { epoch: string; byPeer: Map<PeerId, number[]> } = { epoch: '', byPeer: new Map() }
+  #shared: { epoch: string; byPeer: Map<string, number[]> } = { epoch: '', byPeer: new Map() }
 
   /** Of the present ring, those that were asked for. */
   #owners: { epoch: string; lists: Map<number, readonly PeerId[]> } = { epoch: '', lists: new Map() }
@@ -57,6 +57,10 @@ export class Rings {
     this.#copies = copies
     this.#owners = { epoch: '', lists: new Map() }
     this.#shared = { epoch: '', byPeer: new Map() }
+  }
+
+  get copies(): number {
+    return this.#copies
   }
 
   get epoch(): string {
@@ -98,6 +102,11 @@ export class Rings {
     return this.owners(partition).includes(peer)
   }
 
+  /** True if this peer is an owner for a member whose `copies` setting is higher. */
+  isOwnerWith(partition: number, copies: number): boolean {
+    return copies > this.#copies && ringOf(this.#present).owners(partition, copies).includes(this.#deps.membership.self)
+  }
+
   /** Whose quorums a call needs, the present owners first. */
   groups(partition: number): readonly (readonly PeerId[])[] {
     const present = this.owners(partition)
@@ -116,25 +125,26 @@ export class Rings {
     return more.filter((peer) => !owners.includes(peer))
   }
 
-  /** Partitions that this peer and another both own, ascending. */
-  sharedWith(peer: PeerId): readonly number[] {
+  /** Partitions that this peer and another both own by the lower of their `copies` settings, ascending. */
+  sharedWith(peer: PeerId, theirCopies = this.#copies): readonly number[] {
+    const copies = Math.min(theirCopies, this.#copies)
     const { self } = this.#deps.membership
     if (this.#shared.epoch !== this.epoch) this.#shared = { epoch: this.epoch, byPeer: new Map() }
-    const known = this.#shared.byPeer.get(peer)
+    const known = this.#shared.byPeer.get(`${copies} ${peer}`)
     if (known) return known
     const shared: number[] = []
-    this.#shared.byPeer.set(peer, shared)
+    this.#shared.byPeer.set(`${copies} ${peer}`, shared)
     const ring = ringOf(this.#present)
     for (let partition = 0; partition < partitionCount; partition++) {
-      const owners = ring.owners(partition, this.#copies)
+      const owners = ring.owners(partition, copies)
       if (owners.includes(peer) && owners.includes(self)) shared.push(partition)
     }
     return shared
   }
 
   /** Those of them in a range. */
-  sharedWithin(peer: PeerId, [from, to]: readonly [from: number, to: number]): readonly number[] {
-    const shared = this.sharedWith(peer)
+  sharedWithin(peer: PeerId, [from, to]: readonly [from: number, to: number], theirCopies?: number): readonly number[] {
+    const shared = this.sharedWith(peer, theirCopies)
     // The whole list itself, by which its hash is remembered.
     if (from === 0 && to === partitionCount) return shared
     return shared.slice(firstAtLeast(shared, from), firstAtLeast(shared, to))

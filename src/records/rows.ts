@@ -14,6 +14,8 @@ export const kinds = {
   removed: 't',
   /** What was promised and accepted for compare-and-set. */
   promise: 'a',
+  /** The register of strict operations. */
+  register: 'r',
 } as const
 
 export type RowKind = (typeof kinds)[keyof typeof kinds]
@@ -23,6 +25,9 @@ export const countRow = 'm/count'
 export const ringsRow = 'm/rings'
 export const lastMetRow = 'm/presence'
 export const completeRow = 'm/filled'
+/** These two are in the table that is cleared when the peer joins another cluster. */
+export const layoutRow = 'records/layout'
+export const coverageRow = 'records/coverage'
 
 export function rowOf(kind: RowKind, partition: number, key: string): string {
   return `${kind}/${hex(partition)}/${key}`

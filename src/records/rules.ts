@@ -1,5 +1,6 @@
 // The rules that decide what is kept and who must have it, in one place, so that a test can break one and see that the
 // checkers notice. All are pure. Nothing in production replaces any of them.
+
 import type { PeerId } from '../core/peer.ts'
 import { type Dot, issue, merge, type SiblingSet, type StoreId, type Write } from './version.ts'
 
@@ -14,11 +15,14 @@ export interface Rules {
   groups(present: readonly PeerId[], earlier: readonly (readonly PeerId[])[]): readonly (readonly PeerId[])[]
   /** Who must have confirmed that it holds all of a partition before that is deleted here. */
   confirmers(owners: readonly PeerId[]): readonly PeerId[]
+  /** How many of a key's voters a strict operation needs. */
+  votesNeeded(voters: number): number
 }
 
 export const realRules: Rules = {
   merge,
   issue,
+  votesNeeded: (voters) => Math.floor(voters / 2) + 1,
 
   // Counts grow for the store as a whole, so that none comes twice whatever happens to a key's row. The generation is that
   // of the key's partition: a store that has given a partition up does not know any more which of its dots are current there.

@@ -1,5 +1,6 @@
 // Answering other members, and this peer itself: each request is one small act on the replica. Only peers that have proven
 // that they are members get anything, and only those that see the same ring get more than the claims to see it.
+
 import { sameBytes } from '../base/bytes.ts'
 import { CodedError } from '../base/errors.ts'
 import { partitionOf } from '../core/keyspace.ts'
@@ -7,13 +8,25 @@ import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { AnswerCall, Membership } from '../core/ports.ts'
 import type { Acceptor } from './acceptor.ts'
+import type { Coverage } from './coverage.ts'
 import { hashOfRecord } from './digests.ts'
 import { decodeWrite } from './encoding.ts'
 import { RecordsError } from './errors.ts'
-import { type Answer, answers, type Carried, type KeyHash, type Request, requests } from './messages.ts'
+import {
+  type Answer,
+  answers,
+  type Carried,
+  isLayoutRequest,
+  type KeyHash,
+  type LayoutRequest,
+  type Request,
+  requests,
+} from './messages.ts'
 import type { Readiness } from './readiness.ts'
 import type { Replica } from './replica.ts'
 import type { Rings } from './rings.ts'
+import { type LayoutStore, layoutChanged } from './strict/layout-store.ts'
+import type { Registers } from './strict/registers.ts'
 import type { Write } from './version.ts'
 
 export interface ServeDeps {
@@ -22,6 +35,11 @@ export interface ServeDeps {
   replica: Replica
   acceptor: Acceptor
   readiness: Readiness
+  layouts: LayoutStore
+  registers: Registers
+  coverage: Coverage
+  /** Copies the registers that this member takes over; true when it has them all. */
+  fill: (stamp: string) => Promise<boolean>
   /** True when this peer holds nothing that others own. */
   isDrained: () => boolean
   /** Called when a write was issued here for the first time. */
@@ -35,62 +53,126 @@ export function answerCalls(deps: ServeDeps): AnswerCall {
       return answers.encode(await answerCall(deps, bytes, from))
     } catch (error) {
       if (!(error instanceof CodedError)) throw error
-      return answers.encode({ type: 'refused', code: error.code, sentence: error.message })
+      return answers.encode({ type: 'refused', code: error.code, sentence: error.message, hasLayouts: true })
     }
   }
 }
 
 async function answerCall(deps: ServeDeps, bytes: Uint8Array, from: PeerId): Promise<Answer> {
-  const { membership, rings } = deps
+  const { membership, rings, layouts } = deps
   if (!membership.proven(from))
     throw new RecordsError('NOT_MEMBER', 'this peer has not seen a proof that you are a member; join the cluster first')
-  const { epoch, claims, request } = requests.decode(bytes)
+  const { epoch, claims, request, stamp, copies } = requests.decode(bytes)
+  layouts.noteRelease(from, stamp === undefined)
   if (epoch !== rings.epoch && ringMatters(request)) {
     if (claims.length > 0) membership.learn([...claims])
     await rings.update()
     if (epoch !== rings.epoch) return { type: 'epoch', claims: membership.claims() }
   }
-  return await act(deps, request, from)
+  const differs = (): boolean =>
+    'stamp' in request ? request.stamp !== layouts.stamp : stamp !== undefined && stamp < layouts.stamp
+  try {
+    if (!differs()) return await act(deps, request, from, copies)
+  } catch (error) {
+    if (!isLayoutRequest(request) || !differs()) throw error
+  }
+  return { type: 'layout', layout: layouts.current ?? null }
 }
 
-function ringMatters({ type }: Request): boolean {
-  return type !== 'list' && type !== 'past'
+function ringMatters(request: Request): boolean {
+  return isLayoutRequest(request) ? request.type === 'status' : request.type !== 'list' && request.type !== 'past'
+}
+
+async function actOnLayout(deps: ServeDeps, request: LayoutRequest, from: PeerId): Promise<Answer> {
+  const { layouts, registers, rings } = deps
+  switch (request.type) {
+    case 'status':
+      return { type: 'status', id: layouts.id, copies: rings.copies, older: layouts.older() }
+    case 'elect':
+      return await layouts.vote(request)
+    case 'query':
+      return await registers.query(request)
+    case 'propose':
+      return await registers.accept(request)
+    case 'registers':
+      return registers.page(request, from)
+    case 'adopt':
+      await layouts.adopt(request.layout)
+      break
+    case 'fill':
+      if (!(await deps.fill(request.stamp)))
+        throw new RecordsError('QUORUM_UNAVAILABLE', 'too few previous owners answered')
+      break
+    case 'announce':
+      deps.onIssued(request.key)
+  }
+  return { type: 'done', isDone: true }
+}
+
+function requireNoPolicy({ layouts }: ServeDeps, key: string): void {
+  if (layouts.policyOf(key)) throw new RecordsError('QUORUM_UNAVAILABLE', `'${key}' has a strict policy`)
+}
+
+/** The ballots of earlier releases would bypass the registers, so they are served only while such a member is present. */
+function requireOlderMembers(deps: ServeDeps, key: string): void {
+  requireNoPolicy(deps, key)
+  if (deps.layouts.current && deps.layouts.older().length === 0) throw layoutChanged()
 }
 
 /** Does what a request asks. Throws RECORD_INVALID, TOO_MANY_SIBLINGS and what the table throws. */
-export async function act(deps: ServeDeps, request: Request, from: PeerId): Promise<Answer> {
+export async function act(
+  deps: ServeDeps,
+  request: Request,
+  from: PeerId,
+  copies = deps.rings.copies,
+): Promise<Answer> {
   const { replica, rings, acceptor } = deps
+  if (isLayoutRequest(request)) return await actOnLayout(deps, request, from)
   switch (request.type) {
     case 'get': {
       if (request.strict) requireComplete(deps.readiness)
-      const isOwner = rings.isOwner(partitionOf(request.key))
+      const partition = partitionOf(request.key)
+      const isOwner = rings.isOwner(partition)
       // What others own alone may have been removed while this peer was away.
-      const isHidden = !isOwner && deps.readiness.wasAway
-      return { type: 'record', set: isHidden ? null : (replica.bytesOf(request.key) ?? null), isOwner }
+      // So may a stand-in's copy that was delivered long ago, which a search would bring back.
+      const isLeftover = request.isSearch && !replica.ownedBytesOf(request.key) && !replica.hints.ownersOf(request.key)
+      const isHidden = !isOwner && (deps.readiness.wasAway || isLeftover)
+      return {
+        type: 'record',
+        set: isHidden ? null : (replica.bytesOf(request.key) ?? null),
+        isOwner,
+        isPartial: !deps.coverage.has(partition),
+      }
     }
     case 'issue':
       return await issueHere(deps, decodeWrite(request.write), request.missing)
     case 'put':
-      return await putHere(deps, request)
+      return await putHere(deps, request, copies)
     case 'prepare':
+      requireOlderMembers(deps, request.key)
       requireComplete(deps.readiness)
       return await acceptor.prepare(request.key, request.ballot)
     case 'accept':
+      requireOlderMembers(deps, request.key)
       return await acceptor.accept(request.key, request.ballot, request.write)
     case 'list':
       return listHere(replica, request)
     case 'past':
       return { type: 'past', writes: replica.past(request.key).map(({ bytes }) => bytes) }
     case 'hashes': {
-      const hashes = request.ranges.map((range) => replica.digests.over(rings.sharedWithin(from, range)))
-      return { type: 'hashes', hashes }
+      const hashes = request.ranges.map((range) => replica.digests.over(rings.sharedWithin(from, range, copies)))
+      return { type: 'hashes', hashes, copies: rings.copies }
     }
     case 'keys':
       return keysHere(replica, request)
     case 'fetch':
       return carry(request.keys, (key) => replica.ownedBytesOf(key))
     case 'drop':
-      return await dropHere(replica, request.keys)
+      // A register may still hold the value that the tombstone removed.
+      return await dropHere(
+        replica,
+        request.keys.filter(([key]) => !deps.registers.hasValue(key)),
+      )
     case 'settled':
       return { type: 'done', isDone: deps.isDrained() }
   }
@@ -119,13 +201,14 @@ export async function issueHere(
   missing: readonly PeerId[] = [],
   onDecided?: (set: Uint8Array) => void,
 ): Promise<Answer> {
+  requireNoPolicy(deps, write.key)
   const isOwner = deps.rings.isOwner(partitionOf(write.key))
   if (!isOwner && missing.length === 0)
     throw new RecordsError('RECORD_INVALID', `this peer does not own '${write.key}'`)
   if (!isOwner) requireStay(deps)
   const stored = await deps.replica.issue(write, missing, onDecided)
   deps.onIssued(write.key)
-  return { type: 'record', set: stored.bytes, isOwner }
+  return { type: 'record', set: stored.bytes, isOwner, isPartial: false }
 }
 
 // Who owned a partition before and still has it keeps nothing new: that it was asked tells it that the ring has changed, and
@@ -133,11 +216,13 @@ export async function issueHere(
 async function putHere(
   deps: ServeDeps,
   { records, missing, tells, known }: Request & { type: 'put' },
+  copies: number,
 ): Promise<Answer> {
   const { replica, rings } = deps
   let isOwner = true
   const keep = async ([key, set]: Carried): Promise<Uint8Array | null> => {
-    const isOwned = rings.isOwner(partitionOf(key))
+    // The sender counts this answer as a copy if its own `copies` makes this peer an owner.
+    const isOwned = rings.isOwner(partitionOf(key)) || rings.isOwnerWith(partitionOf(key), copies)
     isOwner &&= isOwned
     if (!isOwned && missing.length === 0) return null
     if (!isOwned) requireStay(deps)

@@ -1,6 +1,7 @@
 // Removed keys take room until everybody has forgotten what was removed. A removal is deleted once it is thirty days old and
 // every owner has said that it has it in this very version; the primary owner asks, and then tells all to delete it. An owner
 // that was not there keeps it from happening, so nothing that one of them still holds comes back.
+
 import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
@@ -10,16 +11,20 @@ import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { hashOfRecord } from './digests.ts'
+import { decodeSet } from './encoding.ts'
 import type { Carried, KeyHash, Request } from './messages.ts'
 import type { Peers } from './peers.ts'
 import type { Replica } from './replica.ts'
 import type { Rings } from './rings.ts'
+import { isStrictStore } from './strict/change.ts'
+import type { Registers } from './strict/registers.ts'
 import { expect } from './sync.ts'
 
 export interface TombstoneDeps {
   membership: Membership
   rings: Rings
   replica: Replica
+  registers: Registers
   peers: Peers
   clock: Clock
   log: Log
@@ -48,6 +53,8 @@ export class TombstoneCollector implements Worker {
     let count = 0
     for (const { partition, key, bytes } of replica.removedBefore(beforeMs)) {
       if (!this.#isPrimary(partition)) continue
+      // A register may still hold the value that the tombstone removed.
+      if (this.#deps.registers.hasValue(key) || decodeSet(key, bytes).seen.keys().some(isStrictStore)) continue
       byPartition.set(partition, [...(byPartition.get(partition) ?? []), [key, bytes]])
       if (++count === limits.recordsPerMessage) break
     }

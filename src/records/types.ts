@@ -12,6 +12,8 @@ import type { Rules } from './rules.ts'
 export interface RecordsDeps {
   membership: Membership
   table: Table
+  /** For state that must not follow this peer into another cluster. Default: `table`. */
+  clusterTable?: Table
   signer: Signer
   broadcast: Broadcast
   clock: Clock
@@ -35,19 +37,23 @@ export type Level = 'one' | 'quorum' | 'all' | number
 export interface GetOptions extends Abortable {
   /** Waits for this many or throws QUORUM_UNAVAILABLE. Without it: a quorum of what can be reached. */
   r?: Level
-  /** Count owners only. Too few of them: what there is, marked `stale`. */
+  /** A linearizable read. Without a majority: what there is, marked `stale`. */
   strict?: boolean
+  /** A plain read that counts no stand-ins and needs no layout. With too few owners it is marked `stale`. */
+  ownersOnly?: boolean
 }
 
 export interface RemoveOptions extends Abortable {
   /** Waits for this many durable copies or throws QUORUM_UNAVAILABLE. Without it: aim at a quorum, succeed with one. */
   w?: Level
-  /** Count owners only, a quorum of them at least. */
+  /** A linearizable write, which needs a majority of the owners. */
   strict?: boolean
   /** The version that this write replaces, as `get` or `put` gave it. Without it: what a read finds now. */
   context?: string
-  /** Compare and set: write only if this is the present version (`none`: only if there is nothing). Strict. */
+  /** Compare and set: write only if this is the present version (`none`: only if there is no value). Strict. */
   ifVersion?: string
+  /** A strict write throws NAME_NOT_FOUND if the key has no value. */
+  mustExist?: boolean
 }
 
 export type PutOptions = RemoveOptions
@@ -77,6 +83,8 @@ export interface Found {
   winner?: ShownSibling | undefined
   /** The version, opaque: for `context` and `ifVersion`. `none` when nothing is known of the key. */
   context: string
+  /** True when fewer owners answered than a quorum: there may be something newer. */
+  stale?: boolean
 }
 
 export interface GetResult extends Found {
@@ -84,11 +92,11 @@ export interface GetResult extends Found {
   acks: number
   wanted: number
   from: Sources
-  /** True when fewer owners answered than a quorum: there may be something newer. */
-  stale?: boolean
+  /** Members of earlier releases, because of which a strict operation is safe only while the membership does not change. */
+  older?: PeerId[]
 }
 
-export interface PutResult {
+export interface PutResult extends Pick<GetResult, 'older'> {
   key: string
   /** The version after this write, for `context` and `ifVersion`. */
   version: string
@@ -100,7 +108,20 @@ export interface PutResult {
   from: Sources
 }
 
-export interface ListOptions extends Abortable {
+export interface StaleOptions extends Abortable {
+  /** Under a strict policy: answer without a majority. */
+  r?: 'one' | undefined
+}
+
+export interface Recovery {
+  /** True if strict operations had lost a majority for good. */
+  needed: boolean
+  recovered: boolean
+  /** Voters that were forgotten, have left or have lost their data. */
+  lost: PeerId[]
+}
+
+export interface ListOptions extends StaleOptions {
   /** Keys after this one. */
   after?: string
   /** Entries in the answer, at most `limits.recordsListed`. */
@@ -161,7 +182,13 @@ export interface Records extends AsyncDisposable {
   /** Keys that begin with `prefix`, from all members that hold partitions. */
   list(prefix: string, options?: ListOptions): Promise<Listed>
   /** Versions that were replaced, newest first: as many as the replicas keep. */
-  history(key: string, options?: Abortable): Promise<PastWrite[]>
+  history(key: string, options?: StaleOptions): Promise<PastWrite[]>
+  /** The policies known to this member, sorted by prefix. The longest matching prefix applies. */
+  policies(): readonly { prefix: string; isStrict: boolean }[]
+  /** Returns the members that have not heard of it yet. Throws KEY_INVALID, MEMBERS_OUTDATED, QUORUM_UNAVAILABLE. */
+  setPolicy(prefix: string, isStrict: boolean, options?: Abortable): Promise<PeerId[]>
+  /** Reports whether a majority is lost; with `acceptLoss` the remaining members take over. Throws QUORUM_UNAVAILABLE. */
+  recover(options: Abortable & { acceptLoss?: boolean | undefined }): Promise<Recovery>
   /** Calls back with every new version of keys that begin with `prefix`, once each; the returned function stops that. */
   watch(prefix: string, listener: (found: Found) => void): () => void
   /**

@@ -81,6 +81,11 @@ export function sameVersion(a: Version, b: Version): boolean {
   return a.writes.length === b.writes.length && a.writes.every((id, index) => id === b.writes[index])
 }
 
+/** The condition of compare-and-set. The empty version matches a key without a value, including a removed one. */
+export function matches(set: SiblingSet, expected: Version): boolean {
+  return expected.seen.size === 0 ? isRemoved(set) : sameVersion(versionOf(set), expected)
+}
+
 /** True if the write is current in the set, or was replaced in it not long ago. */
 export function knows(set: SiblingSet, id: WriteId): boolean {
   return set.siblings.some(({ write }) => write.id === id) || set.past.some((past) => past.id === id)

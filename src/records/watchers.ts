@@ -13,6 +13,8 @@ export class Watchers {
   readonly #rules: Rules
   readonly #listeners: PrefixListeners
   readonly #told = new Lru<string, SiblingSet>(limits.recordsToldBytes, weightOf)
+  /** True for a version that watchers must not see. */
+  isHidden: (key: string, set: SiblingSet) => boolean = () => false
 
   constructor(deps: { log: Log; rules: Rules }) {
     this.#rules = deps.rules
@@ -40,6 +42,7 @@ export class Watchers {
     const now = told ? this.#rules.merge(told, set) : set
     this.#told.set(key, now)
     if (told && sameVersion(versionOf(told), versionOf(now))) return
+    if (this.isHidden(key, now)) return
     this.#listeners.tell(foundOf(key, now))
   }
 }

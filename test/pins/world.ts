@@ -373,9 +373,9 @@ export class SharedRecords {
     }
     const acks = { acks: 2, wanted: 2 }
     return {
-      get: async (key, { strict = false } = {}) => {
+      get: async (key, { ownersOnly = false } = {}) => {
         require()
-        if (this.isSloppy) return { key, siblings: [], context: 'none', ...acks, ...(strict && { stale: true }) }
+        if (this.isSloppy) return { key, siblings: [], context: 'none', ...acks, ...(ownersOnly && { stale: true }) }
         const found = { ...this.#get(key), ...acks }
         await this.slowly?.(key)
         return found

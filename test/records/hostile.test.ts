@@ -33,7 +33,9 @@ test('an owner that answers with rubbish keeps nobody from reading and writing',
   await using cluster = await Cluster.of(['a', 'b', 'c'])
   await cluster.run(cluster.records('a').put('k', bytes('1'), { w: 'all' }))
   lies(cluster, 'c', (type) =>
-    type === 'get' || type === 'issue' ? { type: 'record', set: bytes('rubbish'), isOwner: true } : undefined,
+    type === 'get' || type === 'issue'
+      ? { type: 'record', set: bytes('rubbish'), isOwner: true, isPartial: false }
+      : undefined,
   )
   for (const name of ['a', 'b']) {
     assert.deepEqual(values(await cluster.run(cluster.records(name).get('k', { r: 2 }))), ['1'])
@@ -46,7 +48,7 @@ test('owners that tell too much together do no harm to whoever asks them', async
   await using cluster = await Cluster.of(['a', 'b', 'c'])
   for (const name of ['b', 'c'])
     lies(cluster, name, (type) =>
-      type === 'get' ? { type: 'record', set: encodeSet(boast(name)), isOwner: true } : undefined,
+      type === 'get' ? { type: 'record', set: encodeSet(boast(name)), isOwner: true, isPartial: false } : undefined,
     )
   assert.deepEqual(values(await cluster.run(cluster.records('a').get('k', { r: 'all' }))), ['b', 'c'])
   // A failure that nobody hears of would end the process.

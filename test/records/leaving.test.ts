@@ -72,8 +72,10 @@ test('whoever has begun to leave when its turn comes to stand in keeps nothing',
   await cluster.clock.advance(100)
   cluster.claim('d', { state: 'leaving' }, ['d'])
   await assert.rejects(cluster.run(put), { code: 'QUORUM_UNAVAILABLE' })
-  assert.equal(cluster.records('d').drained(), true)
   assert.deepEqual([...cluster.records('d').local()], [])
+  cluster.heal()
+  await cluster.settled()
+  assert.equal(cluster.records('d').drained(), true)
 })
 
 test('whoever has handed records over keeps nothing of them, also if their new owners had more', async () => {

@@ -1,11 +1,12 @@
 // `potluck name`: names that all members keep, read and written with as many of them as the caller asks for. A conflict is
 // shown with all its values, and a version goes with every value, so that a script can write only over what it has seen.
 
-import type { NameInfo } from '../../api/names.ts'
+import type { NameInfo, NamePolicy } from '../../api/names.ts'
 import { limits } from '../../core/limits.ts'
 import { NodeError } from '../../node/errors.ts'
-import { parseLevel, requireValue } from '../../records/names.ts'
+import { parseLevel, parsePolicy, requireValue } from '../../records/names.ts'
 import { define, onPeer, type Register } from '../define.ts'
+import type { Output } from '../output.ts'
 import { durationFlag } from '../typed-flags.ts'
 
 interface Flags {
@@ -17,44 +18,55 @@ interface Flags {
 }
 
 const readFlags: [string, string][] = [
-  ['-r <level>', 'wait for so many answers: one, quorum, all or a number (default: a quorum of what can be reached)'],
-  ['--strict', 'count owners only; a minority shows what it has, marked as possibly stale'],
+  ['-r <level>', 'replies to wait for: one, quorum, all or a number (default: a quorum, if reachable)'],
+  ['--strict', 'linearizable read; without a majority the value is marked as possibly stale'],
 ]
 
+const staleFlags: [string, string][] = [['-r <level>', "'one': under a strict policy, answer without a majority"]]
+
 const writeFlags: [string, string][] = [
-  ['-w <level>', 'wait for so many durable copies: one, quorum, all or a number (default: one is enough)'],
-  ['--strict', 'count owners only, and need a quorum of them: a minority is refused (exit code 4)'],
-  ['--if-version <version>', "write only if this is still the version ('none': only if there is no value); strict"],
+  ['-w <level>', 'durable copies to wait for: one, quorum, all or a number (default: one is enough)'],
+  ['--strict', 'linearizable write; exits with code 4 without a majority of the owners'],
+  ['--if-version <version>', "write only if this is the current version ('none': no value); implies --strict"],
 ]
 
 export const registerNames: Register = (parent) => {
-  const name = parent.command('name').description('names for content and small texts, kept by all members')
+  const name = parent.command('name').description('manage names for content and short texts, shared by all members')
   registerSetAndGet(name)
   registerIpns(name)
+  registerPolicy(name)
+  registerRecover(parent)
   define(name, {
     name: 'ls',
     args: '[prefix]',
-    summary: 'names that begin with the prefix',
+    summary: 'list names that begin with a prefix',
+    flags: staleFlags,
     examples: ['potluck name ls', 'potluck --json name ls team/'],
-    action: onPeer(async ({ peer, output, signal }, [prefix = '']) => {
-      for await (const info of peer.names.list(prefix, { signal })) await output.result(info, line(info))
+    action: onPeer(async ({ peer, output, signal }, [prefix = ''], flags) => {
+      let stale = 0
+      for await (const info of peer.names.list(prefix, { r: staleLevel(flags), signal })) {
+        if (info.stale) stale++
+        await output.result(info, line(info))
+      }
+      if (stale > 0) output.say(`${stale} of these values may be stale: they were read without a majority`)
     }),
   })
   define(name, {
     name: 'rm',
     args: '<name>',
-    summary: 'remove a name; history keeps what it was',
+    summary: 'remove a name; its last value stays in the history',
     flags: writeFlags,
     examples: ['potluck name rm team/handbook'],
     action: onPeer(async ({ peer, output, signal }, [given = ''], flags) => {
       const info = await peer.names.remove(given, { ...writing(flags), signal })
       await output.result(info, `${info.name}  removed  (${info.acks} of ${info.wanted})`)
+      warn(output, info)
     }),
   })
   define(name, {
     name: 'watch',
     args: '[prefix]',
-    summary: 'every change of names that begin with the prefix, as it happens, until Ctrl-C',
+    summary: 'print changes to names that begin with a prefix, until interrupted',
     examples: ['potluck name watch', 'potluck --json name watch team/ | while read -r change; do …; done'],
     action: onPeer(async ({ peer, output, signal }, [prefix = '']) => {
       for await (const info of peer.names.watch(prefix, { signal })) await output.result(info, line(info))
@@ -63,11 +75,12 @@ export const registerNames: Register = (parent) => {
   define(name, {
     name: 'history',
     args: '<name>',
-    summary: 'values that were replaced, newest first, as far as they are kept',
+    summary: 'list the recent values of a name, newest first',
+    flags: staleFlags,
     examples: ['potluck name history team/handbook'],
-    action: onPeer(async ({ peer, output, signal }, [given = '']) => {
+    action: onPeer(async ({ peer, output, signal }, [given = ''], flags) => {
       let found = 0
-      for await (const past of peer.names.history(given, { signal })) {
+      for await (const past of peer.names.history(given, { r: staleLevel(flags), signal })) {
         found++
         await output.result(past, `${past.at}  ${past.value ?? '(removed)'}  by ${past.author}`)
       }
@@ -81,7 +94,7 @@ function registerSetAndGet(name: Parameters<Register>[0]): void {
     name: 'set',
     args: '<name> [value]',
     summary: "set a name to a CID or any text up to 64 KiB; '-' is stdin",
-    flags: [...writeFlags, ['--merge <value>', 'after a conflict: this value in place of all that are there']],
+    flags: [...writeFlags, ['--merge <value>', 'resolve a conflict by replacing all its values with this one']],
     examples: [
       'potluck name set team/handbook bafy…',
       'potluck name set config/motd - < motd.txt',
@@ -98,12 +111,13 @@ function registerSetAndGet(name: Parameters<Register>[0]): void {
       const options = { ...writing(flags), merge: merge !== undefined, signal }
       const info = await peer.names.set(given, value, options)
       await output.result(info, line(info))
+      warn(output, info)
     },
   })
   define(name, {
     name: 'get',
     args: '<name>',
-    summary: 'the value of a name, and what conflicts with it',
+    summary: 'show the value of a name and any conflicting values',
     flags: readFlags,
     examples: ['potluck name get team/handbook', 'potluck --json name get team/handbook -r all'],
     async action(context, [given = ''], flags) {
@@ -112,8 +126,8 @@ function registerSetAndGet(name: Parameters<Register>[0]): void {
       await using peer = await context.runningPeer()
       const options = { ...(r !== undefined && { r: parseLevel(r) }), ...(strict && { strict }), signal }
       const info = await peer.names.get(given, options)
+      if (strict || info.value !== null) warn(output, info)
       await output.result(info, line(info), requireValue(info))
-      if (info.stale) output.say('fewer peers answered than a quorum: there may be a newer value')
     },
   })
 }
@@ -122,8 +136,8 @@ function registerIpns(name: Parameters<Register>[0]): void {
   define(name, {
     name: 'publish',
     args: '<ref>',
-    summary: "IPNS: point the name that is this peer's key at content, for everybody in the network",
-    flags: [['--lifetime <time>', 'how long the name holds after this peer was last there (default: 48h)']],
+    summary: "IPNS: point this peer's public name at content",
+    flags: [['--lifetime <time>', 'how long the record stays valid after this peer goes offline (default: 48h)']],
     examples: [
       'potluck name publish bafy…',
       'potluck name publish /ipfs/bafy…/2024 --lifetime 7d',
@@ -141,13 +155,74 @@ function registerIpns(name: Parameters<Register>[0]): void {
   define(name, {
     name: 'resolve',
     args: '<name>',
-    summary: 'IPNS: what the name of a key points at now: k51…, 12D3KooW… or /ipns/…',
+    summary: 'IPNS: resolve a name given as k51…, 12D3KooW… or /ipns/…',
     examples: ['potluck name resolve k51…', 'potluck ls /ipns/k51…/2024'],
     action: onPeer(async ({ peer, output, signal }, [given = '']) => {
       const info = await peer.names.resolve(given, { signal })
       await output.result(info, info.value)
     }),
   })
+}
+
+function registerPolicy(name: Parameters<Register>[0]): void {
+  define(name, {
+    name: 'policy',
+    args: '[prefix] [policy]',
+    summary: "make all names with a prefix 'strict' or 'available'; without a policy, show the current ones",
+    examples: [
+      'potluck name policy locks/ strict',
+      "potluck name policy '' strict",
+      'potluck name policy cache/ available',
+      'potluck name policy',
+    ],
+    action: onPeer(async ({ peer, output, signal }, [prefix, policy]) => {
+      const show = (info: NamePolicy): Promise<void> =>
+        output.result(info, `${info.prefix || '(all names)'}  ${info.policy}`)
+      if (prefix !== undefined && policy !== undefined) {
+        const set = await peer.names.policy(prefix, parsePolicy(policy), { signal })
+        if (set.unreached.length > 0) output.say(`${set.unreached.join(', ')} will receive the policy on reconnecting`)
+        return await show(set)
+      }
+      const all = await Array.fromAsync(peer.names.policies({ signal }))
+      const shown =
+        prefix === undefined ? all : all.filter((each) => prefix.normalize('NFC').startsWith(each.prefix)).slice(-1)
+      if (shown.length === 0) await show({ prefix: prefix ?? '', policy: 'available' })
+      for (const each of shown) await show(each)
+    }),
+  })
+}
+
+function registerRecover(parent: Parameters<Register>[0]): void {
+  define(parent, {
+    name: 'recover',
+    summary: 'resume strict operations after a majority of their owners is lost for good',
+    flags: [['--accept-loss', 'accept that writes held only by the lost members are gone']],
+    examples: ['potluck recover', 'potluck recover --accept-loss'],
+    action: onPeer(async ({ peer, output, signal }, _args, { acceptLoss }) => {
+      const recovery = await peer.recover({ acceptLoss: acceptLoss === true, signal })
+      if (!recovery.needed) return await output.result(recovery, 'no majority is lost, so there is nothing to recover')
+      const members = recovery.lost.join(', ') || 'the forgotten members'
+      const risk = `writes that reached only ${members} may be lost: a name can return to an earlier value, and a lock can be granted twice`
+      if (!recovery.recovered)
+        throw new NodeError('REQUEST_INVALID', `${risk}. To continue, run 'potluck recover --accept-loss'`)
+      output.say(risk)
+      await output.result(recovery, 'strict operations now continue among the remaining members')
+    }),
+  })
+}
+
+function warn(output: Output, { stale, olderMembers }: NameInfo): void {
+  if (stale) output.say('fewer peers answered than a quorum: there may be a newer value')
+  if (olderMembers)
+    output.say(
+      `warning: strict operations are not safe across membership changes until these older members are upgraded: ${olderMembers.join(', ')}`,
+    )
+}
+
+function staleLevel({ r }: Flags): 'one' | undefined {
+  if (r === undefined) return undefined
+  if (r === 'one' || r === '1') return 'one'
+  throw new NodeError('REQUEST_INVALID', "this command takes only '-r one'")
 }
 
 function writing(flags: Record<string, unknown>) {

@@ -121,7 +121,7 @@ export class Overview implements PeerOverview, Worker {
       if (root) yield* matchesInFolder(state.reader, { name, root }, matches, { signal })
     }
     if (online?.components.members.standing === 'member')
-      for await (const { name } of online.components.names.list('', { signal }))
+      for await (const { name } of online.components.names.list('', { r: 'one', signal }))
         if (matches(name)) yield { kind: 'name', name, ref: name, size: null }
     for await (const { cid, label, size } of this.#pins({ signal }))
       if (label !== undefined && matches(label)) yield { kind: 'content', name: label, ref: cid, size }

@@ -1,0 +1,172 @@
+// Strict operations as callers see them: which protocol applies, copying chosen values to the replicas, and what a minority
+// answers. A write is acknowledged only when a quorum of replicas has it, so plain reads and recovery both find it.
+import { abortable } from '../../base/abort.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { eachOf } from '../../base/parallel.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { compareAndSet } from '../compare-and-set.ts'
+import type { Asked, Outcome } from '../coordinator.ts'
+import { RecordsError } from '../errors.ts'
+import { strictLimits } from '../limits.ts'
+import { type ListingDeps, listRecords } from '../listing.ts'
+import { foundOf } from '../results.ts'
+import type { Listed, ListOptions } from '../types.ts'
+import { type SiblingSet, versionOf } from '../version.ts'
+import { Change, type WriteRequest } from './change.ts'
+import { blocking, ownersOf } from './layout.ts'
+import type { LayoutWorker } from './layout-worker.ts'
+import { type Chosen, Proposer, type ProposerDeps } from './proposer.ts'
+import { type Reconfigurer, unavailable } from './reconfigure.ts'
+
+type StrictDeps = ProposerDeps & ListingDeps & { reconfigurer: Reconfigurer; layoutWorker: LayoutWorker }
+
+export function isUnavailable(error: unknown): boolean {
+  return codeOf(error) === 'QUORUM_UNAVAILABLE' || codeOf(error) === 'RING_CHANGED'
+}
+
+export class StrictOperations {
+  readonly #deps: StrictDeps
+  readonly #proposer: Proposer
+
+  constructor(deps: StrictDeps) {
+    this.#deps = deps
+    this.#proposer = new Proposer(deps)
+  }
+
+  /** Without a majority: throws QUORUM_UNAVAILABLE under a strict policy, and otherwise answers with `isEnough` false. */
+  async read(key: string, asked: Asked): Promise<Outcome> {
+    const { coordinator, layouts } = this.#deps
+    const { level, signal } = asked
+    const older = await this.#olderMembers(key, asked)
+    if (older.length > 0) return { ...(await coordinator.read(key, asked)), older }
+    try {
+      const { value, isPublished, voters, need } = await this.#run(key, undefined, signal)
+      if (!isPublished) await this.#publish(key, value, { ...asked, level: undefined })
+      if (level === 'all' || (typeof level === 'number' && level > need))
+        return { ...(await coordinator.read(key, asked)), set: value }
+      return { set: value, acks: voters.length, wanted: need, from: { owners: voters, standIns: [] }, isEnough: true }
+    } catch (error) {
+      if (!isUnavailable(error) || layouts.hasMetNobody) throw error
+      if (layouts.policyOf(key))
+        throw unavailable(`${sentenceOf(error)}. The name has a strict policy; -r one reads a possibly stale value`)
+      return { ...(await coordinator.read(key, { level: undefined, isStrict: false, signal })), isEnough: false }
+    }
+  }
+
+  async write(request: WriteRequest, asked: Asked): Promise<Outcome> {
+    const { key } = request
+    const older = await this.#olderMembers(key, asked)
+    if (older.length > 0) return { ...(await this.#writeWithoutLayout(request, asked)), older }
+    const { value, result, isPublished } = await this.#run(key, new Change(this.#deps.rules, request), asked.signal)
+    if (!(result instanceof RecordsError)) return { ...(await this.#publish(key, value, asked)), set: result }
+    if (!isPublished) await this.#publish(key, value, { ...asked, level: undefined })
+    throw result
+  }
+
+  /** Reads every listed key that has a strict policy strictly. Throws QUORUM_UNAVAILABLE only if the prefix itself has one. */
+  async list(prefix: string, options: ListOptions): Promise<Listed> {
+    const { layouts } = this.#deps
+    const { r, signal } = options
+    const page = await listRecords(this.#deps, prefix, options)
+    const isRequired = r !== 'one' && layouts.policyOf(prefix) !== undefined
+    const asked: Asked = { level: undefined, isStrict: true, signal }
+    if (isRequired) this.#requireComplete(page.unreached)
+    const entries = [...page.entries]
+    let isStale = r === 'one'
+    const guarded = [...entries.entries()].filter(([, { key }]) => layouts.policyOf(key))
+    await eachOf(guarded, strictLimits.concurrency, async ([index, found]) => {
+      entries[index] = { ...found, stale: true }
+      try {
+        if (!isStale) entries[index] = foundOf(found.key, (await this.read(found.key, asked)).set)
+      } catch (error) {
+        if (isRequired || !isUnavailable(error)) throw error
+        isStale = true
+      }
+    })
+    return { ...page, entries: entries.filter(({ winner }) => winner) }
+  }
+
+  /** Returns the members that have not heard of the policy yet. */
+  async setPolicy(prefix: string, isStrict: boolean, signal: AbortSignal | undefined): Promise<PeerId[]> {
+    const unreached = await this.#explained(
+      abortable(this.#deps.reconfigurer.setPolicy(prefix, isStrict, signal), signal),
+      signal,
+    )
+    // Those members may still accept plain writes. A key that was read strictly under the policy is immune to them.
+    try {
+      for (let after = isStrict && unreached.length > 0 ? '' : undefined; after !== undefined; )
+        after = (await this.list(prefix, { after, signal })).next
+    } catch (error) {
+      if (!isUnavailable(error)) throw error
+      throw unavailable(
+        'the policy is set, but too few members answered to protect all existing names; run the command again when more are back',
+      )
+    }
+    return unreached
+  }
+
+  /** A key can be missing from a listing if a majority of its owners did not answer. */
+  #requireComplete(unreached: readonly PeerId[]): void {
+    const { layouts, membership } = this.#deps
+    const { voters } = layouts.current!
+    const missing = voters.filter(
+      ({ peer, capacity }) => capacity > 0 && (unreached.includes(peer) || !membership.member(peer)),
+    )
+    const { owners, need } = blocking(ownersOf(voters, 0))
+    if (missing.length > owners.length - need)
+      throw unavailable(
+        `${missing.length} members did not answer, and these names have a strict policy; -r one lists possibly stale values`,
+      )
+  }
+
+  /** The members that force the earlier protocol on this key. Rejects an impossible level before anything is written. */
+  async #olderMembers(key: string, asked: Asked): Promise<PeerId[]> {
+    const { layoutWorker, layouts, coordinator } = this.#deps
+    coordinator.requireLevel(key, asked)
+    await layoutWorker.catchUp(asked.signal)
+    return layouts.policyOf(key) ? [] : layouts.older()
+  }
+
+  #run(key: string, change: Change | undefined, signal: AbortSignal | undefined): Promise<Chosen> {
+    const running = this.#deps.layouts.current
+      ? this.#proposer.run(key, change, signal)
+      : Promise.reject(
+          unavailable('strict operations start once all members have been online together; start or forget the others'),
+        )
+    return this.#explained(running, signal)
+  }
+
+  /** Points to recovery when waiting will not help. */
+  async #explained<T>(running: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+    const { reconfigurer, layoutWorker } = this.#deps
+    try {
+      return await running
+    } catch (error) {
+      if (!isUnavailable(error) || !layoutWorker.mayBeLost()) throw error
+      await abortable(reconfigurer.follow(), signal)
+      if (reconfigurer.obstacle !== 'lost') throw error
+      throw new RecordsError(
+        'QUORUM_UNAVAILABLE',
+        "strict operations have lost their majority: too many members were forgotten or lost their data. If they are gone for good, run 'potluck recover --accept-loss'",
+      )
+    }
+  }
+
+  async #publish(key: string, value: SiblingSet, asked: Asked): Promise<Outcome> {
+    const { coordinator, membership, peers, log } = this.#deps
+    const outcome = await coordinator.replicate(key, value, asked)
+    const { owners } = outcome.from
+    peers
+      .ask(owners.includes(membership.self) ? membership.self : owners[0]!, { type: 'announce', key })
+      .catch((error: unknown) => log.debug(`'${key}' was not announced: ${sentenceOf(error)}`))
+    return outcome
+  }
+
+  /** The protocol of earlier releases, which is safe only while the membership does not change. */
+  async #writeWithoutLayout({ key, sign, context, expected }: WriteRequest, asked: Asked): Promise<Outcome> {
+    const { coordinator } = this.#deps
+    if (expected) return await compareAndSet(this.#deps, { key, sign, expected, asked })
+    const present = await coordinator.present(key, asked)
+    return await coordinator.write(await sign(context ?? versionOf(present)), asked)
+  }
+}
