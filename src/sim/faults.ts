@@ -64,6 +64,7 @@ export class Faults<P extends Leaving> {
   #toCome = 0
   /** Peers that hand their data off. One that is interrupted is a member again when it starts. */
   readonly leaving = new Set<SimulatedPeer<P>>()
+  leavesBegun = 0
 
   constructor({ cluster, history, random, clients }: FaultsDeps<P>, { trouble, more = [] }: FaultsOptions<P>) {
     this.#cluster = cluster
@@ -112,7 +113,7 @@ export class Faults<P extends Leaving> {
 
   /** Does one thing to somebody. */
   strike(): void {
-    const running = this.#cluster.running().filter(({ run }) => !run!.clock.asleep)
+    const running = this.#cluster.running().filter((peer) => !peer.run!.clock.asleep && !this.#lost.has(peer))
     if (running.length > 0) pick(this.#random, this.#kinds)(pick(this.#random, running))
   }
 
@@ -226,6 +227,7 @@ export class Faults<P extends Leaving> {
     if (!program || this.leaving.has(peer) || this.#members().length - this.leaving.size <= 3) return
     this.#history.event(`${peer.name} leaves`)
     this.leaving.add(peer)
+    this.leavesBegun++
     // Such as with a full disk. It stays `leaving` until it has left, or is started again.
     const leave = async (): Promise<void> => {
       try {
@@ -280,6 +282,33 @@ export class Faults<P extends Leaving> {
     this.#haveForgotten(peer, this.#between(2_000, 15_000))
   }
 
+  /** Two members are cut off and forgotten by the others, but keep serving clients for a while before they are lost. */
+  forgetLiving(first: SimulatedPeer<P>): void {
+    const members = this.#members()
+    if (this.wiped.size > 0 || this.leaving.size > 0 || members.length < 3 + lossesMost || this.gone.has(first)) return
+    const side = [
+      first,
+      pick(
+        this.#random,
+        members.filter((peer) => peer !== first),
+      ),
+    ]
+    this.#history.event(`${side.map(({ name }) => name).join(' ')} are cut off and taken for lost`)
+    this.#cluster.partition(side)
+    for (const peer of side) {
+      this.gone.add(peer)
+      this.wiped.add(peer.name)
+      this.#lost.add(peer)
+      this.#haveForgotten(peer, this.#between(500, 5_000))
+      this.#toCome++
+      this.#later(this.#between(15_000, 40_000), () => {
+        this.#toCome--
+        this.#cluster.crash(peer, { power: true })
+        this.#clients.abandon(peer)
+      })
+    }
+  }
+
   #haveForgotten(lost: SimulatedPeer<P>, delayMs: number): void {
     this.#toCome++
     this.#later(delayMs, () => this.#tellToForget(lost))
@@ -309,6 +338,11 @@ export class Faults<P extends Leaving> {
     const awayMs = this.#between(500, 10_000)
     this.#history.event(`${peer.name} loses its disk, and is back after ${seconds(awayMs)} s`)
     this.#cluster.wipe(peer)
+    // The founder needs an invite too: with an empty home and no invite it would be a new cluster of one.
+    if (peer.invitedBy.length === 0)
+      peer.invitedBy = this.#members().flatMap((other) =>
+        other === peer ? [] : [`${other.machine.address}/p2p/${other.peer}`],
+      )
     this.#clients.abandon(peer)
     this.wiped.add(peer.name)
     this.#later(awayMs, () => this.start(peer))

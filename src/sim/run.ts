@@ -1,6 +1,7 @@
 // One seed, one run: a cluster starts, clients work while faults strike, all is healed, the cluster comes to rest, and
 // checkers look for broken promises. What clients do and what must hold is the business of a model. A run depends on nothing
 // but its options; two runs of the same give the same digest.
+
 import { codeOf, sentenceOf } from '../base/errors.ts'
 import { lineLog, silentLog } from '../base/log.ts'
 import { type Random, seededRandom } from '../base/random.ts'
@@ -8,6 +9,7 @@ import type { Clients } from './clients.ts'
 import { Cluster, type ClusterOptions, type SimulatedPeer, type StartProgram } from './cluster.ts'
 import type { Faults, Leaving } from './faults.ts'
 import { type Finding, type History, type OperationBase, seconds } from './history.ts'
+import { Judged } from './judged.ts'
 import { fork } from './random.ts'
 
 export interface RunOptions {
@@ -22,6 +24,8 @@ export interface RunOptions {
 export interface RunResult<H> {
   seed: number
   findings: Finding[]
+  /** Cases judged, by checker. */
+  judged: Record<string, number>
   history: H
   /** Equal for equal runs. */
   digest: string
@@ -44,6 +48,7 @@ const startLimitMs = 20 * 60_000
 export abstract class Model<P extends Leaving, O extends OperationBase = OperationBase> {
   protected readonly cluster: Cluster<P>
   readonly random: Random
+  readonly judged = new Judged()
   abstract readonly clients: Clients<P, O>
   abstract readonly faults: Faults<P>
   /** Mean time between two operations. */
@@ -78,6 +83,8 @@ export abstract class Model<P extends Leaving, O extends OperationBase = Operati
   unfinished({ mayStay = false } = {}): Finding[] {
     const down = this.cluster.peers.filter((peer) => !peer.run?.program && !this.faults.gone.has(peer))
     const leaving = mayStay ? [] : [...this.faults.leaving]
+    this.judged.add('everybody comes back', this.cluster.peers.length - this.faults.gone.size)
+    this.judged.add('leaving ends', mayStay ? 0 : this.faults.leavesBegun)
     return [
       ...down.map(({ name }) => ({ checker: 'everybody comes back', sentence: `${name} did not start again` })),
       ...leaving.map(({ name }) => ({ checker: 'leaving ends', sentence: `${name} could not leave` })),
@@ -103,16 +110,19 @@ export async function runModel<P extends Leaving, H extends History<OperationBas
     isVerbose ? lineLog('debug', (line) => log.push(`${seconds(cluster.time.nowMs)} ${peer} ${line}`)) : silentLog
   const cluster: Cluster<P> = new Cluster({ start: simulation.start, log: logOf }, { ...simulation.cluster, seed })
   const history = simulation.history(() => cluster.time.nowMs)
+  let judged: Record<string, number> = {}
   const findings = await crashesIn(cluster, async () => {
     const model = simulation.model({ cluster, history, random: fork(random) })
+    judged = model.judged.counts
     await startAll(cluster, model, peers)
     history.event(`${peers} peers are up`)
     await work(cluster, model, steps)
     model.faults.heal()
+    model.judged.add('every call ends', history.operations.length)
     return await model.judge()
   })
   const { digest, fired, nowMs } = cluster.time
-  return { seed, findings, history, digest, events: fired, simulatedMs: nowMs, log }
+  return { seed, findings, judged, history, digest, events: fired, simulatedMs: nowMs, log }
 }
 
 async function startAll<P extends Leaving>(cluster: Cluster<P>, model: Model<P>, peers: number): Promise<void> {

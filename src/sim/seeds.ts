@@ -7,6 +7,7 @@ import type { Finding } from './history.ts'
 interface Outcome {
   seed: number
   findings: Finding[]
+  judged: Record<string, number>
   history: { operations: readonly { outcome: string }[]; events: readonly unknown[] }
   events: number
   simulatedMs: number
@@ -35,6 +36,8 @@ export interface SeedsReport {
   operations: number
   acknowledged: number
   faults: number
+  /** Cases judged, by checker. */
+  judged: Record<string, number>
   /** Events fired. */
   events: number
   simulatedHours: number
@@ -54,6 +57,7 @@ export async function runSeeds<R extends Outcome>(options: SeedsOptions<R>): Pro
     operations: 0,
     acknowledged: 0,
     faults: 0,
+    judged: {},
     events: 0,
     simulatedHours: 0,
     seconds: 0,
@@ -74,7 +78,8 @@ export async function runSeeds<R extends Outcome>(options: SeedsOptions<R>): Pro
   return report
 }
 
-function count(report: SeedsReport, { history, events, simulatedMs }: Outcome): void {
+function count(report: SeedsReport, { history, events, simulatedMs, judged }: Outcome): void {
+  for (const [checker, cases] of Object.entries(judged)) report.judged[checker] = (report.judged[checker] ?? 0) + cases
   report.seeds++
   report.operations += history.operations.length
   report.acknowledged += history.operations.filter(({ outcome }) => outcome === 'done').length

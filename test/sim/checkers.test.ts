@@ -91,23 +91,33 @@ test('lost updates', () => {
     { write, saw, kind: 'cas', strict: true },
     { outcome },
   ]
-  const still = { ringStoodStill: true }
-  finds(checkers.lostUpdates(past(cas('a', []), cas('b', [])), still), /#0 and #1/)
-  finds(checkers.lostUpdates(past(cas('a', []), cas('b', ['a']), cas('c', ['a'])), still), /#1 and #2/)
-  finds(checkers.lostUpdates(past(cas('a', []), cas('b', ['a']), cas('c', ['b'])), still))
-  finds(checkers.lostUpdates(past(cas('a', []), cas('b', [], 'unknown')), still))
-  finds(checkers.lostUpdates(past(cas('a', []), cas('b', [])), { ringStoodStill: false }))
+  finds(checkers.lostUpdates(past(cas('a', []), cas('b', []))), /#0 and #1/)
+  finds(checkers.lostUpdates(past(cas('a', []), cas('b', ['a']), cas('c', ['a']))), /#1 and #2/)
+  finds(checkers.lostUpdates(past(cas('a', []), cas('b', ['a']), cas('c', ['b']))))
+  finds(checkers.lostUpdates(past(cas('a', []), cas('b', [], 'unknown'))))
 })
 
 test('stale reads', () => {
-  const still = { ringStoodStill: true }
   const write: [Partial<Begun>] = [{ write: 'a', strict: true }]
   const read = (values: string[], strict = true): [Partial<Begun>, Partial<Ended>] => [{ strict }, { values }]
-  finds(checkers.staleReads(past(write, read([])), still), /#1 read nothing at k after #0 had written a/)
-  finds(checkers.staleReads(past(write, read([], false)), still))
-  finds(checkers.staleReads(past(read([]), write), still))
-  finds(checkers.staleReads(past(write, [{ write: 'b', saw: ['a'] }], read(['b'])), still))
-  finds(checkers.staleReads(past(write, [{ write: 'r', kind: 'remove', saw: ['a'] }], read([])), still))
+  finds(checkers.staleReads(past(write, read([]))), /#1 read nothing at k after #0 had written a/)
+  finds(checkers.staleReads(past(write, read([], false))))
+  finds(checkers.staleReads(past(read([]), write)))
+  finds(checkers.staleReads(past(write, [{ write: 'b', saw: ['a'] }], read(['b']))))
+  finds(checkers.staleReads(past(write, [{ write: 'r', kind: 'remove', saw: ['a'] }], read([]))))
+})
+
+test('reads that go back, and denied keys', () => {
+  const a = [{ write: 'a', strict: true }, { acknowledgedBy: ['p1', 'p2'] }]
+  const b = (outcome) => [{ write: 'b', saw: ['a'], strict: true }, { outcome }]
+  const read = (...values) => [{ strict: true }, { values }]
+  finds(checkers.reversedReads(past(a, b('unknown'), read('a'), read('b'))))
+  finds(checkers.reversedReads(past(a, b('unknown'), read('b'), read('a'))), /#3 read a/)
+  finds(checkers.reversedReads(past(a, b('failed'), read('b'))), /#2 read b/)
+  finds(checkers.reversedReads(past(b('unknown'), read('b'), read())), /#2 read nothing/)
+  const denied = past(a, [{ kind: 'quorum get' }])
+  finds(checkers.falseAbsences(denied, { wiped: new Set(['p1']) }), /#1 read nothing/)
+  finds(checkers.falseAbsences(denied, { wiped: new Set(['p1', 'p2']) }))
 })
 
 test('divergence, epochs, hints and watchers', () => {

@@ -52,6 +52,7 @@ const knownToFind: Record<RecordBug, number> = {
   'no-overlap': 3,
   'dots-per-key': 5,
   'two-proofs': 34,
+  'minority-votes': 1,
 }
 
 for (const bug of recordBugs) {

@@ -31,7 +31,7 @@ export const registerSim: Register = (parent) =>
       ['--members <counts>', 'members, scale: cluster sizes (default 5,20,50,100,200,500; for scale 10,100,1000)'],
       [
         '--bug <name>',
-        'inject a bug that must be found; records: ack-before-fsync, wall-clock-wins, no-overlap, dots-per-key or two-proofs; pins: held-too-soon, trims-too-soon or names-blindly',
+        'inject a bug that must be found; records: ack-before-fsync, wall-clock-wins, no-overlap, dots-per-key, two-proofs or minority-votes; pins: held-too-soon, trims-too-soon or names-blindly',
       ],
       ['--plant <name>', 'the same as --bug'],
       ...networkFlags,
@@ -188,6 +188,7 @@ async function tell(output: Output, report: SeedsReport & { moved?: unknown }, m
   const { seeds, failures, operations, acknowledged, faults, simulatedHours, seconds } = report
   const ran = `${seeds} seeds, ${operations} operations (${acknowledged} acknowledged), ${faults} faults, ${simulatedHours.toFixed(1)} simulated hours in ${formatTime(seconds * 1000)}`
   const held = failures.length === 0 ? 'every promise held' : `${failures.length} failed`
+  for (const [checker, cases] of Object.entries(report.judged)) output.say(`${cases} cases judged: ${checker}`)
   await output.result(report, `${ran}: ${held}${more === undefined ? '' : `\n${more}`}`)
   if (failures.length === 0) return
   throw new NodeError(

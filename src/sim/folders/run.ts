@@ -129,6 +129,12 @@ class FoldersModel extends Model<FolderProgram, Operation> {
       this.look()
     }
     this.#history.event('the cluster has come to rest')
+    for (const { name } of this.members()) {
+      const { tree, checked, owed } = this.#diskOf(name)
+      this.judged.add('all have the same', tree.size)
+      this.judged.add('only changes of users are reported', checked)
+      this.judged.add('no text is lost', [...owed].length)
+    }
     return [
       ...this.unfinished(),
       ...this.#invented(),

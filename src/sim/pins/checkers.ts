@@ -1,7 +1,9 @@
 // What must hold of content that a cluster keeps, judged from the history of a run and from what lies on the disks at its
 // end. Every checker is pure and gives findings; none means that it holds. They believe the disks and the clients, and
 // nothing that a peer says of itself, but to compare it with the truth.
+
 import type { Finding } from '../history.ts'
+import { Judged } from '../judged.ts'
 import type { Holding, PinHistory, PinOperation } from './history.ts'
 import type { KnownPin, ShownPin } from './program.ts'
 
@@ -43,26 +45,26 @@ export interface PinEnding {
 }
 
 /** All that must hold. */
-export function pinFindingsOf(history: PinHistory, ending: PinEnding): Finding[] {
+export function pinFindingsOf(history: PinHistory, ending: PinEnding, judged = new Judged()): Finding[] {
   return [
-    ...restlessOf(history, ending),
-    ...falseAcknowledgements(history),
-    ...lostContent(history, ending),
-    ...wrongStatus(ending),
-    ...needlessMoves(history, ending),
+    ...restlessOf(history, ending, judged),
+    ...falseAcknowledgements(history, judged),
+    ...lostContent(history, ending, judged),
+    ...wrongStatus(ending, judged),
+    ...needlessMoves(history, ending, judged),
     ...blindNamings(history),
     ...brokenPromises(history),
   ]
 }
 
 /** Those that are mended by waiting: a cluster at rest has none of them. */
-export function restlessOf(history: PinHistory, ending: PinEnding): Finding[] {
+export function restlessOf(history: PinHistory, ending: PinEnding, judged = new Judged()): Finding[] {
   return [
-    ...missedWishes(history, ending),
-    ...misplaced(ending),
-    ...miscounted(ending),
-    ...strangers(history, ending),
-    ...leftovers(ending),
+    ...missedWishes(history, ending, judged),
+    ...misplaced(ending, judged),
+    ...miscounted(ending, judged),
+    ...strangers(history, ending, judged),
+    ...leftovers(ending, judged),
   ]
 }
 
@@ -100,9 +102,11 @@ export function fateOf(
 }
 
 /** What was pinned and not unpinned is a pin at the end; what was unpinned is none. */
-export function missedWishes(history: PinHistory, { known, wallMs }: PinEnding): Finding[] {
+export function missedWishes(history: PinHistory, { known, wallMs }: PinEnding, judged = new Judged()): Finding[] {
   return [...history.sizes.keys()].flatMap((dag) => {
     const { fate, copies } = fateOf(history, dag, wallMs)
+    judged.add('a pin stays', Number(fate === 'kept'))
+    judged.add('unpinned stays unpinned', Number(fate === 'ended'))
     const pin = known.get(dag)
     const wanted = pin && isLive(pin, wallMs) ? pin.copies : 0
     if (fate === 'kept' && wanted < copies) {
@@ -116,7 +120,8 @@ export function missedWishes(history: PinHistory, { known, wallMs }: PinEnding):
 }
 
 /** Every pin has as many copies as it wants or as there are members that can, in as many zones as that allows. */
-export function misplaced({ members, known, wallMs, whole }: PinEnding): Finding[] {
+export function misplaced({ members, known, wallMs, whole }: PinEnding, judged = new Judged()): Finding[] {
+  const countCase = judged.counter('every pin has its copies where it should')
   // Of what is lost in part, those that shall hold it fetch the rest again and again, and have no room for anything else then.
   const lost = [...known].filter(([dag, pin]) => isLive(pin, wallMs) && !whole.has(dag))
   const tryingBytes = ({ name, missingBytes }: MemberAtEnd) =>
@@ -124,6 +129,7 @@ export function misplaced({ members, known, wallMs, whole }: PinEnding): Finding
   return [...known].flatMap(([dag, pin]) => {
     // What is lost cannot be held; whether it may be lost is another question.
     if (!isLive(pin, wallMs) || !whole.has(dag)) return []
+    countCase()
     const found = (sentence: string) => [{ checker: 'every pin has its copies where it should', sentence, key: dag }]
     const can = members.filter(
       ({ name, capacity, isLeaving }) => capacity > 0 && !isLeaving && !pin.elsewhere.includes(name),
@@ -162,11 +168,14 @@ export function misplaced({ members, known, wallMs, whole }: PinEnding): Finding
 }
 
 /** What a member says it holds is every block of it once: too much would refuse what fits, too little take what does not. */
-export function miscounted({ members }: Pick<PinEnding, 'members'>): Finding[] {
+export function miscounted({ members }: Pick<PinEnding, 'members'>, judged = new Judged()): Finding[] {
+  const count = judged.counter('room is counted right')
   return members.flatMap(({ name, isLeaving, usedBytes, heldBytes, pinned, full }) => {
     // While a pin has a hole in it nothing is collected, and what was let go of takes its room.
     const isStuck = [...pinned].some((dag) => !full.has(dag))
-    if (isLeaving || heldBytes === undefined || usedBytes === heldBytes || (isStuck && usedBytes > heldBytes)) return []
+    if (isLeaving || heldBytes === undefined || (isStuck && usedBytes > heldBytes)) return []
+    count()
+    if (usedBytes === heldBytes) return []
     const sentence = `${name} says that it holds ${usedBytes} bytes; it holds ${heldBytes}`
     return [{ checker: 'room is counted right', sentence }]
   })
@@ -176,13 +185,16 @@ export function miscounted({ members }: Pick<PinEnding, 'members'>): Finding[] {
 export function strangers(
   history: Pick<PinHistory, 'operations'>,
   { members, known, wallMs, whole }: PinEnding,
+  judged = new Judged(),
 ): Finding[] {
+  const count = judged.counter('nobody else keeps it')
   const adders = new Set(
     history.operations.flatMap(({ kind, dag, peer }) => (kind === 'pin' ? [`${dag} ${peer}`] : [])),
   )
   const staying = new Set(members.flatMap(({ name, isLeaving }) => (isLeaving ? [] : [name])))
   return members.flatMap(({ name, pinned }) =>
     [...pinned].flatMap((dag) => {
+      count()
       const pin = known.get(dag)
       // While the clocks do not agree whether it has ended, it may be kept, and need not.
       if (pin && !isOver(pin, wallMs) && (pin.holders.includes(name) || adders.has(`${dag} ${name}`))) return []
@@ -200,7 +212,8 @@ export function strangers(
 }
 
 /** What nobody keeps takes no room after a collection. */
-export function leftovers({ members, known, wallMs }: PinEnding): Finding[] {
+export function leftovers({ members, known, wallMs }: PinEnding, judged = new Judged()): Finding[] {
+  judged.add('unpinned frees its room', members.filter(({ pinned, full }) => pinned.isSubsetOf(full)).length)
   return members.flatMap(({ name, pinned, traces, full }) =>
     [...traces].flatMap((dag) => {
       // A pin with a hole in it may hide anything: nothing is collected then.
@@ -214,12 +227,14 @@ export function leftovers({ members, known, wallMs }: PinEnding): Finding[] {
 }
 
 /** When a wait for N copies ends, N disks have all of it, but for those that lost it since. */
-export function falseAcknowledgements({
-  operations,
-  holdings,
-}: Pick<PinHistory, 'operations' | 'holdings'>): Finding[] {
+export function falseAcknowledgements(
+  { operations, holdings }: Pick<PinHistory, 'operations' | 'holdings'>,
+  judged = new Judged(),
+): Finding[] {
+  const count = judged.counter('a copy that is told of is there')
   return operations.flatMap(({ id, kind, dag, copies, outcome, found, endMs }) => {
     if (kind !== 'wait' || outcome !== 'done') return []
+    count()
     const lost = new Set<string>()
     for (const { atMs, dag: of, peer, change } of holdings)
       if (of === dag && isMishap(change) && atMs <= endMs && !found.includes(peer)) lost.add(peer)
@@ -234,15 +249,18 @@ export function falseAcknowledgements({
  * the last moment in which N did, or left while nobody had room for it. Whoever has only read it, or has let go of it and not
  * collected yet, keeps nothing.
  */
-export function lostContent(history: PinHistory, { whole, wallMs }: PinEnding): Finding[] {
+export function lostContent(history: PinHistory, { whole, wallMs }: PinEnding, judged = new Judged()): Finding[] {
+  const count = judged.counter('nothing pinned is lost')
   return [...history.sizes.keys()].flatMap((dag) => {
     const { fate, sinceMs, copies: kept } = fateOf(history, dag, wallMs)
-    if (fate !== 'kept' || whole.has(dag)) return []
+    if (fate !== 'kept') return []
     // What was waited for before may have been another pin, which has ended.
     const waits = history.operations.filter(
       (wait) => wait.dag === dag && wait.kind === 'wait' && wait.outcome === 'done' && wait.endMs >= sinceMs,
     )
     return waits.slice(-1).flatMap(({ id, copies: waitedFor }) => {
+      count()
+      if (whole.has(dag)) return []
       // The pin that wanted more may have ended since.
       const copies = Math.min(waitedFor, kept)
       const keepers = new Set<string>()
@@ -262,10 +280,12 @@ export function lostContent(history: PinHistory, { whole, wallMs }: PinEnding): 
 }
 
 /** What a status shows is so. */
-export function wrongStatus({ members, known, shown, wallMs }: PinEnding): Finding[] {
+export function wrongStatus({ members, known, shown, wallMs }: PinEnding, judged = new Judged()): Finding[] {
+  const count = judged.counter('a status is true')
   return [...shown].flatMap(([dag, { peer, status }]) => {
     const pin = known.get(dag)
     const found = (sentence: string) => [{ checker: 'a status is true', sentence, key: dag }]
+    if (!pin || isOver(pin, wallMs) || isLive(pin, wallMs)) count()
     if (!pin || isOver(pin, wallMs)) return status ? found(`${peer} shows ${dag}, which is no pin any more`) : []
     if (!isLive(pin, wallMs)) return []
     if (!status) return found(`${peer} knows nothing of ${dag}`)
@@ -284,7 +304,12 @@ export function wrongStatus({ members, known, shown, wallMs }: PinEnding): Findi
 }
 
 /** Bytes that had to move, and those that did: no more than a small factor lies between them. */
-export function needlessMoves(history: PinHistory, { movedBytes, factor }: PinEnding): Finding[] {
+export function needlessMoves(
+  history: PinHistory,
+  { movedBytes, factor }: PinEnding,
+  judged = new Judged(),
+): Finding[] {
+  judged.add('little is moved in vain', Number(movedBytes > slackBytes))
   const neededBytes = neededBytesOf(history)
   if (movedBytes <= factor * neededBytes + slackBytes) return []
   const sentence = `${movedBytes} bytes were moved; ${neededBytes} had to be`

@@ -117,7 +117,7 @@ class PinsModel extends Model<PinProgram, PinOperation> {
     const isGone = (peer: SimulatedPeer<PinProgram>) => this.faults.gone.has(peer)
     const isLeaving = (peer: SimulatedPeer<PinProgram>) => this.faults.leaving.has(peer)
     const isLost = ({ name }: SimulatedPeer<PinProgram>) => this.faults.wiped.has(name)
-    const witness = new Witness({ cluster, history, isGone, isLeaving, isLost }, { graceMs })
+    const witness = new Witness({ cluster, history, isGone, isLeaving, isLost, judged: this.judged }, { graceMs })
     this.#witness = witness
     const { trouble, isUnread } = options.shape
     this.clients = new PinWorkload({ cluster, history, random: fork(random), content, witness, isUnread })
@@ -141,7 +141,10 @@ class PinsModel extends Model<PinProgram, PinOperation> {
     await this.#settle()
     const ending = this.#ending(await this.#statuses())
     // Where there is little room, nobody may be able to take over what a member holds that leaves.
-    return [...this.unfinished({ mayStay: this.#options.shape.isTight }), ...pinFindingsOf(this.#history, ending)]
+    return [
+      ...this.unfinished({ mayStay: this.#options.shape.isTight }),
+      ...pinFindingsOf(this.#history, ending, this.judged),
+    ]
   }
 
   look(): void {

@@ -3,6 +3,7 @@
 
 import type { BlockDisk } from '../block-disk.ts'
 import type { Cluster, SimulatedPeer } from '../cluster.ts'
+import type { Judged } from '../judged.ts'
 import type { Loss, PinHistory } from './history.ts'
 import type { Dag, KnownPin, PinInspected, PinProgram } from './program.ts'
 
@@ -11,6 +12,7 @@ type Peer = SimulatedPeer<PinProgram>
 export interface WitnessDeps {
   cluster: Cluster<PinProgram>
   history: PinHistory
+  judged: Judged
   /** Machines that are lost for good, or whose disks were. */
   isLost: (peer: Peer) => boolean
   /** Machines that are not members any more. */
@@ -27,6 +29,7 @@ export interface WitnessOptions {
 const noticeMs = 20_000
 /** one that has started or woken a short time before finds itself ill, and gives the others more time. */
 const wakeNoticeMs = 60_000
+const isolation = 'an isolated peer names no new holders'
 
 interface Side {
   sinceMs: number
@@ -54,6 +57,7 @@ export class Witness {
   constructor(deps: WitnessDeps, { graceMs }: WitnessOptions) {
     this.#deps = deps
     this.#graceMs = graceMs
+    deps.judged.add(isolation, 0)
   }
 
   watch(dag: Dag): void {
@@ -159,6 +163,7 @@ export class Witness {
   #readOf(peer: string, { known, heldBytes, reservedBytes, capacity }: PinInspected): void {
     const { history } = this.#deps
     const bytes = heldBytes + reservedBytes
+    this.#deps.judged.add('nobody promises more than it has')
     if (bytes > capacity) history.overfull.push({ atMs: history.nowMs, peer, bytes, capacity })
     for (const [root, { holders }] of known) {
       const dag = this.#byRoot.get(root)
@@ -206,6 +211,7 @@ export class Witness {
 
   #compare(side: string, before: Map<string, Set<string>>, after: Map<string, Set<string>>): void {
     const { history } = this.#deps
+    this.#deps.judged.add(isolation, after.size)
     for (const [dag, named] of after) {
       const holders = [...named].filter((peer) => !before.get(dag)?.has(peer))
       if (holders.length > 0) history.namings.push({ atMs: history.nowMs, side, dag, holders })

@@ -6,7 +6,7 @@ import { History, type OperationBase, type Outcome, spanOf } from '../history.ts
 export type WriteName = string
 
 export interface Operation extends OperationBase {
-  readonly kind: 'put' | 'remove' | 'get' | 'cas'
+  readonly kind: 'put' | 'remove' | 'get' | 'quorum get' | 'cas'
   readonly key: string
   /** Owners only, and a quorum of them. */
   readonly strict: boolean
@@ -92,7 +92,7 @@ export function lineOf(operation: Operation): string {
   const { id, peer, kind, key, strict, write, saw, isGuess, outcome, values, acknowledgedBy, error } = operation
   const wrote =
     write === undefined ? '' : ` ${write}${isGuess ? '' : saw.length > 0 ? ` over ${saw.join(' ')}` : ' blind'}`
-  const got = kind === 'get' && outcome === 'done' ? `: ${values.join(' ') || 'nothing'}` : ''
+  const got = write === undefined && outcome === 'done' ? `: ${values.join(' ') || 'nothing'}` : ''
   const acknowledged = acknowledgedBy.length > 0 ? ` by ${acknowledgedBy.join(' ')}` : ''
   const why = error === undefined ? '' : ` (${error})`
   return `#${id} ${spanOf(operation)} ${peer} ${strict ? 'strict ' : ''}${kind} ${key}${wrote} -> ${outcome}${got}${acknowledged}${why}`

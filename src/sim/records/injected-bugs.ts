@@ -8,7 +8,14 @@ type ReplaceRules = NonNullable<ClusterPorts['rules']>
 type Rules = ReturnType<ReplaceRules>
 type SiblingSet = ReturnType<Rules['merge']>
 
-export const recordBugs = ['ack-before-fsync', 'wall-clock-wins', 'no-overlap', 'dots-per-key', 'two-proofs'] as const
+export const recordBugs = [
+  'ack-before-fsync',
+  'wall-clock-wins',
+  'no-overlap',
+  'dots-per-key',
+  'two-proofs',
+  'minority-votes',
+] as const
 export type RecordBug = (typeof recordBugs)[number]
 
 /** The rules with a bug in them; undefined for a bug that is elsewhere. */
@@ -27,6 +34,8 @@ export function rulesWithBug(bug: RecordBug | undefined): ReplaceRules | undefin
     // Counts begin anew with every key's row, so that one may come twice when the row has gone.
     case 'dots-per-key':
       return (real) => ({ ...real, nextDot: ({ store, set }) => ({ store, count: (set.seen.get(store) ?? 0) + 1 }) })
+    case 'minority-votes':
+      return (real) => ({ ...real, votesNeeded: () => 1 })
     // The disks lie, not the records.
     default:
       return undefined

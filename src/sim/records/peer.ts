@@ -105,7 +105,7 @@ class PeerProgram implements Program {
   readonly #components: ClusterComponents
   readonly #ports: MachinePorts
   readonly #rotations: Rotations | undefined
-  readonly #copies: number
+  #copies: number
   readonly #opened: Scope
 
   constructor(
@@ -120,8 +120,8 @@ class PeerProgram implements Program {
     this.#ports = ports
   }
 
-  async get(key: string, { strict }: { strict: boolean }): Promise<Shown> {
-    const found = await this.#components.records.get(key, strict ? { strict, r: 'quorum' } : {})
+  async get(key: string, { strict, quorum }: { strict: boolean; quorum?: boolean }): Promise<Shown> {
+    const found = await this.#components.records.get(key, strict || quorum ? { strict, r: 'quorum' } : {})
     if (strict && found.stale) throw new StaleRead()
     return { values: valuesOf(found.siblings), context: found.context }
   }
@@ -164,6 +164,23 @@ class PeerProgram implements Program {
 
   async rotate(): Promise<void> {
     await this.#rotations?.rotate({ exclude: [] })
+  }
+
+  move(to: { zone: string; capacity: number }): Promise<void> {
+    return this.#components.members.move(to)
+  }
+
+  setCopies(copies: number): void {
+    this.#copies = copies
+    this.#components.records.change({ copies })
+  }
+
+  setPolicy(prefix: string, isStrict: boolean): Promise<unknown> {
+    return this.#components.records.setPolicy(prefix, isStrict)
+  }
+
+  async recover(): Promise<boolean> {
+    return (await this.#components.records.recover({ acceptLoss: true })).recovered
   }
 
   inspect(): Inspected {

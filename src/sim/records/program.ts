@@ -28,7 +28,7 @@ export interface Written {
 }
 
 export interface Program extends Leaving {
-  get(key: string, options: { strict: boolean }): Promise<Shown>
+  get(key: string, options: { strict: boolean; quorum?: boolean }): Promise<Shown>
   /** Throws what `isRefusal` tells apart. */
   write(key: string, write: ClientWrite): Promise<Written>
   list(): Promise<string[]>
@@ -38,6 +38,12 @@ export interface Program extends Leaving {
   isRefusal(error: unknown): boolean
   /** Replaces the secret of the cluster, where that happens. */
   rotate?(): Promise<void>
+  /** Changes settings until the next start. */
+  move?(to: { zone: string; capacity: number }): Promise<void>
+  setCopies?(copies: number): void
+  setPolicy?(prefix: string, isStrict: boolean): Promise<unknown>
+  /** True if a majority had been lost. */
+  recover?(): Promise<boolean>
   inspect(): Inspected
 }
 

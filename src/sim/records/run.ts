@@ -1,4 +1,5 @@
 // Records under fault injection: clients read and write while faults strike, and no acknowledged write may be lost.
+import { sentenceOf } from '../../base/errors.ts'
 import { seededRandom } from '../../base/random.ts'
 import type { SimulatedPeer, StartProgram } from '../cluster.ts'
 import { Faults, type Trouble } from '../faults.ts'
@@ -20,6 +21,7 @@ export type RecordsResult = RunResult<RecordHistory>
 
 /** How often the secret is replaced, in terms of any other trouble. */
 const rotationsForEachKind = 4
+const copiesAtStart = 3
 const settleEveryMs = 2_000
 /** Anti-entropy, hints and members have this long to bring everything together once all is healed. */
 const settleLimitMs = 20 * 60_000
@@ -69,6 +71,7 @@ class RecordsModel extends Model<Program, Operation> {
   readonly #history: RecordHistory
   readonly #shape: Shape
   readonly #watchers: Watchers
+  #isHealed = false
 
   constructor(deps: ModelDeps<Program, RecordHistory>, shape: Shape) {
     super(deps)
@@ -79,7 +82,9 @@ class RecordsModel extends Model<Program, Operation> {
     this.clients = new Workload({ cluster, history, random: fork(random) }, { hotKeys: 2, coldKeys: 20, strictShare })
     const more = shape.rotates
       ? new Array(rotationsForEachKind).fill((peer: SimulatedPeer<Program>) => this.#rotate(peer))
-      : []
+      : trouble === 'still'
+        ? []
+        : this.#reconfigurations()
     this.faults = new Faults({ cluster, history, random: fork(random), clients: this.clients }, { trouble, more })
     this.#watchers = new Watchers(cluster)
   }
@@ -98,12 +103,65 @@ class RecordsModel extends Model<Program, Operation> {
   }
 
   async judge(): Promise<Finding[]> {
+    this.#isHealed = true
+    for (const { run } of this.members()) run!.program!.setCopies?.(copiesAtStart)
     await this.#settle()
     const secrets = new Set(this.#inspected().map(({ inspected }) => inspected.secret))
+    this.judged.add('one secret', Number(this.#shape.rotates))
     return [
       ...this.unfinished(),
       ...(secrets.size > 1 ? [{ checker: 'one secret', sentence: `${secrets.size} secrets are in use` }] : []),
-      ...findingsOf(this.#history, this.#ending()),
+      ...findingsOf(this.#history, this.#ending(), this.judged),
+      ...(await this.cluster.time.until(this.#stuckKeys(), settleLimitMs)),
+    ]
+  }
+
+  /** At rest every counter can be read and set again. Only the loss of disks may make a recovery necessary first. */
+  async #stuckKeys(): Promise<Finding[]> {
+    const checker = 'strict operations resume'
+    const program = pick(this.random, this.members()).run!.program!
+    const keys = new Set(this.#history.operations.flatMap(({ kind, key }) => (kind === 'cas' ? [key] : [])))
+    this.judged.add(checker, keys.size)
+    try {
+      const recovered = this.faults.wiped.size > 0 && (await program.recover?.()) === true
+      this.judged.add(`${checker} after a recovery`, recovered ? keys.size : 0)
+      for (const key of keys) {
+        const { context } = await program.get(key, { strict: true })
+        await program.write(key, { value: 'last', context, strict: true, isConditional: true })
+      }
+      return []
+    } catch (error) {
+      return [{ checker, sentence: sentenceOf(error) }]
+    }
+  }
+
+  /** Faults that change owners or layouts, besides joins and leaves. A restart undoes a changed setting. */
+  #reconfigurations(): ((peer: SimulatedPeer<Program>) => void)[] {
+    const { random, cluster } = this
+    const move = ({ name, run }: SimulatedPeer<Program>, zone: string, capacity: number): void => {
+      this.#history.event(`${name} now gives ${capacity} bytes in ${zone}`)
+      run?.program?.move?.({ zone, capacity }).catch(() => {})
+    }
+    const changeCopies = (): void => {
+      const copies = pick(random, [3, 4, 5])
+      this.#history.event(`the members set copies to ${copies}, one after another`)
+      for (const peer of cluster.peers)
+        cluster.time.schedule(random.unit() * 5_000, () => {
+          if (!this.#isHealed) peer.run?.program?.setCopies?.(copies)
+        })
+    }
+    const changePolicy = ({ name, run }: SimulatedPeer<Program>): void => {
+      const isStrict = random.unit() < 0.7
+      this.#history.event(`${name} makes the counters ${isStrict ? 'strict' : 'available'}`)
+      run?.program?.setPolicy?.('count/', isStrict).catch(() => {})
+    }
+    const forgetLiving = (peer: SimulatedPeer<Program>): void => this.faults.forgetLiving(peer)
+    return [
+      (peer) => move(peer, peer.machine.zone, pick(random, [10e9, 50e9, 400e9])),
+      (peer) => move(peer, `zone-${Math.floor(random.unit() * 4)}`, peer.capacity),
+      changeCopies,
+      changePolicy,
+      ...(this.#shape.trouble === 'all' ? [forgetLiving, forgetLiving] : []),
     ]
   }
 
@@ -151,7 +209,6 @@ class RecordsModel extends Model<Program, Operation> {
       epochs: new Map(members.map(({ name, inspected }) => [name, inspected.epoch])),
       hints: new Map(members.map(({ name, inspected }) => [name, inspected.hints])),
       watchers: this.#watchers.seen(),
-      ringStoodStill: this.#shape.trouble === 'still',
     }
   }
 }

@@ -57,6 +57,7 @@ export class Workload extends Clients<Program, Operation> {
     const roll = this.#random.unit()
     if (roll < 0.2) void this.#count(peer)
     else if (roll < 0.3) void this.#overwrite(peer, strict)
+    else if (roll < 0.38) void this.#get(peer, this.#writtenKey(), false, 'quorum get')
     else if (roll < 0.5) void this.#get(peer, this.#key(), strict)
     else if (roll < 0.9) void this.#put(peer, this.#key(), strict)
     else if (roll < 0.97) void this.#remove(peer, this.#key(), strict)
@@ -73,12 +74,17 @@ export class Workload extends Clients<Program, Operation> {
     return `cold/${Math.floor(this.#random.unit() * coldKeys)}`
   }
 
-  async #get(peer: Peer, key: string, strict: boolean): Promise<Seen | undefined> {
+  #writtenKey(): string {
+    const written = this.#history.operations.filter(({ write, strict }) => write && strict)
+    return written.length > 0 ? pick(this.#random, [...new Set(written.map(({ key }) => key))]) : this.#key()
+  }
+
+  async #get(peer: Peer, key: string, strict: boolean, kind: 'get' | 'quorum get' = 'get'): Promise<Seen | undefined> {
     const program = peer.run?.program
     if (!program) return undefined
-    const [operation, returned] = this.#begin(peer, program, { kind: 'get', key, strict })
+    const [operation, returned] = this.#begin(peer, program, { kind, key, strict })
     try {
-      const shown = await program.get(key, { strict })
+      const shown = await program.get(key, { strict, quorum: kind === 'quorum get' })
       this.#history.end(operation, { outcome: 'done', values: shown.values })
       this.#seen.set(`${peer.name} ${key}`, shown)
       return shown
@@ -109,8 +115,12 @@ export class Workload extends Clients<Program, Operation> {
   /** Reads and writes what must be next: strict compare-and-set. */
   async #count(peer: Peer): Promise<void> {
     const key = `count/${Math.floor(this.#random.unit() * this.#options.hotKeys)}`
-    const seen = await this.#get(peer, key, true)
-    if (seen) await this.#write(peer, { kind: 'cas', key, strict: true, seen })
+    // Writes in quick succession skip the prepare round.
+    do {
+      const seen = await this.#get(peer, key, true)
+      if (!seen) return
+      await this.#write(peer, { kind: 'cas', key, strict: true, seen })
+    } while (this.#random.unit() < 0.25)
   }
 
   async #list(peer: Peer): Promise<void> {
