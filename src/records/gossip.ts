@@ -1,5 +1,5 @@
-// News of writes to everybody who listens: the first at once, then at most one message a second, of whole records while they
-// fit and of keys and versions beyond. So owners that missed a write, and watchers anywhere, hear of it within a second, and
+// News of writes to everybody who listens: the first at once, then after a pause that grows with the load, up to a second. A message has
+// whole records while they fit, and keys and versions beyond. So watchers anywhere hear of a write promptly in a quiet cluster, and
 // the load stays bounded however much is written. Nothing depends on it: what is lost here, anti-entropy finds.
 import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
@@ -36,6 +36,11 @@ export interface GossipDeps {
   log: Log
 }
 
+/** Above 100 writes a second each pause is longer than the one before. Every member handles every message, so their number counts too. */
+export function newsPauseMs(writes: number, members: number): number {
+  return Math.min(times.recordNewsEveryMs, Math.max(40, 10 * writes, 4 * members))
+}
+
 export class Gossip implements Disposable {
   readonly #deps: GossipDeps
   /** Keys alone: most of what a fast writer writes is never told, and the rest is told as it is then. */
@@ -43,6 +48,8 @@ export class Gossip implements Disposable {
   readonly #unsubscribe: () => void
   #cancel: (() => void) | undefined
   #isQuiet = true
+  /** Writes since the last message. */
+  #fresh = 0
 
   constructor(deps: GossipDeps, onNews: (news: News, from: PeerId) => void) {
     this.#deps = deps
@@ -60,6 +67,7 @@ export class Gossip implements Disposable {
   tell(key: string): void {
     // When there are too many the oldest go unsaid: they have had their chance, and anti-entropy does not depend on this.
     this.#waiting.set(key, key)
+    this.#fresh++
     if (this.#isQuiet) this.#flush()
   }
 
@@ -69,10 +77,11 @@ export class Gossip implements Disposable {
   }
 
   #flush(): void {
-    const { clock, log } = this.#deps
+    const { clock, log, membership } = this.#deps
     this.#isQuiet = this.#waiting.size === 0
     if (this.#isQuiet) return
-    this.#cancel = clock.timer(times.recordNewsEveryMs, () => this.#flush())
+    this.#cancel = clock.timer(newsPauseMs(this.#fresh, membership.view().members.length), () => this.#flush())
+    this.#fresh = 0
     this.#spread().catch((error) => log.debug(`news were not spread: ${sentenceOf(error)}`))
   }
 
