@@ -1,6 +1,7 @@
 // potluck beside other programs that do such work, as far as they are installed: each fetches the same files from another
 // process of its own kind on this machine, in turn in the same run. Of these only potluck and Kubo verify a hash of every
 // block, and only potluck and Syncthing have the file on the disk when they say so.
+
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemClock } from '../base/clock.ts'
@@ -13,6 +14,7 @@ import { findProgram, type OtherFetcher } from './others/program.ts'
 import { startRsync } from './others/rsync.ts'
 import { startSyncthing } from './others/syncthing.ts'
 import { startCluster } from './records.ts'
+import type { Work as RecordsWork } from './records-role.ts'
 import type { BenchOptions, BenchResult, Figure } from './report.ts'
 import { Role } from './role.ts'
 import { largeFile, smallFiles } from './workload.ts'
@@ -106,6 +108,10 @@ async function compareFetch(
   return [own, memory, served]
 }
 
+export async function benchEtcd(options: BenchOptions): Promise<BenchResult> {
+  return { bench: 'etcd', figures: await compareRecords(options) }
+}
+
 async function compareRecords({ directory, runs, signal, say }: BenchOptions): Promise<Figure[]> {
   const command = await findProgram('etcd')
   const figure = (what: string, unit: Figure['unit']) => {
@@ -114,6 +120,8 @@ async function compareRecords({ directory, runs, signal, say }: BenchOptions): P
   }
   const many = figure(`quorum writes, ${inFlight} in flight`, 'writes/s')
   const alone = figure('quorum writes, one at a time', 'writes/s')
+  const swaps = figure('compare-and-set on one name, one at a time', 'writes/s')
+  const creations = figure('compare-and-set on new names, one at a time', 'writes/s')
   const slowest = figure('quorum writes at half that load, p99', 'ms')
   for (let run = 0; run < runs; run++) {
     say(`records: run ${run + 1} of ${runs}`)
@@ -121,14 +129,16 @@ async function compareRecords({ directory, runs, signal, say }: BenchOptions): P
       using cluster = startCluster(join(directory, `records-${run}`), signal)
       for (const name of ['a', 'b', 'c']) await cluster.join(name, capacity)
       const { role } = cluster.members[0]!
-      const closed = async (lanes: number) =>
-        (await role.ask({ do: 'closed', work: 'write', inFlight: lanes, durationMs })).perSecond!
+      const closed = async (lanes: number, work: RecordsWork = 'write') =>
+        (await role.ask({ do: 'closed', work, inFlight: lanes, durationMs })).perSecond!
       await closed(inFlight)
       const perSecond = await closed(inFlight)
       many.values.push(perSecond)
       alone.values.push(await closed(1))
       const half = { do: 'open-loop', work: 'write', perSecond: perSecond / 2, durationMs } as const
       slowest.values.push(p99((await role.ask(half)).tookMs!))
+      swaps.values.push(await closed(1, 'swap'))
+      creations.values.push(await closed(1, 'create'))
     }
     if (command === undefined) continue
     await using etcd = await startEtcd(command, join(directory, `etcd-${run}`))
@@ -139,6 +149,14 @@ async function compareRecords({ directory, runs, signal, say }: BenchOptions): P
     many.beside.values.push(perSecond)
     alone.beside.values.push(await closedLoop(systemClock, { inFlight: 1, durationMs }, write))
     slowest.beside.values.push(p99(await openLoop(systemClock, { perSecond: perSecond / 2, durationMs }, write)))
+    let version = 0
+    const one = { inFlight: 1, durationMs }
+    swaps.beside.values.push(
+      await closedLoop(systemClock, one, () => etcd.swap('lock', version++, new Uint8Array(100))),
+    )
+    creations.beside.values.push(
+      await closedLoop(systemClock, one, () => etcd.swap(`key-${written++}`, 0, new Uint8Array(100))),
+    )
   }
-  return [many, alone, slowest]
+  return [many, alone, slowest, swaps, creations]
 }

@@ -20,7 +20,7 @@ import { closedLoop, openLoop } from './load.ts'
 import { answerParent } from './role.ts'
 
 /** What is done over and over; `table` and `echo` are the limits of this machine for writes and reads. */
-export type Work = 'write' | 'read' | 'news' | 'table' | 'echo'
+export type Work = 'write' | 'swap' | 'create' | 'read' | 'news' | 'table' | 'echo'
 
 export type RecordsCommand =
   /** Becomes a member; the secret is base64. */
@@ -63,7 +63,8 @@ const value = new Uint8Array(valueBytes).fill(120)
 const newsPrefix = 'news/'
 
 let own: BenchMember | undefined
-const counts: Record<Work, number> = { write: 0, read: 0, news: 0, table: 0, echo: 0 }
+const counts: Record<Work, number> = { write: 0, swap: 0, create: 0, read: 0, news: 0, table: 0, echo: 0 }
+let lockVersion = 'none'
 const newsMs: number[] = []
 
 countBuffersAsHeap()
@@ -145,6 +146,11 @@ async function work({ membership, records, table, echo }: BenchMember, what: Wor
   switch (what) {
     case 'write':
       return await records.put(`bench/${index}`, value, { w: 'quorum' })
+    case 'swap':
+      lockVersion = (await records.put('name/lock', value, { ifVersion: lockVersion })).version
+      return lockVersion
+    case 'create':
+      return await records.put(`name/lock-${index}`, value, { ifVersion: 'none' })
     case 'read':
       return await records.get(`bench/${index % counts.write}`, { r: 'quorum' })
     case 'news': {

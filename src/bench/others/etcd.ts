@@ -6,6 +6,8 @@ import { freePort, Program, until } from './program.ts'
 export interface OtherRecords extends AsyncDisposable {
   /** Resolves when a majority has the value on disk. */
   write(key: string, value: Uint8Array): Promise<void>
+  /** The same in a transaction that requires the key to have been written `version` times. Throws if it has not. */
+  swap(key: string, version: number, value: Uint8Array): Promise<void>
 }
 
 const names = ['a', 'b', 'c']
@@ -22,21 +24,34 @@ export async function startEtcd(command: string, directory: string): Promise<Oth
     scope.use(new Program(command, [...place, ...peers, ...clients]))
   }
   const agent = new Agent({ keepAlive: true })
-  const write = (key: string, value: Uint8Array) =>
-    put(`${members[0]!.client}/v3/kv/put`, agent, {
-      key: Buffer.from(key).toString('base64'),
-      value: Buffer.from(value).toString('base64'),
-    })
+  const entry = (key: string, value: Uint8Array): { key: string; value: string } => ({
+    key: Buffer.from(key).toString('base64'),
+    value: Buffer.from(value).toString('base64'),
+  })
+  const write: OtherRecords['write'] = async (key, value) =>
+    void (await put(`${members[0]!.client}/v3/kv/put`, agent, entry(key, value)))
+  const swap: OtherRecords['swap'] = async (key, version, value) => {
+    const requestPut = entry(key, value)
+    const body = {
+      compare: [{ key: requestPut.key, target: 'VERSION', result: 'EQUAL', version }],
+      success: [{ requestPut }],
+    }
+    if (!JSON.parse(await put(`${members[0]!.client}/v3/kv/txn`, agent, body)).succeeded)
+      throw new Error('etcd: the comparison failed')
+  }
   await until('etcd has a leader', () => write('first', new Uint8Array(1)).then(() => true))
-  return { write, [Symbol.asyncDispose]: () => scope.disposeAsync() }
+  return { write, swap, [Symbol.asyncDispose]: () => scope.disposeAsync() }
 }
 
-function put(url: string, agent: Agent, body: object): Promise<void> {
+function put(url: string, agent: Agent, body: object): Promise<string> {
   return new Promise((resolve, reject) => {
     const asking = request(url, { method: 'POST', agent }, (answer) => {
-      answer.resume()
+      const chunks: Buffer[] = []
+      answer.on('data', (chunk: Buffer) => chunks.push(chunk))
       answer.on('error', reject)
-      answer.on('end', () => (answer.statusCode === 200 ? resolve() : reject(new Error(`etcd: ${answer.statusCode}`))))
+      answer.on('end', () =>
+        answer.statusCode === 200 ? resolve(chunks.join('')) : reject(new Error(`etcd: ${answer.statusCode}`)),
+      )
     })
     asking.on('error', reject)
     asking.end(JSON.stringify(body))

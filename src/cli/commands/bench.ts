@@ -16,7 +16,7 @@ export const registerBench: Register = (parent) =>
     name: 'bench',
     args: '[name]',
     summary:
-      "run benchmarks: 'compare' (against rsync, Syncthing, Kubo and etcd, if installed), 'add' (importing files), 'line' (a slow link with latency) and 'rest' (an idle peer) run by default; the others are 'fetch' (two processes), 'records' (three members), 'repair' (five members), 'reach' (relays), 'folder' (sync, against Syncthing) and 'http' (the gateway, against nginx)",
+      "run benchmarks: 'compare' (against rsync, Syncthing, Kubo and etcd, if installed), 'add' (importing files), 'line' (a slow link with latency) and 'rest' (an idle peer) run by default; the others are 'fetch' (two processes), 'records' (three members), 'etcd' (only the records of 'compare'), 'repair' (five members), 'reach' (relays), 'folder' (sync, against Syncthing) and 'http' (the gateway, against nginx)",
     flags: [
       ['--runs <count>', 'number of runs; medians are shown (default 5; 3 without a name; 1 for repair and folder)'],
       ['--size <size>', 'size of the large file (default 256MiB)'],
@@ -71,7 +71,7 @@ export const registerBench: Register = (parent) =>
 /** Those that tell how potluck does beside others, unless one is named. */
 async function benchesNamed([name]: string[]) {
   const { benchAdd } = await import('../../bench/add.ts')
-  const { benchCompare } = await import('../../bench/compare.ts')
+  const { benchCompare, benchEtcd } = await import('../../bench/compare.ts')
   const { benchFetch } = await import('../../bench/fetch.ts')
   const { benchFolder } = await import('../../bench/folder.ts')
   const { benchHttp } = await import('../../bench/http.ts')
@@ -86,6 +86,7 @@ async function benchesNamed([name]: string[]) {
     ...beside,
     fetch: benchFetch,
     records: benchRecords,
+    etcd: benchEtcd,
     repair: benchRepair,
     reach: benchReach,
     folder: benchFolder,
