@@ -1,0 +1,57 @@
+// Reads a history of operations on names as JSON from stdin, and prints Porcupine's verdict for each name.
+package main
+
+import (
+	"encoding/json"
+	"log"
+	"os"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+)
+
+type operation struct {
+	Name, Kind, Value, Expected string
+	// "ok", "mismatch", or "unknown" for a write that may take effect at any later time or never.
+	Outcome    string
+	Start, End int64
+}
+
+// A register. Every written value is unique, so a value stands for its version.
+var register = porcupine.Model{
+	Init: func() any { return "" },
+	Step: func(state, input, _ any) (bool, any) {
+		op := input.(operation)
+		switch {
+		case op.Kind == "read":
+			return state == op.Value, state
+		case op.Kind == "write":
+			return true, op.Value
+		case state == op.Expected:
+			return op.Outcome != "mismatch", op.Value
+		default:
+			return op.Outcome != "ok", state
+		}
+	},
+}
+
+func main() {
+	var history []operation
+	if err := json.NewDecoder(os.Stdin).Decode(&history); err != nil {
+		log.Fatal(err)
+	}
+	byName := map[string][]porcupine.Operation{}
+	for _, op := range history {
+		if op.Outcome == "unknown" {
+			op.End = 1 << 62
+		}
+		byName[op.Name] = append(byName[op.Name], porcupine.Operation{Input: op, Call: op.Start, Return: op.End})
+	}
+	verdicts := map[string]porcupine.CheckResult{}
+	for name, operations := range byName {
+		verdicts[name] = porcupine.CheckOperationsTimeout(register, operations, time.Minute)
+	}
+	if err := json.NewEncoder(os.Stdout).Encode(verdicts); err != nil {
+		log.Fatal(err)
+	}
+}

@@ -1,0 +1,159 @@
+// Records a history of strict operations on real peers under splits, kills, joins and forgets, and prints it as JSON. It changes the
+// firewall, so it must run in a network namespace of its own: `unshare --net node record.ts SEED FAULT,FAULT,... [LAUNCH]`.
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { networkInterfaces } from 'node:os'
+import { join } from 'node:path'
+import { sleep, systemClock } from '../../src/base/clock.ts'
+import { seededRandom } from '../../src/base/random.ts'
+import { Program } from '../twins/program.ts'
+
+const [seed, plan, launch] = process.argv.slice(2)
+const random = seededRandom(Number(seed))
+const pick = (items) => items[Math.floor(random.unit() * items.length)]
+const now = () => Math.round(performance.now() * 1_000)
+const history = []
+const members = []
+let port = 4_200
+let values = 0
+let isDone = false
+let lastFailure = ''
+
+assert.deepEqual(Object.keys(networkInterfaces()), [], 'this is not a new network namespace')
+execFileSync('ip', ['link', 'set', 'lo', 'up'])
+await using program = await Program.open(launch)
+
+/** The firewall tells peers apart by their group, which is the number of their port. */
+async function start(member) {
+  process.setgid(member.port)
+  member.peer = await program.start(`p${member.port}`, '--listen', `/ip4/127.0.0.1/tcp/${member.port}`)
+  member.token = JSON.parse(readFileSync(join(member.peer.home, 'api.json'), 'utf8')).token
+}
+
+async function ask({ peer, token }, route, body) {
+  const response = await fetch(`${peer.api}/api/v1/${route}`, {
+    method: 'POST',
+    headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' },
+    body: JSON.stringify(body),
+    signal: AbortSignal.timeout(route.startsWith('name/') ? 3_000 : 60_000),
+  })
+  const answer = JSON.parse((await response.text()).trimEnd().split('\n').at(-1))
+  if ('result' in answer) return answer.result
+  throw Object.assign(new Error(), answer.error ?? answer)
+}
+
+async function operate(operation, call) {
+  const start = now()
+  try {
+    const result = await call()
+    history.push({ value: result?.value ?? '', ...operation, outcome: 'ok', start, end: now() })
+    return result ?? {}
+  } catch (error) {
+    lastFailure = `${error.code} ${error.message}`
+    if (operation.kind !== 'read' && error.cause?.code !== 'ECONNREFUSED')
+      history.push({
+        ...operation,
+        outcome: error.code === 'VERSION_MISMATCH' ? 'mismatch' : 'unknown',
+        start,
+        end: now(),
+      })
+  }
+}
+
+async function client() {
+  for (let rounds = 0; !isDone && rounds < 20_000; rounds++) {
+    // Names are retired as time passes: every write of unknown outcome doubles the checker's search.
+    const name = `lock-${Math.floor(now() / 10e6) + pick([0, 1, 2])}`
+    const read = await operate({ name, kind: 'read' }, async () => {
+      const found = await ask(pick(members), 'name/get', { name, strict: true })
+      if (found?.stale) throw new Error('a stale answer promises nothing')
+      return found
+    })
+    const write = { name, value: `v${++values}` }
+    const ifVersion = read?.value ? read.version : 'none'
+    if (read && random.unit() < 0.7)
+      await operate({ ...write, kind: 'cas', expected: read.value ?? '' }, () =>
+        ask(pick(members), 'name/set', { ...write, ifVersion }),
+      )
+    else if (read)
+      await operate({ ...write, kind: 'write' }, () => ask(pick(members), 'name/set', { ...write, strict: true }))
+    await sleep(systemClock, 100 * random.unit())
+  }
+}
+
+/** Waits for so many more successful writes. Without `isNeeded` it may give up, as during a fault. */
+async function progress(writes, { isNeeded }) {
+  const count = () => history.filter(({ kind, outcome }) => kind !== 'read' && outcome === 'ok').length
+  const wanted = count() + writes
+  for (let polls = 0; count() < wanted && polls < (isNeeded ? 900 : 80); polls++) await sleep(systemClock, 100)
+  assert.ok(!isNeeded || count() >= wanted, `strict writes did not resume: ${lastFailure}`)
+}
+
+async function split(side, meanwhile) {
+  const [inside, outside] = [side, members.filter((each) => !side.includes(each))].map((some) =>
+    some.map((each) => each.port),
+  )
+  const rule = (from, to) => `meta skgid { ${from} } tcp dport { ${to} } reject with tcp reset;`
+  execFileSync('nft', [
+    `table ip split { chain out { type filter hook output priority 0; ${rule(inside, outside)} ${rule(outside, inside)} }; }`,
+  ])
+  await meanwhile?.()
+  await progress(40, { isNeeded: false })
+  execFileSync('nft', ['delete table ip split'])
+}
+
+const faults = {
+  async join() {
+    const member = { port: ++port }
+    if (members.length > 0)
+      await program.run(program.path(`p${port}`), ['join', (await ask(members[0], 'invite', {})).line])
+    await start(member)
+    members.push(member)
+  },
+  split: () => split([...new Set([pick(members), pick(members)])]),
+  async kill() {
+    const member = pick(members)
+    await member.peer.end('SIGKILL')
+    await progress(10, { isNeeded: false })
+    await start(member)
+  },
+  /** One member is cut off, and both sides forget each other while clients use both. */
+  async forget() {
+    const lost = pick(members)
+    const rest = members.filter((each) => each !== lost)
+    await split([lost], async () => {
+      for (const [at, other] of [[rest[0], lost], ...rest.map((each) => [lost, each])]) await forget(at, other)
+      await progress(40, { isNeeded: false })
+      members.splice(members.indexOf(lost), 1)
+      await lost.peer.end('SIGKILL')
+    })
+  },
+}
+
+/** A member can be forgotten once it counts as away. */
+async function forget(at, { peer }) {
+  for (let tries = 1; ; tries++) {
+    const failure = await ask(at, 'forget', { peer: peer.peerId }).then(
+      () => undefined,
+      (error) => error,
+    )
+    if (!failure) return
+    if (tries === 240) throw failure
+    await sleep(systemClock, 250)
+  }
+}
+
+for (let count = 0; count < 3; count++) await faults.join()
+const clients = Promise.all(Array.from({ length: 6 }, client))
+try {
+  await progress(40, { isNeeded: true })
+  for (const fault of plan.split(',')) {
+    await faults[fault]()
+    await progress(20, { isNeeded: true })
+  }
+} finally {
+  isDone = true
+  await clients
+}
+console.log(JSON.stringify(history))
