@@ -104,12 +104,19 @@ async function refOrName(text: string, namers: Namers | undefined, options: Abor
 /** The folder, name or pin that the text starts with, if there is one. */
 async function namedRef(bare: string, namers: Namers, options: Abortable): Promise<Ref | undefined> {
   const parts = bare.split('/')
+  let unconfirmed: unknown
   for (let length = parts.length; length > 0; length--) {
     const name = parts.slice(0, length).join('/')
     const folder = await namers.folder?.(name, options)
     if (folder) return { root: folder, path: parts.slice(length) }
-    const { value } = await namers.names.get(name, options)
+    const { value } = await namers.names.get(name, options).catch((error: unknown) => {
+      if (codeOf(error) !== 'QUORUM_UNAVAILABLE') throw error
+      // Paths in folders stay available under a strict policy, unless a known name takes precedence.
+      unconfirmed = error
+      return namers.names.get(name, { ...options, r: 'one' })
+    })
     if (value === null) continue
+    if (unconfirmed) throw unconfirmed
     const below = [value.trim(), ...parts.slice(length)].join('/')
     if (parseIpnsValue(below)) return await resolveRef(below, namers, options)
     try {
@@ -119,6 +126,7 @@ async function namedRef(bare: string, namers: Namers, options: Abortable): Promi
       throw new NodeError('REF_NOT_FOUND', why, { cause: error })
     }
   }
+  if (unconfirmed) throw unconfirmed
   return await pinCalled(bare, namers, options)
 }
 

@@ -8,6 +8,7 @@ import { limits } from '../../src/core/limits.ts'
 import { formatRef } from '../../src/core/ref.ts'
 import { namersOf } from '../../src/node/names.ts'
 import { type Namers, publishable, resolveRef } from '../../src/node/refs.ts'
+import { RecordsError } from '../../src/records/errors.ts'
 import { newPeerId } from '../twins/dht.ts'
 
 const random = seededRandom(1)
@@ -77,4 +78,20 @@ test('a gateway URL is a REF, and a name may look like a URL or a CID', async ()
   assert.equal(await resolved('baffin/a'), `${cid}/a`)
   for (const url of ['https://example.org/link/abc', `https://example.org/ipfs/${cid}/%2e%2e`])
     await assert.rejects(resolved(url), { code: 'REF_INVALID' })
+})
+
+test('a minority under a strict policy resolves paths in folders, but no unconfirmed name', async () => {
+  const code = 'QUORUM_UNAVAILABLE'
+  const minority = {
+    folder: async (name: string) => (name === 'team' ? cid : undefined),
+    called: async () => [{ cid }],
+    names: {
+      async get(name: string, { r }: { r?: string }) {
+        if (r !== 'one') throw new RecordsError(code, 'no majority')
+        return { value: names[name] ?? null }
+      },
+    },
+  } as unknown as Namers
+  assert.equal(await resolved('team/a/b', minority), `${cid}/a/b`)
+  for (const text of ['team/book/page', 'secret', 'unknown']) await assert.rejects(resolved(text, minority), { code })
 })
