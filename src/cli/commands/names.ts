@@ -126,7 +126,7 @@ function registerSetAndGet(name: Parameters<Register>[0]): void {
       await using peer = await context.runningPeer()
       const options = { ...(r !== undefined && { r: parseLevel(r) }), ...(strict && { strict }), signal }
       const info = await peer.names.get(given, options)
-      if (strict || info.value !== null) warn(output, info)
+      if (strict || r !== undefined || info.value !== null) warn(output, info)
       await output.result(info, line(info), requireValue(info))
     },
   })
