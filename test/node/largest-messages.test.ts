@@ -96,7 +96,13 @@ test('members take all that is known of each other', () => {
     const exchange = { kind: 'exchange', entries: fitting(entries), wanted: ids } as const
     assert.deepEqual(members.requests.decode(members.requests.encode(exchange)), exchange)
     const claims = claimsToTell(new Map(entries.map((entry) => [entry.peer, entry])))
-    const asked = { epoch: 'e'.repeat(32), claims, request: { type: 'settled' } } as const
+    const asked = {
+      epoch: 'e'.repeat(32),
+      stamp: 's'.repeat(32),
+      copies: 3,
+      claims,
+      request: { type: 'settled' },
+    } as const
     assert.deepEqual(records.requests.decode(records.requests.encode(asked)), asked)
     assert.deepEqual(records.answers.decode(records.answers.encode({ type: 'epoch', claims })), {
       type: 'epoch',
@@ -145,7 +151,7 @@ test('records take the largest of each other', () => {
     for (const write of writes) {
       assert.deepEqual(decodeWrite(write.bytes), write)
       const issue = { type: 'issue', write: write.bytes, missing: peers.slice(0, limits.copiesMax) } as const
-      const envelope = { epoch: 'e'.repeat(32), claims: [], request: issue }
+      const envelope = { epoch: 'e'.repeat(32), stamp: 's'.repeat(32), copies: 3, claims: [], request: issue }
       assert.deepEqual(records.requests.decode(records.requests.encode(envelope)), envelope)
     }
   })

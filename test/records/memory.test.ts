@@ -47,7 +47,7 @@ test('of what watchers were told so many bytes are kept', () => {
 
 test('of writes that wait to be told no more than their keys are kept', () => {
   const broadcast = { subscribe: () => () => {}, publish: async () => 0 }
-  const membership = undefined as never
+  const membership = { view: () => ({ members: [] }) }
   const replica = { read: () => undefined }
   using gossip = new Gossip({ replica, broadcast, membership, clock: new VirtualClock(), log: silentLog }, () => {})
   const kept = keptAfter((key) => gossip.tell(key))
