@@ -35,6 +35,7 @@ export interface OnlineFacts extends SafetyFacts {
   rotten: number
   /** For how long something should have been announced to the DHT; 0 if nobody is there to be told. */
   announcedLateMs: number
+  needsRecovery?: boolean
   /** The hubs that it asks. */
   hubs: readonly HubState[]
 }
@@ -59,6 +60,15 @@ export function diagnose(facts: Facts): CheckResult[] {
     clockCheck(online),
     ...troubleChecks(online),
     membersCheck(online),
+    ...(online.needsRecovery
+      ? [
+          ill(
+            'strict names',
+            'strict operations have lost their majority',
+            "'potluck recover' says what to do and what may be lost",
+          ),
+        ]
+      : []),
     safetyOf(online),
     ...local,
     storeCheck(online),

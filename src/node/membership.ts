@@ -90,7 +90,12 @@ export async function leaveCluster(cluster: Leaving, clock: Clock, { signal, onP
     for (const each of [partitions, bytes]) each.total = Math.max(each.total, each.left())
     const done = ({ total, left }: typeof bytes) => ({ done: total - left(), total })
     if (!records.drained()) {
-      const note = bytes.left() > 0 ? `and ${formatSize(bytes.left())} of content` : undefined
+      const absent = members.members().filter(({ state, liveness }) => state === 'joined' && liveness === 'dead')
+      const content = bytes.left() > 0 ? `and ${formatSize(bytes.left())} of content` : undefined
+      const note =
+        absent.length > 0
+          ? `(may wait for ${absent.map(({ peer }) => peer).join(', ')}; start or forget them)`
+          : content
       onProgress?.({ phase: 'handing off', ...done(partitions), unit: 'partitions', note })
     } else onProgress?.({ phase: 'copying', ...done(bytes), unit: 'bytes', note: 'to those who hold it from now on' })
     await sleep(clock, times.drainPollMs, signal)

@@ -123,6 +123,7 @@ async function factsOf(all: Online, copies: number, options: Abortable): Promise
     refusing,
     workers: loops.map((loop) => loop.status()),
     rotten: rotten(),
+    needsRecovery: components.records.status().needsRecovery,
     announcedLateMs: host.dht.size() === 0 ? 0 : components.announcer.lateMs(),
     hubs: await hubs.check(options),
   }

@@ -273,7 +273,7 @@ class OpenRecords implements Records {
   }
 
   status(): ReturnType<Records['status']> {
-    const { replica, rings, dots, handOff } = this.#components
+    const { replica, rings, dots, handOff, layoutWorker } = this.#components
     return {
       store: dots.store,
       keys: replica.digests.records,
@@ -281,6 +281,7 @@ class OpenRecords implements Records {
       hints: replica.hints.size,
       partitionsToHandOver: handOff.toHandOver().length,
       ringsUnsettled: rings.earlier.length,
+      needsRecovery: layoutWorker.needsRecovery,
     }
   }
 

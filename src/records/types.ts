@@ -167,6 +167,8 @@ export interface RecordsStatus {
   partitionsToHandOver: number
   /** Rings whose hand-off has not ended yet. */
   ringsUnsettled: number
+  /** Strict operations are in use here, and cannot go on without a recovery. */
+  needsRecovery: boolean
 }
 
 export interface Records extends AsyncDisposable {

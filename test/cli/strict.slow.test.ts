@@ -55,6 +55,8 @@ test('a lock is not granted twice by forgetting the majority', async () => {
   assert.equal((await ok(a, 'name', 'get', 'lock', '--strict')).stale, true)
   const { cid } = await ok(a, 'add', import.meta.filename)
   await ok(a, 'pin', 'rm', cid)
+  assert.match((await a.run('doctor')).stdout, /lost their majority/)
+  await fails(a, 2, /prefix is missing/, 'name', 'policy', 'strict')
   await fails(a, 2, /may be lost/, 'recover')
   assert.deepEqual((await ok(a, 'recover', '--accept-loss')).lost.sort(), [b.peerId, c.peerId].sort())
   await ok(a, 'name', 'set', 'lock', 'a', '--if-version', version)

@@ -183,6 +183,11 @@ function registerPolicy(name: Parameters<Register>[0]): void {
         if (set.unreached.length > 0) output.say(`${set.unreached.join(', ')} will receive the policy on reconnecting`)
         return await show(set)
       }
+      if (prefix === 'strict' || prefix === 'available')
+        throw new NodeError(
+          'REQUEST_INVALID',
+          `the prefix is missing; for all names write: potluck name policy '' ${prefix}`,
+        )
       const all = await Array.fromAsync(peer.names.policies({ signal }))
       const shown =
         prefix === undefined ? all : all.filter((each) => prefix.normalize('NFC').startsWith(each.prefix)).slice(-1)

@@ -86,6 +86,16 @@ export class LayoutWorker implements Worker {
     return reconfigurer.obstacle === 'unreachable' && isBlocked && registers.isEmpty && current.policies.length === 0
   }
 
+  /** Those who make no use of strict operations are not told of a lost majority. */
+  get needsRecovery(): boolean {
+    const { layouts, reconfigurer, registers } = this.#deps
+    return (
+      reconfigurer.obstacle === 'lost' &&
+      !this.#isCurrent() &&
+      (!registers.isEmpty || Boolean(layouts.current?.policies.length))
+    )
+  }
+
   /** False if absent members are enough to explain why a majority cannot be reached. */
   mayBeLost(): boolean {
     const { membership } = this.#deps
