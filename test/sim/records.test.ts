@@ -56,10 +56,10 @@ const knownToFind: Record<RecordBug, number> = {
 }
 
 for (const bug of recordBugs) {
-  test(`an injected bug is caught: ${bug}`, async () => {
+  test(`an injected bug is caught: ${bug}`, async (context) => {
     for (let at = 0; at < tries; at++) {
       const { findings } = await run(knownToFind[bug] + at, bug)
-      if (findings.length > 0) return
+      if (findings.length > 0) return context.diagnostic(`found by seed ${knownToFind[bug] + at}`)
     }
     assert.fail(`${tries} seeds did not notice`)
   })
