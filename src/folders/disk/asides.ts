@@ -19,6 +19,7 @@ import type { AsidePlaces } from './aside-places.ts'
 import type { Damage } from './damage.ts'
 import { hasSameBytes, isUntouched, itemOf } from './decide.ts'
 import { type Aside, type Change, folderOf, type Memory, nameOf } from './known.ts'
+import { diskLimits } from './limits.ts'
 import { pathIn } from './looking.ts'
 import { contentOf } from './reading.ts'
 import type { Root } from './root.ts'
@@ -53,7 +54,7 @@ export class Asides {
   /** Those that may have been through a power cut. */
   #doubted = new Set<string>()
   #bytes = 0
-  #tidiedAtMs = Number.NEGATIVE_INFINITY
+  #tidyAtMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: AsidesDeps, { mode }: Pick<DiskOptions, 'mode'>) {
     this.#deps = deps
@@ -120,8 +121,8 @@ export class Asides {
   /** `needsSpace`: none waits for its time, since its content is in the store as a version. Returns whether any has gone. */
   async tidy({ signal, needsSpace = false }: Abortable & { needsSpace?: boolean } = {}): Promise<boolean> {
     const { memory, places, files, clock, turns } = this.#deps
-    if (!needsSpace && clock.monotonicMs() - this.#tidiedAtMs < times.folderLateWriteMs / 2) return false
-    this.#tidiedAtMs = clock.monotonicMs()
+    if (!needsSpace && clock.monotonicMs() < this.#tidyAtMs) return false
+    const beganMs = clock.monotonicMs()
     const count = this.#kept.size
     const due = memory.asides().filter(({ atMs }) => needsSpace || clock.nowMs() - atMs >= times.folderLateWriteMs)
     for (const group of groupsOf(due, limits.folderEditsAtOnce)) {
@@ -137,6 +138,9 @@ export class Asides {
       }
       if (changes.length > 0) await memory.write(changes)
     }
+    // After a large deletion very many may stay for a week.
+    const pauseMs = diskLimits.rehashPauseFactor * (clock.monotonicMs() - beganMs)
+    this.#tidyAtMs = beganMs + Math.min(times.folderLeftEveryMs, Math.max(times.folderScanWatchedMs, pauseMs))
     return this.#kept.size < count
   }
 
