@@ -7,11 +7,13 @@ import {
   count,
   flag,
   list,
+  map,
   maps,
   maybe,
   message,
   nullable,
   row,
+  type Shape,
   type TypeOf,
   text,
   tuple,
@@ -141,14 +143,24 @@ const answer = maps('answer', 'type', {
 })
 export type Answer = TypeOf<typeof answer>
 
-/** A request on its way: who sends it sees the ring so, and knows these claims. Earlier releases send no `stamp`. */
-const envelope = row('request', {
-  epoch: text('epoch', 128),
-  claims,
-  request,
-  stamp: maybe(stamp),
-  copies: maybe(copies),
-})
+const sender = map('request', { stamp: maybe(stamp), copies: maybe(copies) })
+const plainEnvelope = row('request', { epoch: text('epoch', 128), claims, request })
+
+/**
+ * A request on its way: who sends it sees the ring so, and knows these claims. Its layout and `copies` travel inside the request,
+ * where earlier releases ignore them; the first release refuses a longer envelope.
+ */
+const envelope: Shape<TypeOf<typeof plainEnvelope> & TypeOf<typeof sender>> = {
+  pack(value) {
+    const packed = plainEnvelope.pack(value) as [unknown, unknown, Record<string, unknown>]
+    packed[2].sender = sender.pack(value)
+    return packed
+  },
+  read(packed, refuse) {
+    const plain = plainEnvelope.read(packed, refuse)
+    return { ...plain, ...sender.read((packed as Record<string, unknown>[])[2]!.sender ?? {}, refuse) }
+  },
+}
 export type Envelope = TypeOf<typeof envelope>
 
 export const bounds = { bytesMax: limits.callBytesMax, refuse: invalid }
