@@ -25,12 +25,14 @@ export function areInUse(paths: readonly string[]): boolean[] {
 
 function usedByProc(candidates: Candidate[]): Set<string> {
   const byName = Map.groupBy(candidates, ({ path }) => basename(path))
-  const held = new Set(identitiesIn(readText('/proc/locks'), /^\d+: (?:POSIX|FLOCK|OFDLCK) .* (\w+):(\w+):(\d+) /gm))
+  const held = new Set(locked())
   const used = new Set<string>()
   for (const id of candidates.length > 0 ? list('/proc').filter((name) => /^\d+$/.test(name)) : []) {
     for (const path of writtenBy(id, byName)) used.add(path)
     for (const mapped of identitiesIn(readText(`/proc/${id}/maps`), / .w.s \w+ (\w+):(\w+) (\d+) /g)) held.add(mapped)
   }
+  // The list is read in pieces, and skips entries if locks come and go meanwhile.
+  for (const identity of locked()) held.add(identity)
   // /proc names the device of the mount, which on btrfs is not the one that `stat` reports.
   const mounts = parseMounts(readText('/proc/self/mountinfo'))
   for (const { path, stats } of candidates) {
@@ -41,13 +43,19 @@ function usedByProc(candidates: Candidate[]): Set<string> {
   return used
 }
 
+function locked(): Generator<string> {
+  return identitiesIn(readText('/proc/locks'), /^\d+: (?:POSIX|FLOCK|OFDLCK) .* (\w+):(\w+):(\d+) /gm)
+}
+
 /** Names are compared first: `stat` on somebody's file on a dead network mount would hang. */
 function* writtenBy(id: string, byName: ReadonlyMap<string, Candidate[]>): Generator<string> {
   for (const descriptor of list(`/proc/${id}/fd`)) {
     const link = `/proc/${id}/fd/${descriptor}`
     const named = byName.get(basename(attempt(() => fs.readlinkSync(link)) ?? ''))
+    if (!named) continue
     // The mode of the link is the access mode of the descriptor.
-    if (!named || !attempt(() => fs.lstatSync(link).mode & 0o200)) continue
+    const isWritable = attempt(() => fs.lstatSync(link).mode & 0o200)
+    if (!isWritable && !/^lock:.* (POSIX|FLOCK|OFDLCK) /m.test(readText(`/proc/${id}/fdinfo/${descriptor}`))) continue
     const open = attempt(() => fs.statSync(link, { bigint: true }))
     // A pass-through mount shows the same file under another device number.
     for (const { path, stats } of named)
