@@ -97,6 +97,9 @@ lab('files in use', {}, (scenario) => {
       await a.sh('rm log; echo new > locked; echo x > other')
       await b.reports(/in use/)
       await b.has({ log: '1', locked: 'old', other: 'x' })
+      // In a PID namespace /proc/locks omits this lock, because `flock` has exited.
+      await b.scan()
+      await b.has({ log: '1', locked: 'old', other: 'x' })
       await shell.ask('echo 2 >&3; echo')
       await shell.end()
       await synced({ log: '1\n2', locked: 'new', other: 'x' })

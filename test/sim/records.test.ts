@@ -47,10 +47,10 @@ test('one seed gives one run', async () => {
 /** Seeds that are tried before a bug counts as missed. One that finds it today is tried first, so that this is quick. */
 const tries = 60
 const knownToFind: Record<RecordBug, number> = {
-  'ack-before-fsync': 9,
+  'ack-before-fsync': 12,
   'wall-clock-wins': 1,
-  'no-overlap': 3,
-  'dots-per-key': 5,
+  'no-overlap': 10,
+  'dots-per-key': 57,
   'two-proofs': 34,
   'minority-votes': 1,
 }
