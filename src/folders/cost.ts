@@ -3,7 +3,7 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import { codecs } from '../core/block.ts'
-import { leavesOf } from '../files/read.ts'
+import { leavesOf } from '../files/read/read.ts'
 import type { Store } from '../store/open.ts'
 import type { Nodes } from './map/nodes.ts'
 import type { Directory, Entry } from './map/types.ts'

@@ -2,8 +2,8 @@
 import { codecs } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import { formatSize } from '../core/units.ts'
-import { jsonTextOf, linksOf } from '../files/links.ts'
-import type { Resolved } from '../files/resolve.ts'
+import type { Resolved } from '../files/read/resolve.ts'
+import { jsonTextOf, linksOf } from '../files/unixfs/links.ts'
 import type { Origin } from './asked.ts'
 import { escaped, pageHead } from './page.ts'
 

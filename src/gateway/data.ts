@@ -1,7 +1,7 @@
 // Data that is no file: blocks of JSON and CBOR, with links to other content or without. They come as they are, never turned into another
 // format, which could not be checked against the CID; people get a page of them. Format: https://specs.ipfs.tech/http-gateways/path-gateway/
 import { codecs } from '../core/block.ts'
-import type { Resolved } from '../files/resolve.ts'
+import type { Resolved } from '../files/read/resolve.ts'
 import { type Asked, type Format, mediaTypes } from './asked.ts'
 import { dataPage } from './data-page.ts'
 import { pagePolicy } from './page.ts'

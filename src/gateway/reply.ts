@@ -2,7 +2,7 @@
 // the headers that all answers share: what the content is, how long it may be kept, and whether the reader has it already.
 import type { CID } from 'multiformats/cid'
 import type { BlockReader } from '../core/ports.ts'
-import type { Resolved } from '../files/resolve.ts'
+import type { Resolved } from '../files/read/resolve.ts'
 import type { Asked } from './asked.ts'
 import { type Bytes, rangeOf } from './ranges.ts'
 import type { Ways } from './ways.ts'

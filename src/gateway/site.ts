@@ -3,8 +3,8 @@
 import { codeOf } from '../base/errors.ts'
 import { limits } from '../core/limits.ts'
 import type { Ref } from '../core/ref.ts'
-import { readFile } from '../files/read.ts'
-import { resolvePath } from '../files/resolve.ts'
+import { readFile } from '../files/read/read.ts'
+import { resolvePath } from '../files/read/resolve.ts'
 import { badRedirects, redirected, rulesIn } from './redirects.ts'
 import type { Reader, Reply } from './reply.ts'
 

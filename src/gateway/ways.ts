@@ -6,9 +6,9 @@ import { Lru } from '../base/lru.ts'
 import { limits } from '../core/limits.ts'
 import type { BlockReader } from '../core/ports.ts'
 import { formatRef, type Ref } from '../core/ref.ts'
-import { contentOf } from '../files/list.ts'
-import { type Resolved, resolvePath } from '../files/resolve.ts'
-import { unixfsOf } from '../files/unixfs.ts'
+import { contentOf } from '../files/read/list.ts'
+import { type Resolved, resolvePath } from '../files/read/resolve.ts'
+import { unixfsOf } from '../files/unixfs/unixfs.ts'
 
 export class Ways {
   readonly #known = new Lru<string, CID[]>(limits.gatewayWaysMax)

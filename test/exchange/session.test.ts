@@ -6,7 +6,7 @@ import type { CID } from 'multiformats/cid'
 import { type Block, codecs } from '../../src/core/block.ts'
 import type { Progress } from '../../src/core/progress.ts'
 import { times } from '../../src/core/times.ts'
-import { linksOf } from '../../src/files/links.ts'
+import { linksOf } from '../../src/files/unixfs/links.ts'
 import { dagOf, largeDag, leafOf } from './dags.ts'
 import { assertHas, bytesFrom, failureOf, fetchAll, putAll, World, type WorldPeer } from './world.ts'
 

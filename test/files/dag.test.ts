@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { measureDag, measureLaterDag } from '../../src/files/dag.ts'
+import { measureDag, measureLaterDag } from '../../src/files/read/dag.ts'
 import { MemoryBlocks } from '../twins/memory-blocks.ts'
 import { putFolder, putRaw } from './dags.ts'
 

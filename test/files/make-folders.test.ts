@@ -4,7 +4,7 @@ import { mkdtemp, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { makeFolders } from '../../src/files/make-folders.ts'
+import { makeFolders } from '../../src/files/system/make-folders.ts'
 
 test('a folder is made with those above it, by one of two who want it', async (context) => {
   const root = await mkdtemp(join(tmpdir(), 'potluck-folders-'))

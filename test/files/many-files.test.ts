@@ -6,10 +6,10 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { systemRandom } from '../../src/base/random.ts'
 import { limits } from '../../src/core/limits.ts'
-import { discardingWriter } from '../../src/files/add.ts'
-import { AddRun, addFile } from '../../src/files/add-file.ts'
-import { addAll, describeAll, moveAll, writeAll } from '../../src/files/many-files.ts'
-import { defaultProfile } from '../../src/files/profiles.ts'
+import { discardingWriter } from '../../src/files/add/add.ts'
+import { AddRun, addFile } from '../../src/files/add/add-file.ts'
+import { addAll, describeAll, moveAll, writeAll } from '../../src/files/system/many-files.ts'
+import { defaultProfile } from '../../src/files/unixfs/profiles.ts'
 
 async function folder() {
   const path = await mkdtemp(join(tmpdir(), 'potluck-many-'))

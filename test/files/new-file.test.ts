@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { seededRandom } from '../../src/base/random.ts'
-import { fillWhole } from '../../src/files/temporary.ts'
+import { fillWhole } from '../../src/files/write/temporary.ts'
 import { temporaryFolder } from './trees.ts'
 
 const pageBytes = 4_096

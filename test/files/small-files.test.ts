@@ -5,9 +5,9 @@ import { basename, join } from 'node:path'
 import { test } from 'node:test'
 import { seededRandom } from '../../src/base/random.ts'
 import { limits } from '../../src/core/limits.ts'
-import { rename } from '../../src/files/disk.ts'
-import { SmallFiles } from '../../src/files/small-files.ts'
-import { removeLeftovers } from '../../src/files/temporary.ts'
+import { rename } from '../../src/files/system/disk.ts'
+import { SmallFiles } from '../../src/files/write/small-files.ts'
+import { removeLeftovers } from '../../src/files/write/temporary.ts'
 import { temporaryFolder } from './trees.ts'
 
 const random = seededRandom(1)

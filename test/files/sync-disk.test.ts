@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { syncDisk } from '../../src/files/sync-disk.ts'
+import { syncDisk } from '../../src/files/system/sync-disk.ts'
 import { temporaryFolder } from './trees.ts'
 
 test('it says yes only where it was done', async (context) => {

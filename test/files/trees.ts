@@ -7,8 +7,8 @@ import { type ImportCandidate, importer } from 'ipfs-unixfs-importer'
 import { fixedSize } from 'ipfs-unixfs-importer/chunker'
 import { balanced } from 'ipfs-unixfs-importer/layout'
 import { CID } from 'multiformats/cid'
-import type { Profile } from '../../src/files/profiles.ts'
-import { unixfsV0, unixfsV1 } from '../../src/files/profiles.ts'
+import type { Profile } from '../../src/files/unixfs/profiles.ts'
+import { unixfsV0, unixfsV1 } from '../../src/files/unixfs/profiles.ts'
 
 export type Tree = { file: Uint8Array } | { link: string } | { folder: Record<string, Tree> }
 

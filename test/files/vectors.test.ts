@@ -3,11 +3,11 @@
 import assert from 'node:assert/strict'
 import { createCipheriv, createHash } from 'node:crypto'
 import { test } from 'node:test'
-import { addStream, discardingWriter } from '../../src/files/add.ts'
-import { packed } from '../../src/files/dag-pb.ts'
-import { directoryBlocks } from '../../src/files/directory.ts'
-import { defaultProfile, type Profile, profileNamed, unixfsV0, unixfsV1 } from '../../src/files/profiles.ts'
-import { leafBlock, partOf } from '../../src/files/unixfs.ts'
+import { addStream, discardingWriter } from '../../src/files/add/add.ts'
+import { packed } from '../../src/files/unixfs/dag-pb.ts'
+import { directoryBlocks } from '../../src/files/unixfs/directory.ts'
+import { defaultProfile, type Profile, profileNamed, unixfsV0, unixfsV1 } from '../../src/files/unixfs/profiles.ts'
+import { leafBlock, partOf } from '../../src/files/unixfs/unixfs.ts'
 
 const KiB = 1024
 const zeros = (length: number) => [new Uint8Array(length)]

@@ -11,10 +11,10 @@ import type { CID } from 'multiformats/cid'
 import { seededRandom } from '../../src/base/random.ts'
 import { Block, codecs } from '../../src/core/block.ts'
 import type { Progress } from '../../src/core/progress.ts'
-import { addPath } from '../../src/files/add.ts'
-import { requireEntryName } from '../../src/files/names.ts'
-import { temporaryPath } from '../../src/files/temporary.ts'
-import { type WriteOptions, writeTo } from '../../src/files/write.ts'
+import { addPath } from '../../src/files/add/add.ts'
+import { requireEntryName } from '../../src/files/write/names.ts'
+import { temporaryPath } from '../../src/files/write/temporary.ts'
+import { type WriteOptions, writeTo } from '../../src/files/write/write.ts'
 import { MemoryBlocks } from '../twins/memory-blocks.ts'
 import { putFolder, putNode, putRaw, putSymlink } from './dags.ts'
 import { anyFolder, makeTree, readTree, type Tree, temporaryFolder, tinyV0, tinyV1 } from './trees.ts'
@@ -322,7 +322,7 @@ test('a folder that may not be written to is named', {
 test('a full disk is an error that says so', {
   skip: !existsSync('/dev/full') && 'this system has no /dev/full',
 }, async () => {
-  const { writeAt, openToRead } = await import('../../src/files/disk.ts')
+  const { writeAt, openToRead } = await import('../../src/files/system/disk.ts')
   const { openSync, closeSync } = await import('node:fs')
   const descriptor = openSync('/dev/full', 'w')
   await assert.rejects(writeAt(descriptor, '/dev/full', 0, Buffer.from('x')), {

@@ -6,7 +6,7 @@ import { sleep } from '../../src/base/clock.ts'
 import { Block, codecs } from '../../src/core/block.ts'
 import type { PeerId } from '../../src/core/peer.ts'
 import { times } from '../../src/core/times.ts'
-import type { MeasuredDag } from '../../src/files/dag.ts'
+import type { MeasuredDag } from '../../src/files/read/dag.ts'
 import { Completing, Copying, type KeepingDeps } from '../../src/folders/keeping.ts'
 import { VirtualClock } from '../twins/clock.ts'
 

@@ -1,8 +1,8 @@
 // Folders on whole clusters in simulated trouble: all machines come to the same, and no text is lost.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { measureDag } from '../../src/files/dag.ts'
-import { linksOf } from '../../src/files/links.ts'
+import { measureDag } from '../../src/files/read/dag.ts'
+import { linksOf } from '../../src/files/unixfs/links.ts'
 import { startFolderPeer } from '../../src/sim/folders/peer.ts'
 import { foldersStoryOf, runFolders } from '../../src/sim/folders/run.ts'
 

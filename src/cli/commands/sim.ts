@@ -92,8 +92,8 @@ async function simRecords(output: Output, signal: AbortSignal, flags: Record<str
 }
 
 async function simPins(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
-  const { measureDag } = await import('../../files/dag.ts')
-  const { linksOf } = await import('../../files/links.ts')
+  const { measureDag } = await import('../../files/read/dag.ts')
+  const { linksOf } = await import('../../files/unixfs/links.ts')
   const { isTrash, pinOf } = await import('../../pins/pin.ts')
   const { startPinPeer } = await import('../../sim/pins/peer.ts')
   const { pinBugs, pinsWithBug } = await import('../../sim/pins/injected-bugs.ts')
@@ -132,8 +132,8 @@ async function simPins(output: Output, signal: AbortSignal, flags: Record<string
 }
 
 async function simFolders(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
-  const { measureDag } = await import('../../files/dag.ts')
-  const { linksOf } = await import('../../files/links.ts')
+  const { measureDag } = await import('../../files/read/dag.ts')
+  const { linksOf } = await import('../../files/unixfs/links.ts')
   const { startFolderPeer } = await import('../../sim/folders/peer.ts')
   const { foldersStoryOf, runFolders } = await import('../../sim/folders/run.ts')
   const { runSeeds } = await import('../../sim/seeds.ts')

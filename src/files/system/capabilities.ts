@@ -6,7 +6,7 @@ import fs from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { platform } from '../../base/platform.ts'
 import type { Random } from '../../base/random.ts'
-import { temporaryPath, underWay } from '../temporary.ts'
+import { temporaryPath, underWay } from '../write/temporary.ts'
 import { hasBirthTime } from './birth-time.ts'
 import { type FileSystemType, fileSystemAt } from './mounts.ts'
 

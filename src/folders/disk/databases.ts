@@ -2,10 +2,10 @@
 // travel. A database is shared as one self-contained file that includes the commits in its write-ahead log.
 import { codeOf } from '../../base/errors.ts'
 import { Turns } from '../../base/turns.ts'
-import type { AddRun } from '../../files/add-file.ts'
+import type { AddRun } from '../../files/add/add-file.ts'
 import { FilesError } from '../../files/errors.ts'
-import { FileLayout } from '../../files/layout.ts'
-import type { Part } from '../../files/unixfs.ts'
+import { FileLayout } from '../../files/unixfs/layout.ts'
+import type { Part } from '../../files/unixfs/unixfs.ts'
 import { parseTag } from '../map/tags.ts'
 import { hasSameBytes } from './decide.ts'
 import type { Memory } from './known.ts'

@@ -1,13 +1,13 @@
 // The `UserFiles` port over files in memory, as one process of an ordinary user has it. Every change passes a gate, where a test or a
 // simulation may delay or end that process.
-import type { AddRun } from '../../files/add-file.ts'
-import type { Attributes } from '../../files/disk.ts'
+import type { AddRun } from '../../files/add/add-file.ts'
 import { FilesError } from '../../files/errors.ts'
-import { FileLayout } from '../../files/layout.ts'
-import { readFile } from '../../files/read.ts'
+import { readFile } from '../../files/read/read.ts'
 import type { Capabilities } from '../../files/system/capabilities.ts'
-import { isTemporary } from '../../files/temporary.ts'
-import type { Part } from '../../files/unixfs.ts'
+import type { Attributes } from '../../files/system/disk.ts'
+import { FileLayout } from '../../files/unixfs/layout.ts'
+import type { Part } from '../../files/unixfs/unixfs.ts'
+import { isTemporary } from '../../files/write/temporary.ts'
 import { folderOf } from './known.ts'
 import type { Seen, UserFiles } from './user-files.ts'
 

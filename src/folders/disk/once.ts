@@ -4,7 +4,7 @@ import type { CID } from 'multiformats/cid'
 import { codecs } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockStore, BlockWriter, Clone } from '../../core/ports.ts'
-import { leavesOf } from '../../files/read.ts'
+import { leavesOf } from '../../files/read/read.ts'
 
 interface Written {
   cid: CID

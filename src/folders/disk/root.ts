@@ -3,7 +3,7 @@
 
 import { dirname, join, sep } from 'node:path'
 import { sentenceOf } from '../../base/errors.ts'
-import { pathIn } from '../../files/names.ts'
+import { pathIn } from '../../files/write/names.ts'
 import { FoldersError } from '../errors.ts'
 import { isShifted } from './decide.ts'
 import { type Memory, nameOf } from './known.ts'

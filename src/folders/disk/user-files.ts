@@ -7,7 +7,9 @@ import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
 import type { BlockReader } from '../../core/ports.ts'
-import { type AddRun, addFile } from '../../files/add-file.ts'
+import { type AddRun, addFile } from '../../files/add/add-file.ts'
+import { hasBirthTime } from '../../files/system/birth-time.ts'
+import { type Capabilities, probeCapabilities } from '../../files/system/capabilities.ts'
 import {
   type Attributes,
   closeFile,
@@ -26,8 +28,8 @@ import {
   rename,
   setAttributes,
   syncPath,
-} from '../../files/disk.ts'
-import { fillFrom } from '../../files/fill.ts'
+} from '../../files/system/disk.ts'
+import { hasExtendedAttributes, inheritAttributes, type LocalAttribute } from '../../files/system/local-attributes.ts'
 import {
   addAll,
   type Described,
@@ -36,14 +38,12 @@ import {
   moveAll,
   type SmallFile,
   writeAll,
-} from '../../files/many-files.ts'
-import { syncTogether } from '../../files/sync-together.ts'
-import { hasBirthTime } from '../../files/system/birth-time.ts'
-import { type Capabilities, probeCapabilities } from '../../files/system/capabilities.ts'
-import { hasExtendedAttributes, inheritAttributes, type LocalAttribute } from '../../files/system/local-attributes.ts'
+} from '../../files/system/many-files.ts'
 import { readMounts } from '../../files/system/mounts.ts'
-import { fillWhole, removeLeftovers } from '../../files/temporary.ts'
-import type { Part } from '../../files/unixfs.ts'
+import { syncTogether } from '../../files/system/sync-together.ts'
+import type { Part } from '../../files/unixfs/unixfs.ts'
+import { fillFrom } from '../../files/write/fill.ts'
+import { fillWhole, removeLeftovers } from '../../files/write/temporary.ts'
 import type { Loss } from '../types.ts'
 import { watchTree } from './watch-tree.ts'
 

@@ -1,7 +1,7 @@
 // One pass over a folder, or over some paths of it, by listing and `stat` alone. It yields the paths that may have changed.
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { limits } from '../../core/limits.ts'
-import { isTemporary } from '../../files/temporary.ts'
+import { isTemporary } from '../../files/write/temporary.ts'
 import { inTreeOrder } from '../map/nodes.ts'
 import { databaseOf } from './databases.ts'
 import { isUntouched } from './decide.ts'

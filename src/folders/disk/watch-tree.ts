@@ -6,7 +6,7 @@ import { type FSWatcher, lstatSync, readdirSync, watch } from 'node:fs'
 import { join } from 'node:path'
 import { codeOf } from '../../base/errors.ts'
 import { platform } from '../../base/platform.ts'
-import { isTemporary } from '../../files/temporary.ts'
+import { isTemporary } from '../../files/write/temporary.ts'
 
 type Tell = (path: string | undefined) => void
 

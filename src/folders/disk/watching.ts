@@ -5,7 +5,7 @@ import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
-import { isTemporary } from '../../files/temporary.ts'
+import { isTemporary } from '../../files/write/temporary.ts'
 import type { UserFiles } from './user-files.ts'
 
 interface WatchingDeps {

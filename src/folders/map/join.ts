@@ -2,7 +2,7 @@
 // not depend on who joins, nor on the order in which any number of states are joined.
 
 import { limits } from '../../core/limits.ts'
-import { Seen } from '../../files/dag.ts'
+import { Seen } from '../../files/read/dag.ts'
 import { invalid } from '../errors.ts'
 import { changeDirectory, type DirectoriesDeps } from './directories.ts'
 import { emptyRow, forget, hasSeen, joinRows, joinVectors } from './entries.ts'

@@ -2,7 +2,7 @@
 // sent while the folder is read; one that is too large to be sorted is a list in the order in which it comes.
 
 import { limits } from '../../core/limits.ts'
-import type { Entry } from '../../files/list.ts'
+import type { Entry } from '../../files/read/list.ts'
 import { typeByName } from '../media-type.ts'
 import { escaped, pageBegin, pageEnd, type Sign, signs } from './look.ts'
 

@@ -3,7 +3,7 @@ import type { CID } from 'multiformats/cid'
 import type { Match } from '../../api/overview.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { BlockReader } from '../../core/ports.ts'
-import { listDirectory } from '../../files/list.ts'
+import { listDirectory } from '../../files/read/list.ts'
 
 /** Whether a text has all the words. People type neither capitals nor accents as they are written: `cafe` finds `Café`. */
 export function finder(words: string): (text: string) => boolean {

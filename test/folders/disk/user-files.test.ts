@@ -4,7 +4,7 @@ import { chmod, mkdir, readdir, rmdir, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { test } from 'node:test'
 import { seededRandom } from '../../../src/base/random.ts'
-import { temporaryPath, underWay } from '../../../src/files/temporary.ts'
+import { temporaryPath, underWay } from '../../../src/files/write/temporary.ts'
 import { userFiles } from '../../../src/folders/disk/user-files.ts'
 import { temporaryFolder } from '../../files/trees.ts'
 
