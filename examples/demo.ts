@@ -14,7 +14,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { remotePeer } from '../src/cli/remote-peer.ts'
 import { formatSize, formatTime } from '../src/core/units.ts'
-import type { ApiFile } from '../src/node/home.ts'
+import type { ApiFile } from '../src/home/home.ts'
 
 const run = promisify(execFile)
 const potluck = fileURLToPath(new URL('../src/cli/launch.js', import.meta.url))

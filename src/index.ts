@@ -2,11 +2,11 @@
 
 import type { Peer as Operations } from './api/operations.ts'
 import type { Log } from './base/log.ts'
-import { type Config, parseSetting } from './node/config.ts'
-import { settingWarning } from './node/config-warnings.ts'
-import { Home, homePath } from './node/home.ts'
-import type { LocalPeer } from './node/local-peer.ts'
-import { openPeer } from './node/open.ts'
+import { type Config, parseSetting } from './home/config.ts'
+import { settingWarning } from './home/config-warnings.ts'
+import { Home, homePath } from './home/home.ts'
+import type { LocalPeer } from './operations/local-peer.ts'
+import { openPeer } from './operations/open.ts'
 
 export type { Joined, MemberInfo, PeerConnection, Rotated } from './api/cluster.ts'
 export type {
@@ -29,8 +29,8 @@ export type { Collected, PinInfo, PinOptions, PlaceInfo, PreviewInfo, Verified }
 export { parseMoment } from './core/input/moment.ts'
 export type { Progress } from './core/progress.ts'
 export { parseSize, parseTime as parseDuration } from './core/units.ts'
-export { describeError, exitCodes } from './node/errors.ts'
-export { version } from './node/version.ts'
+export { describeError, exitCodes } from './home/errors.ts'
+export { version } from './home/version.ts'
 
 /** The operations of a peer, with the type of each setting. */
 export interface Peer extends Operations {

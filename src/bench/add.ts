@@ -2,8 +2,8 @@
 // of the same bytes in the same run. Output is only moved on, and deleted at the very end, because deleting much slows
 // the file system down for minutes.
 import { join } from 'node:path'
-import { Home } from '../node/home.ts'
-import { openPeer } from '../node/open.ts'
+import { Home } from '../home/home.ts'
+import { openPeer } from '../operations/open.ts'
 import { run as runProgram, secondsOf } from './others/program.ts'
 import type { BenchOptions, BenchResult, Figure } from './report.ts'
 import { copySeconds, largeFile, smallFiles } from './workload.ts'

@@ -1,9 +1,9 @@
 // One of the two processes of `bench folder`: a peer that shares a folder, or opens it, as its parent says.
 import type { Status } from '../api/peer.ts'
+import { Home } from '../home/home.ts'
 import { countBuffersAsHeap } from '../node/heap.ts'
-import { Home } from '../node/home.ts'
-import type { LocalPeer } from '../node/local-peer.ts'
-import { openPeer } from '../node/open.ts'
+import type { LocalPeer } from '../operations/local-peer.ts'
+import { openPeer } from '../operations/open.ts'
 import { answerParent } from './role.ts'
 
 export type FolderCommand =

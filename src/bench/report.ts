@@ -4,7 +4,7 @@
 import { cpus, loadavg, totalmem } from 'node:os'
 import { platform } from '../base/platform.ts'
 import { formatSize } from '../core/units.ts'
-import { version } from '../node/version.ts'
+import { version } from '../home/version.ts'
 
 export interface Figure {
   what: string

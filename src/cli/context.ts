@@ -8,10 +8,10 @@ import { BaseError, codeOf } from '../base/errors.ts'
 import { leave } from '../base/leave.ts'
 import { times } from '../core/times.ts'
 import { parseTime } from '../core/units.ts'
-import { exitCodes, NodeError } from '../node/errors.ts'
+import { exitCodes, NodeError } from '../home/errors.ts'
+import { Home, homePath } from '../home/home.ts'
+import { isTaken } from '../home/lock.ts'
 import { countBuffersAsHeap } from '../node/heap.ts'
-import { Home, homePath } from '../node/home.ts'
-import { isTaken } from '../node/lock.ts'
 import { loaded } from './loaded.ts'
 import { Output } from './output.ts'
 import { noPeer, remotePeer } from './remote-peer.ts'
@@ -93,7 +93,7 @@ export class Context {
   async anyPeer(doing: string): Promise<Peer> {
     const running = await this.#running()
     if (running) return running
-    const { openPeer } = await import('../node/open.ts')
+    const { openPeer } = await import('../operations/open.ts')
     countBuffersAsHeap()
     try {
       return await openPeer({ home: this.#scratch?.home ?? this.home, online: false, doing, signal: this.signal })

@@ -5,7 +5,7 @@ import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import type { Peer } from '../api/operations.ts'
 import { CodedError } from '../base/errors.ts'
-import { expandPath } from '../node/local-path.ts'
+import { expandPath } from '../home/local-path.ts'
 import { Context, type GlobalOptions } from './context.ts'
 
 /** What a command does with what commander parsed. */

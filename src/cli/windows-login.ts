@@ -2,7 +2,7 @@
 // which runs the peer without a console window and restarts it after a failure. Nothing is run or written here.
 import { win32 } from 'node:path'
 import { windowsProgram } from '../base/platform.ts'
-import { NodeError } from '../node/errors.ts'
+import { NodeError } from '../home/errors.ts'
 
 const runKey = 'HKCU\\Software\\Microsoft\\Windows\\CurrentVersion\\Run'
 

@@ -1,7 +1,7 @@
 // What a request asks for: which content, by which path, and in which form. Pure. The path comes as it was sent, and each name
 // in it is decoded once and by itself, so that nothing encoded in a name becomes a part of the path.
 // Format: https://specs.ipfs.tech/http-gateways/path-gateway/
-import { NodeError } from '../node/errors.ts'
+import { NodeError } from '../home/errors.ts'
 
 export type Kind = 'ipfs' | 'ipns' | 'name'
 export type Format = keyof typeof mediaTypes

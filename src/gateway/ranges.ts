@@ -1,6 +1,6 @@
 // Which bytes of a content are asked for: by the header `Range`, and by `entity-bytes` of a CAR. Pure. Of several ranges
 // the first is given, as HTTP allows.
-import { NodeError } from '../node/errors.ts'
+import { NodeError } from '../home/errors.ts'
 
 export interface Bytes {
   offset: number

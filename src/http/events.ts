@@ -3,7 +3,7 @@
 import type { FastifyInstance } from 'fastify'
 import type { Peer } from '../api/operations.ts'
 import { limits } from '../core/limits.ts'
-import { NodeError } from '../node/errors.ts'
+import { NodeError } from '../home/errors.ts'
 import { drained } from './replies.ts'
 
 export function serveEvents(app: FastifyInstance, peer: Peer): void {

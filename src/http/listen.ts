@@ -4,7 +4,7 @@ import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage, Server } from 'node:http'
 import type { FastifyServerOptions } from 'fastify'
 import { codeOf, sentenceOf } from '../base/errors.ts'
-import { NodeError } from '../node/errors.ts'
+import { NodeError } from '../home/errors.ts'
 
 /** No route of ours has a schema for Fastify, which would load its two compilers all the same, a hundred modules. */
 export const noSchemas: NonNullable<FastifyServerOptions['schemaController']> = {

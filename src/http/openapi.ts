@@ -4,7 +4,7 @@ import { named, type Operation } from '../api/operation.ts'
 import { operations } from '../api/operations.ts'
 import { count, object, optional, type Schema, text, word } from '../api/schema.ts'
 import type { Phase, Progress } from '../core/progress.ts'
-import { errorCodes } from '../node/errors.ts'
+import { errorCodes } from '../home/errors.ts'
 import { argumentsOf } from './answers.ts'
 import { legacyRoutes, type Route } from './legacy.ts'
 

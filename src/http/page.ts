@@ -6,8 +6,8 @@ import { readFile } from 'node:fs/promises'
 import { extname } from 'node:path'
 import type { FastifyInstance } from 'fastify'
 import { codeOf } from '../base/errors.ts'
-import { NodeError } from '../node/errors.ts'
-import type { PageLinks } from '../node/page-links.ts'
+import { NodeError } from '../home/errors.ts'
+import type { PageLinks } from '../operations/page-links.ts'
 import type { Sessions } from './sessions.ts'
 
 export interface PageDeps {

@@ -13,7 +13,7 @@ import { limits } from '../core/limits.ts'
 import type { Provider } from '../core/peer.ts'
 import { readPeerId } from '../core/peer-id.ts'
 import { times } from '../core/times.ts'
-import type { RoutedPeer, RoutingIndex } from '../node/routing-index.ts'
+import type { RoutedPeer, RoutingIndex } from '../operations/routing-index.ts'
 import { accepts, drained } from './replies.ts'
 import { type Filters, filtered, filtersOf, type PeerRecord } from './routing-filters.ts'
 

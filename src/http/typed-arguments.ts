@@ -4,7 +4,7 @@ import { type Direction, parseMoment } from '../core/input/moment.ts'
 import { normalizeValue } from '../core/input/text.ts'
 import { durationWarning } from '../core/input/warnings.ts'
 import { parseSize, parseTime } from '../core/units.ts'
-import { NodeError } from '../node/errors.ts'
+import { NodeError } from '../home/errors.ts'
 
 /** Replaces text in the fields declared with `quantity`. Throws REQUEST_INVALID. */
 export function readQuantities(

@@ -1,13 +1,13 @@
 // What joining a cluster, and leaving it, changes in a home. Nothing is changed here.
 import { equals } from 'uint8arrays/equals'
+import type { Change } from '../home/change.ts'
+import { mergeConfig, readSettings, settingsText } from '../home/config.ts'
+import { type Home, secretText } from '../home/home.ts'
+import { clusterTables } from '../home/tables.ts'
 import { decodeInvite } from '../net/secrets/invite.ts'
 import { decodeSecrets, encodeSecrets, secretsOf } from '../net/secrets/secrets.ts'
 import type { Components } from './assemble.ts'
-import type { Change } from './change.ts'
-import { mergeConfig, readSettings, settingsText } from './config.ts'
-import { type Home, secretText } from './home.ts'
 import { isRenewal } from './membership.ts'
-import { clusterTables } from './tables.ts'
 
 /**
  * The secret and the addresses of an invite line become part of the home. Who belonged to another cluster is nothing to this

@@ -10,9 +10,9 @@ import { basicMachineName } from '../core/input/names.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import { times } from '../core/times.ts'
+import { isMachineName } from '../home/config.ts'
 import type { Members } from '../members/members.ts'
 import type { Found, Records } from '../records/types.ts'
-import { isMachineName } from './config.ts'
 
 export interface MachinesDeps {
   members: Pick<Members, 'self' | 'standing' | 'members' | 'onChange'>

@@ -6,13 +6,13 @@ import type { Random } from '../base/random.ts'
 import type { Scope } from '../base/scope.ts'
 import type { Worker } from '../base/worker.ts'
 import type { PeerId } from '../core/peer.ts'
+import type { Config } from '../home/config.ts'
+import type { Home } from '../home/home.ts'
 import type { Members } from '../members/members.ts'
 import type { Host } from '../net/host.ts'
 import { HubRenewal, serveHubRenewal } from '../net/secrets/hub-renewal.ts'
 import { openRotations, type Rotations } from '../net/secrets/rotation.ts'
 import { encodeSecrets, type Secrets } from '../net/secrets/secrets.ts'
-import type { Config } from './config.ts'
-import type { Home } from './home.ts'
 
 interface ClusterDeps {
   home: Home

@@ -12,8 +12,8 @@ import { systemRandom } from '../../src/base/random.ts'
 import { Context } from '../../src/cli/context.ts'
 import { remotePeer } from '../../src/cli/remote-peer.ts'
 import { times } from '../../src/core/times.ts'
-import { Home } from '../../src/node/home.ts'
-import { lockHome } from '../../src/node/lock.ts'
+import { Home } from '../../src/home/home.ts'
+import { lockHome } from '../../src/home/lock.ts'
 
 test('a peer that lives and is slow is called busy, and one whose process is gone is none', async (t) => {
   const server = createServer().listen(0, '127.0.0.1')

@@ -1,6 +1,7 @@
 // Reads the public surface of a source tree, the present one or a release's: commands, flags, routes, settings, error codes,
 // metrics, library types and JSON documents.
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -19,8 +20,10 @@ export async function readSurface(root: string): Promise<Facts> {
     (await readFile(join(root, path), 'utf8').catch(() => '')).matchAll(pattern)
   addCommand(facts, (await load(root, 'src/cli/main.ts')).program(), 'potluck')
   await addRoutes(facts, root)
-  facts.add('config', 'keys', ...Object.keys((await load(root, 'src/node/config.ts')).configKeys))
-  for (const [, code, exit, status] of await matches('src/node/errors.ts', /(\w+): \[(\w+), (\d+)\]/g))
+  // Releases up to e252ece keep both files in src/node.
+  const home = existsSync(join(root, 'src/home')) ? 'src/home' : 'src/node'
+  facts.add('config', 'keys', ...Object.keys((await load(root, `${home}/config.ts`)).configKeys))
+  for (const [, code, exit, status] of await matches(`${home}/errors.ts`, /(\w+): \[(\w+), (\d+)\]/g))
     facts.add('errors', `${exit}/${status}`, code)
   for (const [name] of await matches('src/http/metrics.ts', /\b(potluck|process)_\w+/g))
     facts.add('metrics', 'names', name)

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join, relative } from 'node:path'
 import { after } from 'node:test'
 import { createPeer } from '../../src/index.ts'
-import type { LocalPeer } from '../../src/node/local-peer.ts'
+import type { LocalPeer } from '../../src/operations/local-peer.ts'
 import { until } from '../twins/until.ts'
 
 export class Member {

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { limits } from '../../src/core/limits.ts'
 import { times } from '../../src/core/times.ts'
-import { Links } from '../../src/node/links/links.ts'
+import { Links } from '../../src/operations/links/links.ts'
 import { until } from '../twins/until.ts'
 import { endless, openLinks } from './links.ts'
 

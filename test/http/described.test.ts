@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { Ajv2020 } from 'ajv/dist/2020.js'
+import { Home } from '../../src/home/home.ts'
 import { openApiServer } from '../../src/http/server.ts'
-import { Home } from '../../src/node/home.ts'
-import { openPeer } from '../../src/node/open.ts'
+import { openPeer } from '../../src/operations/open.ts'
 
 const directory = await mkdtemp(join(tmpdir(), 'potluck-described-'))
 after(() => rm(directory, { recursive: true, force: true }))

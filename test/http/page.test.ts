@@ -10,7 +10,7 @@ import { limits } from '../../src/core/limits.ts'
 import { times } from '../../src/core/times.ts'
 import { openApiServer } from '../../src/http/server.ts'
 import { Sessions } from '../../src/http/sessions.ts'
-import { PageLinks } from '../../src/node/page-links.ts'
+import { PageLinks } from '../../src/operations/page-links.ts'
 import { VirtualClock } from '../twins/clock.ts'
 
 const peer = {

@@ -16,7 +16,7 @@ import type { PeerId, Provider } from '../../src/core/peer.ts'
 import { RequestRate, shareConnections } from '../../src/http/request-rate.ts'
 import { filtered, filtersOf, type PeerRecord } from '../../src/http/routing-filters.ts'
 import { openRoutingServer, type RoutingServer } from '../../src/http/routing-server.ts'
-import type { RoutingIndex } from '../../src/node/routing-index.ts'
+import type { RoutingIndex } from '../../src/operations/routing-index.ts'
 import { VirtualClock } from '../twins/clock.ts'
 import { newPeerId } from '../twins/dht.ts'
 

@@ -14,8 +14,8 @@ import {
   readSettings,
   showSetting,
   writeSettings,
-} from '../../src/node/config.ts'
-import { Home, homePath } from '../../src/node/home.ts'
+} from '../../src/home/config.ts'
+import { Home, homePath } from '../../src/home/home.ts'
 
 const directory = await mkdtemp(join(tmpdir(), 'potluck-config-'))
 after(() => rm(directory, { recursive: true, force: true }))

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { PeerId } from '../../src/core/peer.ts'
-import { diagnose, type Facts, type OnlineFacts } from '../../src/node/doctor.ts'
+import { diagnose, type Facts, type OnlineFacts } from '../../src/operations/doctor.ts'
 
 const member = (name: string, liveness: 'alive' | 'dead') => ({
   peer: name as PeerId,

@@ -6,9 +6,9 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import type { FolderEntry } from '../../src/api/folders.ts'
 import { codeOf } from '../../src/base/errors.ts'
-import { Home } from '../../src/node/home.ts'
-import type { LocalPeer } from '../../src/node/local-peer.ts'
-import { openPeer } from '../../src/node/open.ts'
+import { Home } from '../../src/home/home.ts'
+import type { LocalPeer } from '../../src/operations/local-peer.ts'
+import { openPeer } from '../../src/operations/open.ts'
 import { until } from '../twins/until.ts'
 
 const directory = await mkdtemp(join(tmpdir(), 'potluck-files-'))

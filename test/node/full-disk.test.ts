@@ -13,9 +13,9 @@ import type { CID } from 'multiformats/cid'
 import { systemRandom } from '../../src/base/random.ts'
 import { Block, codecs } from '../../src/core/block.ts'
 import { limits } from '../../src/core/limits.ts'
-import { Home } from '../../src/node/home.ts'
-import { openPeer } from '../../src/node/open.ts'
-import { makeReserve, removable } from '../../src/node/reserve.ts'
+import { Home } from '../../src/home/home.ts'
+import { makeReserve, removable } from '../../src/home/reserve.ts'
+import { openPeer } from '../../src/operations/open.ts'
 import { StoreError, writeError } from '../../src/store/errors.ts'
 
 const options = { skip: process.getuid?.() !== 0 && 'mounting a small disk needs root' }

@@ -8,8 +8,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { limits } from '../../src/core/limits.ts'
-import { Home } from '../../src/node/home.ts'
-import { openPeer } from '../../src/node/open.ts'
+import { Home } from '../../src/home/home.ts'
+import { openPeer } from '../../src/operations/open.ts'
 import { until } from '../twins/until.ts'
 
 const directory = await mkdtemp(join(tmpdir(), 'potluck-get-'))

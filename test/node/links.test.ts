@@ -4,9 +4,9 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { seededRandom } from '../../src/base/random.ts'
 import type { PeerId } from '../../src/core/peer.ts'
-import { Opening, type Others } from '../../src/node/links/opening.ts'
-import { type Place, placesOf, type Try, verdictOf } from '../../src/node/links/places.ts'
-import { answers, answerTries, questions } from '../../src/node/links/trying.ts'
+import { answers, answerTries, questions } from '../../src/node/link-tries.ts'
+import { Opening, type Others } from '../../src/operations/links/opening.ts'
+import { type Place, placesOf, type Try, verdictOf } from '../../src/operations/links/places.ts'
 import { VirtualClock } from '../twins/clock.ts'
 
 const around = {

@@ -5,7 +5,7 @@ import type { PeerEvent } from '../../src/api/events.ts'
 import { silentLog } from '../../src/base/log.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { times } from '../../src/core/times.ts'
-import { Live, type Looks, trafficOf } from '../../src/node/live.ts'
+import { Live, type Looks, trafficOf } from '../../src/operations/live.ts'
 import { VirtualClock } from '../twins/clock.ts'
 
 function world() {

@@ -8,8 +8,8 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { systemClock } from '../../src/base/clock.ts'
 import { systemRandom } from '../../src/base/random.ts'
-import { Home } from '../../src/node/home.ts'
-import { lockHome } from '../../src/node/lock.ts'
+import { Home } from '../../src/home/home.ts'
+import { lockHome } from '../../src/home/lock.ts'
 import { until } from '../twins/until.ts'
 
 async function withHome(work: (home: Home) => Promise<void>): Promise<void> {
@@ -118,7 +118,7 @@ test('a lock from another container of this machine is held while its process li
     const deep = new Home(join(home.path, 'd'.repeat(150)))
     await deep.make()
     const pulse = 'lock.1.abc.pulse'
-    const module = new URL('../../src/node/pulse.ts', import.meta.url)
+    const module = new URL('../../src/home/pulse.ts', import.meta.url)
     const script = `const { showPulse } = await import('${module}')
       console.log(await showPulse('${deep.at(pulse)}') !== undefined)
       setInterval(() => {}, 1000)`

@@ -6,7 +6,7 @@ import type { PeerId } from '../../src/core/peer.ts'
 import type { Progress } from '../../src/core/progress.ts'
 import type { Components } from '../../src/node/assemble.ts'
 import { leaveCluster, memberInfos } from '../../src/node/membership.ts'
-import { previewChange } from '../../src/node/preview.ts'
+import { previewChange } from '../../src/operations/preview.ts'
 import { VirtualClock } from '../twins/clock.ts'
 import { FakePins } from './fake-pins.ts'
 

@@ -6,7 +6,7 @@ import type { CID } from 'multiformats/cid'
 import type { BlockStore, Lease } from '../../src/core/ports.ts'
 import { addStream } from '../../src/files/add/add.ts'
 import { linksBesidesPieces } from '../../src/files/write/leaf-groups.ts'
-import { contentOf } from '../../src/node/content.ts'
+import { contentOf } from '../../src/operations/content.ts'
 import { tinyV1 } from '../files/trees.ts'
 import { MemoryBlocks } from '../twins/memory-blocks.ts'
 

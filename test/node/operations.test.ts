@@ -1,7 +1,7 @@
 // Whoever stops a peer is told of its end only when no operation uses the store any more, and none begins after that.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Operations } from '../../src/node/operations.ts'
+import { Operations } from '../../src/operations/operations.ts'
 
 test('stopping cancels what runs, waits until all of it has let go, and lets nothing begin', async () => {
   const operations = new Operations()

@@ -9,9 +9,9 @@ import { Readable } from 'node:stream'
 import { after, test } from 'node:test'
 import { CID } from 'multiformats/cid'
 import { codecs } from '../../src/core/block.ts'
-import { Home } from '../../src/node/home.ts'
-import type { LocalPeer } from '../../src/node/local-peer.ts'
-import { openPeer } from '../../src/node/open.ts'
+import { Home } from '../../src/home/home.ts'
+import type { LocalPeer } from '../../src/operations/local-peer.ts'
+import { openPeer } from '../../src/operations/open.ts'
 import { until } from '../twins/until.ts'
 
 const directory = await mkdtemp(join(tmpdir(), 'potluck-peers-'))

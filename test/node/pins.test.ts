@@ -7,6 +7,7 @@ import { Block, codecs } from '../../src/core/block.ts'
 import type { Member } from '../../src/core/member.ts'
 import type { PeerId } from '../../src/core/peer.ts'
 import type { Components } from '../../src/node/assemble.ts'
+import { announced } from '../../src/node/roots.ts'
 import {
   copiesAdded,
   listPins,
@@ -16,8 +17,7 @@ import {
   requireWish,
   unpinContent,
   waitForCopies,
-} from '../../src/node/pins.ts'
-import { announced } from '../../src/node/roots.ts'
+} from '../../src/operations/pins.ts'
 import { PinsError } from '../../src/pins/errors.ts'
 import type { Roots } from '../../src/pins/types.ts'
 import { VirtualClock } from '../twins/clock.ts'

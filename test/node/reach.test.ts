@@ -6,9 +6,9 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { Home } from '../../src/node/home.ts'
-import type { LocalPeer } from '../../src/node/local-peer.ts'
-import { openPeer } from '../../src/node/open.ts'
+import { Home } from '../../src/home/home.ts'
+import type { LocalPeer } from '../../src/operations/local-peer.ts'
+import { openPeer } from '../../src/operations/open.ts'
 import { until } from '../twins/until.ts'
 
 const directory = await mkdtemp(join(tmpdir(), 'potluck-reach-'))

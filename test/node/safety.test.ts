@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { Block, codecs } from '../../src/core/block.ts'
 import type { PeerId } from '../../src/core/peer.ts'
 import { times } from '../../src/core/times.ts'
-import { copiesOfFolder, type FolderCopies, type SafetyFacts, safetyOf } from '../../src/node/safety.ts'
+import { copiesOfFolder, type FolderCopies, type SafetyFacts, safetyOf } from '../../src/operations/safety.ts'
 
 const foldersOf = (is: FolderCopies['is'], copies: number, ...names: string[]) =>
   names.map((name) => ({ name, copies, is }))

@@ -10,11 +10,11 @@ import type { Peer } from '../../src/api/operations.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import { openGateway } from '../../src/gateway/server.ts'
+import { Home } from '../../src/home/home.ts'
 import { type ApiServer, openApiServer } from '../../src/http/server.ts'
 import { Sessions } from '../../src/http/sessions.ts'
-import { Home } from '../../src/node/home.ts'
-import type { LocalPeer } from '../../src/node/local-peer.ts'
-import { openPeer } from '../../src/node/open.ts'
+import type { LocalPeer } from '../../src/operations/local-peer.ts'
+import { openPeer } from '../../src/operations/open.ts'
 
 const names = ['chromium', 'chromium-browser', 'google-chrome', 'chrome']
 

@@ -6,7 +6,7 @@ import type { FolderChange, FolderEntry, FolderInfo } from '../../src/api/folder
 import type { Peer } from '../../src/api/operations.ts'
 import type { Happening, Match } from '../../src/api/overview.ts'
 import type { PeerId } from '../../src/core/peer.ts'
-import type { LocalPeer } from '../../src/node/local-peer.ts'
+import type { LocalPeer } from '../../src/operations/local-peer.ts'
 
 export const sizes = { machines: 200, folders: 40, entries: 100_000, pins: 10_000 }
 

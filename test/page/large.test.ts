@@ -1,7 +1,7 @@
 // A cluster of 200 machines with folders of 100,000 files: what the page draws, and what it asks for, stays small whatever there is.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { LocalPeer } from '../../src/node/local-peer.ts'
+import type { LocalPeer } from '../../src/operations/local-peer.ts'
 import { noBrowser, Viewer } from './browser.ts'
 import { crowded, sizes } from './crowd.ts'
 

@@ -233,11 +233,11 @@ test('error codes: one that is not thrown, or not explained, is found', () => {
   const table = 'const meanings = { NEVER: [1, 500] }'
   const sources = { 'src/net/errors.ts': declared, 'src/net/a.ts': thrown }
   finds(
-    promises.errorCodes(files({ ...sources, 'src/node/errors.ts': table })),
+    promises.errorCodes(files({ ...sources, 'src/home/errors.ts': table })),
     /no exit code and HTTP status for DIAL_FAILED/,
     /nothing throws NEVER/,
   )
-  finds(promises.errorCodes(files(sources)), /src\/node\/errors\.ts: is missing/)
+  finds(promises.errorCodes(files(sources)), /src\/home\/errors\.ts: is missing/)
 })
 
 test('README: commands that do not exist are found', () => {

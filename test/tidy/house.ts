@@ -71,16 +71,22 @@ const house: Record<string, Room> = {
     imports: 'below',
     vendors: [...words, ...disk, '@ipld/dag-cbor', 'chokidar', 'ignore'],
   },
-  node: {
-    floor: 5,
-    imports: 'below',
-    vendors: [...words, ...disk, 'node:child_process', 'node:net', 'node:os', 'node:crypto', 'node:v8'],
+  home: { floor: 5, imports: 'below', vendors: [...words, ...disk, 'node:net', 'node:os'] },
+  node: { floor: 6, imports: 'below', vendors: [...words, 'node:crypto', 'node:v8'] },
+  operations: { floor: 7, imports: 'below', vendors: [...words, ...disk, 'node:crypto', 'node:net', 'node:os'] },
+  http: {
+    floor: 8,
+    imports: ['api', 'base', 'core', 'home', 'operations'],
+    vendors: [...words, ...disk, 'fastify', 'node:*'],
   },
-  http: { floor: 6, imports: ['api', 'base', 'core', 'node'], vendors: [...words, ...disk, 'fastify', 'node:*'] },
-  sim: { floor: 6, imports: ['base', 'core', 'folders', 'node', 'placement', 'routing', 'store'], vendors: words },
+  sim: {
+    floor: 8,
+    imports: ['base', 'core', 'files', 'folders', 'home', 'node', 'pins', 'placement', 'routing', 'store'],
+    vendors: words,
+  },
   gateway: {
-    floor: 7,
-    imports: ['base', 'core', 'files', 'http', 'node'],
+    floor: 9,
+    imports: ['base', 'core', 'files', 'home', 'http', 'operations'],
     vendors: [
       ...words,
       'node:crypto',
@@ -92,11 +98,11 @@ const house: Record<string, Room> = {
       'compress-commons',
     ],
   },
-  bench: { floor: 7, imports: 'below', vendors: [...words, 'node:*', 'libp2p', '@libp2p/*'] },
+  bench: { floor: 9, imports: 'below', vendors: [...words, 'node:*', 'libp2p', '@libp2p/*'] },
   // Runs in a browser, and knows the peer only by its API.
-  page: { floor: 8, imports: [], vendors: ['preact', 'preact/hooks', 'htm/preact', 'uplot', 'uqr'] },
-  cli: { floor: 8, imports: 'below', vendors: [...words, 'commander', 'cli-progress', 'uqr', 'node:*'] },
-  '': { floor: 9, imports: 'below', vendors: [] },
+  page: { floor: 10, imports: [], vendors: ['preact', 'preact/hooks', 'htm/preact', 'uplot', 'uqr'] },
+  cli: { floor: 10, imports: 'below', vendors: [...words, 'commander', 'cli-progress', 'uqr', 'node:*'] },
+  '': { floor: 11, imports: 'below', vendors: [] },
 }
 
 const inSource = (sources: Source[]) => sources.filter(({ path }) => folderOf(path) !== undefined)

@@ -5,8 +5,8 @@ import { mkdirSync, mkdtempDisposableSync, statSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { buildSync } from 'esbuild'
+import { version } from '../../src/home/version.ts'
 import { heapFlags } from '../../src/node/heap.ts'
-import { version } from '../../src/node/version.ts'
 import { root } from '../npm.js'
 import { payloadFiles } from './payload.ts'
 

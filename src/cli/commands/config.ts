@@ -1,7 +1,7 @@
-// `potluck config`: shows, explains and sets what is in config.json. The keys and what they mean are in src/node/config.ts.
+// `potluck config`: shows, explains and sets what is in config.json. The keys and what they mean are in src/home/config.ts.
 
-import { type ConfigKey, configKeys, showSetting } from '../../node/config.ts'
-import { settingWarning } from '../../node/config-warnings.ts'
+import { type ConfigKey, configKeys, showSetting } from '../../home/config.ts'
+import { settingWarning } from '../../home/config-warnings.ts'
 import { define, type Register } from '../define.ts'
 
 export const registerConfig: Register = (parent) =>

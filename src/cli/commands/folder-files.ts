@@ -2,7 +2,7 @@
 // folder is open on a disk, the tools for files do the same.
 import { basename } from 'node:path'
 import { formatSize } from '../../core/units.ts'
-import { NodeError } from '../../node/errors.ts'
+import { NodeError } from '../../home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { sourceAt } from '../source.ts'
 import { count } from './folder-versions.ts'

@@ -1,6 +1,6 @@
 // `potluck folder set`: changes the settings of a shared folder. Retention applies to all machines, whichever one sets it.
 import type { FolderInfo } from '../../api/folders.ts'
-import { NodeError } from '../../node/errors.ts'
+import { NodeError } from '../../home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { durationFlag } from '../typed-flags.ts'
 

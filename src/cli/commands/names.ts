@@ -3,7 +3,7 @@
 
 import type { NameInfo, NamePolicy } from '../../api/names.ts'
 import { limits } from '../../core/limits.ts'
-import { NodeError } from '../../node/errors.ts'
+import { NodeError } from '../../home/errors.ts'
 import { parseLevel, parsePolicy, requireValue } from '../../records/names.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import type { Output } from '../output.ts'

@@ -1,7 +1,7 @@
 // `potluck sim lookup`: how networks of up to ten million nodes find a record. Here are its flags and where its charts go.
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { NodeError } from '../../node/errors.ts'
+import { NodeError } from '../../home/errors.ts'
 import type { Output } from '../output.ts'
 
 export const lookupFlags: [flag: string, explain: string][] = [

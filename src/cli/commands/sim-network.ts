@@ -1,7 +1,7 @@
 // `potluck sim network`: the one simulation that simulates nothing but the machines. Its peers are real processes' peers
 // with real sockets, which src/bench runs; here are its flags, read strictly, and what is printed.
 import { parseTime } from '../../core/units.ts'
-import { NodeError } from '../../node/errors.ts'
+import { NodeError } from '../../home/errors.ts'
 import type { Output } from '../output.ts'
 
 export const networkFlags: [flag: string, explain: string][] = [

@@ -2,7 +2,7 @@
 // the cost of a simulated member is measured.
 import { limits } from '../../core/limits.ts'
 import { formatSize } from '../../core/units.ts'
-import { NodeError } from '../../node/errors.ts'
+import { NodeError } from '../../home/errors.ts'
 import type { Output } from '../output.ts'
 import { keptBytes } from './kept-bytes.ts'
 import { wholeNumber, writeCharts } from './sim-lookup.ts'

@@ -1,7 +1,7 @@
 // `potluck sim`: runs whole clusters in one process, with time, network and disks that are simulated, and says whether the
 // promises of the program held. The simulating itself is in src/sim; here are the flags and what is printed.
 import { formatTime } from '../../core/units.ts'
-import { NodeError } from '../../node/errors.ts'
+import { NodeError } from '../../home/errors.ts'
 import { countBuffersAsHeap } from '../../node/heap.ts'
 import type { SeedsReport } from '../../sim/seeds.ts'
 import { define, type Register } from '../define.ts'

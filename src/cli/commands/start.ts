@@ -11,14 +11,14 @@ import { systemRandom } from '../../base/random.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { times } from '../../core/times.ts'
 import type { Gateway } from '../../gateway/server.ts'
+import { type Config, keepFlags, parseSetting, showSetting } from '../../home/config.ts'
+import { settingWarning } from '../../home/config-warnings.ts'
+import { exitCodes, NodeError } from '../../home/errors.ts'
+import { version } from '../../home/version.ts'
 import type { RoutingServer } from '../../http/routing-server.ts'
 import type { Sessions } from '../../http/sessions.ts'
-import { type Config, keepFlags, parseSetting, showSetting } from '../../node/config.ts'
-import { settingWarning } from '../../node/config-warnings.ts'
-import { exitCodes, NodeError } from '../../node/errors.ts'
-import type { LocalPeer } from '../../node/local-peer.ts'
-import type { RoutingIndex } from '../../node/routing-index.ts'
-import { version } from '../../node/version.ts'
+import type { LocalPeer } from '../../operations/local-peer.ts'
+import type { RoutingIndex } from '../../operations/routing-index.ts'
 import { type Context, Interrupted } from '../context.ts'
 import { define, type Register } from '../define.ts'
 import { loaded } from '../loaded.ts'
@@ -88,7 +88,7 @@ async function start(context: Context, flags: Partial<Config>, form: LogForm): P
   const { home, output } = context
   const stop = new AbortController()
   const signal = AbortSignal.any([context.signal, stop.signal])
-  const { openPeer } = await import('../../node/open.ts')
+  const { openPeer } = await import('../../operations/open.ts')
   const { openApiServer } = await import('../../http/server.ts')
   const log = lineLog('info', (line) => output.say(line), {
     form,

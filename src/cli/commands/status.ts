@@ -2,8 +2,8 @@
 import type { Status } from '../../api/peer.ts'
 import { systemClock } from '../../base/clock.ts'
 import { formatSize, formatTime, givenSize } from '../../core/units.ts'
-import { NodeError } from '../../node/errors.ts'
-import { waitingText } from '../../node/safety.ts'
+import { NodeError } from '../../home/errors.ts'
+import { waitingText } from '../../operations/safety.ts'
 import { define, type Register } from '../define.ts'
 import { pinPage, previewText } from '../pin-text.ts'
 

@@ -7,7 +7,7 @@ import { Lru } from '../../base/lru.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
 import { clientOf } from '../../http/request-rate.ts'
-import { isPassword, type Link } from '../../node/links/kept.ts'
+import { isPassword, type Link } from '../../operations/links/kept.ts'
 
 const cookieName = 'potluck-link'
 

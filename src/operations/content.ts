@@ -33,8 +33,8 @@ import { linksBesidesPieces } from '../files/write/leaf-groups.ts'
 import { PlacedFiles } from '../files/write/placed.ts'
 import { type WriteOptions, writeTo } from '../files/write/write.ts'
 import type { WrittenPieces } from '../files/write/written-pieces.ts'
-import { NodeError } from './errors.ts'
-import type { Online } from './online.ts'
+import { NodeError } from '../home/errors.ts'
+import type { Online } from '../node/online.ts'
 
 export interface Content extends BlockReader, AsyncDisposable {
   /** Makes sure that every block at and below is in the store, or those that `linksOf` leads to. */

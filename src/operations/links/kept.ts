@@ -6,7 +6,7 @@ import type { Random } from '../../base/random.ts'
 import { limits } from '../../core/limits.ts'
 import type { Table } from '../../core/ports.ts'
 import { cid, count, exactBytes, flag, map, maybe, message, type TypeOf, text } from '../../core/shapes.ts'
-import { NodeError } from '../errors.ts'
+import { NodeError } from '../../home/errors.ts'
 
 const hashBytes = 32
 const saltBytes = 16

@@ -2,12 +2,12 @@
 // `zone=NAME`); nothing is changed here.
 import type { PreviewInfo } from '../api/pins.ts'
 import type { Abortable } from '../base/abort.ts'
+import { type Config, parseSetting } from '../home/config.ts'
+import { NodeError } from '../home/errors.ts'
+import type { Components } from '../node/assemble.ts'
+import type { MachineNames } from '../node/machines.ts'
+import { memberNamed } from '../node/membership.ts'
 import type { Change } from '../pins/types.ts'
-import type { Components } from './assemble.ts'
-import { type Config, parseSetting } from './config.ts'
-import { NodeError } from './errors.ts'
-import type { MachineNames } from './machines.ts'
-import { memberNamed } from './membership.ts'
 
 type Cluster = Pick<Components, 'members' | 'pins'>
 

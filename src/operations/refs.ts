@@ -11,10 +11,10 @@ import { formatIpnsName, parseIpnsRef } from '../core/ipns-name.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import { formatRef, parseRef, type Ref } from '../core/ref.ts'
+import { throughDnslink } from '../home/dnslinks.ts'
+import { NodeError } from '../home/errors.ts'
 import { isName, type Names } from '../records/names.ts'
 import type { Ipns } from '../routing/ipns.ts'
-import { throughDnslink } from './dnslinks.ts'
-import { NodeError } from './errors.ts'
 
 /** Those who know what names mean. */
 export interface Namers {

@@ -1,10 +1,10 @@
 // Scanning and reverting a folder's disk on request, and the results of its checks as the API shows them.
-import type { FolderInfo } from '../api/folders.ts'
-import type { PeerFolders } from '../api/operations.ts'
-import type { OpenFolder } from '../folders/open-folder.ts'
-import type { DiskStatus, Loss } from '../folders/types.ts'
-import { NodeError } from './errors.ts'
-import type { FolderFilesDeps } from './folder-files.ts'
+import type { FolderInfo } from '../../api/folders.ts'
+import type { PeerFolders } from '../../api/operations.ts'
+import type { OpenFolder } from '../../folders/open-folder.ts'
+import type { DiskStatus, Loss } from '../../folders/types.ts'
+import { NodeError } from '../../home/errors.ts'
+import type { FolderFilesDeps } from './files.ts'
 
 export function folderChecks(
   { operations, needFolders }: FolderFilesDeps,

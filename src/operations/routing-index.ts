@@ -9,8 +9,8 @@ import { withoutPeerId } from '../core/address.ts'
 import type { IpnsRecord } from '../core/ipns-record.ts'
 import type { PeerId, PeerInfo, Provider } from '../core/peer.ts'
 import { times } from '../core/times.ts'
+import type { Online } from '../node/online.ts'
 import type { HubPort } from '../routing/hub-port.ts'
-import type { Online } from './online.ts'
 import type { Operations } from './operations.ts'
 
 export interface RoutedPeer extends PeerInfo {

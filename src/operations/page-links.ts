@@ -6,7 +6,7 @@ import type { Clock } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
 import { limits } from '../core/limits.ts'
 import { times } from '../core/times.ts'
-import { NodeError } from './errors.ts'
+import { NodeError } from '../home/errors.ts'
 
 export class PageLinks {
   readonly #clock: Clock

@@ -2,7 +2,7 @@
 import { limits } from '../../core/limits.ts'
 import type { Table } from '../../core/ports.ts'
 import { count, list, message, row, type TypeOf } from '../../core/shapes.ts'
-import { NodeError } from '../errors.ts'
+import { NodeError } from '../../home/errors.ts'
 
 const hourMs = 3_600_000
 const dayMs = 24 * hourMs

@@ -1,7 +1,7 @@
 // The operations that a peer has under way. Each runs with a signal of its own, which also aborts when the peer stops, and
 // stopping waits until all of them have let go of the store.
 import { type Abortable, linkedController } from '../base/abort.ts'
-import { NodeError } from './errors.ts'
+import { NodeError } from '../home/errors.ts'
 
 export class Operations {
   readonly #running = new Set<AbortController>()

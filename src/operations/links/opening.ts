@@ -9,12 +9,12 @@ import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Calls, Connected } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
+import type { Config } from '../../home/config.ts'
+import { NodeError } from '../../home/errors.ts'
 import { isLocalIp, machineInterfaces } from '../../net/ip.ts'
-import type { Config } from '../config.ts'
-import { NodeError } from '../errors.ts'
-import { fetchLate, type Online } from '../online.ts'
+import { answers, answerTo, opens, questions } from '../../node/link-tries.ts'
+import { fetchLate, type Online } from '../../node/online.ts'
 import { type Place, placesOf, type Try, verdictOf } from './places.ts'
-import { answers, answerTo, opens, questions } from './trying.ts'
 
 /** What links begin with, and who can open them. */
 export interface Base extends Pick<LinkInfo, 'opens' | 'note'> {

@@ -1,11 +1,11 @@
 // Lets every folder operation accept a folder as people type it: by name, as a shell completes it, or by its directory.
 import { existsSync } from 'node:fs'
 import { isAbsolute, join, resolve, sep } from 'node:path'
-import { folderOperations } from '../api/folders.ts'
-import type { PeerFolders } from '../api/operations.ts'
-import { folderName } from '../core/input/names.ts'
-import type { Folders } from '../folders/folders.ts'
-import { NodeError } from './errors.ts'
+import { folderOperations } from '../../api/folders.ts'
+import type { PeerFolders } from '../../api/operations.ts'
+import { folderName } from '../../core/input/names.ts'
+import type { Folders } from '../../folders/folders.ts'
+import { NodeError } from '../../home/errors.ts'
 
 type Method = (...args: unknown[]) => unknown
 

@@ -1,13 +1,13 @@
 // Trying whether links open at an address: this machine does, and asks a few members to. Nobody gets to see what is there: whoever asks
 // says what the answer must be, and hears only whether it was.
 import { createHmac } from 'node:crypto'
-import { withDeadline } from '../../base/abort.ts'
-import type { Clock } from '../../base/clock.ts'
-import { limits } from '../../core/limits.ts'
-import type { AnswerCall } from '../../core/ports.ts'
-import { flag, list, map, message, text } from '../../core/shapes.ts'
-import { times } from '../../core/times.ts'
-import { NodeError } from '../errors.ts'
+import { withDeadline } from '../base/abort.ts'
+import type { Clock } from '../base/clock.ts'
+import { limits } from '../core/limits.ts'
+import type { AnswerCall } from '../core/ports.ts'
+import { flag, list, map, message, text } from '../core/shapes.ts'
+import { times } from '../core/times.ts'
+import { NodeError } from '../home/errors.ts'
 
 export const tryProtocol = '/potluck/links/1.0.0'
 

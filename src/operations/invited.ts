@@ -1,11 +1,11 @@
 // Invite lines, from where a machine can use one, and what to do if that is not from everywhere.
 import type { InviteOptions } from '../api/cluster.ts'
+import { NodeError } from '../home/errors.ts'
 import { isLocalAddress, isLoopbackAddress, parseAddress, tcpEndpoint } from '../net/addresses.ts'
 import type { Host } from '../net/host.ts'
 import { inviteLine } from '../net/secrets/secrets.ts'
-import { NodeError } from './errors.ts'
-import { requireMember } from './membership.ts'
-import type { Online } from './online.ts'
+import { requireMember } from '../node/membership.ts'
+import type { Online } from '../node/online.ts'
 
 /** Throws CONFIG_INVALID in an open network, and NO_MEMBER on a machine that was forgotten: whoever joined by its line would meet nobody. */
 export function invitation(

@@ -15,14 +15,14 @@ import { lastName, parseRef } from '../core/ref.ts'
 import { times } from '../core/times.ts'
 import { formatSize, lastDateMs } from '../core/units.ts'
 import { measureDag } from '../files/read/dag.ts'
+import { NodeError } from '../home/errors.ts'
 import { sentenceOfTrouble } from '../members/problems.ts'
+import type { Components } from '../node/assemble.ts'
+import { requireMember } from '../node/membership.ts'
+import { rootsOf } from '../node/roots.ts'
 import { PinsError } from '../pins/errors.ts'
 import type { Pins, Roots } from '../pins/types.ts'
 import type { Store } from '../store/open.ts'
-import type { Components } from './assemble.ts'
-import { NodeError } from './errors.ts'
-import { requireMember } from './membership.ts'
-import { rootsOf } from './roots.ts'
 
 export interface PinningDeps {
   store: Pick<Store, 'get' | 'has' | 'sizeOf' | 'pins'>

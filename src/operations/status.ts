@@ -3,11 +3,11 @@
 import type { PeerConnection } from '../api/cluster.ts'
 import type { CheckResult, Status } from '../api/peer.ts'
 import type { Abortable } from '../base/abort.ts'
+import type { Config } from '../home/config.ts'
 import { sentenceOfTrouble } from '../members/problems.ts'
+import type { Online, OnlineDeps } from '../node/online.ts'
 import { diskSpace } from '../store/disk-space.ts'
-import type { Config } from './config.ts'
 import { diagnose, membersCheck, type OnlineFacts, outdatedSecret } from './doctor.ts'
-import type { Online, OnlineDeps } from './online.ts'
 import { copiesOfFolder, type SafetyFacts, safetyOf } from './safety.ts'
 
 export async function statusOf(

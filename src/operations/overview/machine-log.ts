@@ -6,7 +6,7 @@ import type { Member } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Table } from '../../core/ports.ts'
 import { count, list, message, peerId, row, type TypeOf, word } from '../../core/shapes.ts'
-import { NodeError } from '../errors.ts'
+import { NodeError } from '../../home/errors.ts'
 
 const event = row('machine event', {
   peer: peerId,

@@ -9,7 +9,7 @@ import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import { times } from '../core/times.ts'
-import type { Online } from './online.ts'
+import type { Online } from '../node/online.ts'
 
 type Topic = PeerEvent['topic']
 type ValueOf<T extends Topic> = Extract<PeerEvent, { topic: T }>['value']

@@ -1,7 +1,7 @@
 // The settings for a form: what each is now, what it may be, and when a change counts. Pure.
 import type { SettingInfo } from '../../api/overview.ts'
 import { exactSize, exactTime } from '../../core/units.ts'
-import { type Config, type ConfigKey, configKeys, mergeConfig, showSetting } from '../config.ts'
+import { type Config, type ConfigKey, configKeys, mergeConfig, showSetting } from '../../home/config.ts'
 
 /** `file` is what config.json holds. */
 export function* describeSettings(inForce: Config, file: Partial<Config>): Generator<SettingInfo> {
