@@ -14,6 +14,29 @@ const place = object({
 })
 export type PlaceInfo = TypeOf<typeof place>
 
+export const lostFiles = object({
+  files: count('current files that cannot be read completely from any machine that is here'),
+  versions: count('earlier versions of which the same is true'),
+  paths: list(text(), 'the first of these files'),
+  away: list(text<PeerId>(), 'machines that are away and may still have them'),
+})
+export type LostFiles = TypeOf<typeof lostFiles>
+
+export const replication = object({
+  state: word(
+    ['safe', 'copying', 'waiting', 'unavailable', 'unknown'],
+    'safe: every block has all the copies that the cluster can make; copying: more are being made; waiting: blocked, see `why`; unavailable: no machine that is here has some blocks, see `lost`; unknown: the members that track the copies do not answer',
+  ),
+  wanted: count('requested copies'),
+  copies: count('proven copies of the least-replicated block, on machines that are here'),
+  copiesWithAway: count('the same, counting machines that proved their copy before they went away'),
+  holders: list(text<PeerId>(), 'machines that are here and have proven every block'),
+  groups: count('number of block groups'),
+  why: optional(text()),
+  lost: optional(lostFiles),
+})
+export type Replication = TypeOf<typeof replication>
+
 export const pin = object({
   cid: text(),
   label: optional(text('display name; not necessarily unique')),

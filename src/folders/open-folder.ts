@@ -12,17 +12,16 @@ import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { Arrival } from './arrival.ts'
 import { GitRepairer } from './git/repairer.ts'
-import { Completing, Copying, type KeepingDeps } from './keeping.ts'
 import { writerPrefix } from './map/entries.ts'
-import { includes } from './map/join.ts'
 import type { State } from './map/types.ts'
 import type { Head } from './records.ts'
+import { FolderReplication, type ReplicationDeps } from './replication.ts'
 import { Retention, type RetentionDeps } from './retention.ts'
-import { readState, SharedState, type StateDeps } from './state.ts'
+import { SharedState, type StateDeps } from './state.ts'
 import { StateLookup } from './state-lookup.ts'
 import type { DiskOptions, FolderDisk, FolderState } from './types.ts'
 
-export interface OpenFolderDeps extends Omit<StateDeps, 'sources' | 'isSafe'>, KeepingDeps, RetentionDeps {
+export interface OpenFolderDeps extends Omit<StateDeps, 'sources' | 'isSafe'>, ReplicationDeps, RetentionDeps {
   openDisk: (state: FolderState, options: DiskOptions) => Promise<FolderDisk>
   /** What people call this machine now. */
   machine: () => string
@@ -46,6 +45,7 @@ export class OpenFolder implements AsyncDisposable {
   readonly disk: FolderDisk
   readonly retention: Retention
   readonly arrival: Arrival
+  readonly replication: FolderReplication
   /** The members know the folder. Undefined while they have not been asked; in another cluster they do not. */
   isKnown: boolean | undefined
   readonly #deps: OpenFolderDeps
@@ -69,6 +69,7 @@ export class OpenFolder implements AsyncDisposable {
     this.#heads = parts.heads
     this.#scope = parts.scope
     this.#hearing = new Hearing(deps, this, parts.heads, this.#ids)
+    this.replication = this.#scope.use(new FolderReplication(this, deps))
   }
 
   /** `isNew`: it is being shared right now, so no other machine has a state of it. */
@@ -81,7 +82,8 @@ export class OpenFolder implements AsyncDisposable {
     await using scope = new Scope()
     const heads = new Map<PeerId, Head>()
     const sources = () => peersOf(deps.membership, heads.values())
-    const isSafe = (state: State) => hasCopies(deps, state, heads.values())
+    let folder: OpenFolder | undefined
+    const isSafe = async (state: State) => (await folder?.replication.isSafe(state)) ?? false
     // The random tail identifies the writer; the name before it follows when the machine is renamed.
     const tail = (options.author ?? options.writer).replace(/^.*~/, '~')
     const author = () => writerPrefix(deps.machine()) + tail
@@ -92,7 +94,7 @@ export class OpenFolder implements AsyncDisposable {
     const shared = new StateLookup(state, options.id, arrival)
     const disk = scope.use(await deps.openDisk(state, { ...options, id: options.writer, shared }))
     const parts = { state, disk, heads, arrival, scope: scope.move() }
-    const folder = new OpenFolder(deps, options, parts)
+    folder = new OpenFolder(deps, options, parts)
     folder.follow([options.id, ...ids])
     const telling = new Telling(deps, folder)
     if (isNew) await folder.#publishRules(telling)
@@ -107,6 +109,11 @@ export class OpenFolder implements AsyncDisposable {
   /** What the other machines said last. */
   get others(): Head[] {
     return othersOf(this.#deps.membership, this.#heads.values())
+  }
+
+  /** All ids under which the folder has been shared. */
+  get ids(): readonly string[] {
+    return [...this.#ids]
   }
 
   /** Others have shared the same folder under these ids. */
@@ -142,31 +149,15 @@ export class OpenFolder implements AsyncDisposable {
 
   #start(telling: Telling): void {
     const { clock, log } = this.#deps
-    const keeping = [new Completing(this, this.#deps), new Copying(this, this.#deps)]
     const { name, mode } = this.options
     const repairing = mode === 'receive' ? [] : [new GitRepairer({ ...this.#deps, state: this.state }, name)]
     const ofDisk = this.disk.workers.map((worker) => this.arrival.delaying(worker))
-    for (const worker of [this.#hearing, telling, ...keeping, ...repairing, ...ofDisk]) {
+    for (const worker of [this.#hearing, telling, ...this.replication.workers, ...repairing, ...ofDisk]) {
       const loop = new WorkerLoop({ worker, clock, log })
       loop.start()
       this.#scope.defer(() => loop.stop())
     }
   }
-}
-
-/** True if, with this machine, as many as there shall be copies have all that a state has seen. */
-async function hasCopies(
-  { copies, store, membership }: OpenFolderDeps,
-  state: State,
-  heads: Iterable<Head>,
-): Promise<boolean> {
-  let count = 1
-  for (const { root, isWhole } of othersOf(membership, heads)) {
-    if (!isWhole) continue
-    const its = await readState(store, root).catch(() => undefined)
-    if (its && includes(its, state)) count++
-  }
-  return count >= Math.max(2, copies())
 }
 
 /** On a machine that has left or was forgotten nobody counts, whatever it had. */
@@ -333,16 +324,17 @@ class Telling implements Worker {
     const on = disk.status()
     const { files, bytes, why } = on.missing
     const trouble = on.why ?? on.failure
+    const replica = this.#folder.replication.head()
     // Once a day anyway: versions are forgotten only while others say that it is as late as this machine believes.
     const day = Math.floor(clock.nowMs() / times.folderForgetEveryMs)
-    const now = JSON.stringify([root?.toString(), files, bytes, why, trouble, state.isWhole, day])
+    const now = JSON.stringify([root?.toString(), files, bytes, why, trouble, replica, day])
     // What is in it is nobody's business in a cluster that does not know it.
     if (root && now !== this.#told && this.#folder.isKnown) {
       const waitMs = this.#waitMs(root)
       if (waitMs > 0) return { next: 'later', delayMs: waitMs }
       const machine = writerPrefix(this.#deps.machine())
       const atMs = Math.max(0, Math.round(clock.nowMs()))
-      const head = { root, machine, atMs, files, bytes, why, trouble, isWhole: state.isWhole }
+      const head = { root, machine, atMs, files, bytes, why, trouble, ...replica }
       await records.tell(options.id, { peer: membership.self, ...head }, { signal })
       this.#told = now
       this.#toldRoot = root

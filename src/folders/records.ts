@@ -5,12 +5,15 @@ import { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
-import { cid, count, flag, list, map, maybe, message, sentence, type TypeOf, text } from '../core/shapes.ts'
+import { cid, count, flag, list, map, maybe, message, sentence, type TypeOf, text, word } from '../core/shapes.ts'
 import { times } from '../core/times.ts'
 import { lastDateMs } from '../core/units.ts'
 import { requireName } from '../records/names.ts'
 import type { Found, Records } from '../records/types.ts'
 import { invalid } from './errors.ts'
+
+/** `all`: every version, in its store. `files`: a lean or partial directory. `nothing`: it has no directory. */
+export type Keeps = 'all' | 'files' | 'nothing'
 
 const definition = map('folder', {
   /** Random: a folder that is ended and shared anew under its name is another. */
@@ -32,6 +35,7 @@ const head = map('head', {
   trouble: maybe(sentence('reason', limits.folderReasonCharactersMax)),
   /** Absent in releases that cannot change a folder's retention period. */
   readsRetention: maybe(flag),
+  keeps: maybe(word<Keeps>('kind of copy', ['all', 'files', 'nothing'])),
 })
 
 const retention = map('retention', { keepMs: count('time'), atMs: count('time') })
@@ -79,6 +83,8 @@ export interface Head {
   isWhole: boolean
   trouble?: string | undefined
   readsRetention?: boolean | undefined
+  /** Absent in releases without groups, which keep everything. */
+  keeps?: Keeps | undefined
 }
 
 /** The version of a record that nobody has written. */
@@ -185,7 +191,7 @@ export class FolderRecords {
     const put = async (context: string | undefined) => {
       const written = await this.#records.put(
         key,
-        heads.encode({ trouble: undefined, readsRetention: true, ...head }),
+        heads.encode({ trouble: undefined, keeps: undefined, readsRetention: true, ...head }),
         {
           ...options,
           ...(context && { context }),

@@ -120,6 +120,10 @@ export interface DiskOptions {
   /** The folder on this machine; absolute. */
   path: string
   mode: FolderMode
+  /** The subpaths that this disk has, with `/` between levels and none at the ends. Undefined: all of the folder. */
+  only?: readonly string[] | undefined
+  /** The store refers to the user's files and keeps no copy of them. */
+  lean?: boolean | undefined
   /** Without it only local ignore files apply, and all existing files count as new. */
   shared?: SharedLookup | undefined
 }

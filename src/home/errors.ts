@@ -222,6 +222,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   COPIES_UNAVAILABLE: [unavailable, 503],
   NOT_KEPT: [notFound, 404],
   PIN_INVALID: [failed, 422],
+  UPGRADE_NEEDED: [failed, 409],
   PINS_UNREACHED: [unavailable, 503],
 
   ADD_INCOMPLETE: [failed, 422],

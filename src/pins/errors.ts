@@ -10,5 +10,6 @@ export type PinsErrorCode =
   | 'NO_ROOM'
   | 'PIN_INVALID'
   | 'PINS_UNREACHED'
+  | 'UPGRADE_NEEDED'
 
 export class PinsError extends CodedError<PinsErrorCode> {}

@@ -339,6 +339,10 @@ class OpenPins implements Pins {
     holder.wake()
   }
 
+  async requireUpgraded(feature: string): Promise<void> {
+    if (this.#parts.membership.members().length === 0) throw new PinsError('UPGRADE_NEEDED', feature)
+  }
+
   mend(): void {
     this.#parts.holder.recheckAll()
   }

@@ -204,6 +204,8 @@ export interface Pins extends AsyncDisposable {
   awayMs(peer: PeerId): number
   /** Bytes that a member holds and is about to hold, as it says. */
   usedBytes(peer: PeerId, options?: Abortable): Promise<number>
+  /** Throws UPGRADE_NEEDED, naming the feature and the members that run a release without groups. */
+  requireUpgraded(feature: string, options?: Abortable): Promise<void>
   /** Other settings from now on. */
   change(settings: Pick<PinsSettings, 'copies' | 'capacity' | 'graceMs' | 'concurrency'>): void
   /** Content of this peer has rotted or gone: everything held is looked through, and what is missing is fetched again. */

@@ -12,8 +12,16 @@ export interface Pin {
   cid: CID
   /** True: everything below too. False: this one block. */
   recursive: boolean
+  /** Raw blocks below it are not kept. */
+  metadataOnly?: true
   /** Wall time, milliseconds since 1970. */
   addedMs: number
+}
+
+export interface KeepOptions {
+  drops?: string
+  /** Keeps only the blocks that can have links, and none of the raw blocks that hold file data. */
+  metadataOnly?: boolean
 }
 
 export class GcRoots {
@@ -67,7 +75,7 @@ export class GcRoots {
    * Keeps a root with all below under a name, in place of the one before; undefined: none. As durable and leased as with `add`.
    * `drops`: what is kept under this name is let go at the same time.
    */
-  async keep(name: string, cid: CID | undefined, { drops }: { drops?: string } = {}): Promise<void> {
+  async keep(name: string, cid: CID | undefined, { drops, metadataOnly = false }: KeepOptions = {}): Promise<void> {
     const { pins } = this.#catalog
     const key = keyOfName(name)
     const gone = [key, ...(drops === undefined ? [] : [keyOfName(drops)])].filter((key) => pins.doesExist(key))
@@ -75,7 +83,7 @@ export class GcRoots {
     else this.#late.delete(name)
     await this.#catalog.change(() => {
       for (const old of gone) void pins.remove(old)
-      if (cid) void pins.put(key, bytesOf(cid, true, this.#clock.nowMs()))
+      if (cid) void pins.put(key, bytesOf(cid, true, this.#clock.nowMs(), metadataOnly))
     })
     if (gone.length > 0) this.removed++
   }
@@ -85,6 +93,12 @@ export class GcRoots {
     const late = [...this.#late.values()]
     this.#late.clear()
     return late
+  }
+
+  /** The names that begin with a prefix. */
+  names(prefix: string): string[] {
+    const range = { start: keyOfName(prefix), end: Buffer.concat([keyOfName(prefix), Uint8Array.of(0xff)]) }
+    return Array.from(this.#catalog.pins.getRange(range), ({ key }) => Buffer.from(key).toString('utf8', 1))
   }
 
   kept(name: string): CID | undefined {
@@ -100,8 +114,8 @@ function keyOfName(name: string): Uint8Array {
   return Buffer.concat([Uint8Array.of(0), Buffer.from(name)])
 }
 
-function bytesOf(cid: CID, recursive: boolean, addedMs: number): Uint8Array {
-  return Buffer.concat([varintBytes(recursive ? 1 : 0), varintBytes(addedMs), cid.bytes])
+function bytesOf(cid: CID, recursive: boolean, addedMs: number, metadataOnly = false): Uint8Array {
+  return Buffer.concat([varintBytes(metadataOnly ? 2 : recursive ? 1 : 0), varintBytes(addedMs), cid.bytes])
 }
 
 function keyOf(cid: CID): Uint8Array {
@@ -112,5 +126,10 @@ function parsePin(value: Uint8Array): Pin {
   const { value: recursive, next } = readVarint(value, 0)
   const { value: addedMs, next: at } = readVarint(value, next)
   // A copy: the database may reuse the memory that it lends.
-  return { cid: CID.decode(new Uint8Array(value.subarray(at))), recursive: recursive === 1, addedMs }
+  return {
+    cid: CID.decode(new Uint8Array(value.subarray(at))),
+    recursive: recursive > 0,
+    addedMs,
+    ...(recursive === 2 && { metadataOnly: true }),
+  }
 }
