@@ -29,7 +29,7 @@ const inFolder = text('a path in the folder')
 const aFile = positional<[name: string, file: string]>({ ...byName.fields, file: inFolder })
 const time = quantity('past', 'milliseconds since 1970')
 
-const opened = object({ name: text(), path: text("directory on the peer's machine") })
+const opened = object({ name: text(), path: nullable(text(), "directory on the peer's machine; null if it has none") })
 export type OpenedFolder = TypeOf<typeof opened>
 
 const listed = object({
@@ -82,7 +82,7 @@ const volume = object({
 
 export const folderStatus = object({
   name: text(),
-  path: text(),
+  path: nullable(text(), 'null if the folder has no directory on this machine'),
   mode,
   cid: nullable(text(), 'CID of the current content; null while the folder is empty'),
   state: word(['in step', 'syncing', 'paused', 'conflicts']),

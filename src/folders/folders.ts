@@ -12,14 +12,14 @@ import { Turns } from '../base/turns.ts'
 import { type StepResult, type Worker, WorkerLoop } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import type { FetchOptions, Table, TableOperation } from '../core/ports.ts'
-import { count, maybe, message, row, type TypeOf, text, word } from '../core/shapes.ts'
+import { count, flag, list, maybe, message, row, type TypeOf, text, word } from '../core/shapes.ts'
 import { times } from '../core/times.ts'
 import { type EndedDeps, EndedFolders } from './ended.ts'
 import { FoldersError, invalid } from './errors.ts'
 import { LeftFolders, notLeft, nowLeft } from './left.ts'
 import { machineOf, writerPrefix } from './map/entries.ts'
 import type { State } from './map/types.ts'
-import { OpenFolder, type OpenFolderDeps, peersOf } from './open-folder.ts'
+import { OpenFolder, type OpenFolderDeps, type OpenFolderOptions, peersOf } from './open-folder.ts'
 import type { Definition, FolderRecords } from './records.ts'
 import { retentionKey } from './retention.ts'
 import { readState } from './state.ts'
@@ -36,11 +36,14 @@ const kept = row('open folder', {
   name: text('name', Number.POSITIVE_INFINITY),
   id: text('id', limits.folderWriterCharactersMax),
   writer: text('writer', limits.folderWriterCharactersMax),
-  path: text('path', Number.POSITIVE_INFINITY),
+  path: maybe(text('path', Number.POSITIVE_INFINITY)),
   mode: word<FolderMode>('mode', ['both', 'send', 'receive']),
   keepMs: count('time'),
   /** Under which this machine writes since its home was restored; before that it is `writer`. */
   author: maybe(text('writer', limits.folderWriterCharactersMax)),
+  only: maybe(list('selection', text('path', Number.POSITIVE_INFINITY), Number.POSITIVE_INFINITY)),
+  lean: maybe(flag),
+  isPaused: maybe(flag),
 })
 type Kept = TypeOf<typeof kept>
 const keptRows = message(kept, { refuse: invalid })
@@ -48,7 +51,7 @@ const openPrefix = 'open/'
 
 export interface ShareOptions extends Abortable {
   name: string
-  path: string
+  path: string | undefined
   mode: FolderMode
   keepMs: number
 }
@@ -161,7 +164,7 @@ export class Folders implements AsyncDisposable {
       const known = await records.get(name, { signal })
       if (known && !known.isEnded) {
         const here = this.get(name)?.options.path
-        const joining = `potluck folder open ${shellWord(name)} ${shellWord(path)}`
+        const joining = `potluck folder open ${shellWord(name)} ${shellWord(path ?? 'PATH')}`
         const why = here ? `is open here already, at ${here}` : `is there already: '${joining}' joins it`
         throw new FoldersError('FOLDER_EXISTS', `the folder '${name}' ${why}; --name takes another name`)
       }
@@ -252,7 +255,7 @@ export class Folders implements AsyncDisposable {
   }
 
   async #begin(
-    given: Omit<Kept, 'writer' | 'author'>,
+    given: Pick<Kept, 'name' | 'id' | 'path' | 'mode' | 'keepMs'> & Pick<OpenFolderOptions, 'only' | 'lean'>,
     ids: readonly string[],
     { isNew = false } = {},
   ): Promise<OpenFolder> {
@@ -260,7 +263,16 @@ export class Folders implements AsyncDisposable {
     const name = given.name.normalize('NFC')
     this.#requireFree(name, given.path)
     if (this.#isClosed) throw new FoldersError('FOLDER_PAUSED', 'this peer has stopped, or left its cluster, meanwhile')
-    const one = { ...given, name, writer: `${writerPrefix(machine())}~${randomTail(random)}`, author: undefined }
+    const writer = `${writerPrefix(machine())}~${randomTail(random)}`
+    const one: Kept = {
+      ...given,
+      name,
+      writer,
+      author: undefined,
+      only: given.only,
+      lean: given.lean,
+      isPaused: undefined,
+    }
     // First of all: what it takes in from its first moment on must be found again after a crash.
     await table.write([{ put: openPrefix + name, value: keptRows.encode(one) }, notLeft(one.id)])
     try {
@@ -278,10 +290,11 @@ export class Folders implements AsyncDisposable {
     return nowLeft({ id, name, hasEnded, atMs: Math.max(0, Math.round(this.#deps.clock.nowMs())) })
   }
 
-  #requireFree(name: string, path: string): void {
+  #requireFree(name: string, path: string | undefined): void {
     for (const { options } of this.all()) {
       if (options.name === name)
         throw new FoldersError('FOLDER_EXISTS', `the folder '${name}' is open here already, at ${options.path}`)
+      if (path === undefined || options.path === undefined) continue
       if (resolve(options.path) === resolve(path))
         throw new FoldersError('FOLDER_EXISTS', `'${path}' is the folder '${options.name}' already`)
       if (isWithin(options.path, path) || isWithin(path, options.path))

@@ -24,7 +24,7 @@ export interface Behind {
 
 export interface FolderStatus {
   name: string
-  path: string
+  path: string | undefined
   mode: FolderMode
   /** Of all that is in it now, as UnixFS; undefined while it is empty. */
   cid: CID | undefined

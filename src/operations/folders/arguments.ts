@@ -30,7 +30,7 @@ export function withFolderArguments(methods: PeerFolders, needFolders: () => Fol
   return wrapped as unknown as PeerFolders
 }
 
-function openFolders(needFolders: () => Folders): { name: string; path: string }[] {
+function openFolders(needFolders: () => Folders): { name: string; path: string | undefined }[] {
   try {
     return needFolders()
       .all()

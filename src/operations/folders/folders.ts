@@ -163,7 +163,7 @@ async function restoreInPlace(
 ): ReturnType<PeerFolders['restore']> {
   const { state, disk, options } = writable(folder)
   const { name, path, mode } = options
-  const restored = { name, path: join(path, ...names), files: await state.restore(names, atMs, how) }
+  const restored = { name, path: join(path ?? name, ...names), files: await state.restore(names, atMs, how) }
   if (names.length === 0 && (await disk.wasRemoved?.())) {
     // Opened anew, it knows nothing of what lay there, and takes nothing for deleted. Nobody may interrupt it half-way.
     await folders.close(name)
@@ -214,8 +214,8 @@ function retentionOf({ retention, others }: OpenFolder): Pick<FolderInfo, 'keepM
   return { ...period(retention.keepMs), ...(limit && { keepLimit: { ...limit, ...period(limit.keepMs) } }) }
 }
 
-function opened({ options: { name, path } }: OpenFolder): { name: string; path: string } {
-  return { name, path }
+function opened({ options: { name, path } }: OpenFolder): { name: string; path: string | null } {
+  return { name, path: path ?? null }
 }
 
 function listed(name: string, folder: OpenFolder | undefined) {
@@ -242,10 +242,12 @@ function shown({
   conflicts,
   changes,
   cid,
+  path,
   ...status
 }: FolderStatus): Omit<FolderInfo, 'keepMs' | 'keep'> {
   return {
     ...status,
+    path: path ?? null,
     cid: cid?.toString() ?? null,
     ...(why !== undefined && { why }),
     size: bytes,

@@ -1,0 +1,28 @@
+// Disks that do nothing: that of a folder without a local directory, and that of a paused folder.
+import { FoldersError } from './errors.ts'
+import type { DiskStatus, FolderDisk } from './types.ts'
+
+const idle: DiskStatus = { state: 'watching', missing: { files: 0, bytes: 0 }, extraBytes: 0, problems: [] }
+
+export const noDisk: FolderDisk = {
+  workers: [],
+  status: () => idle,
+  scan: async () => {},
+  forget: async () => {},
+  [Symbol.asyncDispose]: async () => {},
+}
+
+/** Other machines show this reason too. */
+const pausedReason = "it was paused with 'potluck folder pause'"
+
+/** The caller still owns `disk` and disposes of it. */
+export function pausedDisk(disk: FolderDisk): FolderDisk {
+  const refuse = (): Promise<never> => Promise.reject(new FoldersError('FOLDER_PAUSED', pausedReason))
+  return {
+    ...noDisk,
+    status: () => ({ ...idle, state: 'paused', why: pausedReason, extraBytes: disk.status().extraBytes }),
+    scan: refuse,
+    revert: refuse,
+    forget: () => disk.forget(),
+  }
+}
