@@ -8,13 +8,15 @@ import type { Store } from '../store/open.ts'
 import type { Nodes } from './map/nodes.ts'
 import type { Directory, Entry } from './map/types.ts'
 
-export type CostStore = Pick<Store, 'get' | 'has' | 'sharesBytes'>
+export type CostStore = Pick<Store, 'get' | 'has' | 'sharesBytes' | 'isReference'>
 
 export interface Cost {
   /** Of its files: the store has these bytes too, and they lie on the disk once. */
   sharedBytes: number
   /** Of its files: they lie on the disk a second time. */
   copiedBytes: number
+  /** Of its files: the store only refers to the user's files, so an edit destroys these bytes. */
+  referencedBytes: number
   /** What only earlier versions have. */
   versionsBytes: number
 }
@@ -25,20 +27,25 @@ export async function costOf(
   directory: Directory | undefined,
   options: Abortable = {},
 ): Promise<Cost> {
-  const cost = { sharedBytes: 0, copiedBytes: 0, versionsBytes: 0 }
+  const cost = { sharedBytes: 0, copiedBytes: 0, referencedBytes: 0, versionsBytes: 0 }
   for await (const rows of nodes.groups(directory?.names))
     for (const [, row] of rows) {
       options.signal?.throwIfAborted()
       const counted = new Set<string>()
       for (const entry of row.live)
-        for await (const { cid, length } of blocksOf(store, entry, counted))
-          cost[store.sharesBytes(cid) ? 'sharedBytes' : 'copiedBytes'] += length
+        for await (const { cid, length } of blocksOf(store, entry, counted)) cost[kindOf(store, cid)] += length
       for (const entry of row.past)
-        for await (const { length } of blocksOf(store, entry, counted)) cost.versionsBytes += length
+        for await (const { cid, length } of blocksOf(store, entry, counted))
+          if (!store.isReference?.(cid)) cost.versionsBytes += length
       const below = await costOf({ nodes, store }, row.below, options)
-      for (const name of ['sharedBytes', 'copiedBytes', 'versionsBytes'] as const) cost[name] += below[name]
+      for (const name of Object.keys(cost) as (keyof Cost)[]) cost[name] += below[name]
     }
   return cost
+}
+
+function kindOf(store: CostStore, cid: CID): keyof Cost {
+  if (store.isReference?.(cid)) return 'referencedBytes'
+  return store.sharesBytes(cid) ? 'sharedBytes' : 'copiedBytes'
 }
 
 /** Blocks with content that are here, but for those that have been counted. */

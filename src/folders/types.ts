@@ -57,6 +57,12 @@ export interface Changes {
   wanted: AsyncIterable<Wanted>
 }
 
+export interface ChangesOptions extends Abortable {
+  isAll?: boolean
+  /** False for a directory whose contents the caller does not need. They may be listed all the same. */
+  enters?: ((directory: string) => boolean) | undefined
+}
+
 /** A folder's shared state, as its disk sees it. */
 export interface FolderState {
   /** Names the present state; opaque. */
@@ -64,7 +70,7 @@ export interface FolderState {
   /** The last root that was `written`; undefined if there is none. */
   readonly done: string | undefined
   /** What has changed since the root `done`; `isAll`: all there is. */
-  changes(options?: Abortable & { isAll?: boolean }): Changes
+  changes(options?: ChangesOptions): Changes
   /** The disk has all of a state: what is missing there from now on has been deleted. Durable when it resolves. */
   written(root: string): Promise<void>
   /**
@@ -150,6 +156,18 @@ export interface DiskStatus {
   scannedAtMs?: number | undefined
   rehashedAtMs?: number | undefined
   volumes?: readonly Volume[]
+  /** Set while files that are no longer selected are still on this disk. */
+  deselecting?: Deselecting | undefined
+}
+
+export interface Deselecting {
+  files: number
+  bytes: number
+  /**
+   * `scan`: local changes are being looked for or read. `copies`: other machines have not proven enough copies yet. `removal`: the
+   * files are being removed; `missing.why` names one that cannot be.
+   */
+  waitingFor: 'scan' | 'copies' | 'removal'
 }
 
 /** A file system of a folder; `path` is its mount point in the folder, and empty for that of the root. */
