@@ -23,10 +23,12 @@ export async function adoptFiles({
   for await (const names of files.list()) {
     for (const name of names) if (await adopt(catalog, files, name)) adopted++
   }
-  if (adopted > 0)
-    log.warn(
-      `the catalog was empty: ${adopted} blocks were found again by their files; pins and small blocks are lost, add or fetch them again before 'potluck gc'`,
-    )
+  if (adopted === 0) return
+  catalog.isRecovered = true
+  await catalog.change(() => {})
+  log.warn(
+    `the catalog was empty: ${adopted} blocks were found again by their files; pins and small blocks are lost, add or fetch them again before 'potluck gc'`,
+  )
 }
 
 /**
@@ -41,7 +43,7 @@ export async function adopt(catalog: Catalog, files: BlockFiles, name: FileName)
   if (!bytes || !isWhole(key, bytes) || catalog.entry(key)) return false
   const { generation } = catalog
   await catalog.change(() =>
-    catalog.set(key, { kind: 'file', fileId, sizeBytes: bytes.byteLength, generation, mark: 0 }),
+    catalog.set(key, { kind: 'file', fileId, sizeBytes: bytes.byteLength, generation, since: 0 }),
   )
   return true
 }
@@ -63,7 +65,8 @@ async function adoptClone(catalog: Catalog, files: BlockFiles, name: FileName): 
   const { generation } = catalog
   if (found.length > 0)
     await catalog.change(() => {
-      for (const { key, ...place } of found) catalog.set(key, { kind: 'cloned', fileId, ...place, generation, mark: 0 })
+      for (const { key, ...place } of found)
+        catalog.set(key, { kind: 'cloned', fileId, ...place, generation, since: 0 })
     })
   return found.length > 0 || isUnreadable
 }

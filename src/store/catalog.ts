@@ -5,19 +5,21 @@
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { open } from 'lmdb'
-import { copyOf, textOf } from '../base/bytes.ts'
+import { textOf } from '../base/bytes.ts'
 import { sentenceOf } from '../base/errors.ts'
+import { readVarint, varintBytes } from '../base/frames.ts'
 import { asOne } from '../base/leave.ts'
 import { platform } from '../base/platform.ts'
 import { limits } from '../core/limits.ts'
 import { headProblem } from './catalog-head.ts'
 import { Clones } from './clones.ts'
 import { commitFlusher } from './commit-flush.ts'
-import { decodeEntry, type Entry, encodeEntry } from './entry.ts'
-import { catalogDamaged, isDamage, StoreError, writeError } from './errors.ts'
+import { decodeEntry, type Entry, encodeEntry, ownBytesOf } from './entry.ts'
+import { catalogDamaged, StoreError, writeError } from './errors.ts'
 import { DiskHomeWatch, type HomeWatch, noHome } from './home-watch.ts'
 import { prepareLockFile } from './lock-file.ts'
 import type { OrderedMap } from './ordered-map.ts'
+import { ReadableMap } from './readable-map.ts'
 
 export interface Counts {
   blocks: number
@@ -28,6 +30,8 @@ export interface Counts {
   heldBytes: number
   /** What was held for the cluster and has been lost, ever. */
   lostBytes: number
+  /** Bytes stored since the last collection, and those that only leases kept from it. */
+  uncollectedBytes: number
 }
 
 /** A block as the catalog lists it. */
@@ -37,10 +41,21 @@ export interface Listed {
 }
 
 const countOf = { inline: 'inlineBytes', file: 'fileBytes', cloned: 'fileBytes', reference: 'referencedBytes' } as const
-const countNames = ['blocks', 'inlineBytes', 'fileBytes', 'referencedBytes', 'heldBytes', 'lostBytes'] as const
-const formatVersion = 1
-/** While there are clones: programs that do not know them must not open it. */
-const withClonesVersion = 2
+const countNames = [
+  'blocks',
+  'inlineBytes',
+  'fileBytes',
+  'referencedBytes',
+  'heldBytes',
+  'lostBytes',
+  'uncollectedBytes',
+] as const
+/** Version 2 added clones; version 3 added metadata-only roots, loss records and locations. Earlier versions open in place. */
+const formatVersion = 3
+
+function countsOf(count: (name: keyof Counts) => number): Counts {
+  return Object.fromEntries(countNames.map((name) => [name, count(name)])) as Record<keyof Counts, number>
+}
 
 /** As much of lmdb as the catalog uses, so that it also runs over a disk in memory. */
 export interface Environment {
@@ -68,9 +83,15 @@ export class Catalog implements AsyncDisposable {
   readonly #root: Environment
   readonly #flush: (() => Promise<void>) | undefined
   readonly #index: OrderedMap
+  /** For each lost block, the generation in which it was lost. */
+  readonly #losses: OrderedMap
   readonly #meta: OrderedMap<number, string>
   readonly #held = new Map<string, number>()
-  /** Grows by one with every collection. */
+  /** Whether the current format version is known to be durable. */
+  #isCurrent: boolean
+  /** True from the recovery of a lost catalog until the next collection. */
+  isRecovered: boolean
+  /** Grows with every collection and every loss. */
   generation: number
   readonly counts: Counts
   /** False until a collection has found out what is held: an older program has written here, which does not say so. */
@@ -85,29 +106,24 @@ export class Catalog implements AsyncDisposable {
     this.home = home
     this.#root = root
     this.#flush = flush
+    this.#meta = root.openDB<number, string>({ name: 'meta' })
+    const version = this.#meta.get('version') ?? 1
+    if (version > formatVersion)
+      throw new StoreError(
+        'HOME_TOO_NEW',
+        `${directory} was written by a newer potluck; use that one, or a newer one still`,
+      )
+    this.#isCurrent = version === formatVersion
     const map = (name: string) => new ReadableMap(root.openDB<Uint8Array, Uint8Array>({ name, ...binary }), directory)
     this.#index = map('index')
     this.inline = map('inline')
     this.pins = map('pins')
     this.clones = new Clones(map('clones'))
+    this.#losses = map('losses')
     this.tables = new ReadableMap(root.openDB<Uint8Array, string>({ name: 'tables', encoding: 'binary' }), directory)
-    this.#meta = root.openDB<number, string>({ name: 'meta' })
-    const version = this.#meta.get('version') ?? formatVersion
-    if (version > withClonesVersion)
-      throw new StoreError(
-        'HOME_TOO_NEW',
-        `${directory} was written by a newer potluck; use that one, or a newer one still`,
-      )
+    this.isRecovered = this.#meta.get('recovered') === 1
     this.generation = this.#meta.get('generation') ?? 1
-    const count = (name: keyof Counts) => this.#meta.get(name) ?? 0
-    this.counts = {
-      blocks: count('blocks'),
-      inlineBytes: count('inlineBytes'),
-      fileBytes: count('fileBytes'),
-      referencedBytes: count('referencedBytes'),
-      heldBytes: count('heldBytes'),
-      lostBytes: count('lostBytes'),
-    }
+    this.counts = countsOf((name) => this.#meta.get(name) ?? 0)
     this.#heldSince = this.#meta.get('heldSince') ?? 0
     const { blocks } = this.counts
     this.knowsHeld = blocks === 0 || this.#meta.get('heldOf') === blocks
@@ -140,8 +156,14 @@ export class Catalog implements AsyncDisposable {
       return new Catalog(root, path, new DiskHomeWatch(directory, lastTransaction), flush)
     } catch (error) {
       if (error instanceof StoreError) throw error
-      throw catalogDamaged(path, sentenceOf(error), error)
+      // Opening the catalog of an earlier release creates the maps that it lacks.
+      const failure = writeError(error, path)
+      throw failure.code === 'STORE_FULL' ? failure : catalogDamaged(path, sentenceOf(error), error)
     }
+  }
+
+  has(key: Uint8Array): boolean {
+    return this.#index.doesExist(key)
   }
 
   entry(key: Uint8Array): Entry | undefined {
@@ -157,9 +179,11 @@ export class Catalog implements AsyncDisposable {
 
   /** Runs `work` in a transaction of its own; resolves when its changes are durable. Throws STORE_FULL, STORE_FAILED, HOME_GONE. */
   async change<T>(work: () => T): Promise<T> {
-    const gained = { blocks: 0, inlineBytes: 0, fileBytes: 0, referencedBytes: 0, heldBytes: 0, lostBytes: 0 }
+    const gained = countsOf(() => 0)
     const transaction = () => {
       const before = { ...this.counts }
+      // First, because LMDB keeps the changes of work that throws.
+      if (!this.#isCurrent) this.#meta.put('version', formatVersion)
       const done = work()
       for (const name of countNames) gained[name] = this.counts[name] - before[name]
       this.#putMeta()
@@ -168,11 +192,19 @@ export class Catalog implements AsyncDisposable {
     const undo = () => {
       for (const name of countNames) this.counts[name] -= gained[name]
     }
-    return await this.#commit(() => this.#root.transaction(transaction), undo)
+    const result = await this.#commit(() => this.#root.transaction(transaction), undo)
+    this.#isCurrent = true
+    return result
+  }
+
+  /** Lets other work run during a long scan. An empty transaction writes nothing, and is deterministic in a simulation. */
+  async pause(): Promise<void> {
+    await this.#root.transaction(() => {})
   }
 
   /** The same for work that only puts and removes rows of tables. The thread that writes need not wait for this one then. */
   async changeTables(work: () => void): Promise<void> {
+    if (!this.#isCurrent) return await this.change(work)
     await this.#commit(() => this.#root.batch?.(work) ?? this.#root.transaction(work))
   }
 
@@ -194,8 +226,13 @@ export class Catalog implements AsyncDisposable {
   // What is there already is not written again: it would take two more pages to the disk.
   #putMeta(): void {
     const held = { heldSince: this.#heldSince, heldOf: this.knowsHeld ? this.counts.blocks : -1 }
-    const version = this.clones.areNone ? formatVersion : withClonesVersion
-    const all = { ...this.counts, ...held, generation: this.generation, version }
+    const all = {
+      ...this.counts,
+      ...held,
+      generation: this.generation,
+
+      recovered: Number(this.isRecovered),
+    }
     for (const [name, value] of Object.entries(all)) if (this.#meta.get(name) !== value) this.#meta.put(name, value)
   }
 
@@ -203,6 +240,7 @@ export class Catalog implements AsyncDisposable {
   set(key: Uint8Array, entry: Entry, { old } = { old: this.entry(key) }): void {
     if (old) this.#count(old, -1)
     this.#count(entry, 1)
+    this.counts.uncollectedBytes += ownBytesOf(entry) - (old ? ownBytesOf(old) : 0)
     void this.#index.put(key, encodeEntry(entry))
     const [from, to] = [old, entry].map((each) => (each?.kind === 'cloned' ? each.fileId : undefined))
     if (from !== undefined && from !== to) this.clones.leave(key, { fileId: from, isUnneeded: false, isLost: false })
@@ -225,6 +263,29 @@ export class Catalog implements AsyncDisposable {
     const { heldBytes } = this.counts
     this.remove(key, { isLost: true })
     this.counts.lostBytes += heldBytes - this.counts.heldBytes
+    this.recordLoss(key)
+  }
+
+  /** Within `change`: records a loss, and starts a generation so that later blocks can be told from the children of this one. */
+  recordLoss(key: Uint8Array): void {
+    void this.#losses.put(key, varintBytes(this.generation++))
+  }
+
+  /** Within `change`. */
+  forgetLoss(key: Uint8Array): void {
+    void this.#losses.remove(key)
+  }
+
+  /** The generation in which a block was last lost; undefined if there is no record of a loss. */
+  lostIn(key: Uint8Array): number | undefined {
+    const value = this.#losses.get(key)
+    return value && readVarint(value, 0).value
+  }
+
+  /** The keys of loss records in order, beginning after `after`. */
+  losses(after: Uint8Array | undefined, limit: number): Uint8Array[] {
+    const range = this.#losses.getRange({ ...(after && { start: after, exclusiveStart: true }), limit })
+    return Array.from(range, ({ key }) => new Uint8Array(key))
   }
 
   #count(entry: Entry, by: 1 | -1): void {
@@ -254,65 +315,6 @@ export class Catalog implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#root.close()
-  }
-}
-
-/** A map whose reads tell damage as what it is. Writes are told by their transaction. */
-class ReadableMap<Key> implements OrderedMap<Uint8Array, Key> {
-  readonly #map: OrderedMap<Uint8Array, Key>
-  readonly #directory: string
-
-  constructor(map: OrderedMap<Uint8Array, Key>, directory: string) {
-    this.#map = map
-    this.#directory = directory
-  }
-
-  /** The bytes are the caller's. */
-  get(key: Key): Uint8Array | undefined {
-    try {
-      const lent = this.#map.getBinaryFast ? this.#map.getBinaryFast(key) : this.#map.get(key)
-      return lent && copyOf(lent)
-    } catch (error) {
-      throw this.#told(error)
-    }
-  }
-
-  doesExist(key: Key): boolean {
-    try {
-      return this.#map.doesExist(key)
-    } catch (error) {
-      throw this.#told(error)
-    }
-  }
-
-  getCount(): number {
-    try {
-      return this.#map.getCount()
-    } catch (error) {
-      throw this.#told(error)
-    }
-  }
-
-  *getRange(
-    options: Parameters<OrderedMap<Uint8Array, Key>['getRange']>[0],
-  ): Generator<{ key: Key; value: Uint8Array }> {
-    try {
-      yield* this.#map.getRange(options)
-    } catch (error) {
-      throw this.#told(error)
-    }
-  }
-
-  put(key: Key, value: Uint8Array): unknown {
-    return this.#map.put(key, value)
-  }
-
-  remove(key: Key): unknown {
-    return this.#map.remove(key)
-  }
-
-  #told(error: unknown): unknown {
-    return isDamage(error) ? catalogDamaged(this.#directory, sentenceOf(error), error) : error
   }
 }
 

@@ -15,21 +15,13 @@ export interface Thinned {
 /** Changed within transactions of the catalog only. */
 export class Clones {
   readonly #map: OrderedMap
-  /** Undefined: to be looked up. */
-  #areNone: boolean | undefined
 
   constructor(map: OrderedMap) {
     this.#map = map
   }
 
-  get areNone(): boolean {
-    this.#areNone ??= Array.from(this.#map.getRange({ limit: 1 })).length === 0
-    return this.#areNone
-  }
-
   add(fileId: string, key: Uint8Array): void {
     void this.#map.put(blockKey(fileId, key), none)
-    this.#areNone = false
   }
 
   leave(key: Uint8Array, { fileId, isUnneeded, isLost }: Thinned): void {
@@ -60,7 +52,6 @@ export class Clones {
   /** Somebody has looked at it. */
   looked(fileId: string): void {
     void this.#map.remove(noteKey(fileId))
-    this.#areNone = undefined
   }
 }
 

@@ -1,29 +1,24 @@
-// Garbage collection, beside everything else that goes on. Marking walks every pinned DAG and writes the number of this
-// collection into the entries that it reaches; sweeping removes entries that were neither reached nor written since the
-// oldest lease that was held when the collection began. A generation counter, raised at the start, tells the two apart:
+// Mark-and-sweep garbage collection, concurrent with all other work. Marks are kept in memory (marking.ts), so a collection writes
+// only for the blocks that it deletes and for those whose `held` flag changes. It begins by raising the catalog's generation:
 //
-//   - whatever is written or touched after the start carries the new generation and stays;
-//   - whatever a lease of the start protects carries at least the lease's generation and stays, even if the lease ends
-//     meanwhile, because its pin may have come too late for the marking;
-//   - the rest is reached from a pin, or nobody's.
+//   - a block written or touched after the start has the new generation and stays;
+//   - a block under a lease that was open at the start has at least that lease's generation and stays, even if the lease ends
+//     meanwhile, because its pin may come too late for the marking;
+//   - any other block stays only if it is marked, or may be below a lost node.
 //
-// The mark is a field of its own: a block that somebody writes during the collection is of the new generation, but what
-// is below it has not been walked. A block of a pinned DAG that cannot be read hides what is below it, so then nothing
-// is swept at all, and the result names the pins.
-//
-// On the way it finds out which blocks are held for the cluster: what is reached from a pin that is, which are walked first,
-// and what a lease protects that is to be held. That of others is their owner's alone, or about to go, and no longer counts.
+// A block counts as held for the cluster if a held root reaches it, or a lease for held content protects it.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
-import { textOf } from '../base/bytes.ts'
-import { codecs, impliedBytes } from '../core/block.ts'
-import type { BlockReader, HeldCount, LinksOf } from '../core/ports.ts'
+import type { HeldCount } from '../core/ports.ts'
 import type { Reporting } from '../core/progress.ts'
 import type { BlockFiles, FileName } from './block-files.ts'
-import type { Catalog } from './catalog.ts'
-import type { Entry } from './entry.ts'
-import type { GcRoots } from './gc-roots.ts'
+import type { Listed } from './catalog.ts'
+import { ownBytesOf } from './entry.ts'
+import type { GcRoots, Root } from './gc-roots.ts'
+import { storeLimits } from './limits.ts'
+import { Marking, type MarkingDeps } from './marking.ts'
+import { seededHash } from './marks.ts'
 
 export interface Collected {
   /** Blocks deleted, and their bytes. */
@@ -31,181 +26,147 @@ export interface Collected {
   bytes: number
   /** Blocks that stay. */
   kept: number
-  /** Pinned roots with blocks that are missing or unreadable. */
+  /** Pins with missing or unreadable blocks, and named roots that have lost a node. */
   incomplete: CID[]
 }
 
-export interface CollectDeps {
-  catalog: Catalog
+export interface CollectDeps extends MarkingDeps {
   files: BlockFiles
   pins: GcRoots
-  reader: BlockReader
-  linksOf: LinksOf
   /** The generation of the oldest lease; undefined if there is none. */
   oldestLease: () => number | undefined
-  /** Says which pins are held for the cluster; undefined if nobody knows now. */
+  /** Says which roots are held for the cluster; undefined if that is unknown. */
   count: HeldCount | undefined
 }
 
-/** Marks or sweeps this many entries in one transaction: long ones would hold up writers. */
-const batchBlocks = 1_000
-
-// One multihash may be a leaf under one CID and a node with links under another: reached as a leaf, it has not been walked.
-function markOf(collection: number, leaf: boolean): number {
-  return 2 * collection + (leaf ? 0 : 1)
+/** What leases kept from a collection. */
+export interface Leased {
+  /** Bytes that only a lease kept. */
+  bytes: number
+  /** Blocks of this generation and later ones were kept. */
+  threshold: number
+  /** Leases of this generation and later ones began after the collection did. */
+  collection: number
 }
 
-/** Collects once. May be stopped at any moment: a collection that did not end changed nothing that matters. */
-export async function collect(deps: CollectDeps, options: Abortable & Reporting): Promise<Collected> {
-  const { catalog, oldestLease } = deps
-  const threshold = Math.min(catalog.generation + 1, oldestLease() ?? Number.POSITIVE_INFINITY)
-  const collection = catalog.generation + 1
-  catalog.generation = collection
-  await catalog.change(() => {})
-  const { count, pins } = deps
+/** Collects once. It can be stopped at any moment. */
+export async function collect(
+  deps: CollectDeps,
+  options: Abortable & Reporting,
+): Promise<Collected & { leased: Leased }> {
+  const { catalog, pins, count } = deps
+  const collection = ++catalog.generation
+  const threshold = Math.min(collection, deps.oldestLease() ?? collection)
+  // Before the commit, which waits for the changes of roots that are dropped from this list.
   pins.takeLate()
-  const marking = new Marking(deps, { collection, threshold }, options)
-  const incomplete: CID[] = []
-  let hidden = false
-  const reach = async (cid: CID, recursive: boolean) => {
-    const state = await marking.reach(cid, recursive)
-    if (state !== 'whole') incomplete.push(cid)
-    if (state === 'hidden') hidden = true
+  await catalog.change(() => {})
+  const marking = new Marking(deps, seededHash(collection), options)
+  const incomplete = await markRoots(deps, marking)
+  await updateLosses(deps, marking, threshold)
+  const sweep = new Sweep(deps, marking, threshold)
+  await sweep.run(options)
+  if (count && !catalog.knowsHeld) {
+    catalog.knowsHeld = true
+    await catalog.change(() => {})
   }
-  for (const isHeld of count ? [true, false] : [false]) {
-    marking.isHeld = isHeld
-    for (const { cid, recursive } of pins.all()) if (!count || count.isHeld(cid) === isHeld) await reach(cid, recursive)
-    await marking.write()
-  }
-  for (let late = pins.takeLate(); late.length > 0; late = pins.takeLate()) {
-    for (const cid of late) await reach(cid, true)
-    await marking.write()
-  }
-  if (hidden) return { blocks: 0, bytes: 0, kept: catalog.counts.blocks, incomplete }
-  const swept = await sweep(deps, { collection, threshold, ...options })
-  if (count) {
-    if (!catalog.knowsHeld) {
-      catalog.knowsHeld = true
-      await catalog.change(() => {})
-    }
-    count.done()
-  }
-  return { ...swept, kept: catalog.counts.blocks, incomplete }
+  count?.done()
+  const { blocks, bytes, leasedBytes } = sweep
+  const leased = { bytes: leasedBytes, threshold, collection }
+  return { blocks, bytes, kept: catalog.counts.blocks, incomplete, leased }
 }
 
-class Marking {
-  readonly #deps: CollectDeps
-  readonly #collection: number
-  readonly #threshold: number
-  readonly #options: Abortable & Reporting
-  #reached = new Map<string, { key: Uint8Array; mark: number }>()
-  #count = 0
-  /** What is reached now is held for the cluster. */
-  isHeld = false
-
-  constructor(
-    deps: CollectDeps,
-    { collection, threshold }: { collection: number; threshold: number },
-    options: Abortable & Reporting,
-  ) {
-    this.#deps = deps
-    this.#collection = collection
-    this.#threshold = threshold
-    this.#options = options
+async function markRoots({ pins, count }: CollectDeps, marking: Marking): Promise<CID[]> {
+  const incomplete = new Map<string, CID>()
+  const mark = async (root: Root, isHeld: boolean) => {
+    if (!(await marking.mark(root, isHeld))) incomplete.set(root.cid.toString(), root.cid)
   }
+  // Held roots first, so that shared nodes are walked once. The second pass takes every root, since `isHeld` may have changed.
+  if (count) for (const root of pins.all()) if (count.isHeld(root.cid)) await mark(root, true)
+  for (const root of pins.all()) await mark(root, count?.isHeld(root.cid) ?? false)
+  for (let late = pins.takeLate(); late.length > 0; late = pins.takeLate())
+    for (const root of late) await mark(root, count?.isHeld(root.cid) ?? false)
+  return [...incomplete.values()]
+}
 
-  /** `missing`: a leaf is gone. `hidden`: a block that has others below it is gone. */
-  async reach(root: CID, recursive: boolean): Promise<'whole' | 'missing' | 'hidden'> {
-    const { catalog, reader, linksOf } = this.#deps
-    const { signal, onProgress } = this.#options
-    let state: 'whole' | 'missing' | 'hidden' = 'whole'
-    const waiting = [root]
-    for (let cid = waiting.pop(); cid; cid = waiting.pop()) {
-      signal?.throwIfAborted()
-      if (impliedBytes(cid) && cid.code === codecs.raw) continue
-      const key = cid.multihash.bytes
-      const leaf = cid.code === codecs.raw || !recursive
-      if (!impliedBytes(cid)) {
-        const entry = catalog.entry(key)
-        if (!entry) {
-          if (!leaf || state === 'whole') state = leaf ? 'missing' : 'hidden'
-          continue
-        }
-        const mark = markOf(this.#collection, leaf)
-        const reached = this.#reached.get(textOf(key))
-        if (entry.mark >= mark || (reached && reached.mark >= mark)) continue
-        this.#reached.set(textOf(key), { key, mark })
-        onProgress?.({ phase: 'marking', done: ++this.#count, total: catalog.counts.blocks, unit: 'blocks' })
-        if (this.#reached.size >= batchBlocks) await this.write()
-      }
-      if (leaf) continue
-      try {
-        for (const link of linksOf(await reader.get(cid, { signal }))) waiting.push(link)
-      } catch {
-        signal?.throwIfAborted()
-        state = 'hidden'
-      }
-    }
-    return state
-  }
-
-  async write(): Promise<void> {
-    const { catalog } = this.#deps
-    const reached = [...this.#reached.values()]
+/** Records the losses that marking found, and removes records that no root needs. */
+async function updateLosses({ catalog }: CollectDeps, marking: Marking, threshold: number): Promise<void> {
+  if (marking.unrecordedLosses.size > 0)
     await catalog.change(() => {
-      for (const { key, mark } of reached) {
-        const entry = catalog.entry(key)
-        if (entry) catalog.set(key, { ...entry, mark, ...this.#heldBy(entry) })
-      }
+      for (const key of marking.unrecordedLosses.values()) catalog.recordLoss(key)
     })
-    this.#reached.clear()
-  }
-
-  // A lease protects it for longer than what it is reached from may be held.
-  #heldBy({ held }: Entry): Pick<Entry, 'held'> {
-    if (!this.isHeld || isLeased(held, this.#threshold)) return {}
-    return { held: { generation: this.#collection, isLeased: false } }
+  // One lost node may hide another.
+  if (marking.protectedUpTo >= 0) return
+  for (let after: Uint8Array | undefined; ; ) {
+    const keys = catalog.losses(after, storeLimits.collectBatchBlocks)
+    if (keys.length === 0) return
+    after = keys.at(-1)
+    // A loss during a lease may concern a root that does not exist yet.
+    await catalog.change(() => {
+      for (const key of keys) if (catalog.lostIn(key)! < threshold) catalog.forgetLoss(key)
+    })
   }
 }
 
-function isLeased(held: Entry['held'], threshold: number): boolean {
-  return held?.isLeased === true && held.generation >= threshold
-}
+type Action = 'keep' | 'keep for lease' | 'delete' | 'set held' | 'clear held'
 
-async function sweep(
-  { catalog, files, count }: CollectDeps,
-  { collection, threshold, signal, onProgress }: { collection: number; threshold: number } & Abortable & Reporting,
-): Promise<{ blocks: number; bytes: number }> {
-  let [blocks, bytes] = [0, 0]
-  const total = catalog.counts.blocks
-  let seen = 0
-  for (let from: Uint8Array | undefined; ; ) {
-    signal?.throwIfAborted()
-    const batch = catalog.entries(from, batchBlocks)
-    if (batch.length === 0) break
-    from = batch.at(-1)!.key
-    // Looked at again inside the transaction: a writer may have asked for the block since.
-    const removed = await catalog.change(() => {
-      const names: FileName[] = []
-      for (const { key } of batch) {
-        const entry = catalog.entry(key)
-        if (!entry) continue
-        if (entry.mark >= markOf(collection, true) || entry.generation >= threshold || catalog.isHeld(key)) {
-          const { held, ...rest } = entry
-          const isNeeded = !held || isLeased(held, threshold) || (!held.isLeased && held.generation >= collection)
-          if (count && !isNeeded) catalog.set(key, rest as Entry)
-          continue
-        }
-        catalog.remove(key)
-        blocks++
-        bytes += entry.kind === 'reference' ? 0 : entry.sizeBytes
-        if (entry.kind === 'file') names.push({ key, fileId: entry.fileId })
-      }
-      return names
-    })
-    await files.remove(removed)
-    seen += batch.length
-    onProgress?.({ phase: 'sweeping', done: seen, total, unit: 'blocks' })
+class Sweep {
+  readonly #deps: CollectDeps
+  readonly #marking: Marking
+  readonly #threshold: number
+  blocks = 0
+  bytes = 0
+  leasedBytes = 0
+
+  constructor(deps: CollectDeps, marking: Marking, threshold: number) {
+    this.#deps = deps
+    this.#marking = marking
+    this.#threshold = threshold
   }
-  return { blocks, bytes }
+
+  async run({ signal, onProgress }: Abortable & Reporting): Promise<void> {
+    const { catalog, files } = this.#deps
+    const total = catalog.counts.blocks
+    let done = 0
+    for (let after: Uint8Array | undefined; ; ) {
+      signal?.throwIfAborted()
+      const batch = catalog.entries(after, storeLimits.collectBatchBlocks)
+      if (batch.length === 0) return
+      after = batch.at(-1)!.key
+      const changing = batch.filter((listed) => {
+        const action = this.#actionFor(listed)
+        if (action === 'keep for lease') this.leasedBytes += ownBytesOf(listed.entry)
+        return action !== 'keep' && action !== 'keep for lease'
+      })
+      if (changing.length === 0) await catalog.pause()
+      else await files.remove(await catalog.change(() => changing.flatMap(({ key }) => this.#apply(key))))
+      done += batch.length
+      onProgress?.({ phase: 'sweeping', done, total, unit: 'blocks' })
+    }
+  }
+
+  #actionFor({ key, entry }: Listed): Action {
+    const { catalog, count } = this.#deps
+    const isMarked = this.#marking.isMarked(key)
+    if (!isMarked && entry.since <= this.#marking.protectedUpTo) return 'keep'
+    if (!isMarked && entry.generation < this.#threshold && !catalog.isHeld(key)) return 'delete'
+    const { held } = entry
+    const isHeld = this.#marking.isHeld(key) || (held?.isLeased === true && held.generation >= this.#threshold)
+    if (count && isHeld !== catalog.countsAsHeld(entry)) return isHeld ? 'set held' : 'clear held'
+    return isMarked ? 'keep' : 'keep for lease'
+  }
+
+  /** Runs inside the transaction and decides again, since a writer may have touched the block. Returns the file to delete. */
+  #apply(key: Uint8Array): FileName[] {
+    const { catalog } = this.#deps
+    const entry = catalog.entry(key)
+    if (!entry) return []
+    const action = this.#actionFor({ key, entry })
+    if (action === 'set held') catalog.set(key, { ...entry, held: { generation: catalog.generation, isLeased: false } })
+    if (action === 'clear held') catalog.set(key, { ...entry, held: undefined })
+    if (action !== 'delete') return []
+    catalog.remove(key)
+    this.blocks++
+    this.bytes += ownBytesOf(entry)
+    return entry.kind === 'file' ? [{ key, fileId: entry.fileId }] : []
+  }
 }

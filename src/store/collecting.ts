@@ -1,8 +1,5 @@
-// Collection by itself: when the store is nearly as large as it may get, or the disk nearly full, and some time after pins of
-// the cluster were removed. Only what was let go can be collected, so without a pin removed or a lease ended since the last
-// collection there is none; and when collecting brought little, and neither a pin went nor much came since, the wait
-// doubles each time. What is deleted, and what never is, is decided in collect.ts.
-import { backOffMs } from '../base/backoff.ts'
+// Decides when to collect garbage. A collection reads the metadata of all roots, so it runs only after an explicit release or when
+// enough has been written to pay for it. Replacing a named root or ending a lease, as every edit in a folder does, is neither.
 import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
@@ -11,10 +8,11 @@ import { times } from '../core/times.ts'
 import { formatSize } from '../core/units.ts'
 import type { Collected } from './collect.ts'
 import type { DiskSpace } from './disk-space.ts'
-import type { Releases, Store } from './open.ts'
+import { storeLimits } from './limits.ts'
+import type { Garbage, Store } from './open.ts'
 
 export interface CollectingDeps {
-  store: Pick<Store, 'gc' | 'stats' | 'releases'>
+  store: Pick<Store, 'gc' | 'stats' | 'garbage'>
   /** Of the disk that the store lies on. */
   space: () => Promise<DiskSpace>
   clock: Clock
@@ -26,26 +24,27 @@ export interface CollectingOptions {
   capacity?: number | undefined
 }
 
-/** Bytes that the store has of its own, and what was let go so far. */
-export interface Holdings {
+export interface Usage {
   ownBytes: number
-  releases: Releases
+  capacity: number
+  isUnderPressure: boolean
+  garbage: Garbage
 }
 
-/** The last collection: what was there when it began (releases) and ended (bytes). */
-export interface LastCollection extends Holdings {
+/** The last collection, or the start of the peer if there was none. */
+export interface LastCollection {
   endedMs: number
-  /** How long it took. */
-  tookMs: number
-  /** Collections in a row that brought little. */
-  fruitless: number
+  /** Undefined if there was none. */
+  tookMs: number | undefined
+  /** As it was when the collection began. */
+  garbage: Garbage
 }
 
 export class Collecting implements Worker {
   readonly name = 'collection'
   readonly #deps: CollectingDeps
   #capacity = Number.POSITIVE_INFINITY
-  #last: LastCollection | undefined
+  #last: LastCollection
   /** A collection is wanted from this time on, however much room there is. */
   #wantedMs: number | undefined
   #running = false
@@ -55,6 +54,7 @@ export class Collecting implements Worker {
   constructor(deps: CollectingDeps, { capacity }: CollectingOptions = {}) {
     this.#deps = deps
     this.capacity = capacity
+    this.#last = { endedMs: deps.clock.monotonicMs(), tookMs: undefined, garbage: deps.store.garbage() }
   }
 
   /** Bytes that the store may have; 0 and undefined: as many as the disk has. */
@@ -78,35 +78,30 @@ export class Collecting implements Worker {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const holdings = this.#holdings()
     const space = await this.#deps.space()
     signal.throwIfAborted()
-    const why = pressure(holdings.ownBytes, this.#capacity, space)
-    const nowMs = this.#deps.clock.monotonicMs()
-    const waitMs = Math.min(
-      why ? untilWorthwhileMs(this.#last, holdings, nowMs) : Number.POSITIVE_INFINITY,
-      this.#wantedMs === undefined ? Number.POSITIVE_INFINITY : untilWantedMs(this.#wantedMs, this.#last, nowMs),
-    )
-    if (waitMs <= 0) await this.#collect(why ?? 'something was let go', holdings.releases, signal)
+    const [ownBytes, garbage] = [this.#ownBytes(), this.#deps.store.garbage()]
+    const why = pressure(ownBytes, this.#capacity, space)
+    const usage = { ownBytes, garbage, capacity: this.#capacity, isUnderPressure: why !== undefined }
+    const waitMs = nextCollectionMs(this.#last, usage, this.#wantedMs) - this.#deps.clock.monotonicMs()
+    const otherwise =
+      this.#wantedMs === undefined ? 'much was written since the last collection' : 'something was let go'
+    if (waitMs <= 0) await this.#collect(why ?? otherwise, garbage, signal)
     else this.#doing = this.#describe(why)
     return { next: 'later', delayMs: waitMs <= 0 ? times.collectPollMs : Math.min(waitMs, times.collectPollMs) }
   }
 
-  async #collect(why: string, releases: Releases, signal: AbortSignal): Promise<void> {
+  async #collect(why: string, garbage: Garbage, signal: AbortSignal): Promise<void> {
     const { store, clock, log } = this.#deps
     const wantedMs = this.#wantedMs
-    const before = this.#holdings().ownBytes
     this.#running = true
     this.#doing = `collecting, because ${why}`
     try {
       const startedMs = clock.monotonicMs()
       const collected = await store.gc({ signal })
       if (this.#wantedMs === wantedMs) this.#wantedMs = undefined
-      const isFruitful = collected.bytes * limits.collectPart >= before
-      const { ownBytes } = this.#holdings()
-      const fruitless = isFruitful ? 0 : (this.#last?.fruitless ?? 0) + 1
       const endedMs = clock.monotonicMs()
-      this.#last = { endedMs, tookMs: endedMs - startedMs, fruitless, ownBytes, releases }
+      this.#last = { endedMs, tookMs: endedMs - startedMs, garbage }
       this.#doing = outcome(collected)
       log.info(`${why}: ${this.#doing}`)
     } finally {
@@ -115,16 +110,16 @@ export class Collecting implements Worker {
   }
 
   #describe(why: string | undefined): string {
-    const { ownBytes } = this.#holdings()
+    const ownBytes = this.#ownBytes()
     if (why) return `${why}, and nothing more can be collected for now`
     if (this.#wantedMs !== undefined) return 'collecting in a moment, because something was let go'
     const of = this.#capacity === Number.POSITIVE_INFINITY ? '' : ` of ${formatSize(this.#capacity)}`
     return `not needed: the store has ${formatSize(ownBytes)}${of}`
   }
 
-  #holdings(): Holdings {
+  #ownBytes(): number {
     const { inlineBytes, fileBytes } = this.#deps.store.stats()
-    return { ownBytes: inlineBytes + fileBytes, releases: this.#deps.store.releases() }
+    return inlineBytes + fileBytes
   }
 }
 
@@ -136,23 +131,29 @@ export function pressure(ownBytes: number, capacity: number, { freeBytes, totalB
   return undefined
 }
 
-/** How long to wait for a collection that may bring something; for ever if none can. Pure. */
-export function untilWorthwhileMs(last: LastCollection | undefined, now: Holdings, nowMs: number): number {
-  if (!last) return 0
-  const pinsWent = now.releases.pins > last.releases.pins
-  if (!pinsWent && now.releases.leases === last.releases.leases) return Number.POSITIVE_INFINITY
-  const muchCame = (now.ownBytes - last.ownBytes) * limits.collectPart >= now.ownBytes
-  const everyMs =
-    pinsWent || muchCame
-      ? times.collectEveryMs
-      : backOffMs(last.fruitless + 1, { firstMs: times.collectEveryMs, mostMs: times.collectMostMs })
-  return last.endedMs + everyMs - nowMs
+/** When to collect next; infinite if there is no reason to. `wantedMs` is the time of an explicit request. Pure. */
+export function nextCollectionMs(last: LastCollection, usage: Usage, wantedMs: number | undefined): number {
+  const never = Number.POSITIVE_INFINITY
+  // Collections take at most a fifth of the time.
+  const after = (leastMs: number) => (last.tookMs === undefined ? 0 : last.endedMs + Math.max(leastMs, 4 * last.tookMs))
+  const { garbage, isUnderPressure } = usage
+  const isWorthwhile =
+    (garbage.bytes !== undefined && garbage.bytes >= worthwhileBytes(usage)) ||
+    (isUnderPressure && garbage.pinsRemoved > last.garbage.pinsRemoved)
+  // A small change of a root can release any amount, which the estimate does not include.
+  const haveRootsChanged = garbage.rootsReplaced > last.garbage.rootsReplaced
+  return Math.min(
+    wantedMs === undefined ? never : Math.max(wantedMs, after(times.collectSoonMs)),
+    isWorthwhile ? after(times.collectEveryMs) : never,
+    isUnderPressure && haveRootsChanged ? last.endedMs + times.collectMostMs : never,
+  )
 }
 
-function untilWantedMs(wantedMs: number, last: LastCollection | undefined, nowMs: number): number {
-  if (!last) return wantedMs - nowMs
-  // Where reading all pins takes long, a fifth of the time goes into it at most.
-  return Math.max(wantedMs, last.endedMs + Math.max(times.collectSoonMs, 4 * last.tookMs)) - nowMs
+/** Proportional to the size of the store, so that the cost of collections is proportional to the bytes written. */
+function worthwhileBytes({ ownBytes, capacity, isUnderPressure }: Usage): number {
+  if (!isUnderPressure) return Math.max(storeLimits.garbageWithoutPressureBytes, ownBytes / 2)
+  const halfOfHeadroom = (capacity * (1 - limits.highWaterPart)) / 2
+  return Math.max(ownBytes / limits.collectPart, Math.min(storeLimits.garbageUnderPressureBytes, halfOfHeadroom))
 }
 
 function outcome({ blocks, bytes, incomplete }: Collected): string {

@@ -1,12 +1,14 @@
-// What the catalog knows of one block, in a few bytes. The generation says when it was last written or asked to stay, the
-// mark when a collection last reached it from a pin; both only grow. What is held for the cluster says so, and since when.
+// The catalog entry of one block and its encoding: where the bytes are, when the block was written, and whether it is held for
+// the cluster. Entries of earlier catalog versions decode as they are.
 import { readVarint, varintBytes } from '../base/frames.ts'
 import type { BlockReference } from '../core/ports.ts'
 
 interface Life {
   sizeBytes: number
+  /** The generation in which it was last written or touched. */
   generation: number
-  mark: number
+  /** A generation in which the store already had it. Stored doubled, where earlier releases kept their collection mark. */
+  since: number
   /** Undefined: it takes no room that this peer gives to its cluster. */
   held?: Held | undefined
 }
@@ -31,8 +33,13 @@ const idLength = 12
 const utf8 = new TextEncoder()
 const text = new TextDecoder()
 
+/** The space that a block takes in the store. */
+export function ownBytesOf({ kind, sizeBytes }: Entry): number {
+  return kind === 'reference' ? 0 : sizeBytes
+}
+
 export function encodeEntry(entry: Entry): Uint8Array {
-  const head = [kinds.indexOf(entry.kind), entry.sizeBytes, entry.generation, entry.mark].map(varintBytes)
+  const head = [kinds.indexOf(entry.kind), entry.sizeBytes, entry.generation, 2 * entry.since].map(varintBytes)
   const held = heldNumber(entry.held)
   if (entry.kind === 'file' || entry.kind === 'cloned') head.push(utf8.encode(entry.fileId))
   if (entry.kind === 'cloned') head.push(varintBytes(entry.offset))
@@ -61,7 +68,7 @@ export function decodeEntry(bytes: Uint8Array): Entry {
     return value
   }
   const kind = kinds[number()]
-  const life = { sizeBytes: number(), generation: number(), mark: number() }
+  const life = { sizeBytes: number(), generation: number(), since: Math.floor(number() / 2) }
   const rest = () => (at < bytes.byteLength ? heldOf(number()) : {})
   if (kind === 'inline') return Object.assign(life, { kind }, rest())
   if (kind === 'file' || kind === 'cloned') {

@@ -18,6 +18,12 @@ export interface Pin {
   addedMs: number
 }
 
+/** A pin or a named root, as garbage collection sees it. */
+export interface Root extends Omit<Pin, 'addedMs'> {
+  /** A named root may be incomplete because blocks were never fetched. A pin was complete when it was made. */
+  isNamed: boolean
+}
+
 export interface KeepOptions {
   drops?: string
   /** Keeps only the blocks that can have links, and none of the raw blocks that hold file data. */
@@ -27,10 +33,12 @@ export interface KeepOptions {
 export class GcRoots {
   readonly #catalog: Catalog
   readonly #clock: Clock
-  /** How many were removed since the store was opened. */
+  /** Pins removed since the store was opened. */
   removed = 0
+  /** Named roots replaced or removed since the store was opened. */
+  replaced = 0
   /** By name, what is kept there since `takeLate` was last called. */
-  readonly #late = new Map<string, CID>()
+  readonly #late = new Map<string, Root>()
 
   constructor(deps: { catalog: Catalog; clock: Clock }) {
     this.#catalog = deps.catalog
@@ -67,8 +75,9 @@ export class GcRoots {
   }
 
   /** Pins, and what is kept under a name. */
-  *all(): Generator<Pin> {
-    for (const { value } of this.#catalog.pins.getRange({ snapshot: false })) yield parsePin(value)
+  *all(): Generator<Root> {
+    for (const { key, value } of this.#catalog.pins.getRange({ snapshot: false }))
+      yield { ...parsePin(value), isNamed: key[0] === 0 }
   }
 
   /**
@@ -79,17 +88,17 @@ export class GcRoots {
     const { pins } = this.#catalog
     const key = keyOfName(name)
     const gone = [key, ...(drops === undefined ? [] : [keyOfName(drops)])].filter((key) => pins.doesExist(key))
-    if (cid) this.#late.set(name, cid)
+    if (cid) this.#late.set(name, { cid, recursive: true, isNamed: true, ...(metadataOnly && { metadataOnly }) })
     else this.#late.delete(name)
     await this.#catalog.change(() => {
       for (const old of gone) void pins.remove(old)
       if (cid) void pins.put(key, bytesOf(cid, true, this.#clock.nowMs(), metadataOnly))
     })
-    if (gone.length > 0) this.removed++
+    if (gone.length > 0) this.replaced++
   }
 
   /** What was kept under a name since the last call. One root may go from name to name, past whoever goes through `all` meanwhile. */
-  takeLate(): CID[] {
+  takeLate(): Root[] {
     const late = [...this.#late.values()]
     this.#late.clear()
     return late

@@ -32,6 +32,7 @@ import { Catalog, type Listed } from './catalog.ts'
 import { type Collected, collect } from './collect.ts'
 import type { Entry } from './entry.ts'
 import { StoreError, writeError } from './errors.ts'
+import { GarbageEstimate } from './garbage.ts'
 import { GcRoots } from './gc-roots.ts'
 import { StoreLease } from './lease.ts'
 import { PassingReader } from './passing.ts'
@@ -56,10 +57,14 @@ export interface StoreStats {
   pins: number
 }
 
-/** What was let go since the store was opened: pins that were removed, and leases that ended. */
-export interface Releases {
-  pins: number
-  leases: number
+/** What a collection might free. */
+export interface Garbage {
+  /** An estimate that ignores removed roots; undefined after the recovery of a lost catalog. */
+  bytes: number | undefined
+  /** Pins removed since the store was opened. */
+  pinsRemoved: number
+  /** Named roots replaced or removed since the store was opened. */
+  rootsReplaced: number
 }
 
 /** Opens the store below `directory`, making it if need be. Throws HOME_TOO_NEW, CATALOG_DAMAGED, STORE_FAILED. */
@@ -82,10 +87,8 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   readonly #passing: PassingReader
   readonly #linksOf: LinksOf
   readonly #leases = new Set<StoreLease>()
-  #leasesEnded = 0
-  readonly #endLease = (lease: StoreLease): void => {
-    if (this.#leases.delete(lease)) this.#leasesEnded++
-  }
+  readonly #endLease = (lease: StoreLease): void => void this.#leases.delete(lease)
+  readonly #garbage: GarbageEstimate
   readonly #lossListeners = new Set<(cid: CID) => void>()
   #collecting: Promise<unknown> = Promise.resolve()
   #tidying: Promise<void> | undefined
@@ -97,6 +100,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     this.#files = files
     this.#passing = new PassingReader({ catalog, files, clock: deps.clock })
     this.#linksOf = deps.linksOf
+    this.#garbage = new GarbageEstimate(catalog)
     this.pins = new GcRoots({ catalog, clock: deps.clock })
   }
 
@@ -193,17 +197,22 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
       pins: this.pins,
       reader: this,
       linksOf: this.#linksOf,
-      oldestLease: () => {
-        const generations = Array.from(this.#leases, ({ generation }) => generation)
-        return generations.length === 0 ? undefined : Math.min(...generations)
-      },
+      oldestLease: () => this.#oldestLease(),
     }
     return this.#alone(async () => {
       await adoptOrphans(deps, options)
-      const collected = await collect({ ...deps, count: this.#countHeld?.() }, options)
+      const count = this.#countHeld?.()
+      const { blocks, bytes, kept, incomplete } = await this.#garbage.collect(() =>
+        collect({ ...deps, count }, options),
+      )
       await tidyClones(deps, options)
-      return collected
+      return { blocks, bytes, kept, incomplete }
     })
+  }
+
+  /** Leases are in the order of their creation, and generations only grow. */
+  #oldestLease(): number | undefined {
+    return this.#leases.values().next().value?.generation
   }
 
   /** One that cannot be looked at now is looked at with the next. */
@@ -270,9 +279,9 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     return { blocks, bytes, inlineBytes, fileBytes, referencedBytes, pins: this.pins.count }
   }
 
-  /** Two collections without any release between them: the second finds nothing. */
-  releases(): Releases {
-    return { pins: this.pins.removed, leases: this.#leasesEnded }
+  garbage(): Garbage {
+    const bytes = this.#garbage.bytes(this.#oldestLease())
+    return { bytes, pinsRemoved: this.pins.removed, rootsReplaced: this.pins.replaced }
   }
 
   /** Waits for a running collection; writers must have been flushed. */

@@ -73,8 +73,8 @@ async function moveOut({ catalog, files, reader }: TidyDeps, cloneId: string, ke
       written.filter(({ key, fileId, bytes }) => {
         const old = catalog.entry(key)
         if (old?.kind !== 'cloned' || old.fileId !== cloneId) return true
-        const { sizeBytes, generation, mark, held } = old
-        const life = { sizeBytes, generation, mark, held }
+        const { sizeBytes, generation, since, held } = old
+        const life = { sizeBytes, generation, since, held }
         if (fileId === '') void catalog.inline.put(key, bytes)
         catalog.set(key, fileId === '' ? { kind: 'inline', ...life } : { kind: 'file', fileId, ...life })
         return false

@@ -35,7 +35,7 @@ export interface WriterDeps {
   files: BlockFiles
   reader: Reader
   /** `isHeld`: what it writes and touches counts as held for the cluster. `newBytes` grows by what did not before. */
-  leased: { readonly isHeld: boolean; newBytes: number }
+  leased: { readonly generation: number; readonly isHeld: boolean; newBytes: number }
   /** Is told when blocks may have left a clone. */
   onCloned?: () => void
 }
@@ -300,7 +300,12 @@ export class StoreWriter implements BlockWriter {
       if (old) catalog.set(kept.key, { ...refreshed(old, kept, generation), ...held }, { old })
       return kept.kind === 'file' ? [{ key: kept.key, fileId: kept.fileId }] : []
     }
-    const life = { generation, mark: old?.mark ?? 0, ...(old?.held && { held: old.held }), ...held }
+    const life = {
+      generation,
+      since: old?.since ?? this.#leased.generation,
+      ...(old?.held && { held: old.held }),
+      ...held,
+    }
     if (kept.kind === 'inline') {
       void catalog.inline.put(kept.key, kept.bytes)
       catalog.set(kept.key, { kind: 'inline', sizeBytes: kept.bytes.byteLength, ...life }, { old })

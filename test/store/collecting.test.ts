@@ -6,10 +6,9 @@ import fc from 'fast-check'
 import { silentLog } from '../../src/base/log.ts'
 import { WorkerLoop } from '../../src/base/worker.ts'
 import type { Block } from '../../src/core/block.ts'
-import { limits } from '../../src/core/limits.ts'
 import { times } from '../../src/core/times.ts'
 import { linksOf } from '../../src/files/unixfs/links.ts'
-import { Collecting, type LastCollection, pressure, untilWorthwhileMs } from '../../src/store/collecting.ts'
+import { Collecting, nextCollectionMs, pressure } from '../../src/store/collecting.ts'
 import { type DiskSpace, diskSpace } from '../../src/store/disk-space.ts'
 import { openMemoryStore } from '../../src/store/memory.ts'
 import { MemoryDisk } from '../../src/store/memory-disk.ts'
@@ -35,7 +34,7 @@ async function collectingStore(work: (world: CollectingWorld) => Promise<void>):
   const world: CollectingWorld = { clock, store, space: roomy, startedMs: [], collecting: undefined as never }
   const counted = {
     stats: () => store.stats(),
-    releases: () => store.releases(),
+    garbage: () => store.garbage(),
     gc: (options: Parameters<Store['gc']>[0]) => {
       world.startedMs.push(clock.monotonicMs())
       return store.gc(options)
@@ -90,7 +89,7 @@ test('what nobody needs goes when the store is nearly full, and not before; pins
 test('so it does when the disk is nearly full, whoever fills it', () =>
   collectingStore(async (world) => {
     const { clock, store, startedMs } = world
-    await putAll(store, [blockOf(1_000)])
+    await putAll(store, [blockOf(60_000)])
     await clock.advance(hour)
     assert.equal(startedMs.length, 0)
     world.space = { freeBytes: 4, totalBytes: 100 }
@@ -112,8 +111,7 @@ test('a store that is full of what is pinned is not collected again and again', 
       store.lease('reading')[Symbol.dispose]()
       await clock.advance(60_000)
     }
-    assert.ok(startedMs.length < 25, `${startedMs.length} collections in a week`)
-    assert.ok(startedMs.length > 10, `${startedMs.length} collections in a week`)
+    assert.equal(startedMs.length, 1)
     const before = startedMs.length
     await store.pins.remove(root.cid)
     await clock.advance(times.collectPollMs)
@@ -191,42 +189,57 @@ test('it stops in the middle, and nothing that is pinned is hurt', async () => {
   assert.equal(clock.pendingTimers, 0)
 })
 
-test('the rule: never without a release, never too soon, and sooner or later after each', () => {
-  const figures = fc.record({
-    pins: fc.nat(3),
-    leases: fc.nat(3),
-    ownBytes: fc.nat(1_000_000),
-    fruitless: fc.nat(2_000),
-    endedMs: fc.nat(1_000_000),
+test('edits in a folder start no collection, even if the store and the disk are nearly full', () =>
+  collectingStore(async (world) => {
+    const { clock, store, startedMs } = world
+    await pinned(store, [blockOf(950_000)])
+    world.space = { freeBytes: 1, totalBytes: 100 }
+    await clock.advance(hour)
+    const edit = async () => {
+      const block = blockOf(400)
+      await putAll(store, [block])
+      await store.pins.keep('folder', block.cid)
+      await store.pins.keep('unproven', block.cid)
+      await store.pins.keep('unproven', undefined)
+      await clock.advance(10 * 60_000)
+    }
+    for (let edits = 0; edits < 60; edits++) await edit()
+    assert.equal(startedMs.length, 1)
+    await clock.advance(day)
+    assert.deepEqual([startedMs.length, store.stats().blocks], [2, 3], 'the periodic collection')
+    await clock.advance(7 * day)
+    assert.equal(startedMs.length, 2)
+  }))
+
+test('without pressure, collections scan at most twice what was written, and garbage stays bounded', () => {
+  const MiB = 1 << 20
+  const write = fc.record({ bytes: fc.integer({ min: 1, max: 200 * MiB }), isLive: fc.boolean() })
+  const property = fc.property(fc.array(write, { minLength: 200, maxLength: 400 }), (writes) => {
+    const garbage = { bytes: 0, pinsRemoved: 0, rootsReplaced: 0 }
+    const last = { endedMs: 0, tookMs: 1, garbage: { ...garbage } }
+    let [live, dead, written, scanned] = [0, 0, 0, 0]
+    for (const { bytes, isLive } of writes) {
+      if (isLive) live += bytes
+      else dead += bytes
+      written += bytes
+      garbage.bytes += bytes
+      garbage.rootsReplaced++
+      const usage = { ownBytes: live + dead, capacity: Number.POSITIVE_INFINITY, isUnderPressure: false, garbage }
+      if (Number.isFinite(nextCollectionMs(last, usage, undefined))) {
+        scanned += live + dead
+        dead = garbage.bytes = 0
+      }
+      assert.ok(dead <= Math.max(256 * MiB, live))
+    }
+    assert.ok(scanned <= 2 * written)
   })
-  fc.assert(
-    fc.property(
-      figures,
-      fc.nat(3),
-      fc.nat(3),
-      fc.nat(1_000_000),
-      fc.nat(day),
-      (before, pins, leases, came, passedMs) => {
-        const { endedMs, fruitless, ownBytes } = before
-        const last: LastCollection = {
-          endedMs,
-          fruitless,
-          tookMs: 0,
-          ownBytes,
-          releases: { pins: before.pins, leases: before.leases },
-        }
-        const releases = { pins: before.pins + pins, leases: before.leases + leases }
-        const wait = untilWorthwhileMs(last, { ownBytes: ownBytes + came, releases }, endedMs + passedMs)
-        if (pins + leases === 0) assert.equal(wait, Number.POSITIVE_INFINITY)
-        else {
-          assert.ok(wait + passedMs >= times.collectEveryMs && wait + passedMs <= times.collectMostMs)
-          if (pins > 0 || came > (ownBytes + came) / limits.collectPart)
-            assert.equal(wait + passedMs, times.collectEveryMs)
-        }
-      },
-    ),
-  )
-  assert.equal(untilWorthwhileMs(undefined, { ownBytes: 0, releases: { pins: 0, leases: 0 } }, 0), 0)
+  fc.assert(property, { seed: 1 })
+})
+
+test('after the recovery of a lost catalog, writing alone starts no collection', () => {
+  const garbage = { bytes: undefined, pinsRemoved: 0, rootsReplaced: 0 }
+  const usage = { ownBytes: 2 ** 40, capacity: 2 ** 40, isUnderPressure: true, garbage }
+  assert.equal(nextCollectionMs({ endedMs: 0, tookMs: undefined, garbage }, usage, undefined), Number.POSITIVE_INFINITY)
 })
 
 test('pressure: by what the store may have, by what the disk has left, or none', () => {

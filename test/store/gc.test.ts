@@ -98,7 +98,7 @@ async function blockFiles(directory: string): Promise<string[]> {
   return entries.filter((entry) => entry.isFile()).map((entry) => join(entry.parentPath, entry.name))
 }
 
-both('a pinned DAG with a missing node stops the sweep and is named', ({ withStore }) =>
+both('a pin with a missing node is reported, and keeps what may be below that node', ({ withStore }) =>
   withStore(async (store) => {
     const hidden = raw('hidden')
     const middle = node([hidden.cid], 'middle')
@@ -108,6 +108,8 @@ both('a pinned DAG with a missing node stops the sweep and is named', ({ withSto
     const collected = await store.gc()
     assert.deepEqual(collected.incomplete.map(text), [text(root.cid)])
     assert.equal(collected.blocks, 0)
+    await putAll(store, [raw('written later')])
+    assert.equal((await store.gc()).blocks, 1)
     assert.ok(store.has(hidden.cid))
   }),
 )

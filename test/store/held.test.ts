@@ -133,7 +133,7 @@ function writeAsBefore(disk: MemoryDisk): void {
   ]
   for (const [name, bytes] of index) index.set(name, encodeEntry({ ...decodeEntry(bytes), held: undefined }))
   const { cid, bytes } = raw('of the older program')
-  const entry = { kind: 'inline', sizeBytes: bytes.byteLength, generation: 1, mark: 0 } as const
+  const entry = { kind: 'inline', sizeBytes: bytes.byteLength, generation: 1, since: 0 } as const
   index.set(textOf(cid.multihash.bytes), encodeEntry(entry))
   const inline = disk.maps.get('inline') as Map<string, Uint8Array>
   inline.set(textOf(cid.multihash.bytes), bytes)

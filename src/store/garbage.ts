@@ -1,0 +1,34 @@
+// Estimates how much garbage the store has, without reading it: at most what was written since the last collection, plus what
+// only leases kept from that collection. Garbage that removed roots leave behind is not included.
+import type { Catalog } from './catalog.ts'
+import type { Leased } from './collect.ts'
+
+export class GarbageEstimate {
+  readonly #catalog: Catalog
+  #leased: Leased | undefined
+
+  constructor(catalog: Catalog) {
+    this.#catalog = catalog
+  }
+
+  /** Undefined from the recovery of a lost catalog until the next collection: blocks without a root may be needed then. */
+  bytes(oldestLease: number | undefined): number | undefined {
+    if (this.#catalog.isRecovered) return undefined
+    const leased = this.#leased
+    const isStillLeased = leased && oldestLease !== undefined && oldestLease < leased.collection
+    return this.#catalog.counts.uncollectedBytes - (isStillLeased ? leased.bytes : 0)
+  }
+
+  /** Runs a collection and resets the estimate. */
+  async collect<T extends { leased: Leased }>(collect: () => Promise<T>): Promise<T> {
+    const catalog = this.#catalog
+    const before = catalog.counts.uncollectedBytes
+    const collected = await collect()
+    await catalog.change(() => {
+      catalog.counts.uncollectedBytes += collected.leased.bytes - before
+      catalog.isRecovered = false
+    })
+    this.#leased = collected.leased
+    return collected
+  }
+}

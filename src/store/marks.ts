@@ -1,0 +1,123 @@
+// The in-memory mark sets of one garbage collection. Both are open-addressing hash tables in typed arrays, because a `Set` of
+// strings needs about 100 bytes per block.
+
+const initialSlots = 1_024
+
+/**
+ * A set of keys that stores 64-bit fingerprints: 11 to 21 bytes per key. `has` can be wrong only by returning true, which keeps a
+ * block until a collection with another seed.
+ */
+export class FingerprintSet {
+  readonly #hash: Hash
+  /** Pairs of numbers; the second is never 0 in a used slot. */
+  #slots = new Uint32Array(2 * initialSlots)
+  #size = 0
+
+  constructor(hash: Hash) {
+    this.#hash = hash
+  }
+
+  get size(): number {
+    return this.#size
+  }
+
+  has(key: Uint8Array): boolean {
+    return this.#size > 0 && this.#slots[this.#find(this.#hash(key, 0), this.#hash(key, 1) || 1) + 1] !== 0
+  }
+
+  add(key: Uint8Array): void {
+    if (this.#insert(this.#hash(key, 0), this.#hash(key, 1) || 1)) this.#size++
+    if (!isCrowded(this.#size, this.#slots.length / 2)) return
+    const old = this.#slots
+    this.#slots = new Uint32Array(2 * old.length)
+    for (let at = 0; at < old.length; at += 2) if (old[at + 1] !== 0) this.#insert(old[at]!, old[at + 1]!)
+  }
+
+  #insert(first: number, second: number): boolean {
+    const at = this.#find(first, second)
+    if (this.#slots[at + 1] !== 0) return false
+    this.#slots[at] = first
+    this.#slots[at + 1] = second
+    return true
+  }
+
+  #find(first: number, second: number): number {
+    const slots = this.#slots
+    const mask = slots.length - 1
+    let at = (first << 1) & mask
+    while (slots[at + 1] !== 0 && (slots[at] !== first || slots[at + 1] !== second)) at = (at + 2) & mask
+    return at
+  }
+}
+
+/** An exact map from keys of at most 255 bytes to eight flags. It needs about 15 bytes per key in addition to the key. */
+export class FlagMap {
+  readonly #hash: Hash
+  /** Offsets into `#records`; 0 is an empty slot. */
+  #slots = new Uint32Array(initialSlots)
+  /** Flags, key length and key, one record after the other. */
+  #records = Buffer.alloc(initialSlots)
+  #end = 1
+  #size = 0
+
+  constructor(hash: Hash) {
+    this.#hash = hash
+  }
+
+  /** Sets flags of a key and returns those that it had before. */
+  set(key: Uint8Array, flags: number): number {
+    const slot = this.#find(key)
+    const at = this.#slots[slot]!
+    if (at !== 0) {
+      const before = this.#records[at]!
+      this.#records[at] = before | flags
+      return before
+    }
+    this.#slots[slot] = this.#append(key, flags)
+    if (!isCrowded(++this.#size, this.#slots.length)) return 0
+    const old = this.#slots
+    this.#slots = new Uint32Array(2 * old.length)
+    for (const record of old) if (record !== 0) this.#slots[this.#find(this.#keyAt(record))] = record
+    return 0
+  }
+
+  #append(key: Uint8Array, flags: number): number {
+    const at = this.#end
+    this.#end += 2 + key.length
+    if (this.#end > this.#records.length) this.#records = Buffer.concat([this.#records], Math.ceil(1.5 * this.#end))
+    this.#records[at] = flags
+    this.#records[at + 1] = key.length
+    this.#records.set(key, at + 2)
+    return at
+  }
+
+  #keyAt(at: number): Buffer {
+    return this.#records.subarray(at + 2, at + 2 + this.#records[at + 1]!)
+  }
+
+  #find(key: Uint8Array): number {
+    const mask = this.#slots.length - 1
+    let slot = this.#hash(key, 0) & mask
+    while (this.#slots[slot] !== 0 && !this.#keyAt(this.#slots[slot]!).equals(key)) slot = (slot + 1) & mask
+    return slot
+  }
+}
+
+/** Returns one of two independent unsigned 32-bit hashes of a key. */
+export type Hash = (key: Uint8Array, which: 0 | 1) => number
+
+export function seededHash(seed: number): Hash {
+  return (key, which) => {
+    const factor = which === 0 ? 0x9e3779b1 : 0x85ebca6b
+    let hash = Math.imul(seed + 1, factor)
+    for (let at = 0; at < key.length; at++) {
+      hash = Math.imul(hash ^ key[at]!, factor)
+      hash ^= hash >>> 15
+    }
+    return hash >>> 0
+  }
+}
+
+function isCrowded(size: number, slots: number): boolean {
+  return 4 * size > 3 * slots
+}
