@@ -19,6 +19,7 @@ import type { AsidePlaces } from './aside-places.ts'
 import type { Damage } from './damage.ts'
 import { hasSameBytes, isUntouched, itemOf } from './decide.ts'
 import { type Aside, type Change, folderOf, type Memory, nameOf } from './known.ts'
+import type { LeftOut } from './left-out.ts'
 import { diskLimits } from './limits.ts'
 import { pathIn } from './looking.ts'
 import { contentOf } from './reading.ts'
@@ -36,6 +37,7 @@ export interface AsidesDeps {
   places: AsidePlaces
   volumes: Volumes
   damage: Damage
+  leftOut: LeftOut
   turns: Turns
   /** The writer ID of this disk. */
   writer: string
@@ -46,7 +48,7 @@ export class Asides {
   readonly #deps: AsidesDeps
   readonly #mode: DiskOptions['mode']
   /** By name. */
-  readonly #kept = new Map<string, { sizeBytes: number; keys: string[] }>()
+  readonly #kept = new Map<string, { sizeBytes: number; dueAtMs: number; keys: string[] }>()
   /** The names of those that a rename may take, by `keysOf`. */
   readonly #movable = new Map<string, Set<string>>()
   /** Those that are being moved or removed. */
@@ -124,7 +126,13 @@ export class Asides {
     if (!needsSpace && clock.monotonicMs() < this.#tidyAtMs) return false
     const beganMs = clock.monotonicMs()
     const count = this.#kept.size
-    const due = memory.asides().filter(({ atMs }) => needsSpace || clock.nowMs() - atMs >= times.folderLateWriteMs)
+    this.#tidyAtMs = Number.POSITIVE_INFINITY
+    using _ = { [Symbol.dispose]: () => this.#scheduleTidy(beganMs) }
+    const due = this.#kept
+      .entries()
+      .filter(([, { dueAtMs }]) => needsSpace || clock.nowMs() >= dueAtMs)
+      .map(([file]) => memory.aside(file))
+      .filter((aside) => aside !== undefined)
     for (const group of groupsOf(due, limits.folderEditsAtOnce)) {
       // A file is recorded before it is moved, in the same turn.
       const found = await turns.run(() => Promise.all(group.map((aside) => places.find(aside))))
@@ -138,10 +146,14 @@ export class Asides {
       }
       if (changes.length > 0) await memory.write(changes)
     }
-    // After a large deletion very many may stay for a week.
-    const pauseMs = diskLimits.rehashPauseFactor * (clock.monotonicMs() - beganMs)
-    this.#tidyAtMs = beganMs + Math.min(times.folderLeftEveryMs, Math.max(times.folderScanWatchedMs, pauseMs))
     return this.#kept.size < count
+  }
+
+  /** After a large deletion very many may stay for a week. */
+  #scheduleTidy(beganMs: number): void {
+    const pauseMs = diskLimits.rehashPauseFactor * (this.#deps.clock.monotonicMs() - beganMs)
+    const atMs = beganMs + Math.min(times.folderLeftEveryMs, Math.max(times.folderScanWatchedMs, pauseMs))
+    this.#tidyAtMs = Math.min(this.#tidyAtMs, atMs)
   }
 
   /** False if it has to stay. */
@@ -210,7 +222,11 @@ export class Asides {
     // Without its log, a database is not what the folder has.
     const keys = aside.mtimeMs === undefined || seen.journal !== undefined ? [] : keysOf(aside)
     for (const key of keys) this.#movable.set(key, (this.#movable.get(key) ?? new Set<string>()).add(file))
-    this.#kept.set(file, { sizeBytes: seen.sizeBytes, keys })
+    // A path is deselected to free its space, and only once it is safe.
+    const isDeselected = !this.#deps.leftOut.selected.has(aside.path)
+    if (isDeselected) this.#tidyAtMs = Number.NEGATIVE_INFINITY
+    const dueAtMs = isDeselected ? 0 : aside.atMs + times.folderLateWriteMs
+    this.#kept.set(file, { sizeBytes: seen.sizeBytes, dueAtMs, keys })
     this.#bytes += seen.sizeBytes
   }
 

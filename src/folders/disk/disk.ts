@@ -14,6 +14,7 @@ import { ruleFileNames } from '../ignore/patterns.ts'
 import type { DiskOptions, DiskStatus, FolderDisk, Reverted } from '../types.ts'
 import { Asides, timeInName } from './asides.ts'
 import { Baseline } from './baseline.ts'
+import { Deselection, recordSelection } from './deselection.ts'
 import { Finding } from './finding.ts'
 import { Memory } from './known.ts'
 import type { LeftOut } from './left-out.ts'
@@ -23,6 +24,7 @@ import { Placing } from './placing.ts'
 import { Rehash } from './rehash.ts'
 import type { Root } from './root.ts'
 import { rehashPauseMs, type ScanCost, scanPauseMs } from './schedule.ts'
+import { Selection } from './selection.ts'
 import { userFiles } from './user-files.ts'
 import { Watching } from './watching.ts'
 import { Writing } from './writing.ts'
@@ -55,6 +57,7 @@ export class Disk implements FolderDisk {
   readonly #leftOut: LeftOut
   readonly #baseline: Baseline
   readonly #rehash: Rehash
+  readonly #deselection: Deselection
   /** One pass at a time, whether the worker or a user asks for it. */
   readonly #passes = new Turns()
   readonly #closing = new AbortController()
@@ -77,7 +80,9 @@ export class Disk implements FolderDisk {
     const memory = new Memory(deps.table, options.id)
     await memory.migrate()
     const now = memory.opening ? undefined : await deps.files.look(options.path)
-    if (now) await Baseline.request(deps.table, options)
+    if (now || !new Selection(memory.selection.tracked).includes(new Selection(options.only)))
+      await Baseline.request(deps.table, options)
+    await recordSelection(memory, options.only)
     if (now) await memory.write([{ opening: { device: now.device, mark: now.mark } }])
     return new Disk(deps, options, memory)
   }
@@ -107,6 +112,14 @@ export class Disk implements FolderDisk {
       onChanged,
       onFree: () => this.#wakeWriter(),
     })
+    this.#deselection = new Deselection({
+      ...common,
+      hasReported: (isRelevant) => this.#isScanned && !this.#finding.again.keys().some(isRelevant),
+      onProgress: () => {
+        this.#wakeWriter()
+        this.#wakeFinder()
+      },
+    })
     this.#baseline = new Baseline(common, options)
     this.#root = root
     this.#leftOut = leftOut
@@ -116,6 +129,10 @@ export class Disk implements FolderDisk {
       // The ignore rules may have changed.
       this.#heard()
     })
+    this.workers = this.#workers(options)
+  }
+
+  #workers(options: DiskOptions): Worker[] {
     const finder: Worker = {
       name: `changes in ${options.path}`,
       status: () => this.#paused ?? (this.#isScanned ? 'waits for changes' : 'looks at everything'),
@@ -137,7 +154,13 @@ export class Disk implements FolderDisk {
       status: () => this.#paused ?? 'compares files with their hashes from time to time',
       step: (signal) => this.#pausing(() => this.#rehashSlice(signal)),
     }
-    this.workers = options.mode === 'send' ? [finder, rehasher] : [finder, writer, rehasher]
+    const deselector: Worker = {
+      name: `deselecting in ${options.path}`,
+      status: () => this.#paused ?? `waiting for ${this.#deselection.status?.waitingFor ?? 'nothing'}`,
+      step: (signal) => this.#pausing(() => this.#deselection.step(signal)),
+    }
+    const all = options.mode === 'send' ? [finder, rehasher] : [finder, writer, rehasher]
+    return this.#leftOut.isDeselecting ? [...all, deselector] : all
   }
 
   get isFetching(): boolean {
@@ -162,6 +185,7 @@ export class Disk implements FolderDisk {
       scannedAtMs: this.#lastScan?.atMs,
       rehashedAtMs: this.#memory.rehash.doneAtMs,
       volumes: volumes.all,
+      deselecting: this.#deselection.status,
     }
   }
 

@@ -171,7 +171,7 @@ export class Finding {
   }
 
   async #tell(changed: Looked[], lookedAtMs: number, { signal }: Abortable): Promise<void> {
-    const { store, state, memory, root, files, mode, damage, localChanges, onDamaged } = this.#deps
+    const { store, state, memory, root, files, mode, damage, localChanges, leftOut, onDamaged } = this.#deps
     using lease = store.lease('changes in a folder')
     await using writer = store.writer(lease)
     const { read, busy } = await readChanged(this.#deps, changed, {
@@ -202,11 +202,15 @@ export class Finding {
         changes.push(...repair)
         damaged.push(path)
       } else if (mode === 'receive') localChanges.record(looked)
-      else edited.push(one)
+      else if (!item && this.#isSharedParent(looked)) {
+        changes.push({ forget: path })
+        if (mode === 'both' && !wanted && known?.tag !== undefined && leftOut.selected.has(path))
+          changes.push({ wanted: { path, item: known.item, tag: known.tag } })
+      } else edited.push(one)
     }
     const edits: Edit[] = edited.map(({ looked, item }) => ({
       path: looked.path,
-      before: looked.known?.tag,
+      before: item?.type !== 'folder' && this.#isSharedParent(looked) ? undefined : looked.known?.tag,
       now: item,
     }))
     edits.push(...(await this.#outdatedJournals(edited)))
@@ -215,10 +219,17 @@ export class Finding {
     const tags = edits.length > 0 ? await state.edit(edits, { signal }) : []
     for (const [at, { path, now }] of edits.entries())
       changes.push(now ? { known: this.#knownOf(edited[at]!, { tag: tags[at] }, lookedAtMs) } : { forget: path })
+    // A deselected file that has changed is not removed until that change is safe too.
+    for (const { path } of hasWanted ? edits : []) if (!leftOut.selected.has(path)) changes.push({ done: path })
     // A file that came back empty after a loss of power would seem to have been emptied by somebody.
     await this.#sync(changes, files)
     await memory.write(changes)
     for (const path of damaged) onDamaged(path)
+  }
+
+  /** A directory that may contain unselected paths is not this disk's to delete. */
+  #isSharedParent({ path, known }: Looked): boolean {
+    return known?.item.type === 'folder' && this.#deps.leftOut.tracked.relation(path) === 'ancestor'
   }
 
   #knownOf(

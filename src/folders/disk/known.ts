@@ -18,6 +18,8 @@ import {
   type RehashProgress,
   rehashRows,
   rulesRows,
+  type StoredSelection,
+  selectionRows,
   unlockedRows,
   wantedRows,
 } from './rows.ts'
@@ -158,6 +160,12 @@ export class Memory {
     return value ? rulesRows.decode(value).rules : ''
   }
 
+  /** Without a row the disk has the whole folder. */
+  get selection(): StoredSelection {
+    const value = this.#table.get(`${this.#prefix}selection`)
+    return value ? selectionRows.decode(value) : { only: undefined, tracked: undefined, hasUntrackedRows: false }
+  }
+
   /** All or nothing; durable when it resolves. What is wanted is changed by one at a time. */
   async write(changes: readonly Change[]): Promise<void> {
     const latest = new Map<string, Wanted | undefined>()
@@ -178,7 +186,8 @@ export class Memory {
 
   /** Forgets everything but the files that were moved out of the way. */
   async clear(): Promise<void> {
-    for (const start of ['known/', 'wanted/', 'unstored/', 'unlocked/', 'last-write', 'rehash', 'opening', 'rules'])
+    const singles = ['last-write', 'rehash', 'opening', 'rules', 'selection']
+    for (const start of ['known/', 'wanted/', 'unstored/', 'unlocked/', ...singles])
       for (;;) {
         const from = this.#prefix + start
         const to = start.endsWith('/') ? endOf(from) : `${from}!`
@@ -204,6 +213,7 @@ export class Memory {
     if ('aside' in change) return [{ put: this.#asideKey(change.aside.file), value: asideRows.encode(change.aside) }]
     if ('opening' in change) return [{ put: `${this.#prefix}opening`, value: openingRows.encode(change.opening) }]
     if ('rules' in change) return [{ put: `${this.#prefix}rules`, value: rulesRows.encode(change) }]
+    if ('selection' in change) return this.#set('selection', selectionRows.encode(change.selection))
     if ('rehash' in change) return this.#set('rehash', rehashRows.encode(change.rehash))
     if ('lastWrite' in change)
       return this.#set('last-write', change.lastWrite && lastWriteRows.encode(change.lastWrite))
@@ -277,6 +287,7 @@ export type Change =
   | { dropped: string }
   | { opening: Opening }
   | { rules: string }
+  | { selection: StoredSelection }
   | { rehash: Memory['rehash'] }
   | { lastWrite: Memory['lastWrite'] }
   | { unlocked: string; mode: number | undefined }

@@ -1,5 +1,6 @@
 // What is not part of a shared folder: this peer's home, set-aside files, git's lock files, and whatever an ignore file names, on
 // this disk or in the shared state. Changes there are not reported, and remote changes are not written there.
+// The same holds for the unselected paths of a partial disk.
 import { sep } from 'node:path'
 import type { Abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
@@ -15,6 +16,7 @@ import type { SharedLookup } from '../types.ts'
 import { isOutOfTheWay } from './aside-places.ts'
 import type { Memory } from './known.ts'
 import type { Root } from './root.ts'
+import { Selection } from './selection.ts'
 import type { UserFiles } from './user-files.ts'
 
 /** The names under which FUSE, NFS and SMB keep a deleted file until the last program has closed it. */
@@ -40,13 +42,37 @@ export class LeftOut {
   /** The rules of all files, separated by empty lines. Undefined until they have been read. */
   #text: string | undefined
   #rules: ((path: string) => boolean) | undefined
+  /** The paths to which remote changes are written. */
+  readonly selected: Selection
+  #tracked: Selection
 
   constructor(deps: LeftOutDeps) {
     this.#deps = deps
+    this.selected = new Selection(deps.memory.selection.only)
+    this.#tracked = new Selection(deps.memory.selection.tracked)
+  }
+
+  /** The paths at which local changes are reported: the selected ones, and deselected ones until their files are removed. */
+  get tracked(): Selection {
+    return this.#tracked
+  }
+
+  get isDeselecting(): boolean {
+    return !this.selected.includes(this.#tracked)
+  }
+
+  stopTrackingDeselected(): void {
+    this.#tracked = this.selected
+    this.needsScan = true
   }
 
   /** A folder that is left out is left out with all in it. */
   has(path: string, isFolder: boolean): boolean {
+    return !this.#tracked.has(path) || this.ignores(path, isFolder)
+  }
+
+  /** True if it would be left out of a whole folder too. */
+  ignores(path: string, isFolder: boolean): boolean {
     const { root, home } = this.#deps
     if (isOutOfTheWay(path) || `${root.at(path)}${sep}`.startsWith(`${home}${sep}`)) return true
     if (isGitTransient(path) || deletedButOpen.test(path)) return true

@@ -83,5 +83,11 @@ const rehash = row('row', { after: maybe(text('path', any)), doneAtMs: maybe(tim
 export const rehashRows = message(rehash, { refuse: invalid })
 export const unlockedRows = message(row('row', { path: text('path', any), mode: count('mode') }), { refuse: invalid })
 
+const subpaths = maybe(list('list of subpaths', text('path', any), any))
+/** `tracked` also has deselected paths whose files are still here. `hasUntrackedRows`: forgetting those has begun and not ended. */
+const selection = row('row', { only: subpaths, tracked: subpaths, hasUntrackedRows: flag })
+export const selectionRows = message(selection, { refuse: invalid })
+
+export type StoredSelection = TypeOf<typeof selection>
 export type LastWrite = TypeOf<typeof lastWrite>
 export type RehashProgress = TypeOf<typeof rehash>

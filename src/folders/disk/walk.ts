@@ -29,6 +29,9 @@ interface Lain {
   isFolder: boolean
 }
 
+const unselectedReason =
+  "it is outside the part of the folder that this machine keeps; move it, or add it with 'potluck folder select'"
+
 const lainOf = ({ path, item }: Known): Lain => ({ path, isFolder: item.type === 'folder' })
 
 export class Walk {
@@ -48,7 +51,8 @@ export class Walk {
 
   async *at(paths: Iterable<string>): AsyncGenerator<string> {
     const { files, root } = this.#deps
-    const all = [...paths]
+    const { tracked } = this.#deps.leftOut
+    const all = [...new Set(Array.from(paths, (path) => tracked.unselectedRoot(path) ?? path))]
     for (let at = 0; at < all.length; at += looksAtOnce) {
       const some = all.slice(at, at + looksAtOnce)
       const seen = await files.lookAll(some.map((path) => root.at(path)))
@@ -72,6 +76,7 @@ export class Walk {
 
   async *#differingFrom(path: string, now: Seen | undefined): AsyncGenerator<string> {
     const { memory, leftOut } = this.#deps
+    if (!leftOut.tracked.has(path)) return await this.#reportUnselected(path, now)
     if (path !== '' && (isTemporary(path) || leftOut.has(path, now?.kind === 'folder'))) return
     const known = path === '' ? undefined : memory.get(path)
     if (now?.kind === 'folder') {
@@ -124,6 +129,7 @@ export class Walk {
       const [{ path }, now] = [each, seen[at]]
       const known = each.item && each
       if (databaseOf(path) !== undefined) yield* this.#databaseOf(path)
+      if (!leftOut.tracked.has(path)) await this.#reportUnselected(path, now)
       if (isTemporary(path) || leftOut.has(path, now instanceof Error || now?.kind === 'folder')) continue
       if (now instanceof Error) {
         this.#deps.reports.problems.set(path, sentenceOf(now))
@@ -140,6 +146,24 @@ export class Walk {
       else if (now && now.kind !== 'other' && known && isUntouched(known.seen, now)) continue
       else if (known || (now && now.kind !== 'other')) yield path
     }
+  }
+
+  async #reportUnselected(path: string, now: Seen | Error | undefined): Promise<void> {
+    const { memory, reports } = this.#deps
+    const database = databaseOf(path)
+    const isJournal = database !== undefined && memory.get(database) !== undefined
+    if (!isJournal && (await this.#hasUnignoredFile(path, now))) reports.problems.set(path, unselectedReason)
+  }
+
+  async #hasUnignoredFile(path: string, now: Seen | Error | undefined): Promise<boolean> {
+    const { files, root, leftOut } = this.#deps
+    const isFolder = !(now instanceof Error) && now?.kind === 'folder'
+    if (!now || isTemporary(path) || leftOut.ignores(path, isFolder)) return false
+    const listed = isFolder && (await files.list(root.at(path)).catch(() => undefined))
+    if (!listed || listed.misnamed.length > 0) return true
+    for (const below of listed.names.values().map((name) => pathIn(path, name)))
+      if (await this.#hasUnignoredFile(below, (await files.lookAll([root.at(below)]))[0])) return true
+    return false
   }
 
   /** A folder in which there is only what is left out is none of the folder's: it stayed because of that. */

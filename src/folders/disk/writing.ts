@@ -66,6 +66,9 @@ export class Writing implements AsyncDisposable {
     this.#deps = deps
     this.#postponed = new Postponed(deps.clock)
     this.#parents = new Parents(deps)
+    deps.memory.onWrite((change) => {
+      if ('done' in change) this.#postponed.delete(change.done)
+    })
   }
 
   get missing(): DiskStatus['missing'] {
@@ -86,8 +89,9 @@ export class Writing implements AsyncDisposable {
   /** Puts on the list what has changed in the folder's state. */
   async takeOn({ signal }: Abortable = {}): Promise<void> {
     const { state, memory, turns, leftOut } = this.#deps
+    const enters = (directory: string): boolean => leftOut.selected.has(directory)
     await turns.run(async () => {
-      const { root, isAll, wanted: all } = state.changes({ signal, isAll: leftOut.areNew })
+      const { root, isAll, wanted: all } = state.changes({ signal, isAll: leftOut.areNew, enters })
       if (root === '' || (root === state.done && !isAll)) return await leftOut.settled()
       // Nearly always nothing is on the list, and of all there is nearly all is there: it is not looked for one by one.
       const hasWanted = memory.hasWanted
@@ -96,8 +100,10 @@ export class Writing implements AsyncDisposable {
       for await (const wanted of withRest(all, others)) {
         const { path, item, tag } = wanted
         const old = hasWanted ? memory.wanted(path) : undefined
+        // The removal of a deselected file stays on the list.
+        if (old && !old.item && !leftOut.selected.has(path) && memory.get(path)) continue
         const isKnown = tag !== undefined && others.get(path) === versionOf(wanted)
-        const isSettled = isKnown || leftOut.has(path, item?.type === 'folder')
+        const isSettled = isKnown || !leftOut.selected.has(path) || leftOut.has(path, item?.type === 'folder')
         const known = isSettled ? undefined : memory.get(path)
         const isThere = isSettled || (item ? known?.tag === tag : !known)
         // A later edit must not spread the mode that this disk happens to show.

@@ -32,6 +32,8 @@ export class World {
   readonly state: PlainState
   readonly random = seededRandom(1)
   mode: FolderMode = 'both'
+  only: string[] | undefined
+  lean = false
   /** Writes after which the process ends by itself. */
   writesLeft = Number.POSITIVE_INFINITY
   readonly #table = new MemoryTable()
@@ -109,7 +111,7 @@ export class World {
     }
     const deps = { state: this.state, store: this.#store, table, home: '/home', asides: '/home', log: silentLog }
     const ports = { clock: this.clock, random: this.random, files: this.files.process(gate) }
-    const options = { path: root, mode: this.mode, id: 'id' }
+    const options = { path: root, mode: this.mode, id: 'id', only: this.only, lean: this.lean }
     const disk = await Disk.open({ ...deps, ...ports }, options)
     const loops = disk.workers.map((worker) => new WorkerLoop({ worker, clock: this.clock, log: silentLog }))
     for (const loop of loops) loop.start()
@@ -130,6 +132,13 @@ export class World {
     process.end()
     const ended = Promise.all(process.loops.map((loop) => loop.stop())).then(() => process.disk[Symbol.asyncDispose]())
     await this.clock.until(ended.catch(() => {}))
+  }
+
+  /** Opens the disk again with other options. */
+  async reopen(options: Partial<Pick<World, 'only' | 'lean'>>): Promise<void> {
+    await this.kill()
+    Object.assign(this, options)
+    await this.start()
   }
 
   /** Somebody saves a file. Every text is another one. */
