@@ -2,6 +2,7 @@
 // missing, short or zeroed. Such a file is written again; no other machine hears of it.
 
 import type { CID } from 'multiformats/cid'
+import { Breaks } from '../../base/breaks.ts'
 import type { Clock } from '../../base/clock.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockStore } from '../../core/ports.ts'
@@ -11,6 +12,7 @@ import { tagOf } from '../map/tags.ts'
 import type { FolderState, Item, Wanted } from '../types.ts'
 import { isSameContent } from './decide.ts'
 import { type Change, folderOf, type Known, type Memory, nameOf } from './known.ts'
+import { diskLimits } from './limits.ts'
 import type { Looked } from './looking.ts'
 import type { Root } from './root.ts'
 import type { UserFiles } from './user-files.ts'
@@ -33,9 +35,36 @@ export class Damage {
   #doubtSinceMs = Number.POSITIVE_INFINITY
   /** The process or the disk went away without closing the folder. */
   #hasCrashed = false
+  /** When each directory, or one below it, was last written to. */
+  readonly #recent = new Map<string, number>()
+  /** When a directory that is not among them was. */
+  #unlistedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: DamageDeps) {
     this.#deps = deps
+    const { lastWrite } = deps.memory
+    if (lastWrite && !lastWrite.directories) this.#unlistedAtMs = lastWrite.atMs
+    for (const directory of lastWrite?.directories ?? []) this.#recent.set(directory, lastWrite!.atMs)
+  }
+
+  /** True until the files received before a crash have been checked. */
+  get hasCrashed(): boolean {
+    return this.#hasCrashed
+  }
+
+  /** What to record with the files that have just been written to these directories. */
+  written(directories: Iterable<string>): Change {
+    const atMs = this.#deps.clock.nowMs()
+    const isRecent = (timeMs: number): boolean => atMs - timeMs <= times.folderWrittenBackMs
+    for (const [directory, timeMs] of this.#recent) if (!isRecent(timeMs)) this.#recent.delete(directory)
+    for (let directory of directories)
+      for (; this.#recent.get(directory) !== atMs; directory = folderOf(directory)) this.#recent.set(directory, atMs)
+    if (this.#recent.size > diskLimits.recentDirectoriesMax) {
+      this.#recent.clear()
+      this.#unlistedAtMs = atMs
+    }
+    const listed = isRecent(this.#unlistedAtMs) ? undefined : [...this.#recent.keys()]
+    return { lastWrite: { atMs, isClosed: false, directories: listed } }
   }
 
   /**
@@ -48,8 +77,11 @@ export class Damage {
     if (!lastWrite || Number.isFinite(this.#doubtSinceMs)) return
     this.#doubtSinceMs = lastWrite.atMs - times.folderWrittenBackMs
     this.#hasCrashed = !lastWrite.isClosed
-    const recent = memory.all().filter((known) => this.#isInDoubt(known))
-    for (const group of groupsOf(recent, limits.folderEditsAtOnce)) {
+    const rows = lastWrite.directories?.values().flatMap((directory) => memory.in(directory)) ?? memory.all()
+    const breaks = new Breaks(this.#deps.clock)
+    for (const some of groupsOf(rows, limits.folderEditsAtOnce)) {
+      await breaks.due()
+      const group = some.filter((known) => this.#isInDoubt(known))
       const seen = await files.lookAll(group.map(({ path }) => root.at(path)))
       const changes: Change[] = []
       for (const [at, known] of group.entries()) {

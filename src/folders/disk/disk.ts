@@ -23,7 +23,8 @@ import { type DiskDeps, type PartsDeps, type Shared, sharedParts } from './parts
 import { Placing } from './placing.ts'
 import { Rehash } from './rehash.ts'
 import type { Root } from './root.ts'
-import { rehashPauseMs, type ScanCost, scanPauseMs } from './schedule.ts'
+import { Scanning } from './scanning.ts'
+import { rehashPauseMs } from './schedule.ts'
 import { Selection } from './selection.ts'
 import { userFiles } from './user-files.ts'
 import { Watching } from './watching.ts'
@@ -53,6 +54,7 @@ export class Disk implements FolderDisk {
   readonly #asides: Asides
   readonly #unsubscribe: () => void
   readonly #watching: Watching
+  readonly #scanning: Scanning
   readonly #root: Root
   readonly #leftOut: LeftOut
   readonly #baseline: Baseline
@@ -62,13 +64,10 @@ export class Disk implements FolderDisk {
   readonly #passes = new Turns()
   readonly #closing = new AbortController()
   #cancelHeard: (() => void) | undefined
-  #isScanned = false
   #isRecovered = false
   #isWriting = false
   /** Of the folder that was there last. */
   #mark: string | undefined
-  #scannedAtMs = Number.NEGATIVE_INFINITY
-  #lastScan: (ScanCost & { atMs: number }) | undefined
   #paused: string | undefined
   /** Why the last look for changes failed, as with a full home. */
   #failure: string | undefined
@@ -114,7 +113,7 @@ export class Disk implements FolderDisk {
     })
     this.#deselection = new Deselection({
       ...common,
-      hasReported: (isRelevant) => this.#isScanned && !this.#finding.again.keys().some(isRelevant),
+      hasReported: (isRelevant) => this.#scanning.isScanned && !this.#finding.again.keys().some(isRelevant),
       onProgress: () => {
         this.#wakeWriter()
         this.#wakeFinder()
@@ -124,6 +123,15 @@ export class Disk implements FolderDisk {
     this.#root = root
     this.#leftOut = leftOut
     this.#watching = new Watching(deps, root.path, () => this.#heard())
+    this.#scanning = new Scanning({
+      ...common,
+      finding: this.#finding,
+      watching: this.#watching,
+      onChecked: (paths) => {
+        // Nearly all that is heard of is what it has just written, and it would go through its list each time.
+        if (!paths || this.#writing.looked(paths)) this.#wakeWriter()
+      },
+    })
     this.#unsubscribe = deps.state.onChange(() => {
       this.#wakeWriter()
       // The ignore rules may have changed.
@@ -135,7 +143,7 @@ export class Disk implements FolderDisk {
   #workers(options: DiskOptions): Worker[] {
     const finder: Worker = {
       name: `changes in ${options.path}`,
-      status: () => this.#paused ?? (this.#isScanned ? 'waits for changes' : 'looks at everything'),
+      status: () => this.#paused ?? (this.#scanning.isScanned ? 'waits for changes' : 'looks at everything'),
       onWork: (wake) => {
         this.#wakeFinder = wake
       },
@@ -172,7 +180,7 @@ export class Disk implements FolderDisk {
     const { reports, localChanges, volumes } = this.#deps
     const missing = this.#writing.missing
     const altered = localChanges.missing
-    const state = this.#isScanned ? (missing.files > 0 ? 'writing' : 'watching') : 'scanning'
+    const state = this.#scanning.isScanned ? (missing.files > 0 ? 'writing' : 'watching') : 'scanning'
     return {
       state: this.#paused === undefined ? state : 'paused',
       why: this.#paused,
@@ -182,7 +190,7 @@ export class Disk implements FolderDisk {
       ...reports.shown,
       pending: this.#finding.pending,
       localChanges: localChanges.shown,
-      scannedAtMs: this.#lastScan?.atMs,
+      scannedAtMs: this.#scanning.last?.atMs,
       rehashedAtMs: this.#memory.rehash.doneAtMs,
       volumes: volumes.all,
       deselecting: this.#deselection.status,
@@ -237,12 +245,13 @@ export class Disk implements FolderDisk {
     this.#closing.abort(new DOMException('the folder is being closed', 'AbortError'))
     await this.#passes.run(async () => this.#watching.stop())
     await this.#writing[Symbol.asyncDispose]()
-    if (this.#isScanned) await this.#deps.damage.close().catch(() => {})
+    if (this.#scanning.isScanned) await this.#deps.damage.close().catch(() => {})
   }
 
   /** As after a crash, nothing more is written until the disk has been compared with what is known of it. */
   #startOver(): void {
-    this.#isScanned = this.#isRecovered = false
+    this.#isRecovered = false
+    this.#scanning.restart()
     this.#wakeFinder()
   }
 
@@ -265,7 +274,7 @@ export class Disk implements FolderDisk {
       this.#failure = undefined
       return result
     } catch (error) {
-      this.#scannedAtMs = Number.NEGATIVE_INFINITY
+      this.#scanning.requestScan()
       if (codeOf(error) !== 'FOLDER_PAUSED' && !signal.aborted)
         this.#failure = `what is new is not taken in: ${sentenceOf(error)}`
       throw error
@@ -274,7 +283,7 @@ export class Disk implements FolderDisk {
 
   async #find(signal: AbortSignal): Promise<StepResult> {
     signal.throwIfAborted()
-    const { clock, volumes, damage, turns } = this.#deps
+    const { volumes, damage, turns } = this.#deps
     const top = await this.#root.require()
     const { mark } = top
     if (!this.#isRecovered) await turns.run(() => damage.suspect())
@@ -282,52 +291,28 @@ export class Disk implements FolderDisk {
     if (mark !== this.#mark && this.#mark !== undefined) {
       // The system goes on telling of the folder that was there.
       this.#watching.stop()
-      this.#scannedAtMs = Number.NEGATIVE_INFINITY
+      this.#scanning.requestScan()
     }
     this.#mark = mark
     if (!this.#isRecovered) await turns.run(() => this.#asides.recover())
     this.#isRecovered = true
     await this.prepare({ signal })
     this.#paused = undefined
-    const isDue = clock.monotonicMs() - this.#scannedAtMs >= this.#scanEveryMs
-    if (isDue) this.#watching.start()
-    const paths = this.#watching.take()
-    const suspects = new Set([...(paths ?? []), ...this.#finding.again.keys()])
-    if (suspects.size > 0) await this.#finding.lookAt(suspects, { signal })
-    const isAll = !paths || isDue || !this.#isScanned || this.#leftOut.needsScan
-    if (isAll) {
-      this.#leftOut.needsScan = false
-      this.#lastScan = { atMs: clock.nowMs(), ...(await this.#finding.scan({ signal })) }
-      this.#scannedAtMs = clock.monotonicMs()
-      await turns.run(() => damage.settle())
-      this.#isScanned = this.#isRecovered
-    }
+    const delayMs = await this.#scanning.pass(signal)
     if (this.#mode === 'send') await this.#leftOut.settled()
-    // Nearly all that is heard of is what it has just written, and it would go through its list each time.
-    if (this.#writing.looked(suspects) || isAll) this.#wakeWriter()
-    if (this.#finding.again.size > 0) return { next: 'later', delayMs: times.folderBusyMs }
-    const untilScanMs = Math.max(0, Math.ceil(this.#scannedAtMs + this.#scanEveryMs - clock.monotonicMs()))
-    return { next: 'later', delayMs: Math.min(untilScanMs, times.folderRootMs) }
-  }
-
-  get #scanEveryMs(): number {
-    const isRemote = this.#deps.volumes.all.some(({ remote }) => remote)
-    return scanPauseMs(
-      this.#lastScan ?? { files: 0, tookMs: 0 },
-      !this.#watching.isOn ? 'none' : isRemote ? 'partial' : 'full',
-    )
+    return { next: 'later', delayMs }
   }
 
   async #rehashSlice(signal: AbortSignal): Promise<StepResult> {
     const { clock } = this.#deps
     const beganMs = clock.monotonicMs()
-    if (this.#isScanned) await this.#rehash.slice({ signal })
+    if (this.#scanning.isScanned) await this.#rehash.slice({ signal })
     return { next: 'later', delayMs: rehashPauseMs(clock.monotonicMs() - beganMs) }
   }
 
   async #write(signal: AbortSignal): Promise<StepResult> {
-    // What was there before must be known first. The finder wakes this worker.
-    if (!this.#isScanned) return { next: 'later', delayMs: times.folderRetryMostMs }
+    // The finder wakes this worker.
+    if (!this.#scanning.mayWrite) return { next: 'later', delayMs: times.folderRetryMostMs }
     this.#isWriting = true
     const delayMs = await this.#writing
       .takeOn({ signal })
@@ -345,14 +330,15 @@ export class Disk implements FolderDisk {
       return await work()
     } catch (error) {
       // What was to be looked at has been taken, and may not have been.
-      this.#scannedAtMs = Number.NEGATIVE_INFINITY
+      this.#scanning.requestScan()
       if (codeOf(error) !== 'FOLDER_PAUSED') throw error
       if (this.#paused === undefined) this.#deps.log.warn(sentenceOf(error))
       this.#paused = sentenceOf(error)
       // What it tells of may be another disk's.
       this.#watching.stop()
       if (!(await this.#root.require().catch(() => undefined))) {
-        this.#isScanned = this.#isRecovered = false
+        this.#isRecovered = false
+        this.#scanning.restart()
         this.#deps.volumes.forget('')
       }
       return { next: 'later', delayMs: times.folderScanMs }

@@ -40,6 +40,8 @@ export class Finding {
   readonly #growing = new Growing()
   /** Paths to look at again soon. `busy`: somebody is writing there. `racy`: it has been taken in, and may change unseen. */
   readonly again = new Map<string, 'busy' | 'racy'>()
+  /** Edits given to the state so far. */
+  reported = 0
   /** Changed paths that are being read now. */
   #reading = 0
   /** All the time that went into waiting and reading. */
@@ -55,12 +57,12 @@ export class Finding {
   }
 
   /** Looks at everything. */
-  async scan(options: Abortable = {}): Promise<ScanCost> {
+  async scan({ makeWay, ...options }: Abortable & { makeWay: () => Promise<void> }): Promise<ScanCost> {
     const { files, clock, reports, localChanges } = this.#deps
     const beganMs = clock.monotonicMs() - this.#readMs
-    const walk = new Walk(this.#deps, await files.mountPoints())
+    const walk = new Walk(this.#deps, await files.mountPoints(), makeWay)
     for (const findings of [reports.problems, localChanges.found]) findings.beginScan()
-    await this.#takeAll(walk.all(), options)
+    await this.#takeAll(walk.all(), { ...options, makeWay })
     for (const findings of [reports.problems, localChanges.found]) findings.endScan()
     return { files: walk.files, tookMs: clock.monotonicMs() - this.#readMs - beganMs }
   }
@@ -74,7 +76,11 @@ export class Finding {
   }
 
   /** Removes from `unseen` each path that it takes. */
-  async #takeAll(paths: AsyncIterable<string>, options: Abortable, unseen?: Set<string>): Promise<void> {
+  async #takeAll(
+    paths: AsyncIterable<string>,
+    { makeWay, ...options }: Abortable & { makeWay?: () => Promise<void> },
+    unseen?: Set<string>,
+  ): Promise<void> {
     const { memory, origins, turns, clock } = this.#deps
     origins.expire()
     const some = new Set<string>()
@@ -100,7 +106,7 @@ export class Finding {
       options.signal?.throwIfAborted()
       unseen?.delete(path)
       some.add(path)
-      if (some.size >= most) await take()
+      if (some.size >= most) await take().then(makeWay)
     }
     await take()
   }
@@ -216,6 +222,7 @@ export class Finding {
     edits.push(...(await this.#outdatedJournals(edited)))
     // What seemed to be gone may have been on a disk that was just taken away.
     await root.require()
+    this.reported += edits.length
     const tags = edits.length > 0 ? await state.edit(edits, { signal }) : []
     for (const [at, { path, now }] of edits.entries())
       changes.push(now ? { known: this.#knownOf(edited[at]!, { tag: tags[at] }, lookedAtMs) } : { forget: path })

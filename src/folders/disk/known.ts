@@ -70,10 +70,10 @@ export class Memory {
       for (const [, value] of some) yield knownRows.decode(value)
   }
 
-  /** Paths at which something lay, with its `versionOf`, or to which something is to come. */
-  *tags(): Generator<[path: string, tag: string | undefined]> {
-    for (const { path } of this.allWanted()) yield [path, undefined]
-    for (const known of this.all()) yield [known.path, versionOf(known)]
+  /** Paths at which something lay, or to which something is to come. Some may come twice. Safe while that changes. */
+  *paths(): Generator<string> {
+    for (const { path } of this.allWanted()) yield path
+    for (const { path } of this.all()) yield path
   }
 
   /** False if nothing is still to be done. */

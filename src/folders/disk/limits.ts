@@ -6,7 +6,17 @@ export const diskLimits = {
   promptFilesMax: 10_000,
   /** The pause after a scan, in multiples of its duration. Threads add CPU time to it, and the sum must stay below 2 % of a core. */
   scanPauseFactor: 100,
-  /** The same for rehashing: a terabyte at 200 MB/s is read once in 17 days. */
+  /** A scan that ends within this time runs alone: it recognizes more renames when it sees all changes together. */
+  scanAloneMs: 1_000,
+  /** After that it makes way for watched changes this often. */
+  scanSliceMs: 100,
+  /** How often a scan checks whether all directories are watched yet. */
+  watcherPollMs: 10,
+  /** A first scan that has reported more changes keeps the writer waiting, which would compare the whole folder again and again. */
+  earlyEditsMax: 4_000,
+  /** Recently written directories that are recorded by name, so that a start checks only those for lost writes. */
+  recentDirectoriesMax: 100,
+  /** The pause factor for rehashing: a terabyte at 200 MB/s is read once in 17 days. */
   rehashPauseFactor: 300,
   /** Vanished files that are remembered to recognize renames, and new paths that a scan holds back for that. */
   originsKept: 100_000,

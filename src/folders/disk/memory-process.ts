@@ -79,7 +79,7 @@ export function processOf(tree: MemoryTree, gate: Gate): UserFiles {
         if (path.startsWith(`${folder}/`) && tree.nodeAt(folder)?.number === number) tell(path.slice(folder.length + 1))
       }
       tree.watchers.add(watcher)
-      return () => tree.watchers.delete(watcher)
+      return { isStarting: false, close: () => tree.watchers.delete(watcher) }
     },
   }
 }

@@ -9,6 +9,7 @@ import { FilesError } from '../../files/errors.ts'
 import { Lanes } from '../../files/lanes.ts'
 import { FoldersError } from '../errors.ts'
 import type { FolderState, Wanted } from '../types.ts'
+import type { Damage } from './damage.ts'
 import { databaseOf, hasDatabaseSize } from './databases.ts'
 import { stepTo } from './decide.ts'
 import { type Aside, type Change, folderOf } from './known.ts'
@@ -17,6 +18,7 @@ import { changedHere, type Placement, Steps, type StepsDeps, type Temporary } fr
 
 export interface PlacingDeps extends StepsDeps {
   looking: Looking
+  damage: Damage
   state: Pick<FolderState, 'root'>
   turns: Turns
   /** Files that are on their way here. */
@@ -117,7 +119,7 @@ export class Placing {
   }
 
   async #placeAll(batch: Waiting[]): Promise<void> {
-    const { memory, root, files, readOnly, places, clock } = this.#deps
+    const { memory, root, files, readOnly, places, damage } = this.#deps
     const placed = await this.#admit(batch)
     for (const [folder, parent] of new Map(placed.map(({ path, parent }) => [folderOf(path), parent])))
       await readOnly.unlock(folder, parent).catch(() => {})
@@ -135,18 +137,19 @@ export class Placing {
     results.push(...(await this.#putAll(areNew.get(true) ?? [])))
     const changed = results.filter(({ changes }) => changes !== undefined)
     await using lanes = new Lanes(limits.filesInFlightMax, {})
-    for (const folder of new Set(changed.map(({ one }) => folderOf(one.wanted.path))))
-      await lanes.start(() => files.sync(root.at(folder)).catch(() => {}))
+    const directories = new Set(changed.map(({ one }) => folderOf(one.wanted.path)))
+    for (const folder of directories) await lanes.start(() => files.sync(root.at(folder)).catch(() => {}))
     await lanes.idle()
     // FUSE may ignore the sync of a directory. That of a file commits its new name too.
     const unsure = changed.filter(({ one }) => one.isMoved && one.volume.remote)
     await files.syncAll(unsure.map(({ one }) => root.at(one.path))).catch(() => {})
-    const lastWrite = { atMs: clock.nowMs(), isClosed: false }
     if (changed.length > 0)
-      await memory.write([...changed.flatMap(({ changes }) => changes!), { lastWrite }]).catch((error: unknown) => {
-        this.#deps.onUnrecorded()
-        throw error
-      })
+      await memory
+        .write([...changed.flatMap(({ changes }) => changes!), damage.written(directories)])
+        .catch((error: unknown) => {
+          this.#deps.onUnrecorded()
+          throw error
+        })
     const reused = changed.findLast(({ one }) => one.temporary?.aside !== undefined)
     if (reused) await places.vacated(reused.one.temporary!.path)
     for (const { one, error } of results) {

@@ -77,15 +77,16 @@ const opening = row('row', { device: time, mark: text('mark', any) })
 export type Opening = TypeOf<typeof opening>
 export const openingRows = message(opening, { refuse: invalid })
 export const rulesRows = message(row('row', { rules: text('rules', any) }), { refuse: invalid })
-const lastWrite = row('row', { atMs: time, isClosed: flag })
+const paths = maybe(list('list of paths', text('path', any), any))
+/** `directories`: where the recent writes went; undefined for anywhere. */
+const lastWrite = row('row', { atMs: time, isClosed: flag, directories: paths })
 export const lastWriteRows = message(lastWrite, { refuse: invalid })
 const rehash = row('row', { after: maybe(text('path', any)), doneAtMs: maybe(time) })
 export const rehashRows = message(rehash, { refuse: invalid })
 export const unlockedRows = message(row('row', { path: text('path', any), mode: count('mode') }), { refuse: invalid })
 
-const subpaths = maybe(list('list of subpaths', text('path', any), any))
 /** `tracked` also has deselected paths whose files are still here. `hasUntrackedRows`: forgetting those has begun and not ended. */
-const selection = row('row', { only: subpaths, tracked: subpaths, hasUntrackedRows: flag })
+const selection = row('row', { only: paths, tracked: paths, hasUntrackedRows: flag })
 export const selectionRows = message(selection, { refuse: invalid })
 
 export type StoredSelection = TypeOf<typeof selection>

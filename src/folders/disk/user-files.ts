@@ -45,7 +45,7 @@ import type { Part } from '../../files/unixfs/unixfs.ts'
 import { fillFrom } from '../../files/write/fill.ts'
 import { fillWhole, removeLeftovers } from '../../files/write/temporary.ts'
 import type { Loss } from '../types.ts'
-import { watchTree } from './watch-tree.ts'
+import { type Watcher, watchTree } from './watch-tree.ts'
 
 /** What is seen of something without reading it. */
 export interface Seen {
@@ -146,9 +146,9 @@ export interface UserFiles {
   removeLeftovers(folder: string): Promise<void>
   /**
    * Tells the paths below a folder at which something changes, relative to it; undefined for "anywhere". `fail` is called when
-   * that ends. The returned function ends it.
+   * that ends.
    */
-  watch(folder: string, tell: (path: string | undefined) => void, fail: (error: Error) => void): () => void
+  watch(folder: string, tell: (path: string | undefined) => void, fail: (error: Error) => void): Watcher
 }
 
 /** For fewer it is not worth it to ask another thread. */

@@ -37,10 +37,13 @@ const lainOf = ({ path, item }: Known): Lain => ({ path, isFolder: item.type ===
 export class Walk {
   readonly #deps: WalkDeps
   readonly #mounts: { has(path: string): boolean }
+  readonly #makeWay: (() => Promise<void>) | undefined
   /** The files that it has passed. */
   files = 0
 
-  constructor(deps: WalkDeps, mounts: { has(path: string): boolean }) {
+  /** `makeWay` is awaited before each group of paths. */
+  constructor(deps: WalkDeps, mounts: { has(path: string): boolean }, makeWay?: () => Promise<void>) {
+    this.#makeWay = makeWay
     this.#deps = deps
     this.#mounts = mounts
   }
@@ -124,6 +127,7 @@ export class Walk {
     { isDeep }: { isDeep: boolean },
   ): AsyncGenerator<string> {
     const { files, root, leftOut } = this.#deps
+    await this.#makeWay?.()
     const seen = await files.lookAll(some.map(({ path }) => root.at(path)))
     for (const [at, each] of some.entries()) {
       const [{ path }, now] = [each, seen[at]]

@@ -3,6 +3,7 @@
 // whenever one is removed.
 
 import { type FSWatcher, lstatSync, readdirSync, watch } from 'node:fs'
+import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { codeOf } from '../../base/errors.ts'
 import { platform } from '../../base/platform.ts'
@@ -10,27 +11,35 @@ import { isTemporary } from '../../files/write/temporary.ts'
 
 type Tell = (path: string | undefined) => void
 
+export interface Watcher {
+  /** True while the directories that were there at the start are being listed. Changes in those not yet reached are missed. */
+  readonly isStarting: boolean
+  close(): void
+}
+
 /**
  * Tells the paths at which something changes, relative to the folder, levels separated by `/`; undefined for "anywhere". `fail` is
- * called when that ends. The returned function ends it. Throws what the system throws.
+ * called when that ends. Throws what the system throws.
  */
-export function watchTree(root: string, tell: Tell, fail: (error: Error) => void): () => void {
-  if (platform.hasLinuxCalls) {
-    const tree = new WatchedTree(root, tell, fail)
-    return () => tree.close()
-  }
+export function watchTree(root: string, tell: Tell, fail: (error: Error) => void): Watcher {
+  if (platform.hasLinuxCalls) return new WatchedTree(root, tell, fail)
   const watcher = watch(root, { recursive: true }, (_, name) => tell(name?.replaceAll('\\', '/')))
   watcher.on('error', fail)
-  return () => watcher.close()
+  return { isStarting: false, close: () => watcher.close() }
 }
 
 interface Watched {
   watcher: FSWatcher
   /** Folders in it, by name. */
   below: Map<string, Watched>
+  isClosed: boolean
 }
 
-class WatchedTree {
+/** Directories that are listed at the same time while watching starts. */
+const listingsAtOnce = 16
+
+class WatchedTree implements Watcher {
+  isStarting = true
   readonly #root: string
   readonly #tell: Tell
   readonly #fail: (error: Error) => void
@@ -41,12 +50,33 @@ class WatchedTree {
     this.#tell = tell
     this.#fail = (error) => fail(explained(error))
     this.#top = this.#watch('')
-    try {
-      this.#addBelow(this.#top, '', { isNew: false })
-    } catch (error) {
-      this.close()
-      throw explained(error as Error)
+    void this.#start()
+  }
+
+  /** Not synchronous: listing a million files would block the process for seconds. */
+  async #start(): Promise<void> {
+    const unlisted: [Watched, string][] = [[this.#top, '']]
+    const list = async ([watched, path]: [Watched, string]): Promise<void> => {
+      const entries = await readdir(join(this.#root, path), { withFileTypes: true }).catch(unlessUnwatchable)
+      for (const entry of entries ?? []) {
+        if (!entry.isDirectory() || watched.isClosed || watched.below.has(entry.name)) continue
+        const place = path === '' ? entry.name : `${path}/${entry.name}`
+        try {
+          const added = this.#watch(place)
+          watched.below.set(entry.name, added)
+          unlisted.push([added, place])
+        } catch (error) {
+          unlessUnwatchable(error)
+        }
+      }
     }
+    try {
+      while (unlisted.length > 0 && !this.#top.isClosed) await Promise.all(unlisted.splice(-listingsAtOnce).map(list))
+    } catch (error) {
+      if (!this.#top.isClosed) this.#fail(error as Error)
+      this.close()
+    }
+    this.isStarting = false
   }
 
   close(): void {
@@ -68,7 +98,7 @@ class WatchedTree {
       this.#tell(place)
     })
     watcher.on('error', this.#fail)
-    const self = { watcher, below }
+    const self = { watcher, below, isClosed: false }
     return self
   }
 
@@ -79,29 +109,28 @@ class WatchedTree {
       close(known)
       above.below.delete(name)
     }
-    if (lstatSync(join(this.#root, path), { throwIfNoEntry: false })?.isDirectory())
-      this.#add(above, path, name, { isNew: true })
+    if (lstatSync(join(this.#root, path), { throwIfNoEntry: false })?.isDirectory()) this.#add(above, path, name)
   }
 
-  /** `isNew`: what is in it may have come before it was watched, and is told. */
-  #add(above: Watched, path: string, name: string, { isNew }: { isNew: boolean }): void {
+  /** What is in a new folder may have come before it was watched, and is told. */
+  #add(above: Watched, path: string, name: string): void {
     try {
       const watched = this.#watch(path)
       above.below.set(name, watched)
-      this.#addBelow(watched, path, { isNew })
+      for (const entry of readdirSync(join(this.#root, path), { withFileTypes: true })) {
+        const place = `${path}/${entry.name}`
+        if (!isTemporary(entry.name)) this.#tell(place)
+        if (entry.isDirectory()) this.#add(watched, place, entry.name)
+      }
     } catch (error) {
-      // Gone again; or nobody may read it, and then nothing in it is shared.
-      if (!['ENOENT', 'ENOTDIR', 'EACCES', 'EPERM', 'ENAMETOOLONG'].includes(codeOf(error) ?? '')) throw error
+      unlessUnwatchable(error)
     }
   }
+}
 
-  #addBelow(watched: Watched, path: string, { isNew }: { isNew: boolean }): void {
-    for (const entry of readdirSync(join(this.#root, path), { withFileTypes: true })) {
-      const place = path === '' ? entry.name : `${path}/${entry.name}`
-      if (isNew && !isTemporary(entry.name)) this.#tell(place)
-      if (entry.isDirectory()) this.#add(watched, place, entry.name, { isNew })
-    }
-  }
+/** Throws the error, unless the folder is gone again, or nobody may read it: then nothing in it is shared. */
+function unlessUnwatchable(error: unknown): undefined {
+  if (!['ENOENT', 'ENOTDIR', 'EACCES', 'EPERM', 'ENAMETOOLONG'].includes(codeOf(error) ?? '')) throw error
 }
 
 function explained(error: Error): Error {
@@ -109,7 +138,8 @@ function explained(error: Error): Error {
   return new Error('there are more folders than fs.inotify.max_user_watches allows', { cause: error })
 }
 
-function close({ watcher, below }: Watched): void {
-  watcher.close()
-  for (const each of below.values()) close(each)
+function close(watched: Watched): void {
+  watched.isClosed = true
+  watched.watcher.close()
+  for (const each of watched.below.values()) close(each)
 }

@@ -7,6 +7,7 @@ import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
 import { isTemporary } from '../../files/write/temporary.ts'
 import type { UserFiles } from './user-files.ts'
+import type { Watcher } from './watch-tree.ts'
 
 interface WatchingDeps {
   files: Pick<UserFiles, 'watch'>
@@ -18,7 +19,7 @@ export class Watching {
   readonly #deps: WatchingDeps
   readonly #root: string
   readonly #wake: () => void
-  #stop: (() => void) | undefined
+  #watcher: Watcher | undefined
   #paths = new Set<string>()
   #hasMissed = false
   #failure: string | undefined
@@ -33,14 +34,19 @@ export class Watching {
   }
 
   get isOn(): boolean {
-    return this.#stop !== undefined
+    return this.#watcher !== undefined
   }
 
-  /** From now on nothing is missed, or `take` says so; unless it failed a while ago. */
+  /** True until every existing directory is watched. */
+  get isStarting(): boolean {
+    return this.#watcher?.isStarting === true
+  }
+
+  /** Once it has started nothing is missed, or `takeMissed` says so; unless it failed a while ago. */
   start(): void {
-    if (this.#stop || this.#deps.clock.monotonicMs() < this.#againAtMs) return
+    if (this.#watcher || this.#deps.clock.monotonicMs() < this.#againAtMs) return
     try {
-      this.#stop = this.#deps.files.watch(
+      this.#watcher = this.#deps.files.watch(
         this.#root,
         (path) => this.suspect(path),
         (error) => this.#fail(error),
@@ -59,17 +65,25 @@ export class Watching {
     this.#wake()
   }
 
-  /** Where to look; undefined for everywhere. */
-  take(): ReadonlySet<string> | undefined {
-    const paths = this.#hasMissed ? undefined : this.#paths
+  /** Where to look. */
+  take(): ReadonlySet<string> {
+    const paths = this.#paths
     this.#paths = new Set()
-    this.#hasMissed = false
     return paths
   }
 
+  /** True if the caller has to look everywhere. */
+  takeMissed(): boolean {
+    const hasMissed = this.#hasMissed
+    this.#hasMissed = false
+    // Half of a rename may be missing among so many.
+    if (this.#paths.size >= limits.folderSuspectsMost) this.#paths.clear()
+    return hasMissed
+  }
+
   stop(): void {
-    this.#stop?.()
-    this.#stop = undefined
+    this.#watcher?.close()
+    this.#watcher = undefined
   }
 
   #fail(error: unknown): void {

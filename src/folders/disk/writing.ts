@@ -21,10 +21,12 @@ import type { LeftOut } from './left-out.ts'
 import { inUse, isHidden } from './looking.ts'
 import { placeOnce } from './once.ts'
 import { Parents, type ParentsDeps } from './parents.ts'
+import { PathSet } from './path-set.ts'
 import type { Placing } from './placing.ts'
 import { Postponed } from './postponed.ts'
 import { bringTogether, isSmall, type SmallWanted } from './together.ts'
 import type { Seen } from './user-files.ts'
+import { groupsOf } from './walk.ts'
 
 export interface WritingDeps extends ParentsDeps {
   setAside: Asides
@@ -95,15 +97,13 @@ export class Writing implements AsyncDisposable {
       if (root === '' || (root === state.done && !isAll)) return await leftOut.settled()
       // Nearly always nothing is on the list, and of all there is nearly all is there: it is not looked for one by one.
       const hasWanted = memory.hasWanted
-      const others = new Map(isAll ? memory.tags() : [])
       let changes: Change[] = []
-      for await (const wanted of withRest(all, others)) {
+      for await (const wanted of isAll ? withRest(this.#deps, all, { signal }) : all) {
         const { path, item, tag } = wanted
         const old = hasWanted ? memory.wanted(path) : undefined
         // The removal of a deselected file stays on the list.
         if (old && !old.item && !leftOut.selected.has(path) && memory.get(path)) continue
-        const isKnown = tag !== undefined && others.get(path) === versionOf(wanted)
-        const isSettled = isKnown || !leftOut.selected.has(path) || leftOut.has(path, item?.type === 'folder')
+        const isSettled = !leftOut.selected.has(path) || leftOut.has(path, item?.type === 'folder')
         const known = isSettled ? undefined : memory.get(path)
         const isThere = isSettled || (item ? known?.tag === tag : !known)
         // A later edit must not spread the mode that this disk happens to show.
@@ -139,10 +139,12 @@ export class Writing implements AsyncDisposable {
     }
     await this.#checkInUse()
     // What goes makes room for what comes.
-    const going = [...memory.allGoing()].filter(isDue)
-    await this.#remove(going)
-    if (going.some(({ path }) => !this.#postponed.has(path)))
-      this.#postponed.retry(this.#postponed.failedWith('DISK_FULL', 'TARGET_EXISTS'))
+    let hasRemoved = false
+    for (const going of groupsOf(memory.allGoing().filter(isDue), limits.folderSmallEditsAtOnce)) {
+      await this.#remove(going)
+      hasRemoved ||= going.some(({ path }) => !this.#postponed.has(path))
+    }
+    if (hasRemoved) this.#postponed.retry(this.#postponed.failedWith('DISK_FULL', 'TARGET_EXISTS'))
     let small: SmallWanted[] = []
     let smallBytes = 0
     const beginSmall = async () => {
@@ -358,10 +360,18 @@ export class Writing implements AsyncDisposable {
 }
 
 /** What does not come among all that shall be there shall go. */
-async function* withRest(all: AsyncIterable<Wanted>, others: Map<string, unknown>): AsyncGenerator<Wanted> {
+async function* withRest(
+  { memory, clock }: WritingDeps,
+  all: AsyncIterable<Wanted>,
+  options: Abortable,
+): AsyncGenerator<Wanted> {
+  const [listed, breaks] = [new PathSet(), new Breaks(clock)]
   for await (const wanted of all) {
     yield wanted
-    others.delete(wanted.path)
+    listed.add(wanted.path)
   }
-  for (const path of others.keys()) yield { path, item: undefined, tag: undefined }
+  for (const path of memory.paths()) {
+    await breaks.due(options)
+    if (!listed.has(path)) yield { path, item: undefined, tag: undefined }
+  }
 }

@@ -4,6 +4,7 @@ import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
 import { watchTree } from '../../../src/folders/disk/watch-tree.ts'
 
 /** A folder that is watched; `until` resolves when something was heard of a path. */
@@ -13,7 +14,7 @@ async function watched(make: (root: string) => Promise<unknown>) {
   const heard = new Set<string | undefined>()
   const waiting = new Map<string, () => void>()
   const fail = (error: Error) => assert.fail(error)
-  const stop = watchTree(
+  const watcher = watchTree(
     root,
     (path) => {
       heard.add(path)
@@ -21,12 +22,13 @@ async function watched(make: (root: string) => Promise<unknown>) {
     },
     fail,
   )
+  while (watcher.isStarting) await setImmediate()
   return {
     root,
     heard,
     until: (path: string) => (heard.has(path) ? undefined : new Promise<void>((resolve) => waiting.set(path, resolve))),
     async [Symbol.asyncDispose]() {
-      stop()
+      watcher.close()
       await rm(root, { recursive: true, force: true })
     },
   }

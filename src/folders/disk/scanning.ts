@@ -1,0 +1,113 @@
+// Decides what is checked for local changes: the paths that the watcher names, and everything when a scan is due. A scan of a large
+// folder takes minutes, so it regularly makes way for watched changes and does not hold up the writer.
+import { type Clock, sleep } from '../../base/clock.ts'
+import type { Turns } from '../../base/turns.ts'
+import { times } from '../../core/times.ts'
+import type { Damage } from './damage.ts'
+import type { Finding } from './finding.ts'
+import type { LeftOut } from './left-out.ts'
+import { diskLimits } from './limits.ts'
+import { type ScanCost, scanPauseMs } from './schedule.ts'
+import type { Volumes } from './volumes.ts'
+import type { Watching } from './watching.ts'
+
+interface ScanningDeps {
+  finding: Finding
+  watching: Watching
+  leftOut: LeftOut
+  volumes: Volumes
+  damage: Damage
+  turns: Turns
+  clock: Clock
+  /** These paths have been checked. Without paths: the writer may have something to do anywhere. */
+  onChecked: (paths?: ReadonlySet<string>) => void
+}
+
+export class Scanning {
+  readonly #deps: ScanningDeps
+  /** A full scan has ended since the disk was opened, or came back. */
+  isScanned = false
+  last: (ScanCost & { atMs: number }) | undefined
+  #scannedAtMs = Number.NEGATIVE_INFINITY
+  #mayWriteEarly = false
+  #restarts = 0
+
+  constructor(deps: ScanningDeps) {
+    this.#deps = deps
+  }
+
+  /** Writing before the first scan has ended is safe: the writer checks each path itself, and replaces nothing that has changed. */
+  get mayWrite(): boolean {
+    return this.isScanned || this.#mayWriteEarly
+  }
+
+  /** The next pass scans everything. */
+  requestScan(): void {
+    this.#scannedAtMs = Number.NEGATIVE_INFINITY
+  }
+
+  /** The index may no longer describe the disk. */
+  restart(): void {
+    this.#restarts++
+    this.isScanned = this.#mayWriteEarly = false
+  }
+
+  /** Returns the time until the next pass. */
+  async pass(signal: AbortSignal): Promise<number> {
+    const { clock, watching, finding, leftOut, damage, turns, onChecked } = this.#deps
+    const restarts = this.#restarts
+    const makeWay = this.#wayMaker(signal)
+    const isDue = clock.monotonicMs() - this.#scannedAtMs >= this.#scanEveryMs
+    // A directory must be watched before it is scanned.
+    if (isDue) watching.start()
+    while (watching.isStarting) await sleep(clock, diskLimits.watcherPollMs, signal).then(makeWay)
+    const hasMissed = watching.takeMissed()
+    await this.#checkSuspects(signal, { withBusy: true })
+    if (hasMissed || isDue || !this.isScanned || leftOut.needsScan) {
+      leftOut.needsScan = false
+      this.last = { atMs: clock.nowMs(), ...(await finding.scan({ signal, makeWay })) }
+      this.#scannedAtMs = clock.monotonicMs()
+      await turns.run(() => damage.settle())
+      this.isScanned = restarts === this.#restarts
+      onChecked()
+    }
+    if (finding.again.size > 0) return times.folderBusyMs
+    const untilScanMs = Math.max(0, Math.ceil(this.#scannedAtMs + this.#scanEveryMs - clock.monotonicMs()))
+    return Math.min(untilScanMs, times.folderRootMs)
+  }
+
+  async #checkSuspects(signal: AbortSignal, { withBusy }: { withBusy: boolean }): Promise<void> {
+    const { watching, finding, onChecked } = this.#deps
+    const suspects = new Set([...watching.take(), ...(withBusy ? finding.again.keys() : [])])
+    if (suspects.size === 0) return
+    await finding.lookAt(suspects, { signal })
+    onChecked(suspects)
+  }
+
+  /** Gives the function that a pass calls between its steps. */
+  #wayMaker(signal: AbortSignal): () => Promise<void> {
+    const { clock, finding, damage, onChecked } = this.#deps
+    const [beganMs, restarts, reported] = [clock.monotonicMs(), this.#restarts, finding.reported]
+    let [checkedAtMs, busyCheckedAtMs] = [beganMs, beganMs]
+    return async () => {
+      signal.throwIfAborted()
+      const nowMs = clock.monotonicMs()
+      if (nowMs - beganMs < diskLimits.scanAloneMs || nowMs - checkedAtMs < diskLimits.scanSliceMs) return
+      const couldWrite = this.mayWrite
+      // A write would move the time span in which crash damage is looked for.
+      this.#mayWriteEarly =
+        restarts === this.#restarts && !damage.hasCrashed && finding.reported - reported <= diskLimits.earlyEditsMax
+      if (this.mayWrite && !couldWrite) onChecked()
+      const withBusy = nowMs - busyCheckedAtMs >= times.folderBusyMs
+      await this.#checkSuspects(signal, { withBusy })
+      checkedAtMs = clock.monotonicMs()
+      if (withBusy) busyCheckedAtMs = checkedAtMs
+    }
+  }
+
+  get #scanEveryMs(): number {
+    const { volumes, watching } = this.#deps
+    const isRemote = volumes.all.some(({ remote }) => remote)
+    return scanPauseMs(this.last ?? { files: 0, tookMs: 0 }, !watching.isOn ? 'none' : isRemote ? 'partial' : 'full')
+  }
+}
