@@ -3,15 +3,19 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { Block, codecs } from '../../src/core/block.ts'
-import { changeHamt } from '../../src/files/unixfs/change-hamt.ts'
+import { changeDirectoryLinks } from '../../src/files/unixfs/change-directory.ts'
 import { type PackedLink, packed } from '../../src/files/unixfs/dag-pb.ts'
 import { directoryBlocks } from '../../src/files/unixfs/directory.ts'
 import { hashOf } from '../../src/files/unixfs/hamt.ts'
-import { defaultProfile } from '../../src/files/unixfs/profiles.ts'
+import { defaultProfile, type Profile } from '../../src/files/unixfs/profiles.ts'
 import { MemoryBlocks } from '../twins/memory-blocks.ts'
 
 /** Split early, so that a few names fill several levels. */
-const profile = { ...defaultProfile, shardAboveBytes: 400 }
+const profiles = (['block-bytes', 'links-bytes'] as const).map((shardBy) => ({
+  ...defaultProfile,
+  shardBy,
+  shardAboveBytes: 400,
+}))
 
 /** Some whose hashes begin alike, and so share one slot, or two levels of them. */
 const names = (() => {
@@ -23,10 +27,10 @@ const names = (() => {
 
 function linkOf(name: string, content: number): PackedLink {
   const { cid } = Block.of(codecs.raw, Buffer.from(String(content)))
-  return packed({ name, cid, tsize: content })
+  return packed({ name, cid, tsize: 10 ** content })
 }
 
-async function built(blocks: MemoryBlocks, entries: Iterable<PackedLink>) {
+async function built(profile: Profile, blocks: MemoryBlocks, entries: Iterable<PackedLink>) {
   const making = directoryBlocks(profile, [...entries])
   let next = making.next()
   for (; !next.done; next = making.next()) await blocks.put(next.value)
@@ -38,25 +42,30 @@ test('a directory that is changed in place is the one that would be built anew',
   const rounds = fc.array(fc.array(entry, { minLength: 1, maxLength: 6 }), { minLength: 1, maxLength: 8 })
   let inPlace = 0
   await fc.assert(
-    fc.asyncProperty(fc.subarray(names, { minLength: 8 }), rounds, async (first, rounds) => {
-      const blocks = new MemoryBlocks()
-      const entries = new Map(first.map((name) => [name, linkOf(name, 1)]))
-      let { cid } = await built(blocks, entries.values())
-      for (const round of rounds) {
-        const changes = new Map(round.map(([name, now]) => [name, now === undefined ? undefined : linkOf(name, now)]))
-        for (const [name, now] of changes) {
-          if (now) entries.set(name, now)
-          else entries.delete(name)
+    fc.asyncProperty(
+      fc.subarray(names, { minLength: 8 }),
+      rounds,
+      fc.constantFrom(...profiles),
+      async (first, rounds, profile) => {
+        const blocks = new MemoryBlocks()
+        const entries = new Map(first.map((name) => [name, linkOf(name, 1)]))
+        let { cid } = await built(profile, blocks, entries.values())
+        for (const round of rounds) {
+          const changes = new Map(round.map(([name, now]) => [name, now === undefined ? undefined : linkOf(name, now)]))
+          for (const [name, now] of changes) {
+            if (now) entries.set(name, now)
+            else entries.delete(name)
+          }
+          const changed = await changeDirectoryLinks({ profile, reader: blocks, writer: blocks }, cid, changes)
+          const anew = await built(profile, blocks, entries.values())
+          if (changed) {
+            inPlace++
+            assert.deepEqual([changed.cid.toString(), changed.tsize], [anew.cid.toString(), anew.tsize])
+          }
+          cid = anew.cid
         }
-        const changed = await changeHamt({ profile, reader: blocks, writer: blocks }, cid, changes)
-        const anew = await built(blocks, entries.values())
-        if (changed) {
-          inPlace++
-          assert.deepEqual([changed.cid.toString(), changed.tsize], [anew.cid.toString(), anew.tsize])
-        }
-        cid = anew.cid
-      }
-    }),
+      },
+    ),
     { numRuns: 300 },
   )
   assert.ok(inPlace > 100, `${inPlace} changes were made in place`)

@@ -59,7 +59,7 @@ async function openFolder() {
     state,
     edit,
     hear: async (told: Partial<State>) =>
-      state.join(await put(encodeState({ vector: new Map(), forgottenMs: 0, top: undefined, ...told }))),
+      state.join(await put(encodeState({ form: 1, vector: new Map(), forgottenMs: 0, top: undefined, ...told }))),
     /** All that shall be on the disk, as the next process finds it. */
     paths: async () => {
       const { wanted } = (await SharedState.open(deps, options)).changes({ isAll: true })
@@ -94,7 +94,7 @@ test('directories that are in each other without end are refused', async () => {
   let deep = await lying({ file })
   for (let level = 0; level <= limits.folderLevelsMax; level++) deep = await lying({ a: { below: deep } })
   for (const top of [twice, deep, { ...twice, oldestMs: 0 }]) {
-    const told = await put(encodeState({ vector: new Map([['eve~1', 1]]), forgottenMs: 1, top }))
+    const told = await put(encodeState({ form: 1, vector: new Map([['eve~1', 1]]), forgottenMs: 1, top }))
     await assert.rejects(state.join(told), { code: 'FOLDER_INVALID' })
     assert.throws(() => state.told.requireSound(told), { code: 'FOLDER_INVALID' }, 'nobody reads it later')
   }

@@ -4,11 +4,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import type { CID } from 'multiformats/cid'
-import { limits } from '../../src/core/limits.ts'
-import { changeDirectory } from '../../src/folders/map/directories.ts'
-import { changesIn } from '../../src/folders/map/history.ts'
+import { DirectoryUpdate } from '../../src/folders/map/directories.ts'
 import { forgetVersions } from '../../src/folders/map/join.ts'
-import { Nodes } from '../../src/folders/map/nodes.ts'
 import { MemoryBlocks } from '../twins/memory-blocks.ts'
 import { fileOf, Machine } from './machines.ts'
 
@@ -274,7 +271,7 @@ test('one change among many names writes a few blocks, and the same names in ano
   assert.ok(one.deps.writer.size - before <= 6, `${one.deps.writer.size - before} blocks`)
   const rows = await one.deps.nodes.rows(one.state.top!.names)
   let again: CID | undefined
-  for (const [name, row] of rows.reverse()) again = await other.deps.nodes.change(again, new Map([[name, row]]))
+  for (const [name, row] of rows.reverse()) again = await other.deps.nodes.change(again, new Map([[name, row]]), 1)
   assert.equal(again?.toString(), one.state.top!.names.toString())
 })
 
@@ -285,8 +282,9 @@ test('a large directory that is changed in place is as if it were made anew, and
   await machine.edit(all.map((path) => ({ path, before: undefined, now: fileOf('same text') })))
   const isTrue = async () => {
     const { top } = machine.state
-    const rows = new Map(await deps.nodes.rows(top?.names))
-    assert.deepEqual(top, await changeDirectory(deps, undefined, rows))
+    const update = new DirectoryUpdate({ ...deps, form: 1 }, undefined)
+    for (const [name, row] of await deps.nodes.rows(top?.names)) update.set(name, undefined, row)
+    assert.deepEqual(top, await update.finish())
   }
   let written = 0
   const put = deps.writer.put.bind(deps.writer)
@@ -325,44 +323,4 @@ test('a large directory that is changed in place is as if it were made anew, and
     await machine.edit(gone.map((path) => ({ path, before: machine.disk.get(path)!.tag, now: undefined })))
     await isTrue()
   }
-})
-
-test('the last changes in a large directory are known without reading all its names again', async () => {
-  const machine = new Machine('m')
-  const { nodes, writer } = machine.deps
-  const all = Array.from({ length: limits.folderRecentKept + 100 }, (_, at) => `${at}`)
-  await machine.write('oldest', 'once')
-  await machine.edit(all.map((path) => ({ path, before: undefined, now: fileOf('same text') })))
-  const { groups } = nodes
-  let reads = 0
-  nodes.groups = (root, at) => {
-    if (root === machine.state.top?.names) reads++
-    return groups.call(nodes, root, at)
-  }
-  const isTrue = async (mosts = [1, 1_000]) => {
-    const { top } = machine.state
-    for (const most of mosts)
-      assert.deepEqual(
-        await changesIn(nodes, top, { most }),
-        await changesIn(new Nodes({ reader: writer, writer }), top, { most }),
-      )
-  }
-  await isTrue()
-  assert.equal(reads, 1)
-  await machine.write('7', 'newest')
-  await isTrue()
-  await machine.remove('8')
-  await isTrue()
-  await machine.purge('8')
-  await isTrue()
-  assert.equal(reads, 1)
-  // Some of the last ones have gone, and what is known of another name is older than what was not remembered.
-  for (const path of ['10', '11']) {
-    await machine.remove(path)
-    await machine.purge(path)
-  }
-  await machine.write('oldest', 'again')
-  for (let less = 5; less >= 0; less--) await isTrue([limits.folderRecentKept - less])
-  await machine.write('folder/file', 'below')
-  await isTrue()
 })

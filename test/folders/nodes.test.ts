@@ -21,7 +21,7 @@ test('what differs between two trees is found, whatever their shapes, and each n
     fc.nat(2).map(rowOf),
     { maxKeys: 200, size: 'max' },
   )
-  const rootOf = (rows: Record<string, Row>) => nodes.change(undefined, new Map(Object.entries(rows)))
+  const rootOf = (rows: Record<string, Row>) => nodes.change(undefined, new Map(Object.entries(rows)), 2)
   const isTrue = async (one: Record<string, Row>, other: Record<string, Row>) => {
     const found = (await Array.fromAsync(nodes.differences(await rootOf(one), await rootOf(other)))).flat()
     const names = new Set([...Object.keys(one), ...Object.keys(other)])
@@ -43,7 +43,7 @@ test('what differs between two trees is found, whatever their shapes, and each n
 test('what a failed change wrote is not believed to be there', async () => {
   const lost = new MemoryBlocks()
   const nodes = new Nodes({ reader: lost, writer: { put: async () => {} } })
-  const change = async () => await nodes.change(undefined, new Map([['name', rowOf(1)]]))
+  const change = async () => await nodes.change(undefined, new Map([['name', rowOf(1)]]), 2)
   const root = await change()
   assert.equal(await nodes.count(root!), 1)
   nodes.forgetWritten()

@@ -5,7 +5,7 @@ import type { BlockReader, BlockWriter } from '../../core/ports.ts'
 import { type Link, type PackedLink, packed, unpacked } from './dag-pb.ts'
 import { type Hashed, hashOf, levelBlock, levelBlocks, slotDigits, slotIn } from './hamt.ts'
 import type { Profile } from './profiles.ts'
-import { type Part, partOf, unixfsOf } from './unixfs.ts'
+import { type Part, partOf, type UnixfsNode, unixfsOf } from './unixfs.ts'
 
 export interface ChangeHamtDeps {
   profile: Profile
@@ -22,6 +22,11 @@ interface Change {
   now: PackedLink | undefined
 }
 
+interface Changing extends ChangeHamtDeps {
+  /** By how much the directory has grown, measured as the profile does for its threshold. */
+  grownBytes: number
+}
+
 /** What is left at a slot. */
 type Left = { entry: Hashed } | { part: Part } | undefined
 
@@ -31,12 +36,18 @@ const digits = slotDigits(8)
  * The root after the changes. Undefined for a directory that is no such HAMT, or may be too small for one by now: that has to be built
  * anew. Throws what reading and writing throw.
  */
-export async function changeHamt(deps: ChangeHamtDeps, root: CID, changes: EntryChanges): Promise<Part | undefined> {
-  const links = await linksOf(deps, root)
+export async function changeHamt(
+  deps: ChangeHamtDeps,
+  root: UnixfsNode,
+  changes: EntryChanges,
+): Promise<Part | undefined> {
+  const links = shardLinks(root)
   if (!links) return undefined
   const all = Array.from(changes, ([name, now]) => ({ hash: hashOf(name), name, now }))
-  const after = await changeLevel(deps, links, all, 0)
-  return (await isLarge(deps, after)) ? await putLevel(deps, after) : undefined
+  const changing = { ...deps, grownBytes: 0 }
+  const after = await changeLevel(changing, links, all, 0)
+  // It was above the threshold before, so only a directory that has shrunk has to be measured.
+  return changing.grownBytes >= 0 || (await isLarge(deps, after)) ? await putLevel(deps, after) : undefined
 }
 
 async function putLevel({ profile, writer }: ChangeHamtDeps, links: Link[]): Promise<Part> {
@@ -46,11 +57,14 @@ async function putLevel({ profile, writer }: ChangeHamtDeps, links: Link[]): Pro
 }
 
 async function linksOf({ reader }: Pick<ChangeHamtDeps, 'reader'>, cid: CID): Promise<Link[] | undefined> {
-  const node = unixfsOf(await reader.get(cid))
+  return shardLinks(unixfsOf(await reader.get(cid)))
+}
+
+function shardLinks(node: UnixfsNode): Link[] | undefined {
   return node.type === 'shard' && node.slotBits === 8 ? node.links : undefined
 }
 
-async function changeLevel(deps: ChangeHamtDeps, links: Link[], changes: Change[], depth: number): Promise<Link[]> {
+async function changeLevel(deps: Changing, links: Link[], changes: Change[], depth: number): Promise<Link[]> {
   const bySlot = new Map(links.map((link) => [slotIn(link.name), link]))
   for (const [slot, some] of Map.groupBy(changes, ({ hash }) => hash.charCodeAt(depth))) {
     const left = await changeSlot(deps, bySlot.get(slot), some, depth + 1)
@@ -67,12 +81,7 @@ async function changeLevel(deps: ChangeHamtDeps, links: Link[], changes: Change[
     .map(([, link]) => link)
 }
 
-async function changeSlot(
-  deps: ChangeHamtDeps,
-  link: Link | undefined,
-  changes: Change[],
-  depth: number,
-): Promise<Left> {
+async function changeSlot(deps: Changing, link: Link | undefined, changes: Change[], depth: number): Promise<Left> {
   const below = link && isLevel(link) ? await linksOf(deps, link.cid) : undefined
   if (below) {
     const after = await changeLevel(deps, below, changes, depth)
@@ -87,6 +96,7 @@ async function changeSlot(
     entries.set(before.entry.name, before)
   }
   for (const { name, hash, now } of changes) {
+    deps.grownBytes += growth(deps.profile, entries.get(name)?.entry, now)
     if (now) entries.set(name, { hash, entry: now })
     else entries.delete(name)
   }
@@ -96,6 +106,20 @@ async function changeSlot(
   let next = blocks.next()
   for (; !next.done; next = blocks.next()) await deps.writer.put(next.value)
   return { part: next.value }
+}
+
+/** The change in size when one link replaces another. Only the sign of a sum matters, and it may err towards shrinking. */
+function growth({ shardBy }: Profile, before: PackedLink | undefined, now: PackedLink | undefined): number {
+  const bytesOf = (link: PackedLink | undefined) => (link ? Buffer.byteLength(link.name) + link.cid.length : 0)
+  const grown = bytesOf(now) - bytesOf(before)
+  if (shardBy === 'links-bytes' || !before) return grown
+  // A block also contains the encoded lengths and sizes.
+  const mayShrink = !now || grown < 0 || varintBytes(now.tsize) < varintBytes(before.tsize)
+  return mayShrink ? Number.NEGATIVE_INFINITY : grown
+}
+
+function varintBytes(value: number): number {
+  return Math.ceil(value.toString(2).length / 7)
 }
 
 function isLevel({ name }: Link): boolean {

@@ -3,9 +3,10 @@
 import { limits } from '../../core/limits.ts'
 import type { Wanted } from '../types.ts'
 import type { Nodes } from './nodes.ts'
-import { type Shown, shownIn } from './shown.ts'
+import type { ShownChange } from './related.ts'
+import type { Shown } from './shown.ts'
 import { tagOf } from './tags.ts'
-import type { Directory, Row } from './types.ts'
+import type { Directory } from './types.ts'
 
 /** Throws what the reader of the nodes throws. */
 export async function* wantedBetween(
@@ -65,34 +66,9 @@ async function* coming(nodes: Nodes, pair: Pair, above: string): AsyncGenerator<
     }
 }
 
-type Shift = [name: string, before: Shown | undefined, now: Shown | undefined]
-
 /** What is shown under names at which the two may differ, some at a time: all of a large directory take very much memory. */
-async function* pairs(nodes: Nodes, { before, now }: Pair): AsyncGenerator<Shift[]> {
-  if (before?.odd || now?.odd) {
-    // Any name may depend on any other.
-    if (before && now && before.names.equals(now.names)) return
-    yield shifts(await nodes.rows(before?.names), await nodes.rows(now?.names))
-  } else
-    for await (const some of nodes.differences(before?.names, now?.names)) {
-      const [left, right]: [string, Row][][] = [[], []]
-      for (const [name, one, other] of some) {
-        if (one) left!.push([name, one])
-        if (other) right!.push([name, other])
-      }
-      yield shifts(left!, right!)
-    }
-}
-
-function shifts(before: [string, Row][], now: [string, Row][]): Shift[] {
-  const old = new Map(shownIn(before).map((shown) => [shown.name, shown]))
-  const found: Shift[] = []
-  for (const shown of shownIn(now)) {
-    found.push([shown.name, old.get(shown.name), shown])
-    old.delete(shown.name)
-  }
-  for (const [name, shown] of old) found.push([name, shown, undefined])
-  return found
+function pairs(nodes: Nodes, { before, now }: Pair): AsyncGenerator<ShownChange[]> {
+  return nodes.related.changes(before, now, nodes.differences(before?.names, now?.names))
 }
 
 function isFolder({ item }: Shown): boolean {

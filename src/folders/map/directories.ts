@@ -1,115 +1,151 @@
-// Directories of a folder's map: each has the tree of its names, and beside it the UnixFS directory that everybody can read, with
-// sums over all that is below. Changing some names writes what is new of both, and nothing else.
+// Updates a directory of the map: the tree of its rows, the UnixFS directory beside it, and the totals of everything below. Reads and
+// writes are proportional to the rows that change, and the result depends only on the rows and the form.
 import type { CID } from 'multiformats/cid'
-import { limits } from '../../core/limits.ts'
-import { changeHamt } from '../../files/unixfs/change-hamt.ts'
+import { changeDirectoryLinks, putDirectory } from '../../files/unixfs/change-directory.ts'
 import { type PackedLink, packed } from '../../files/unixfs/dag-pb.ts'
-import { directoryBlocks } from '../../files/unixfs/directory.ts'
-import { defaultProfile as profile } from '../../files/unixfs/profiles.ts'
+import { type Profile, unixfsV1 } from '../../files/unixfs/profiles.ts'
 import type { Part } from '../../files/unixfs/unixfs.ts'
-import type { Nodes, RowChanges } from './nodes.ts'
-import { oddIn, type Shown, shownIn } from './shown.ts'
-import type { Directory, Row } from './types.ts'
+import { mapLimits } from './limits.ts'
+import type { Nodes } from './nodes.ts'
+import { isEntangled, type Tree } from './related.ts'
+import { candidatesOf, type Shown, shownIn } from './shown.ts'
+import { emptySummary, mergeSummaries, summarize, summaryAfter } from './summary.ts'
+import type { Difference, Directory, Form, NamedRow, Row } from './types.ts'
 
 export interface DirectoriesDeps {
   nodes: Nodes
 }
 
-type Rows = readonly (readonly [name: string, row: Row])[]
-
-/** The directory after some of its names have changed; undefined when nothing is known of any. */
-export async function changeDirectory(
-  deps: DirectoriesDeps,
-  directory: Directory | undefined,
-  changes: RowChanges,
-): Promise<Directory | undefined> {
-  if (changes.size === 0) return directory
-  const names = await deps.nodes.change(directory?.names, changes)
-  if (!names) return undefined
-  const inPlace = directory && (await describedAfter(deps, directory, names, changes))
-  return inPlace ?? (await described(deps, names))
+export interface UpdateDeps extends DirectoriesDeps {
+  form: Form
 }
 
-async function described({ nodes }: DirectoriesDeps, names: CID): Promise<Directory> {
-  const rows = await nodes.rows(names)
-  const shown = shownIn(rows)
-  const links = []
-  for (const one of shown) links.push(await linkTo(nodes, one))
-  const { cid: picture, tsize: pictureBytes } = await putDirectory(nodes, links)
-  return { names, picture, pictureBytes, ...sumsOf(shown), odd: oddIn(shown), ...timesOf(rows) }
+const profiles: Record<Form, Profile> = {
+  1: unixfsV1,
+  2: { ...unixfsV1, shardBy: 'links-bytes', shardAboveBytes: mapLimits.shardAboveBytes },
 }
 
-/** The same from what it was before, for a large directory. Undefined where that does not tell enough. */
-async function describedAfter(
-  { nodes }: DirectoriesDeps,
-  directory: Directory,
-  names: CID,
-  changes: RowChanges,
-): Promise<Directory | undefined> {
-  // Where names are not shown as they are, any may have to do with any other.
-  if (directory.odd > 0 || directory.bytes === Number.MAX_SAFE_INTEGER) return undefined
-  if ((await nodes.count(names)) < limits.folderRebuiltMost) return undefined
-  const before = [...(await nodes.rowsOf(directory.names, changes.keys()))]
-  const now = Array.from(changes).filter((change): change is [string, Row] => change[1] !== undefined)
-  const [gone, come] = [shownIn(before), shownIn(now)]
-  const times = timesAfter(directory, timesOf(before), timesOf(now))
-  if (oddIn(come) > 0 || !times) return undefined
-  const links = new Map<string, PackedLink | undefined>(gone.map(({ name }) => [name, undefined]))
-  for (const one of come) links.set(one.name, await linkTo(nodes, one))
-  // A block of it may have rotted, or be lost: then it is made anew.
-  const changing = changeHamt({ profile, reader: nodes, writer: nodes }, directory.picture, links)
-  const picture = await changing.catch(() => undefined)
-  if (!picture) return undefined
-  const sums = sumsOf(come, sumsOf(gone, directory, -1))
-  return { names, picture: picture.cid, pictureBytes: picture.tsize, ...sums, odd: 0, ...times }
+type Totals = Pick<Directory, 'items' | 'files' | 'bytes' | 'odd'>
+const noTotals: Totals = { items: 0, files: 0, bytes: 0, odd: 0 }
+
+/** Collects changed rows and writes them in batches, so that memory holds only a compact link for each. */
+export class DirectoryUpdate {
+  readonly #deps: UpdateDeps
+  readonly #original: Directory | undefined
+  #batch: Difference[] = []
+  #isChanged = false
+  #names: CID | undefined
+  #totals: Totals
+  #removed = emptySummary
+  #added = emptySummary
+  /** Changes to the UnixFS directory. */
+  readonly #links = new Map<string, PackedLink | undefined>()
+  /** True once a size was too large to be exact, so that nothing can be subtracted from it. */
+  #isSaturated = false
+
+  constructor(deps: UpdateDeps, directory: Directory | undefined) {
+    this.#deps = deps
+    this.#original = directory
+    this.#names = directory?.names
+    this.#totals = directory ?? noTotals
+  }
+
+  /** Replaces a row. `before` is the row in the original directory, and each name may be set once. */
+  set(name: string, before: Row | undefined, now: Row): void {
+    this.#batch.push([name, before, now])
+    this.#isChanged = true
+  }
+
+  /** Call this between groups of rows. Batches are cheapest if rows come in the order of the tree. */
+  async writeIfFull(): Promise<void> {
+    if (this.#batch.length >= mapLimits.batchRows) await this.#write()
+  }
+
+  /** The updated directory; undefined if it has no rows left. */
+  async finish(): Promise<Directory | undefined> {
+    if (!this.#isChanged) return this.#original
+    await this.#write()
+    const [{ nodes }, original, names] = [this.#deps, this.#original, this.#names]
+    if (!names) return undefined
+    const unixfs = await this.#patch(names)
+    const { cid, tsize, totals } = unixfs ? { ...unixfs, totals: this.#totals } : await rebuild(this.#deps, names)
+    const { copies, oldestMs, latestMs } =
+      summaryAfter(original ?? emptySummary, this.#removed, this.#added) ?? (await nodes.summaryOf({ cid: names }))
+    const { items, files, bytes, odd } = totals
+    return { names, picture: cid, pictureBytes: tsize, items, files, bytes, copies, odd, oldestMs, latestMs }
+  }
+
+  async #write(): Promise<void> {
+    const { nodes, form } = this.#deps
+    const batch = this.#batch
+    if (batch.length === 0) return
+    this.#batch = []
+    const removed = batch.flatMap(([name, row]): NamedRow[] => (row ? [[name, row]] : []))
+    const added = batch.map(([name, , row]): NamedRow => [name, row!])
+    const before = this.#tree()
+    this.#isSaturated ||= this.#totals.bytes === Number.MAX_SAFE_INTEGER
+    this.#names = await nodes.change(this.#names, new Map(added), form)
+    this.#totals = addTotals(addTotals(this.#totals, removed, -1), added, 1)
+    this.#removed = mergeSummaries(this.#removed, summarize(removed))
+    this.#added = mergeSummaries(this.#added, summarize(added))
+    for await (const some of nodes.related.changes(before, this.#tree(), [batch]))
+      for (const [name, , shown] of some) this.#links.set(name, shown && (await linkTo(this.#deps, shown)))
+  }
+
+  #tree(): Tree | undefined {
+    return this.#names && { names: this.#names, odd: this.#totals.odd }
+  }
+
+  /** Undefined if the UnixFS directory has to be built from the rows. */
+  async #patch(names: CID): Promise<Part | undefined> {
+    const { nodes, form } = this.#deps
+    const deps = { profile: profiles[form], reader: { get: (cid: CID) => nodes.getLocal(cid) }, writer: nodes }
+    if (!this.#original) return await putDirectory(deps, [...this.#links.values()].filter(isDefined))
+    if (this.#isSaturated || (await nodes.count(names)) <= mapLimits.rebuiltRowsMax) return undefined
+    // One of its blocks may be lost or corrupt. Any other error will recur in the rebuild.
+    return await changeDirectoryLinks(deps, this.#original.picture, this.#links).catch(() => undefined)
+  }
 }
 
-async function linkTo(nodes: Nodes, { name, item, below }: Shown): Promise<PackedLink> {
+/** The UnixFS directory and the totals, computed from all rows. */
+async function rebuild(deps: UpdateDeps, names: CID): Promise<Part & { totals: Totals }> {
+  const { nodes, form } = deps
+  const links = new Map<string, PackedLink>()
+  const entangled: NamedRow[] = []
+  let totals = noTotals
+  const addLinks = async (rows: readonly NamedRow[]) => {
+    for (const shown of shownIn(rows)) links.set(shown.name, await linkTo(deps, shown))
+  }
+  for await (const rows of nodes.groups(names)) {
+    totals = addTotals(totals, rows, 1)
+    entangled.push(...rows.filter((row) => isEntangled(...row)))
+    await addLinks(rows.filter((row) => !isEntangled(...row)))
+  }
+  await addLinks(entangled.sort(([a], [b]) => (a < b ? -1 : 1)))
+  return { ...(await putDirectory({ profile: profiles[form], writer: nodes }, [...links.values()])), totals }
+}
+
+async function linkTo({ nodes, form }: UpdateDeps, { name, item, below }: Shown): Promise<PackedLink> {
   if (item.type !== 'folder') return packed({ name, cid: item.cid, tsize: item.dagBytes })
   if (below) return packed({ name, cid: below.picture, tsize: below.pictureBytes })
-  const { cid, tsize } = await putDirectory(nodes, [])
+  const { cid, tsize } = await putDirectory({ profile: profiles[form], writer: nodes }, [])
   return packed({ name, cid, tsize })
 }
 
-async function putDirectory(nodes: Nodes, links: PackedLink[]): Promise<Part> {
-  const blocks = directoryBlocks(profile, links)
-  let next = blocks.next()
-  for (; !next.done; next = blocks.next()) await nodes.put(next.value)
-  return next.value
+function addTotals(totals: Totals, rows: readonly NamedRow[], sign: 1 | -1): Totals {
+  let { items, files, bytes, odd } = totals
+  for (const row of rows)
+    for (const [index, { item, below }] of candidatesOf(row).entries()) {
+      const isFolder = item.type === 'folder'
+      items += sign * (1 + (below?.items ?? 0))
+      files += sign * ((isFolder ? 0 : 1) + (below?.files ?? 0))
+      // Other machines may claim any size, and a sum that is not a safe integer could not be decoded.
+      bytes = Math.min(bytes + sign * ((isFolder ? 0 : item.sizeBytes) + (below?.bytes ?? 0)), Number.MAX_SAFE_INTEGER)
+      if (index > 0) odd += sign
+    }
+  return { items, files, bytes, odd }
 }
 
-type Sums = Pick<Directory, 'items' | 'files' | 'bytes' | 'copies'>
-
-/** What is shown, added to sums; `sign` -1: taken off them. */
-function sumsOf(shown: readonly Shown[], to: Sums = { items: 0, files: 0, bytes: 0, copies: 0 }, sign = 1): Sums {
-  let { items, files, bytes, copies } = to
-  for (const { item, below, isCopy } of shown) {
-    const isFolder = item.type === 'folder'
-    items += sign * (1 + (below?.items ?? 0))
-    files += sign * ((isFolder ? 0 : 1) + (below?.files ?? 0))
-    // Others may claim any size, and a sum that is no whole number could not be read again.
-    bytes = Math.min(bytes + sign * ((isFolder ? 0 : item.sizeBytes) + (below?.bytes ?? 0)), Number.MAX_SAFE_INTEGER)
-    copies += sign * ((isCopy ? 1 : 0) + (below?.copies ?? 0))
-  }
-  return { items, files, bytes, copies }
-}
-
-type Times = Pick<Directory, 'oldestMs' | 'latestMs'>
-
-function timesOf(rows: Rows): Times {
-  let [oldestMs, latestMs] = [Number.POSITIVE_INFINITY, 0]
-  for (const [, { live, past, below }] of rows) {
-    oldestMs = Math.min(oldestMs, past.at(-1)?.untilMs ?? oldestMs, below?.oldestMs ?? oldestMs)
-    latestMs = Math.max(latestMs, past[0]?.untilMs ?? 0, below?.latestMs ?? 0, ...live.map(({ atMs }) => atMs))
-  }
-  return { oldestMs: Number.isFinite(oldestMs) ? oldestMs : undefined, latestMs }
-}
-
-/** Undefined if the first or the last moment was that of something that has gone: the next one is not known. */
-function timesAfter(all: Times, gone: Times, come: Times): Times | undefined {
-  const oldest = (times: Times) => times.oldestMs ?? Number.POSITIVE_INFINITY
-  if (gone.latestMs === all.latestMs && come.latestMs < all.latestMs) return undefined
-  if (gone.oldestMs !== undefined && gone.oldestMs === all.oldestMs && oldest(come) > oldest(all)) return undefined
-  const oldestMs = Math.min(oldest(all), oldest(come))
-  return { oldestMs: Number.isFinite(oldestMs) ? oldestMs : undefined, latestMs: Math.max(all.latestMs, come.latestMs) }
+function isDefined<T>(value: T | undefined): value is T {
+  return value !== undefined
 }

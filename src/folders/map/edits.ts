@@ -2,9 +2,9 @@
 // beside it. Whoever edits a file keeps its name: other contents of that name get entries of their own under the names by which
 // they are shown.
 import type { Edit, Item } from '../types.ts'
-import { changeDirectory, type DirectoriesDeps } from './directories.ts'
+import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './directories.ts'
 import { addEntry, emptyRow, endEntries, isSameContent, keyOfDot } from './entries.ts'
-import { isShown, shownOf } from './shown.ts'
+import { hasConflict, isShown, shownOf } from './shown.ts'
 import { parseTag, type Tag, tagOf } from './tags.ts'
 import type { Directory, Dot, Entry, Row, State } from './types.ts'
 
@@ -20,7 +20,7 @@ export async function editState(
   edits: readonly Edit[],
   author: Author,
 ): Promise<{ state: State; tags: (string | undefined)[] }> {
-  const editing = new Editing(deps, author, state.vector.get(author.writer) ?? 0)
+  const editing = new Editing({ ...deps, form: state.form }, author, state.vector.get(author.writer) ?? 0)
   const all = edits.map((edit, index) => ({ ...edit, index, names: edit.path.split('/') }))
   const top = await editing.directory(state.top, all, 0)
   const tags = edits.map((_, index) => editing.tags.get(index))
@@ -40,11 +40,11 @@ class Editing {
   readonly tags = new Map<number, string>()
   /** Writes of this author, with those of before; 0 while there is none of now. */
   count = 0
-  readonly #deps: DirectoriesDeps
+  readonly #deps: UpdateDeps
   readonly #author: Author
   readonly #before: number
 
-  constructor(deps: DirectoriesDeps, author: Author, before: number) {
+  constructor(deps: UpdateDeps, author: Author, before: number) {
     this.#deps = deps
     this.#author = author
     this.#before = before
@@ -65,18 +65,20 @@ class Editing {
       const known = await nodes.rowsOf(directory?.names, missing)
       for (const name of missing) take(name, known.get(name) ?? emptyRow)
     }
-    // Where names are not shown as they are, any row may have to do with any name.
-    const takeAll = async () => {
-      for (const [name, row] of await nodes.rows(directory?.names)) take(name, row)
+    // An edit may move conflict copies to rows of their own, and has to know which of their possible names are taken.
+    const takeCopyNames = async (names: readonly string[]) => {
+      for (let unknown = unknownCopyNames(rows, names); unknown.length > 0; unknown = unknownCopyNames(rows, names))
+        await takeSome(unknown)
     }
-    if (directory?.odd) await takeAll()
-    await takeSome(edits.map(({ names }) => names[level]!))
     const isHere = ({ names }: Placed) => names.length === level + 1
-    for (const edit of edits.filter(isHere)) {
-      const tag = edit.before === undefined ? undefined : parseTag(edit.before)
-      const name = edit.names[level]!
-      if (tag) await takeSome([tag.row])
-      if (!directory?.odd && hasConflict(rows.get(name)!)) await takeAll()
+    const here = edits.filter(isHere).map((edit) => {
+      return { edit, name: edit.names[level]!, tag: edit.before === undefined ? undefined : parseTag(edit.before) }
+    })
+    await takeSome([...edits.map(({ names }) => names[level]!), ...here.flatMap(({ tag }) => tag?.row ?? [])])
+    await takeCopyNames(here.map(({ name }) => name))
+    for (const { edit, name, tag } of here) {
+      // Earlier edits of this batch may have changed the answer.
+      if (hasConflict(rows.get(name)!)) await takeCopyNames([name])
       const result = this.#edit(rows, name, tag, edit)
       if (result !== undefined) this.tags.set(edit.index, result)
     }
@@ -85,8 +87,9 @@ class Editing {
       const row = rows.get(name)!
       rows.set(name, { ...row, below: await this.directory(row.below, some, level + 1) })
     }
-    const changes = new Map([...rows].filter(([name, row]) => row !== before.get(name)))
-    return await changeDirectory(this.#deps, directory, changes)
+    const changes = new DirectoryUpdate(this.#deps, directory)
+    for (const [name, row] of rows) if (row !== before.get(name)) changes.set(name, before.get(name), row)
+    return await changes.finish()
   }
 
   #edit(rows: Rows, name: string, tag: Tag | undefined, { now, copyOfMs }: Edit): string | undefined {
@@ -114,8 +117,7 @@ class Editing {
     const row = rows.get(name)!
     const isOther = ({ dot, item }: Entry) => item.type !== 'folder' && !except.has(keyOfDot(dot))
     if (!row.live.some(isOther)) return
-    const isTaken = (other: string) => other !== name && isShown(rows.get(other))
-    for (const shown of shownOf([name, row], isTaken)) {
+    for (const shown of shownOf([name, row], isTakenBeside(rows, name))) {
       const others = shown.entries.filter(isOther)
       const [latest] = others
       // One that has the name now came after this disk was written: the CIDs decide again.
@@ -141,8 +143,17 @@ class Editing {
   }
 }
 
-function hasConflict({ live }: Row): boolean {
-  return live.some(({ item }) => !isSameContent(item, live[0]!.item))
+/** The names that the conflict copies of these rows would get, as far as their rows have not been read. */
+function unknownCopyNames(rows: Rows, names: readonly string[]): string[] {
+  return names
+    .filter((name) => hasConflict(rows.get(name)!))
+    .flatMap((name) => shownOf([name, rows.get(name)!], isTakenBeside(rows, name)))
+    .map(({ name }) => name)
+    .filter((name) => !rows.has(name))
+}
+
+function isTakenBeside(rows: Rows, name: string): (other: string) => boolean {
+  return (other) => other !== name && isShown(rows.get(other))
 }
 
 /**

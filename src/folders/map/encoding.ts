@@ -2,10 +2,25 @@
 // states are compared by their CIDs. Pure.
 
 import { limits } from '../../core/limits.ts'
-import { cid, count, flag, list, map, maybe, message, row, rows, type Shape, text, tuple } from '../../core/shapes.ts'
+import {
+  bytes,
+  cid,
+  count,
+  flag,
+  list,
+  map,
+  maybe,
+  message,
+  row,
+  rows,
+  type Shape,
+  text,
+  tuple,
+} from '../../core/shapes.ts'
 import { invalid } from '../errors.ts'
 import type { Item } from '../types.ts'
-import type { Directory, Node, Part, Row, State } from './types.ts'
+import { mapLimits } from './limits.ts'
+import type { Directory, Node, Part, Purged, Row, State, StoredItem, Summary } from './types.ts'
 
 const content = { cid: cid('CID'), sizeBytes: count('size'), dagBytes: count('size') }
 const mode = count('mode', 0o7777)
@@ -14,6 +29,34 @@ export const item: Shape<Item> = rows('item', 'type', {
   file: { ...content, mode, mtimeMs: count('time') },
   link: content,
   folder: { mode },
+})
+
+/** A row of `width` values with one more that is omitted when undefined, so that values without it have the bytes of form 1. */
+function extended<T extends object, K extends keyof T>(
+  base: Shape<T>,
+  { key, width, shape }: { key: K; width: number; shape: Shape<NonNullable<T[K]>> },
+): Shape<T> {
+  return {
+    pack(value) {
+      const packed = base.pack(value) as unknown[]
+      const last = value[key]
+      if (last !== undefined && last !== null && packed.length === width) packed.push(shape.pack(last))
+      return packed
+    },
+    read(packed, refuse) {
+      const value = base.read(packed, refuse)
+      const last = (packed as unknown[])[width]
+      if (last !== undefined && Object.keys(value).length === width) value[key] = shape.read(last, refuse)
+      return value
+    },
+  }
+}
+
+// Only files have six values.
+const storedItem = extended<StoredItem, 'extension'>(item, {
+  key: 'extension',
+  width: 6,
+  shape: bytes('extension', mapLimits.extensionBytesMax),
 })
 
 const anyWriter = text('writer', limits.folderWriterCharactersMax)
@@ -32,7 +75,16 @@ const dot = row('dot', {
   count: count('count of writes'),
 })
 
-const entry = { dot, item, atMs: count('time'), isCopy: flag }
+const onlyTrue: Shape<true> = {
+  pack: () => true,
+  read(value, refuse) {
+    if (value !== true) throw refuse('a bad purged version')
+    return value
+  },
+}
+const purged = extended<Purged, 'andEarlier'>(dot, { key: 'andEarlier', width: 2, shape: onlyTrue })
+
+const entry = { dot, item: storedItem, atMs: count('time'), isCopy: flag }
 const versionsMost = limits.folderVersionsLast + limits.folderVersionsMax
 
 const directory = row('directory', {
@@ -51,7 +103,7 @@ const directory = row('directory', {
 const one: Shape<Row> = row('row', {
   live: list('list of entries', row('entry', entry), limits.folderWritersMax),
   past: list('list of versions', row('version', { ...entry, untilMs: count('time'), by: maybe(dot) }), versionsMost),
-  purged: list('list of versions', dot, Number.POSITIVE_INFINITY),
+  purged: list('list of versions', purged, Number.POSITIVE_INFINITY),
   below: maybe(directory),
 })
 
@@ -71,7 +123,15 @@ const name: Shape<string> = {
   },
 }
 
-const part: Shape<Part> = row('part', { cid: cid('CID'), weight: count('size'), count: count('number of names') })
+const summary: Shape<Summary> = row('summary', {
+  copies: count('number of copies'),
+  oldestMs: maybe(count('time')),
+  latestMs: count('time'),
+})
+const part = extended<Part, 'summary'>(
+  row('part', { cid: cid('CID'), weight: count('size'), count: count('number of names') }),
+  { key: 'summary', width: 3, shape: summary },
+)
 
 const node: Shape<Node> = map('node', {
   rows: maybe(list('list of names', tuple<[string, Row]>('named row', name, one), Number.POSITIVE_INFINITY)),
@@ -83,7 +143,6 @@ const bytesMax = limits.blockBytesMax
 export const nodes = message(node, { bytesMax, refuse: invalid })
 export const rowBytes = message(tuple<[string, Row]>('named row', name, one), { refuse: invalid })
 
-const form = 1
 const packedState = row('state', {
   form: count('form'),
   vector: list(
@@ -96,13 +155,13 @@ const packedState = row('state', {
 })
 const states = message(packedState, { bytesMax, refuse: invalid })
 
-export function encodeState({ vector, forgottenMs, top }: State): Uint8Array {
+export function encodeState({ form, vector, forgottenMs, top }: State): Uint8Array {
   return states.encode({ form, vector: [...vector].sort(([a], [b]) => (a < b ? -1 : 1)), forgottenMs, top })
 }
 
 /** Throws FOLDER_INVALID. */
 export function decodeState(bytes: Uint8Array): State {
-  const { form: its, vector, forgottenMs, top } = states.decode(bytes)
-  if (its !== form) throw invalid('a state of another version, perhaps a newer one: update potluck here')
-  return { vector: new Map(vector), forgottenMs, top }
+  const { form, vector, forgottenMs, top } = states.decode(bytes)
+  if (form !== 1 && form !== 2) throw invalid('a state of another version, perhaps a newer one: update potluck here')
+  return { form, vector: new Map(vector), forgottenMs, top }
 }

@@ -5,7 +5,7 @@
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
 import type { Item } from '../types.ts'
-import type { Dot, Entry, Row, Vector, Version } from './types.ts'
+import type { Dot, Entry, Form, Purged, Row, Vector, Version } from './types.ts'
 
 export const emptyRow: Row = { live: [], past: [], purged: [], below: undefined }
 
@@ -38,7 +38,7 @@ export function joinRows(a: Side, b: Side): Omit<Row, 'below'> {
     ...a.row.live.filter((entry) => stays(entry, b)),
     ...b.row.live.filter((entry) => stays(entry, a)),
   ])
-  const purged = uniqueBy([...a.row.purged, ...b.row.purged], keyOfDot).sort(compareDots)
+  const purged = withoutRedundant([...a.row.purged, ...b.row.purged])
   const ended = [...a.row.live, ...b.row.live].map((entry) => ({ ...entry, untilMs: entry.atMs, by: undefined }))
   return { live, purged, past: versions([...a.row.past, ...b.row.past, ...ended], { live, purged }) }
 }
@@ -61,9 +61,34 @@ export function addEntry(row: Row, entry: Entry): Row {
 }
 
 /** The row without any version. What others still have of them goes when they join. */
-export function purge(row: Row): Row {
-  const purged = uniqueBy([...row.purged, ...row.past.map(({ dot }) => dot)], keyOfDot).sort(compareDots)
+export function purge(row: Row, form: Form): Row {
+  // A writer's dots reach every machine in order, so its earlier ones in this row have ended too, unless they are live here.
+  const isRange = ({ writer, count }: Dot) =>
+    form >= 2 && !row.live.some(({ dot }) => dot.writer === writer && dot.count <= count)
+  const all = [...row.purged, ...row.past.map(({ dot }) => dot)]
+  const purged = withoutRedundant(all.map((dot): Purged => (isRange(dot) ? { ...dot, andEarlier: true } : dot)))
   return { ...row, past: [], purged }
+}
+
+/** Sorted, and without dots that others in the list stand for. */
+function withoutRedundant(purged: readonly Purged[]): Purged[] {
+  if (purged.length === 0) return []
+  const ranges = rangesOf(purged)
+  const single = purged.filter((dot) => !dot.andEarlier && !isInRange(ranges, dot))
+  const ranged = Array.from(ranges, ([writer, count]): Purged => ({ writer, count, andEarlier: true }))
+  return [...ranged, ...uniqueBy(single, keyOfDot)].sort(compareDots)
+}
+
+/** By writer, the count up to which all dots are purged. */
+function rangesOf(purged: readonly Purged[]): Vector {
+  const ranges = new Map<string, number>()
+  for (const { writer, count, andEarlier } of purged)
+    if (andEarlier) ranges.set(writer, Math.max(count, ranges.get(writer) ?? 0))
+  return ranges
+}
+
+function isInRange(ranges: Vector, dot: Dot): boolean {
+  return ranges.has(dot.writer) && hasSeen(ranges, dot)
 }
 
 /** The row without versions that ended before a time. */
@@ -75,7 +100,8 @@ export function forget(row: Row, beforeMs: number): Row {
 /** Those to keep, each once: the last ones, and one for each hour, so that a file that always changes does not fill the list. */
 function versions(all: readonly Version[], { live, purged }: Pick<Row, 'live' | 'purged'>): Version[] {
   const gone = new Set([...live.map(({ dot }) => dot), ...purged].map(keyOfDot))
-  const newestFirst = all.filter(({ dot }) => !gone.has(keyOfDot(dot))).sort(compareVersions)
+  const ranges = rangesOf(purged)
+  const newestFirst = all.filter(({ dot }) => !gone.has(keyOfDot(dot)) && !isInRange(ranges, dot)).sort(compareVersions)
   const unique = uniqueBy(newestFirst, keyOfEntry)
   const hours = new Set<number>()
   return unique.filter(({ untilMs }, at) => {

@@ -2,12 +2,11 @@
 // nothing of it can be are not read.
 import { FoldersError } from '../errors.ts'
 import { type Change, changesOf, newestFirst } from './changes.ts'
-import { machineOfCopy } from './conflict-names.ts'
-import { contentKey, entriesAt, machineOf } from './entries.ts'
+import { type ConflictCopy, conflictCopiesIn } from './copies.ts'
+import { compareTexts, contentKey, entriesAt } from './entries.ts'
 import type { Nodes } from './nodes.ts'
 import { type Place, recentIn } from './recent.ts'
-import { shownIn } from './shown.ts'
-import type { Directory, Entry, Row } from './types.ts'
+import type { Directory, Entry, NamedRow, Row } from './types.ts'
 
 /** The last changes at and below a path, newest first. Throws FOLDER_PATH_UNKNOWN if there never was anything. */
 export async function changesIn(
@@ -16,17 +15,8 @@ export async function changesIn(
   { most, names = [] }: { most: number; names?: readonly string[] },
 ): Promise<Change[]> {
   const { row, place } = await rowAt(nodes, top, names)
-  const waiting = place ? [place] : []
-  let found = newestFirst(row ? changesOf(names.join('/'), row) : [])
-  for (;;) {
-    waiting.sort((a, b) => a.directory.latestMs - b.directory.latestMs)
-    const next = waiting.pop()
-    const isEnough = found.length >= most && found[most - 1]!.atMs > (next?.directory.latestMs ?? 0)
-    if (!next || isEnough) return found.slice(0, most)
-    const { changes, folders } = await recentIn(nodes, next, most)
-    for (const [name, directory] of folders) waiting.push({ path: `${next.path}${name}/`, directory })
-    found = newestFirst([...found, ...changes]).slice(0, most)
-  }
+  const own = newestFirst(row ? changesOf(names.join('/'), row) : []).slice(0, most)
+  return place ? await recentIn(nodes, place, own, most) : own
 }
 
 async function rowAt(
@@ -53,7 +43,9 @@ export async function* changedSince(
   above = '',
 ): AsyncGenerator<Change> {
   if (!top || top.latestMs <= sinceMs) return
-  for (const [name, row] of await nodes.rows(top.names)) {
+  const changed: NamedRow[] = []
+  for await (const rows of nodes.groupsWhere(top.names, ({ latestMs }) => latestMs > sinceMs)) changed.push(...rows)
+  for (const [name, row] of changed.sort(([a], [b]) => compareTexts(a, b))) {
     const path = above + name
     const contents = (entries: readonly Entry[]) =>
       entries
@@ -69,21 +61,6 @@ export async function* changedSince(
 }
 
 /** Files that lost their names to others, with the machines that wrote them. */
-export async function copiesIn(
-  nodes: Nodes,
-  top: Directory | undefined,
-  most: number,
-): Promise<{ path: string; machine: string; atMs: number }[]> {
-  const waiting: Place[] = top ? [{ path: '', directory: top }] : []
-  const found: { path: string; machine: string; atMs: number }[] = []
-  for (let next = waiting.pop(); next && found.length < most; next = waiting.pop()) {
-    if (next.directory.copies === 0) continue
-    for (const { name, entries, isCopy, below } of shownIn(await nodes.rows(next.directory.names))) {
-      const path = next.path + name
-      const [first] = entries
-      if (isCopy && first) found.push({ path, machine: machineOfCopy(name) ?? machineOf(first.dot), atMs: first.atMs })
-      if (below) waiting.push({ path: `${path}/`, directory: below })
-    }
-  }
-  return found.slice(0, most)
+export async function copiesIn(nodes: Nodes, top: Directory | undefined, most: number): Promise<ConflictCopy[]> {
+  return top?.copies ? await conflictCopiesIn(nodes, top, most) : []
 }

@@ -4,26 +4,48 @@
 import { limits } from '../../core/limits.ts'
 import { Seen } from '../../files/read/dag.ts'
 import { invalid } from '../errors.ts'
-import { changeDirectory, type DirectoriesDeps } from './directories.ts'
+import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './directories.ts'
 import { emptyRow, forget, hasSeen, joinRows, joinVectors } from './entries.ts'
-import type { Directory, Row, State, Vector } from './types.ts'
+import type { Directory, Form, State, Summary, Vector } from './types.ts'
 
-export const emptyState: State = { vector: new Map(), forgottenMs: 0, top: undefined }
+export const emptyState: State = { form: 1, vector: new Map(), forgottenMs: 0, top: undefined }
 
 /** Throws FOLDER_INVALID if `other` is nothing that anybody can have, and what reading and writing blocks throw. */
 export async function joinStates(deps: DirectoriesDeps, one: State, other: State): Promise<State> {
   const forgottenMs = Math.max(one.forgottenMs, other.forgottenMs)
-  const { top } = await forgetVersions(deps, one, forgottenMs)
-  const joining = { ...deps, forgottenMs, seen: new Seen() }
+  const form = Math.max(one.form, other.form) as Form
+  // Only rows are taken from `other`, so its form does not show in the result.
+  const { top } = await forgetVersions(deps, await upgradeState(deps, one, form), forgottenMs)
+  const joining = { ...deps, form, forgottenMs, seen: new Seen() }
   const [a, b] = [
     { ...one, directory: top },
     { ...other, directory: other.top },
   ]
   return {
+    form,
     vector: joinVectors(one.vector, other.vector),
     forgottenMs,
     top: await joinDirectories(joining, a, b, 0),
   }
+}
+
+/**
+ * The same content in a later form; the state itself if it has that form already. Reads the whole map. Releases that know only
+ * form 1 refuse the result, and every state that is joined with it.
+ */
+export async function upgradeState(deps: DirectoriesDeps, state: State, form: Form = 2): Promise<State> {
+  if (state.form >= form) return state
+  return { ...state, form, top: await rewriteDirectory({ nodes: deps.nodes, form }, state.top) }
+}
+
+async function rewriteDirectory(deps: UpdateDeps, directory: Directory | undefined): Promise<Directory | undefined> {
+  const update = new DirectoryUpdate(deps, undefined)
+  for await (const rows of deps.nodes.groups(directory?.names)) {
+    for (const [name, row] of rows)
+      update.set(name, undefined, row.below ? { ...row, below: await rewriteDirectory(deps, row.below) } : row)
+    await update.writeIfFull()
+  }
+  return await update.finish()
 }
 
 /** True if everything that `other` has seen is in `state`. */
@@ -34,22 +56,30 @@ export function includes(state: State, other: State): boolean {
 /** The state without versions that ended before a time. */
 export async function forgetVersions(deps: DirectoriesDeps, state: State, beforeMs: number): Promise<State> {
   if (state.forgottenMs >= beforeMs) return state
-  return { ...state, forgottenMs: beforeMs, top: await forgetIn(deps, state.top, beforeMs) }
+  return {
+    ...state,
+    forgottenMs: beforeMs,
+    top: await forgetIn({ nodes: deps.nodes, form: state.form }, state.top, beforeMs),
+  }
 }
 
 async function forgetIn(
-  deps: DirectoriesDeps,
+  deps: UpdateDeps,
   directory: Directory | undefined,
   beforeMs: number,
 ): Promise<Directory | undefined> {
-  if (directory?.oldestMs === undefined || directory.oldestMs >= beforeMs) return directory
-  const changes = new Map<string, Row>()
-  for (const [name, row] of await deps.nodes.rows(directory.names)) {
-    const below = await forgetIn(deps, row.below, beforeMs)
-    const left = forget(row, beforeMs)
-    if (left !== row || below !== row.below) changes.set(name, { ...left, below })
+  const hasExpired = ({ oldestMs }: Summary) => oldestMs !== undefined && oldestMs < beforeMs
+  if (!directory || !hasExpired(directory)) return directory
+  const update = new DirectoryUpdate(deps, directory)
+  for await (const rows of deps.nodes.groupsWhere(directory.names, hasExpired)) {
+    for (const [name, row] of rows) {
+      const below = row.below && (await forgetIn(deps, row.below, beforeMs))
+      const left = forget(row, beforeMs)
+      if (left !== row || below !== row.below) update.set(name, row, { ...left, below })
+    }
+    await update.writeIfFull()
   }
-  return await changeDirectory(deps, directory, changes)
+  return await update.finish()
 }
 
 interface Side {
@@ -57,7 +87,7 @@ interface Side {
   vector: Vector
 }
 
-interface Joining extends DirectoriesDeps {
+interface Joining extends UpdateDeps {
   forgottenMs: number
   /** Directories of the other state. */
   seen: Seen
@@ -69,8 +99,8 @@ async function joinDirectories(joining: Joining, a: Side, b: Side, depth: number
   // Each write is at one place. A few directories that are in each other twice would have more paths than anybody can read.
   if (b.directory && (!seen.add(b.directory.names) || depth > limits.folderLevelsMax))
     throw invalid('directories that lead nowhere')
-  const changes = new Map<string, Row>()
-  for await (const some of nodes.differences(a.directory?.names, b.directory?.names))
+  const update = new DirectoryUpdate(joining, a.directory)
+  for await (const some of nodes.differences(a.directory?.names, b.directory?.names)) {
     for (const [name, left = emptyRow, right = emptyRow] of some) {
       const joined = joinRows({ row: left, vector: a.vector }, { row: right, vector: b.vector })
       const below =
@@ -81,7 +111,9 @@ async function joinDirectories(joining: Joining, a: Side, b: Side, depth: number
           { directory: right.below, vector: b.vector },
           depth + 1,
         ))
-      changes.set(name, forget({ ...joined, below }, forgottenMs))
+      update.set(name, left, forget({ ...joined, below }, forgottenMs))
     }
-  return await changeDirectory(joining, a.directory, changes)
+    await update.writeIfFull()
+  }
+  return await update.finish()
 }

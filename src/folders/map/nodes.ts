@@ -10,9 +10,12 @@ import type { BlockReader, BlockWriter } from '../../core/ports.ts'
 import { invalid } from '../errors.ts'
 import { nodes, rowBytes } from './encoding.ts'
 import { compareTexts, isEmpty } from './entries.ts'
+import { mapLimits } from './limits.ts'
+import { RelatedRows } from './related.ts'
 import { isSameRow } from './same.ts'
-import { type Shown, shownIn } from './shown.ts'
-import type { Directory, Node, Part, Row } from './types.ts'
+import type { Shown } from './shown.ts'
+import { emptySummary, mergeSummaries, summarize } from './summary.ts'
+import type { Difference, Directory, Form, NamedRow, Node, Part, Row, Summary } from './types.ts'
 
 /** What became of a name; undefined: nothing is known of it any more. */
 export type RowChanges = ReadonlyMap<string, Row | undefined>
@@ -31,19 +34,31 @@ interface Placed {
   weight: number
 }
 
+export interface NodesDeps {
+  reader: BlockReader
+  /** Reads only what is stored here, for blocks that are cheaper to rebuild than to wait for. Default: `reader`. */
+  local?: BlockReader
+  /** With `flush`, a large change does not hold all its blocks in memory. */
+  writer: Pick<BlockWriter, 'put'> & Partial<Pick<BlockWriter, 'flush'>>
+}
+
 /** Blocks of maps, read and written. What is written can be read at once. */
 export class Nodes {
   readonly #reader: BlockReader
-  readonly #writer: Pick<BlockWriter, 'put'>
+  readonly #local: BlockReader
+  readonly #writer: NodesDeps['writer']
   readonly #signal: AbortSignal | undefined
   /** Written, and perhaps not to be had from the reader yet. */
   readonly #written = new Map<string, Block>()
+  #writtenBytes = 0
   readonly #read = new Lru<string, Placed>(limits.folderNodesKeptBytes, ({ weight }) => weight)
-  /** Of the directory that was asked for last: often all that is in it is asked for, one by one. */
-  #shown: { key: string; byName: WeakRef<ReadonlyMap<string, Shown>> } | undefined
+  /** Form 1 does not store summaries. */
+  readonly #summaries = new Lru<string, Summary>(mapLimits.summariesCached)
+  readonly related: RelatedRows = new RelatedRows(this)
 
-  constructor(deps: { reader: BlockReader; writer: Pick<BlockWriter, 'put'> }, { signal }: Abortable = {}) {
+  constructor(deps: NodesDeps, { signal }: Abortable = {}) {
     this.#reader = deps.reader
+    this.#local = deps.local ?? deps.reader
     this.#writer = deps.writer
     this.#signal = signal
   }
@@ -51,12 +66,13 @@ export class Nodes {
   /** Everything written so far can be had from the reader. */
   flushed(): void {
     this.#written.clear()
+    this.#writtenBytes = 0
   }
 
   /** What was written since is not to be had after all. */
   forgetWritten(): void {
     for (const key of this.#written.keys()) this.#read.delete(key)
-    this.#written.clear()
+    this.flushed()
   }
 
   /** A block of the tree or of a directory's picture. */
@@ -64,9 +80,18 @@ export class Nodes {
     return this.#written.get(cid.toString()) ?? (await this.#reader.get(cid, { signal: this.#signal }))
   }
 
+  /** The same without fetching. */
+  async getLocal(cid: CID): Promise<Block> {
+    return this.#written.get(cid.toString()) ?? (await this.#local.get(cid, { signal: this.#signal }))
+  }
+
   async put(block: Block): Promise<void> {
     await this.#writer.put(block, { signal: this.#signal })
     this.#written.set(block.cid.toString(), block)
+    this.#writtenBytes += block.bytes.byteLength + blockOverheadBytes
+    if (this.#writtenBytes < mapLimits.unflushedBytesMax || !this.#writer.flush) return
+    await this.#writer.flush({ signal: this.#signal })
+    this.flushed()
   }
 
   /** The node to which these digits lead. Throws FOLDER_INVALID, and what the reader throws. */
@@ -107,6 +132,27 @@ export class Nodes {
     }
   }
 
+  /** The same, but only from nodes whose summary passes a test. Nodes come in a fixed order. */
+  async *groupsWhere(root: CID, isWanted: (summary: Summary) => boolean, at = ''): AsyncGenerator<readonly NamedRow[]> {
+    const { rows, parts = [] } = await this.node(root, at)
+    if (rows) yield rows
+    for (const [digit, part] of parts.entries())
+      if (part && isWanted(await this.summaryOf(part, below(at, digit))))
+        yield* this.groupsWhere(part.cid, isWanted, below(at, digit))
+  }
+
+  /** In form 1, the first call reads all nodes below. */
+  async summaryOf({ cid, summary }: Pick<Part, 'cid' | 'summary'>, at = ''): Promise<Summary> {
+    const known = summary ?? this.#summaries.get(cid.toString())
+    if (known) return known
+    const { rows = [], parts = [] } = await this.node(cid, at)
+    let all = summarize(rows)
+    for (const [digit, part] of parts.entries())
+      if (part) all = mergeSummaries(all, await this.summaryOf(part, below(at, digit)))
+    this.#summaries.set(cid.toString(), all)
+    return all
+  }
+
   async row(root: CID | undefined, name: string): Promise<Row | undefined> {
     return (await this.rowsOf(root, [name])).get(name)
   }
@@ -139,7 +185,7 @@ export class Nodes {
     const find = async (directory: Directory | undefined, some: { path: string; names: string[] }[], level: number) => {
       if (!directory) return
       const byName = Map.groupBy(some, ({ names }) => names[level]!)
-      const shown = await this.#shownIn(directory, byName.keys())
+      const shown = new Map((await this.related.shown(directory, byName.keys())).map((one) => [one.name, one]))
       for (const [name, few] of byName) {
         const one = shown.get(name)
         if (!one) continue
@@ -154,22 +200,10 @@ export class Nodes {
     return found
   }
 
-  /** What is shown under some names of a directory, and perhaps under others. */
-  async #shownIn({ names, odd }: Directory, some: Iterable<string>): Promise<ReadonlyMap<string, Shown>> {
-    const byName = (rows: Iterable<[string, Row]>) => new Map(shownIn([...rows]).map((one) => [one.name, one]))
-    if (odd === 0) return byName(await this.rowsOf(names, some))
-    // Any row may have to do with any name.
-    const key = names.toString()
-    const known = this.#shown?.key === key ? this.#shown.byName.deref() : undefined
-    const all = known ?? byName(await this.rows(names))
-    if (!known) this.#shown = { key, byName: new WeakRef(all) }
-    return all
-  }
-
   /** The tree after some names have changed; undefined when none is left. */
-  async change(root: CID | undefined, changes: RowChanges): Promise<CID | undefined> {
+  async change(root: CID | undefined, changes: RowChanges, form: Form): Promise<CID | undefined> {
     const all = Array.from(changes, ([name, row]) => ({ name, digits: digitsOf(name), row }))
-    return (await this.#change(root, all, ''))?.cid
+    return (await this.#change(root, all, '', form))?.cid
   }
 
   /** Names that differ between two trees, with what both have: some at a time and in no order, as in `groups`. */
@@ -212,7 +246,7 @@ export class Nodes {
     yield Array.from(left, ([name, row]) => [name, row, undefined])
   }
 
-  async #change(cid: CID | undefined, changes: Change[], at: string): Promise<Part | undefined> {
+  async #change(cid: CID | undefined, changes: Change[], at: string, form: Form): Promise<Part | undefined> {
     const node = cid && (await this.node(cid, at))
     if (!node?.parts) {
       const rows = new Map(node?.rows)
@@ -220,40 +254,44 @@ export class Nodes {
         if (row && !isEmpty(row)) rows.set(name, row)
         else rows.delete(name)
       }
-      return await this.#build(Array.from(rows, weighed), at)
+      return await this.#build(Array.from(rows, weighed), at, form)
     }
     const parts: (Part | undefined)[] = [...node.parts]
     for (const [digit, some] of byDigit(changes, at.length))
-      parts[digit] = await this.#change(parts[digit]?.cid, some, below(at, digit))
+      parts[digit] = await this.#change(parts[digit]?.cid, some, below(at, digit), form)
     const left = parts.filter((part) => part !== undefined)
-    if (!isTogether(left)) return await this.#save({ rows: undefined, parts }, at, left)
+    if (!isTogether(left)) return await this.#save({ rows: undefined, parts }, at, left, form)
     const rows: [string, Row][] = []
     for (const [digit, part] of parts.entries()) rows.push(...(await this.rows(part?.cid, below(at, digit))))
-    return await this.#build(rows.map(weighed), at)
+    return await this.#build(rows.map(weighed), at, form)
   }
 
-  async #build(rows: Weighed[], at: string): Promise<Part | undefined> {
+  async #build(rows: Weighed[], at: string, form: Form): Promise<Part | undefined> {
     if (rows.length === 0) return undefined
     if (isTogether(rows)) {
       const inOrder = rows.sort((a, b) => compareTexts(a.name, b.name)).map(({ name, row }) => [name, row] as const)
-      return await this.#save({ rows: inOrder, parts: undefined }, at, rows)
+      return await this.#save({ rows: inOrder, parts: undefined }, at, rows, form)
     }
     const parts: (Part | undefined)[] = Array(limits.folderNodeParts).fill(undefined)
-    for (const [digit, some] of byDigit(rows, at.length)) parts[digit] = await this.#build(some, below(at, digit))
-    return await this.#save({ rows: undefined, parts }, at, rows)
+    for (const [digit, some] of byDigit(rows, at.length)) parts[digit] = await this.#build(some, below(at, digit), form)
+    return await this.#save({ rows: undefined, parts }, at, rows, form)
   }
 
-  async #save(node: Node, at: string, inIt: readonly Weight[]): Promise<Part> {
+  async #save(node: Node, at: string, inIt: readonly Weight[], form: Form): Promise<Part> {
     const block = Block.of(codecs.dagCbor, nodes.encode(node))
     // One name of which others tell more than can be kept: whoever reads it would refuse it, also here after the next start.
     if (block.bytes.byteLength > 2 * limits.folderNodeBytes) nodes.decode(block.bytes)
     await this.put(block)
     this.#read.set(block.cid.toString(), { node, at, weight: decodedBytes(block.bytes) })
-    return { cid: block.cid, ...sumOf(inIt) }
+    const part = { cid: block.cid, ...sumOf(inIt) }
+    if (form === 1) return part
+    const summaries = (node.parts ?? []).map((one) => one?.summary ?? emptySummary)
+    return { ...part, summary: summaries.reduce(mergeSummaries, summarize(node.rows ?? [])) }
   }
 }
 
-type Difference = [name: string, one: Row | undefined, other: Row | undefined]
+/** Memory that a block takes besides its bytes, mostly for its CID. */
+const blockOverheadBytes = 1024
 
 /** What a node takes in memory, nearly all of it for the CIDs in it. */
 function decodedBytes(bytes: Uint8Array): number {

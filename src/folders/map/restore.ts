@@ -1,9 +1,9 @@
 // Going back: what a folder, or a part of it, had at a time becomes its present content. Nothing is lost by it: what is replaced
 // becomes a version as with any other edit. And the other way: versions that nobody shall have any more are purged.
 import type { Abortable } from '../../base/abort.ts'
-import { changeDirectory, type DirectoriesDeps } from './directories.ts'
+import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './directories.ts'
 import { addEntry, contentKey, endEntries, entriesAt, purge } from './entries.ts'
-import type { Directory, Dot, Entry, Row, State } from './types.ts'
+import type { Directory, Dot, Entry, NamedRow, Row, State, Summary } from './types.ts'
 
 export interface Restoring {
   /** As the clocks of the machines that wrote said; undefined: before there was anything. */
@@ -45,7 +45,13 @@ export async function restoreState(
       restored = addEntry(restored, { dot: at === 0 ? dot : next(), item, atMs: nowMs, isCopy })
     return restored
   }
-  const top = await changeBelow(deps, state.top, names, restore, ({ latestMs }) => latestMs > atMs)
+  const top = await changeBelow(
+    { ...deps, form: state.form },
+    state.top,
+    names,
+    restore,
+    ({ latestMs }) => latestMs > atMs,
+  )
   if (count === (state.vector.get(writer) ?? 0)) return { state, changed }
   return { state: { ...state, vector: new Map(state.vector).set(writer, count), top }, changed }
 }
@@ -59,28 +65,38 @@ export async function purgeState(
   let purged = 0
   const forget = (row: Row) => {
     purged += row.past.length
-    return row.past.length === 0 ? row : purge(row)
+    return row.past.length === 0 ? row : purge(row, state.form)
   }
-  const top = await changeBelow(deps, state.top, names, forget, ({ oldestMs }) => oldestMs !== undefined)
+  const top = await changeBelow(
+    { ...deps, form: state.form },
+    state.top,
+    names,
+    forget,
+    ({ oldestMs }) => oldestMs !== undefined,
+  )
   return { state: purged === 0 ? state : { ...state, top }, purged }
 }
 
 /** Changes all rows at and below a path, but not in directories that cannot have any to change. */
 async function changeBelow(
-  deps: DirectoriesDeps,
+  deps: UpdateDeps,
   directory: Directory | undefined,
   [first, ...others]: Names,
   change: (row: Row) => Row,
-  mayHave: (directory: Directory) => boolean,
+  mayHave: (summary: Summary) => boolean,
 ): Promise<Directory | undefined> {
   if (!directory || !mayHave(directory)) return directory
-  const changes = new Map<string, Row>()
-  const only = first === undefined ? undefined : await deps.nodes.row(directory.names, first)
-  const rows = first === undefined ? await deps.nodes.rows(directory.names) : only ? [[first, only] as const] : []
-  for (const [name, row] of rows) {
-    const own = others.length === 0 ? change(row) : row
-    const below = await changeBelow(deps, row.below, others, change, mayHave)
-    if (own !== row || below !== row.below) changes.set(name, { ...own, below })
+  const { nodes } = deps
+  const update = new DirectoryUpdate(deps, directory)
+  const groups: AsyncIterable<Iterable<NamedRow>> | Iterable<NamedRow>[] =
+    first === undefined ? nodes.groupsWhere(directory.names, mayHave) : [await nodes.rowsOf(directory.names, [first])]
+  for await (const rows of groups) {
+    for (const [name, row] of rows) {
+      const own = others.length === 0 ? change(row) : row
+      const below = await changeBelow(deps, row.below, others, change, mayHave)
+      if (own !== row || below !== row.below) update.set(name, row, { ...own, below })
+    }
+    await update.writeIfFull()
   }
-  return await changeDirectory(deps, directory, changes)
+  return await update.finish()
 }

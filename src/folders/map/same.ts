@@ -1,14 +1,14 @@
 // Whether two states have the same of a name: what their bytes would say, without making them. Pure.
 import type { Item } from '../types.ts'
 import { isSameDot } from './entries.ts'
-import type { Directory, Dot, Entry, Row, Version } from './types.ts'
+import type { Directory, Dot, Entry, Purged, Row, Version } from './types.ts'
 
 export function isSameRow(a: Row, b: Row): boolean {
   if (a === b) return true
   return (
     isSameList(a.live, b.live, isSameEntry) &&
     isSameList(a.past, b.past, isSameVersion) &&
-    isSameList(a.purged, b.purged, isSameDot) &&
+    isSameList(a.purged, b.purged, isSamePurged) &&
     isSameOr(a.below, b.below, isSameDirectory)
   )
 }
@@ -23,7 +23,12 @@ function isSameOr<T>(a: T | undefined, b: T | undefined, isSame: Same<T>): boole
   return a === b || (a !== undefined && b !== undefined && isSame(a, b))
 }
 
+function isSamePurged(a: Purged, b: Purged): boolean {
+  return isSameDot(a, b) && a.andEarlier === b.andEarlier
+}
+
 function isSameEntry(a: Entry, b: Entry): boolean {
+  if (!isSameOr(a.item.extension, b.item.extension, (one, other) => Buffer.compare(one, other) === 0)) return false
   return isSameDot(a.dot, b.dot) && a.atMs === b.atMs && a.isCopy === b.isCopy && isSameItem(a.item, b.item)
 }
 

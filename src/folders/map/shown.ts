@@ -6,8 +6,8 @@ import { extname } from 'node:path'
 import { sha256Text } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { Item } from '../types.ts'
-import { compareTexts, contentKey, keyOfDot, machineOf } from './entries.ts'
-import type { Directory, Entry, Row } from './types.ts'
+import { compareTexts, contentKey, isSameContent, keyOfDot, machineOf } from './entries.ts'
+import type { Directory, Entry, NamedRow, Row } from './types.ts'
 
 /** What is shown under one name. */
 export interface Shown {
@@ -28,7 +28,7 @@ export function shownIn(rows: Rows): Shown[] {
   const shown: Shown[] = []
   const copies: Shown[] = []
   for (const row of rows) {
-    const [first, ...others] = candidates(row)
+    const [first, ...others] = candidatesOf(row)
     if (first) shown.push(first)
     copies.push(...others)
   }
@@ -39,7 +39,7 @@ export function shownIn(rows: Rows): Shown[] {
 
 /** What one name is shown as, where `isTaken` knows what the others are called. */
 export function shownOf(row: readonly [name: string, row: Row], isTaken: (name: string) => boolean): Shown[] {
-  const [first, ...copies] = candidates(row)
+  const [first, ...copies] = candidatesOf(row)
   const own = new Set<string>()
   giveNames(copies, (name) => own.has(name) || isTaken(name), own)
   return first ? [first, ...copies] : []
@@ -57,12 +57,16 @@ function giveNames(copies: Shown[], isTaken: (name: string) => boolean, taken: S
   }
 }
 
-/** How many names of a directory are not shown as they are. */
-export function oddIn(shown: readonly Shown[]): number {
-  return shown.filter(({ name, row }) => name !== row).length
+/** True if the row is shown under more than one name. */
+export function hasConflict({ live, below }: Row): boolean {
+  const first = live[0]?.item
+  if (!first) return false
+  if (below?.items && first.type !== 'folder') return true
+  return live.length > 1 && live.some(({ item }) => !isSameContent(item, first))
 }
 
-function candidates([name, row]: readonly [string, Row]): Shown[] {
+/** The distinct contents of a row, all still under the row's name. The first one keeps that name. */
+export function candidatesOf([name, row]: NamedRow): Shown[] {
   const [only, second] = row.live
   if (only && !second && only.item.type !== 'folder' && !row.below?.items)
     return [{ name, row: name, item: only.item, entries: row.live, below: undefined, isCopy: only.isCopy }]
@@ -111,6 +115,32 @@ function freeName({ row, entries, item }: Shown, isTaken: (name: string) => bool
 }
 
 const lastDateMs = 8.64e15
+const copyMark = ' (conflict of '
+
+/** False if no conflict copy can be given this name. */
+export function mayBeCopyName(name: string): boolean {
+  return name.includes(copyMark)
+}
+
+/** Names of the rows that could have a conflict copy of this name, unless it was shortened. */
+export function rowsBehind(name: string): string[] {
+  // The inserted text ends the name or precedes its extension.
+  const ends = [name.length, name.lastIndexOf('.')].filter((end) => name[end - 1] === ')')
+  const rows: string[] = []
+  for (let at = name.indexOf(copyMark); at >= 0; at = name.indexOf(copyMark, at + 1))
+    for (const end of ends) if (end > at) rows.push(name.slice(0, at) + name.slice(end))
+  return rows
+}
+
+/** Shortening stops as soon as a name fits, and a character has at most four bytes. */
+export function mayBeShortened(name: string): boolean {
+  return mayBeCopyName(name) && Buffer.byteLength(name) > limits.nameBytesMax - 4
+}
+
+/** True if the longest name that one of the row's copies can get is shortened. */
+export function mayHaveShortenedCopy(row: NamedRow): boolean {
+  return shownOf(row, () => true).some(({ name }) => mayBeShortened(name))
+}
 
 /** Before the extension, and cut so that the whole is not too long for a name. */
 export function nameBeside(name: string, tail: string): string {

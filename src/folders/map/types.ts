@@ -9,9 +9,21 @@ export interface Dot {
   readonly count: number
 }
 
+/** The revision of the format in which a state and all blocks below it are written. */
+export type Form = 1 | 2
+
+/** A file may carry bytes that a later release defines. They are kept with the item and never interpreted. */
+export type StoredItem = Item & { readonly extension?: Uint8Array }
+
+/** The dot of a purged version. */
+export interface Purged extends Dot {
+  /** Form 2: also stands for all earlier dots of its writer in the same row. */
+  readonly andEarlier?: true
+}
+
 export interface Entry {
   readonly dot: Dot
-  readonly item: Item
+  readonly item: StoredItem
   /** Wall time of the write. For people; it decides nothing that is kept. */
   readonly atMs: number
   /** It lost its name to another version, and has been given one of its own. */
@@ -30,10 +42,18 @@ export interface Row {
   /** Newest end first. */
   readonly past: readonly Version[]
   /** Versions that nobody shall have any more. */
-  readonly purged: readonly Dot[]
+  readonly purged: readonly Purged[]
   /** What is in the directory of this name, now or before. */
   readonly below: Directory | undefined
 }
+
+export type NamedRow = readonly [name: string, row: Row]
+
+/** The rows of one name in two trees. */
+export type Difference = [name: string, one: Row | undefined, other: Row | undefined]
+
+/** What searches need to know about some rows and everything below them. */
+export type Summary = Pick<Directory, 'copies' | 'oldestMs' | 'latestMs'>
 
 /** By writer, how many of its writes a state has seen. */
 export type Vector = ReadonlyMap<string, number>
@@ -69,10 +89,13 @@ export interface Part {
   /** Bytes of the rows in it, and their number. */
   readonly weight: number
   readonly count: number
+  /** Present in form 2. */
+  readonly summary?: Summary
 }
 
 /** All that a folder's machines know, at one moment of one of them. */
 export interface State {
+  readonly form: Form
   readonly vector: Vector
   /** Versions that ended before have been forgotten. */
   readonly forgottenMs: number

@@ -1,0 +1,33 @@
+// Changes some entries of a UnixFS directory, whether it is one block or sharded. The result equals building it from all entries.
+import type { CID } from 'multiformats/cid'
+import { type ChangeHamtDeps, changeHamt, type EntryChanges } from './change-hamt.ts'
+import { type PackedLink, packed } from './dag-pb.ts'
+import { directoryBlocks } from './directory.ts'
+import { type Part, unixfsOf } from './unixfs.ts'
+
+/**
+ * The root after the changes. The directory must have been built with the same profile. Undefined if it is no directory, or is
+ * sharded and may now fit into one block. Throws what reading and writing throw.
+ */
+export async function changeDirectoryLinks(
+  deps: ChangeHamtDeps,
+  root: CID,
+  changes: EntryChanges,
+): Promise<Part | undefined> {
+  const node = unixfsOf(await deps.reader.get(root))
+  if (node.type !== 'directory') return await changeHamt(deps, node, changes)
+  const links = node.links.filter(({ name }) => !changes.has(name)).map(packed)
+  for (const link of changes.values()) if (link) links.push(link)
+  return await putDirectory(deps, links)
+}
+
+/** Writes a directory with these entries, which have distinct names. */
+export async function putDirectory(
+  { profile, writer }: Omit<ChangeHamtDeps, 'reader'>,
+  links: PackedLink[],
+): Promise<Part> {
+  const blocks = directoryBlocks(profile, links)
+  let next = blocks.next()
+  for (; !next.done; next = blocks.next()) await writer.put(next.value)
+  return next.value
+}

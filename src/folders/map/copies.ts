@@ -1,0 +1,62 @@
+// Lists the conflict copies of a folder. Only nodes that contain some are read. Status asks after every change, so the last list is
+// reused until a change affects a copy.
+import { machineOfCopy } from './conflict-names.ts'
+import { compareTexts, machineOf } from './entries.ts'
+import type { Nodes } from './nodes.ts'
+import { isEntangled } from './related.ts'
+import { candidatesOf } from './shown.ts'
+import type { Directory, NamedRow, Row } from './types.ts'
+
+export interface ConflictCopy {
+  path: string
+  /** The machine that wrote its content. */
+  machine: string
+  atMs: number
+}
+
+const lastLists = new WeakMap<Nodes, { top: Directory; most: number; copies: readonly ConflictCopy[] }>()
+
+/** Sorted by path. If there are more than `most`, it is unspecified which are returned. */
+export async function conflictCopiesIn(nodes: Nodes, top: Directory, most: number): Promise<ConflictCopy[]> {
+  const last = lastLists.get(nodes)
+  // Garbage collection may have deleted the earlier state.
+  const isValid = last?.most === most && !(await mayDiffer(nodes, last.top, top).catch(() => true))
+  const copies = isValid
+    ? last.copies
+    : (await search(nodes, top, '', most)).sort((a, b) => compareTexts(a.path, b.path))
+  lastLists.set(nodes, { top, most, copies })
+  return [...copies]
+}
+
+async function search(nodes: Nodes, directory: Directory, path: string, most: number): Promise<ConflictCopy[]> {
+  const names = new Set<string>()
+  const found: ConflictCopy[] = []
+  for await (const rows of nodes.groupsWhere(directory.names, ({ copies }) => copies > 0)) {
+    for (const [name, row] of rows) {
+      if (hasCopy([name, row]) && found.length + names.size < most) names.add(name)
+      const room = most - found.length - names.size
+      if (row.below?.copies && room > 0) found.push(...(await search(nodes, row.below, `${path}${name}/`, room)))
+    }
+    if (found.length + names.size >= most) break
+  }
+  for (const { name, row, entries, isCopy } of await nodes.related.shown(directory, names)) {
+    const [first] = entries
+    if (isCopy && first && names.has(row))
+      found.push({ path: path + name, machine: machineOfCopy(name) ?? machineOf(first.dot), atMs: first.atMs })
+  }
+  return found.slice(0, most)
+}
+
+async function mayDiffer(nodes: Nodes, before: Directory | undefined, now: Directory | undefined): Promise<boolean> {
+  if (before?.copies !== now?.copies) return Boolean(before?.copies || now?.copies)
+  if (!before?.copies || !now) return false
+  const matters = (name: string, row: Row | undefined) => row && (isEntangled(name, row) || hasCopy([name, row]))
+  for await (const some of nodes.differences(before.names, now.names))
+    for (const [name, one, other] of some)
+      if (matters(name, one) || matters(name, other) || (await mayDiffer(nodes, one?.below, other?.below))) return true
+  return false
+}
+
+function hasCopy(row: NamedRow): boolean {
+  return candidatesOf(row).some(({ isCopy }) => isCopy)
+}

@@ -1,0 +1,21 @@
+// Limits of the folder map. Those marked "format" determine CIDs: changing one needs a new form.
+const KiB = 1024
+
+export const mapLimits = {
+  /** Format: in form 2, a UnixFS directory whose names and CIDs exceed this is sharded. A full shard is nearly as large. */
+  shardAboveBytes: 16 * KiB,
+  /** Format: size of the extension of a file item. S3 allows 2 KiB of user metadata for an object. */
+  extensionBytesMax: 4 * KiB,
+  /** Up to this many rows, a UnixFS directory is built from the rows, which is as cheap as patching it. */
+  rebuiltRowsMax: 64,
+  /** Changed rows that are held in memory for one directory, at about 2 KB each. */
+  batchRows: 2_000,
+  /** Written blocks are held in memory until they are flushed, which happens at this size. */
+  unflushedBytesMax: 4 * KiB * KiB,
+  /** Summaries of form 1 nodes that are cached, at about 300 bytes each: enough for 400,000 rows. */
+  summariesCached: 30_000,
+  /** Directories whose conflicts with long names are cached. */
+  longConflictListsCached: 16,
+  /** Rows that are read only to order changes with equal times by path. One scan can give thousands of files the same time. */
+  tiedRowsMax: 200,
+} as const

@@ -1,0 +1,33 @@
+// Summaries of rows, with which a search skips the parts of a directory that cannot contain a result. Pure.
+import { candidatesOf } from './shown.ts'
+import type { NamedRow, Summary } from './types.ts'
+
+export const emptySummary: Summary = { copies: 0, oldestMs: undefined, latestMs: 0 }
+
+export function summarize(rows: Iterable<NamedRow>): Summary {
+  let summary = emptySummary
+  for (const named of rows) {
+    const { live, past, below } = named[1]
+    const copies = candidatesOf(named).filter(({ isCopy }) => isCopy).length
+    const latestMs = live.reduce((latest, { atMs }) => Math.max(latest, atMs), past[0]?.untilMs ?? 0)
+    summary = mergeSummaries(summary, { copies, oldestMs: past.at(-1)?.untilMs, latestMs })
+    if (below) summary = mergeSummaries(summary, below)
+  }
+  return summary
+}
+
+export function mergeSummaries(a: Summary, b: Summary): Summary {
+  return {
+    copies: a.copies + b.copies,
+    oldestMs: a.oldestMs === undefined ? b.oldestMs : Math.min(a.oldestMs, b.oldestMs ?? a.oldestMs),
+    latestMs: Math.max(a.latestMs, b.latestMs),
+  }
+}
+
+/** The summary after some rows were replaced. Undefined if they held the oldest or latest time and its successor is unknown. */
+export function summaryAfter(all: Summary, removed: Summary, added: Summary): Summary | undefined {
+  if (removed.latestMs === all.latestMs && added.latestMs < all.latestMs) return undefined
+  const { oldestMs } = removed
+  const isOldestKept = oldestMs === undefined || oldestMs !== all.oldestMs || (added.oldestMs ?? Number.NaN) <= oldestMs
+  return isOldestKept ? mergeSummaries({ ...all, copies: all.copies - removed.copies }, added) : undefined
+}
