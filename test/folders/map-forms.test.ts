@@ -12,6 +12,7 @@ import { changedSince, changesIn, copiesIn } from '../../src/folders/map/history
 import { emptyState, forgetVersions, joinStates, upgradeState } from '../../src/folders/map/join.ts'
 import { mapLimits } from '../../src/folders/map/limits.ts'
 import { Nodes } from '../../src/folders/map/nodes.ts'
+import { putState } from '../../src/folders/map/put.ts'
 import { purgeState } from '../../src/folders/map/restore.ts'
 import { isSameRow } from '../../src/folders/map/same.ts'
 import { tagOf } from '../../src/folders/map/tags.ts'
@@ -184,4 +185,28 @@ test('rows that differ only in what form 2 adds are different, and an oversized 
 
 test('a state of a later form is refused', () => {
   assert.throws(() => decodeState(encodeState({ ...emptyState, form: 3 as never })), /update potluck/)
+})
+
+test('directories that a disk does not enter are listed without their contents', async () => {
+  const machine = new Machine('m')
+  for (const path of ['a/b/c', 'a/d/e']) await machine.write(path, path)
+  const paths = (before?: Directory, now?: Directory) =>
+    Array.fromAsync(
+      wantedBetween(machine.deps.nodes, before, now, (path) => path !== 'a/b'),
+      ({ path }) => path,
+    )
+  assert.deepEqual(await paths(undefined, machine.state.top), ['a', 'a/b', 'a/d', 'a/d/e'])
+  assert.deepEqual(await paths(machine.state.top, undefined), ['a/b', 'a/d/e', 'a/d', 'a'])
+})
+
+test('a put replaces what is shown, the given tag, or nothing', async () => {
+  const machine = new Machine('m')
+  await machine.write('a', 'first')
+  const copiesAfter = async (before: string | null | undefined, copyOfMs?: number) => {
+    const puts = [{ names: ['a'], item: fileOf('second'), before, copyOfMs }]
+    return (await putState(machine.deps, machine.state, puts, { writer: 'other~1', nowMs: 5 })).top!.copies
+  }
+  const { tag } = machine.disk.get('a')!
+  assert.deepEqual([await copiesAfter(undefined), await copiesAfter(tag), await copiesAfter(null)], [0, 0, 1])
+  assert.equal(await copiesAfter(tag, 3), 1)
 })

@@ -13,15 +13,16 @@ export async function* wantedBetween(
   nodes: Nodes,
   before: Directory | undefined,
   now: Directory | undefined,
+  enters?: Pair['enters'],
 ): AsyncGenerator<Wanted> {
-  if (before) yield* going(nodes, { before, now }, '')
-  if (now) yield* coming(nodes, { before, now }, '')
+  if (before) yield* going(nodes, { before, now, enters }, '')
+  if (now) yield* coming(nodes, { before, now, enters }, '')
 }
 
 /** The same for a disk that was edited since it had all of `before`: at these paths there may be anything. */
 export async function* wantedAfterEdits(
   nodes: Nodes,
-  { before, now, edited }: Pair & { edited: Iterable<string> },
+  { before, now, enters, edited }: Pair & { edited: Iterable<string> },
 ): AsyncGenerator<Wanted> {
   const stays: Wanted[] = []
   const paths = [...edited].sort().reverse()
@@ -35,13 +36,15 @@ export async function* wantedAfterEdits(
       else yield wanted
     }
   }
-  yield* wantedBetween(nodes, before, now)
+  yield* wantedBetween(nodes, before, now, enters)
   yield* stays.reverse()
 }
 
 interface Pair {
   before: Directory | undefined
   now: Directory | undefined
+  /** Directories for whose path this returns false are listed without their contents. */
+  enters?: ((directory: string) => boolean) | undefined
 }
 
 async function* going(nodes: Nodes, pair: Pair, above: string): AsyncGenerator<Wanted> {
@@ -50,7 +53,8 @@ async function* going(nodes: Nodes, pair: Pair, above: string): AsyncGenerator<W
       if (!before) continue
       const path = above + name
       // A file that takes the place of a folder, or the other way, comes in its place.
-      if (before.below) yield* going(nodes, { before: before.below, now: now?.below }, `${path}/`)
+      if (before.below && pair.enters?.(path) !== false)
+        yield* going(nodes, { ...pair, before: before.below, now: now?.below }, `${path}/`)
       if (!now) yield { path, item: undefined, tag: undefined }
     }
 }
@@ -62,7 +66,8 @@ async function* coming(nodes: Nodes, pair: Pair, above: string): AsyncGenerator<
       const path = above + name
       const tag = tagOf(now)
       if (!before || tagOf(before) !== tag || isFolder(before) !== isFolder(now)) yield { path, item: now.item, tag }
-      if (now.below) yield* coming(nodes, { before: before?.below, now: now.below }, `${path}/`)
+      if (now.below && pair.enters?.(path) !== false)
+        yield* coming(nodes, { ...pair, before: before?.below, now: now.below }, `${path}/`)
     }
 }
 

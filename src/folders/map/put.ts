@@ -12,7 +12,11 @@ import type { Directory, State } from './types.ts'
 /** What shall be at a path; undefined: nothing. */
 export interface Put {
   names: readonly string[]
-  item: Exclude<Item, { type: 'folder' }> | undefined
+  item: Item | undefined
+  /** The tag of what is replaced, or null for nothing. Default: what is shown at the path. */
+  before?: string | null | undefined
+  /** Marks the item as a conflict copy of content that was written at this time. */
+  copyOfMs?: number | undefined
 }
 
 export async function putState(
@@ -21,11 +25,14 @@ export async function putState(
   puts: readonly Put[],
   author: Author,
 ): Promise<State> {
-  const edits = puts.map(async ({ names, item }) => {
-    const shown = await deps.nodes.shownAt(state.top, names)
-    return { path: names.join('/'), before: shown && tagOf(shown), now: item }
+  const unknown = puts.filter(({ before }) => before === undefined).map(({ names }) => names.join('/'))
+  const shown = await deps.nodes.shownAtAll(state.top, unknown)
+  const edits = puts.map(({ names, item, before, copyOfMs }) => {
+    const path = names.join('/')
+    const replaced = before === undefined ? shown.get(path) : undefined
+    return { path, before: replaced ? tagOf(replaced) : (before ?? undefined), now: item, copyOfMs }
   })
-  return (await editState(deps, state, await Promise.all(edits), author)).state
+  return (await editState(deps, state, edits, author)).state
 }
 
 /** All that is in a directory, in the order of its names; undefined if the path leads to none. */
