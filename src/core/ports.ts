@@ -47,6 +47,32 @@ export interface BlockReference {
   mtimeMs: number
 }
 
+/** Blocks in one user's file. */
+export interface ReferencedFile {
+  /** Absolute path. */
+  path: string
+  /** Its modification time, if known. When this changes, earlier locations in the file are checked. */
+  mtimeMs?: number | undefined
+  blocks: readonly { cid: CID; offset: number; length: number }[]
+}
+
+/**
+ * Locations of blocks in users' files. They make blocks readable and repairable, but never count as a copy, since an edit can
+ * destroy the bytes. They last as long as the file matches. Changes are durable when they resolve.
+ */
+export interface References {
+  add(files: readonly ReferencedFile[]): Promise<void>
+  /** Follows the rename of a file, which replaces any file at `to`. */
+  move(from: string, to: string): Promise<void>
+  /** Removes the locations in these files, except those of `add --reference`. */
+  forget(paths: Iterable<string>): Promise<void>
+  hasFile(path: string): boolean
+  /** Files that have a location of the block; not all of them if there are many. */
+  pathsOf(cid: CID): string[]
+  /** Checks the next few files, and removes locations that are outdated or whose file has been missing for weeks. */
+  tidy(options?: Abortable): Promise<void>
+}
+
 /** A user's file as it was at a moment, kept in the store without a second copy of its bytes. */
 export interface Clone {
   readonly fileId: string
@@ -68,10 +94,15 @@ export interface Lease extends Disposable {
   readonly newBytes: number
 }
 
+export interface LeaseOptions {
+  /** What is written or touched under it is to be held for the cluster, and counts so (see HeldBytes). */
+  isHeld?: boolean
+}
+
 export interface BlockStore extends BlockReader {
   /** True if the block is here (its bytes may still have rotted). One whose bytes follow from its CID always is. */
   has(cid: CID): boolean
-  /** True if it lies in a file that was added by reference, which its owner may change or delete. */
+  /** True if its bytes are only in a user's file, which the user may change or delete. */
   isReference?(cid: CID): boolean
   /** Size in bytes; undefined if the block is not here. */
   sizeOf(cid: CID): number | undefined
@@ -82,8 +113,7 @@ export interface BlockStore extends BlockReader {
   unverified(cid: CID, options?: Abortable): Promise<Uint8Array>
   /** The same in memory that the caller lets go of; undefined where they cannot be had that way. */
   lendUnverified?(cid: CID): Promise<LentMemory | undefined>
-  /** `isHeld`: what is written or touched under it is to be held for the cluster, and counts so (see HeldBytes). */
-  lease(reason: string, options?: { isHeld?: boolean }): Lease
+  lease(reason: string, options?: LeaseOptions): Lease
   /** A writer whose blocks live at least as long as the lease. */
   writer(lease: Lease): BlockWriter
 }
@@ -122,8 +152,10 @@ export interface BlockWriter extends AsyncDisposable {
   lend?(sizeBytes: number): LentMemory | undefined
   /** Takes a block; waits while too many bytes are on their way to the disk. Not durable before `flush`. Throws STORE_FULL. */
   put(block: Block, options?: Abortable): Promise<void>
-  /** Takes a block whose bytes stay in the user's file. */
+  /** Takes a block whose bytes stay in the user's file. It counts as present for pins, and is collected like any other. */
   putReference(block: Block, reference: BlockReference, options?: Abortable): Promise<void>
+  /** Records only a location of a block (see References), whether or not the store has a copy. */
+  putLocation?(cid: CID, reference: BlockReference, options?: Abortable): Promise<void>
   /**
    * Keeps a user's file as it is now without a second copy of its bytes; undefined where the disk cannot do that. It stays for as
    * long as blocks lie in it.

@@ -3,11 +3,11 @@
 
 import type { Abortable } from '../base/abort.ts'
 import { systemClock } from '../base/clock.ts'
+import { sentenceOf } from '../base/errors.ts'
 import { type Log, silentLog } from '../base/log.ts'
 import { systemRandom } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
 import { linksOf } from '../files/unixfs/links.ts'
-import { ReadableBlocks } from '../files/write/readable-blocks.ts'
 import { WrittenPieces } from '../files/write/written-pieces.ts'
 import { finishChange } from '../home/change.ts'
 import { type Config, mergeConfig, readSettings } from '../home/config.ts'
@@ -55,9 +55,10 @@ export async function openPeer({
     if (warning) log.warn(`config.json: ${warning}`)
   }
   const config = mergeConfig(flags, settings)
-  const pieces = new WrittenPieces({ ...deps, table: store.table('pieces') })
-  const readable = new ReadableBlocks(store, pieces)
-  const peer = new LocalPeer({ ...deps, store, pieces, readable }, config, scope.move())
+  const pieces = new WrittenPieces({ ...deps, table: store.table('pieces'), references: store.references })
+  // On a full disk the home must still open, so that 'potluck gc' can run.
+  await pieces.migrate().catch((error) => log.warn(`cannot upgrade the list of fetched files: ${sentenceOf(error)}`))
+  const peer = new LocalPeer({ ...deps, store, pieces, readable: store.readable }, config, scope.move())
   if (!online) return peer
   scope.use(peer)
   await peer.goOnline()

@@ -17,6 +17,7 @@ import { commitFlusher } from './commit-flush.ts'
 import { decodeEntry, type Entry, encodeEntry, ownBytesOf } from './entry.ts'
 import { catalogDamaged, StoreError, writeError } from './errors.ts'
 import { DiskHomeWatch, type HomeWatch, noHome } from './home-watch.ts'
+import { Locations } from './locations.ts'
 import { prepareLockFile } from './lock-file.ts'
 import type { OrderedMap } from './ordered-map.ts'
 import { ReadableMap } from './readable-map.ts'
@@ -80,6 +81,7 @@ export class Catalog implements AsyncDisposable {
   readonly tables: OrderedMap<Uint8Array, string>
   readonly inline: OrderedMap
   readonly clones: Clones
+  readonly locations: Locations
   readonly #root: Environment
   readonly #flush: (() => Promise<void>) | undefined
   readonly #index: OrderedMap
@@ -119,6 +121,7 @@ export class Catalog implements AsyncDisposable {
     this.inline = map('inline')
     this.pins = map('pins')
     this.clones = new Clones(map('clones'))
+    this.locations = new Locations(map('locations'))
     this.#losses = map('losses')
     this.tables = new ReadableMap(root.openDB<Uint8Array, string>({ name: 'tables', encoding: 'binary' }), directory)
     this.isRecovered = this.#meta.get('recovered') === 1
@@ -146,7 +149,7 @@ export class Catalog implements AsyncDisposable {
       // nobody can catch, and others never settle. Without both, one promise says whether a change is durable.
       const root = open({
         path,
-        maxDbs: 8,
+        maxDbs: 12,
         eventTurnBatching: false,
         overlappingSync: false,
         mapSize: limits.catalogMappedBytes,

@@ -165,6 +165,7 @@ class Sweep {
     if (action === 'clear held') catalog.set(key, { ...entry, held: undefined })
     if (action !== 'delete') return []
     catalog.remove(key)
+    catalog.locations.unlist(key)
     this.blocks++
     this.bytes += ownBytesOf(entry)
     return entry.kind === 'file' ? [{ key, fileId: entry.fileId }] : []

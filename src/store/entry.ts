@@ -23,7 +23,8 @@ export type Entry = Life &
   (
     | { kind: 'inline' }
     | { kind: 'file'; fileId: string }
-    | { kind: 'reference'; reference: BlockReference; broken: boolean }
+    /** It is only in users' files (references.ts). Before version 3, the entry itself held its one location. */
+    | { kind: 'reference'; broken: boolean; legacy?: BlockReference }
     /** It lies in a clone, a file that holds many blocks. */
     | { kind: 'cloned'; fileId: string; offset: number }
   )
@@ -38,15 +39,24 @@ export function ownBytesOf({ kind, sizeBytes }: Entry): number {
   return kind === 'reference' ? 0 : sizeBytes
 }
 
+/** True if both entries name the same stored bytes. */
+export function isSameCopy(now: Entry | undefined, before: Entry): boolean {
+  const fileOf = (entry: Entry | undefined) => entry && 'fileId' in entry && entry.fileId
+  return now?.kind === before.kind && fileOf(now) === fileOf(before)
+}
+
 export function encodeEntry(entry: Entry): Uint8Array {
   const head = [kinds.indexOf(entry.kind), entry.sizeBytes, entry.generation, 2 * entry.since].map(varintBytes)
   const held = heldNumber(entry.held)
   if (entry.kind === 'file' || entry.kind === 'cloned') head.push(utf8.encode(entry.fileId))
   if (entry.kind === 'cloned') head.push(varintBytes(entry.offset))
   if (entry.kind === 'reference') {
-    const { path, offset, length, mtimeMs } = entry.reference
-    head.push(varintBytes(2 * held + (entry.broken ? 1 : 0)), varintBytes(offset), varintBytes(length))
-    head.push(new Uint8Array(Float64Array.of(mtimeMs).buffer), utf8.encode(path))
+    head.push(varintBytes(2 * held + (entry.broken ? 1 : 0)))
+    if (entry.legacy) {
+      const { path, offset, length, mtimeMs } = entry.legacy
+      head.push(varintBytes(offset), varintBytes(length))
+      head.push(new Uint8Array(Float64Array.of(mtimeMs).buffer), utf8.encode(path))
+    }
     // Where programs that know nothing of it do not look.
   } else if (held > 0) head.push(varintBytes(held))
   return Buffer.concat(head)
@@ -79,15 +89,10 @@ export function decodeEntry(bytes: Uint8Array): Entry {
       : { ...life, kind, fileId, offset: number(), ...rest() }
   }
   const state = number()
-  const broken = state % 2 === 1
+  const entry = { ...life, ...heldOf(Math.floor(state / 2)), kind: 'reference', broken: state % 2 === 1 } as const
+  if (at === bytes.byteLength) return entry
   const [offset, length] = [number(), number()]
   const mtimeMs = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).readDoubleLE(at)
   const path = text.decode(bytes.subarray(at + 8))
-  return {
-    ...life,
-    ...heldOf(Math.floor(state / 2)),
-    kind: 'reference',
-    broken,
-    reference: { path, offset, length, mtimeMs },
-  }
+  return { ...entry, legacy: { path, offset, length, mtimeMs } }
 }

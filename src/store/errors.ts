@@ -2,6 +2,7 @@
 // sees one.
 
 import { statfsSync } from 'node:fs'
+import type { CID } from 'multiformats/cid'
 import { CodedError, codeOf, sentenceOf } from '../base/errors.ts'
 import { spaceOf } from './disk-space.ts'
 
@@ -20,6 +21,15 @@ export class StoreError extends CodedError<StoreErrorCode> {}
 /** True for a block that is not there, or not what it was: it can be had again from elsewhere. */
 export function isUnreadable(error: unknown): boolean {
   return ['NOT_FOUND', 'CORRUPT', 'REFERENCE_CHANGED'].includes(codeOf(error) ?? '')
+}
+
+/** No location of a block has its bytes any more. `path` is one of them, if any is left. */
+export function referenceChanged(cid: CID, path: string | undefined): StoreError {
+  const file = path === undefined ? `the file that held block ${cid}` : `the file ${path}`
+  return new StoreError(
+    'REFERENCE_CHANGED',
+    `${file} has changed or gone since it was added by reference; add it again`,
+  )
 }
 
 /** What to do about a catalog that cannot be read. */

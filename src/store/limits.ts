@@ -9,4 +9,19 @@ export const storeLimits = {
   garbageUnderPressureBytes: 16 * MiB,
   /** The same when there is enough space. */
   garbageWithoutPressureBytes: 256 * MiB,
+  /** Locations that one read tries: a common block can be in thousands of files. */
+  locationsTriedMax: 64,
+  /** Locations changed in one transaction. */
+  locationsBatch: 2_000,
+  /** Files remembered as missing, so that their blocks are not offered. */
+  missingFilesMax: 16_384,
+  /** Files checked for changes in one round of cleaning up locations. */
+  filesTidiedMax: 1_024,
+} as const
+
+export const storeTimes = {
+  /** How long the blocks of a file that could not be read are not offered. */
+  missingFileMs: 60_000,
+  /** Locations in a file that has been missing for this long are removed. It may be on a disk that is rarely attached. */
+  missingFileExpiryMs: 30 * 24 * 3_600_000,
 } as const

@@ -8,6 +8,7 @@ import { Catalog } from './catalog.ts'
 import { type Commit, MemoryDisk, openMemoryDisk, type UserFile } from './memory-disk.ts'
 import { Store } from './open.ts'
 import { CatalogTable } from './table.ts'
+import { memoryUserFiles } from './user-files.ts'
 
 const place = 'memory'
 
@@ -21,15 +22,20 @@ export async function openMemoryStore({
   clock = systemClock,
   commit = async () => {},
   userFile,
+  clones = true,
 }: {
   disk: MemoryDisk
   linksOf: LinksOf
   clock?: Clock
   commit?: Commit
+  /** Users' files; without it, locations are read from the real disk. */
   userFile?: UserFile
+  /** Whether the disk can clone those files. */
+  clones?: boolean
 }): Promise<Store> {
-  const { environment, files } = openMemoryDisk(disk, commit, userFile)
-  return new Store({ clock, linksOf }, new Catalog(environment, place), files)
+  const { environment, files } = openMemoryDisk(disk, commit, clones ? userFile : undefined)
+  const userFiles = userFile && memoryUserFiles(userFile)
+  return new Store({ clock, linksOf, userFiles }, new Catalog(environment, place), files)
 }
 
 /** A table by itself, on a disk of its own. */

@@ -2,24 +2,22 @@
 // left behind is invisible, because a block exists only once the catalog says so. One process at a time opens a home:
 // whoever opens the store holds the home's lock.
 
-import { open as openFile } from 'node:fs/promises'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type { Abortable } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
-import { isTooMany, whenFree } from '../base/open-files.ts'
 import type { Random } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
-import { Block, codecs, impliedBytes, type LentMemory, matches, requireKnownHash } from '../core/block.ts'
+import { Block, codecs, impliedBytes, type LentMemory, requireKnownHash } from '../core/block.ts'
 import type {
-  BlockReference,
   BlockStore,
   BlockWriter,
   HeldBytes,
   HeldCount,
   Lease,
+  LeaseOptions,
   LinksOf,
   Losses,
   Passing,
@@ -30,14 +28,18 @@ import { adoptFiles } from './adopt.ts'
 import { type BlockFiles, cloneName, DiskFiles, makeBlocksFolder } from './block-files.ts'
 import { Catalog, type Listed } from './catalog.ts'
 import { type Collected, collect } from './collect.ts'
-import type { Entry } from './entry.ts'
-import { StoreError, writeError } from './errors.ts'
+import { type Entry, isSameCopy } from './entry.ts'
+import { referenceChanged, StoreError, writeError } from './errors.ts'
 import { GarbageEstimate } from './garbage.ts'
 import { GcRoots } from './gc-roots.ts'
 import { StoreLease } from './lease.ts'
 import { PassingReader } from './passing.ts'
+import { ReadableBlocks } from './readable.ts'
+import { StoreReferences } from './references.ts'
+import { repair } from './repair.ts'
 import { CatalogTable } from './table.ts'
 import { tidyClones } from './tidy-clones.ts'
+import { diskUserFiles, type UserFiles } from './user-files.ts'
 import { adoptOrphans, type Examined, examine, type Looked, lookFor, type Verified, verify } from './verify.ts'
 import { StoreWriter } from './writer.ts'
 
@@ -82,6 +84,9 @@ export async function openStore(deps: StoreDeps, { directory }: { directory: str
 
 export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   readonly pins: GcRoots
+  readonly references: StoreReferences
+  /** Also has the blocks that only have a location in a user's file, which the store itself does not count. */
+  readonly readable: BlockStore
   readonly #catalog: Catalog
   readonly #files: BlockFiles
   readonly #passing: PassingReader
@@ -95,13 +100,19 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   readonly #closing = new AbortController()
   #countHeld: (() => HeldCount) | undefined
 
-  constructor(deps: { clock: Clock; linksOf: LinksOf }, catalog: Catalog, files: BlockFiles) {
+  constructor(
+    deps: { clock: Clock; linksOf: LinksOf; userFiles?: UserFiles | undefined },
+    catalog: Catalog,
+    files: BlockFiles,
+  ) {
     this.#catalog = catalog
     this.#files = files
     this.#passing = new PassingReader({ catalog, files, clock: deps.clock })
     this.#linksOf = deps.linksOf
     this.#garbage = new GarbageEstimate(catalog)
     this.pins = new GcRoots({ catalog, clock: deps.clock })
+    this.references = new StoreReferences({ catalog, clock: deps.clock, userFiles: deps.userFiles ?? diskUserFiles })
+    this.readable = new ReadableBlocks({ store: this, catalog, references: this.references, memory: files.memory })
   }
 
   has(cid: CID): boolean {
@@ -116,7 +127,9 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   }
 
   isReference(cid: CID): boolean {
-    return this.#catalog.counts.referencedBytes > 0 && this.#catalog.entry(cid.multihash.bytes)?.kind === 'reference'
+    if (this.#catalog.counts.referencedBytes === 0 && !this.#catalog.locations.mayHaveAny) return false
+    const entry = this.#catalog.entry(cid.multihash.bytes)
+    return entry ? entry.kind === 'reference' : this.references.sizeOf(cid) !== undefined
   }
 
   /** True if the block takes no room of its own, since it lies in a clone of a user's file. */
@@ -128,23 +141,30 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     requireKnownHash(cid)
     const passing = options.isPassing && (await this.#passing.read(cid))
     if (passing) return passing
+    return await this.#orRepaired(cid, () => this.#verified(cid, options))
+  }
+
+  async #verified(cid: CID, options: Abortable): Promise<Block> {
     const { entry, bytes } = await this.#read(cid, options)
     // Hashing is most of what reading costs: once.
-    const block = Block.matching(cid, bytes)
-    if (block) {
-      if (entry?.kind === 'reference' && entry.broken) await this.#setBroken(cid, entry, false)
-      return block
-    }
-    if (entry?.kind === 'reference') {
-      await this.#setBroken(cid, entry, true)
-      throw changed(entry.reference)
-    }
+    const block = entry?.kind === 'reference' ? Block.known(cid, bytes) : Block.matching(cid, bytes)
+    if (block) return block
     if (entry) await this.#discard([{ key: cid.multihash.bytes, entry }])
     throw new StoreError('CORRUPT', `block ${cid} has rotted on the disk; it was set aside, and can be fetched again`)
   }
 
   async unverified(cid: CID, options: Abortable = {}): Promise<Uint8Array> {
-    return (await this.#read(cid, options)).bytes
+    return (await this.#orRepaired(cid, () => this.#read(cid, options))).bytes
+  }
+
+  /** Reads once more if the first attempt found damage and repaired it. */
+  async #orRepaired<T>(cid: CID, read: () => Promise<T>): Promise<T> {
+    try {
+      return await read()
+    } catch (error) {
+      if (codeOf(error) !== 'CORRUPT' || !this.has(cid)) throw error
+      return await read()
+    }
   }
 
   async lendUnverified(cid: CID): Promise<LentMemory | undefined> {
@@ -176,7 +196,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     }
   }
 
-  lease(reason: string, { isHeld = false }: { isHeld?: boolean } = {}): Lease {
+  lease(reason: string, { isHeld = false }: LeaseOptions = {}): Lease {
     const lease = new StoreLease(reason, { generation: this.#catalog.generation, isHeld, end: this.#endLease })
     this.#leases.add(lease)
     return lease
@@ -186,7 +206,8 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     const leased = lease as StoreLease
     if (!this.#leases.has(leased)) throw new Error('the lease of this writer has ended')
     const onCloned = () => this.#tidySoon()
-    return new StoreWriter({ catalog: this.#catalog, files: this.#files, reader: this, leased, onCloned })
+    const { references } = this
+    return new StoreWriter({ catalog: this.#catalog, files: this.#files, reader: this, references, leased, onCloned })
   }
 
   /** Deletes what no pin and no lease needs, and what a crash left. One collection runs at a time; a second one waits. */
@@ -324,21 +345,11 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   }
 
   async #referenced(cid: CID, entry: Entry & { kind: 'reference' }): Promise<Uint8Array> {
-    const { path, offset, length, mtimeMs } = entry.reference
-    try {
-      await using file = await whenFree(() => openFile(path, 'r'))
-      const stats = await file.stat()
-      const bytes = new Uint8Array(length)
-      const { bytesRead } = await file.read(bytes, 0, length, offset)
-      if (bytesRead === length && stats.mtimeMs === mtimeMs) return bytes
-      // Touched, perhaps not changed: the hash decides.
-      if (bytesRead === length && matches(cid, bytes)) return bytes
-    } catch (error) {
-      if (isTooMany(error)) throw error
-      // Gone or unreadable: the same to whoever asks for the block.
-    }
-    await this.#setBroken(cid, entry, true)
-    throw changed(entry.reference)
+    const block = await this.references.read(cid)
+    const path = block ? undefined : this.references.pathsOf(cid)[0]
+    await this.#setBroken(cid, entry, !block)
+    if (!block) throw referenceChanged(cid, path)
+    return block.bytes
   }
 
   async #setBroken(cid: CID, entry: Entry & { kind: 'reference' }, broken: boolean): Promise<void> {
@@ -356,13 +367,18 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     if (failed.length === 0) return []
     for (const { key, entry } of failed)
       if (entry.kind === 'file') await this.#files.quarantine({ key, fileId: entry.fileId })
+    const deps = { catalog: this.#catalog, files: this.#files, references: this.references }
+    const repaired = new Set<Listed>()
+    for (const listed of failed) if (await repair(deps, listed)) repaired.add(listed)
+    const rest = failed.filter((listed) => !repaired.has(listed))
+    if (rest.length === 0) return failed
     const lost = await this.#catalog.change(() => {
-      const listed = failed.filter(({ key, entry }) => isSame(this.#catalog.entry(key), entry))
+      const listed = rest.filter(({ key, entry }) => isSameCopy(this.#catalog.entry(key), entry))
       for (const { key } of listed) this.#catalog.lose(key)
       return listed
     })
     for (const { key } of lost) this.#tellLost(CID.createV1(codecs.raw, Digest.decode(key)))
-    return lost
+    return [...repaired, ...lost]
   }
 
   #tellLost(cid: CID): void {
@@ -370,18 +386,6 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   }
 }
 
-function isSame(now: Entry | undefined, before: Entry): boolean {
-  const fileOf = (entry: Entry | undefined) => entry && 'fileId' in entry && entry.fileId
-  return now?.kind === before.kind && fileOf(now) === fileOf(before)
-}
-
 function notFound(cid: CID): StoreError {
   return new StoreError('NOT_FOUND', `block ${cid} is not in this store`)
-}
-
-function changed({ path }: BlockReference): StoreError {
-  return new StoreError(
-    'REFERENCE_CHANGED',
-    `the file ${path} has changed or gone since it was added by reference; add it again`,
-  )
 }

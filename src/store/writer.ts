@@ -15,13 +15,21 @@ import { type BlockFiles, cloneName, type FileName } from './block-files.ts'
 import type { Catalog } from './catalog.ts'
 import type { Entry } from './entry.ts'
 import { isUnreadable, StoreError, writeError } from './errors.ts'
+import { uses } from './locations.ts'
+import type { StoreReferences } from './references.ts'
 
 type Kept =
   | { kind: 'inline'; key: Uint8Array; bytes: Uint8Array }
   | { kind: 'file'; key: Uint8Array; sizeBytes: number; fileId: string }
-  | { kind: 'reference'; key: Uint8Array; reference: BlockReference }
+  | { kind: 'reference'; key: Uint8Array; sizeBytes: number }
   | { kind: 'cloned'; key: Uint8Array; sizeBytes: number; fileId: string; offset: number }
   | { kind: 'touch'; key: Uint8Array }
+
+interface WaitingLocation {
+  key: Uint8Array
+  reference: BlockReference
+  use: number
+}
 
 /** A commit is worth its price from this many waiting bytes, bytes in files, or blocks on. */
 const commitBytes = limits.writeBytesMax / 4
@@ -34,6 +42,7 @@ export interface WriterDeps {
   catalog: Catalog
   files: BlockFiles
   reader: Reader
+  references: Pick<StoreReferences, 'record' | 'removeOutdated'>
   /** `isHeld`: what it writes and touches counts as held for the cluster. `newBytes` grows by what did not before. */
   leased: { readonly generation: number; readonly isHeld: boolean; newBytes: number }
   /** Is told when blocks may have left a clone. */
@@ -44,6 +53,10 @@ export class StoreWriter implements BlockWriter {
   readonly #catalog: Catalog
   readonly #files: BlockFiles
   readonly #reader: Reader
+  readonly #references: WriterDeps['references']
+  /** Files that have changed since their earlier locations were recorded. */
+  readonly #changedPaths = new Set<string>()
+  #locations: WaitingLocation[] = []
   readonly #leased: WriterDeps['leased']
   readonly #onCloned: (() => void) | undefined
   /** Those that this writer has made. */
@@ -64,10 +77,11 @@ export class StoreWriter implements BlockWriter {
   #failure: Error | undefined
   #onProgress = Promise.withResolvers<void>()
 
-  constructor({ catalog, files, reader, leased, onCloned }: WriterDeps) {
+  constructor({ catalog, files, reader, references, leased, onCloned }: WriterDeps) {
     this.#catalog = catalog
     this.#files = files
     this.#reader = reader
+    this.#references = references
     this.#leased = leased
     this.#onCloned = onCloned
   }
@@ -77,14 +91,13 @@ export class StoreWriter implements BlockWriter {
   }
 
   async put(block: Block, options: Abortable = {}): Promise<void> {
-    const which = { mayRefer: false }
-    if (await this.#has(block, which, options)) return
+    if (await this.#has(block, options)) return
     if (this.#full()) await this.#room(options)
     // It may have ended meanwhile, and nobody commits any more.
     this.#throwFailure()
     const key = block.cid.multihash.bytes
     // Somebody else may have put the same meanwhile.
-    if (this.#isComing(textOf(key), which)) return
+    if (this.#isComing(textOf(key), { mayRefer: false })) return
     const sizeBytes = block.bytes.byteLength
     this.#underwayBytes += sizeBytes
     this.#underwayBlocks++
@@ -92,15 +105,26 @@ export class StoreWriter implements BlockWriter {
     else this.#startFile(key, block)
   }
 
-  async putReference(block: Block, reference: BlockReference, options: Abortable = {}): Promise<void> {
-    const which = { mayRefer: true }
-    if (await this.#has(block, which, options)) return
+  async putReference({ cid }: Block, reference: BlockReference, options: Abortable = {}): Promise<void> {
+    await this.#refer(cid, reference, uses.listed, options)
+  }
+
+  async putLocation(cid: CID, reference: BlockReference, options: Abortable = {}): Promise<void> {
+    await this.#refer(cid, reference, uses.lasting, options)
+  }
+
+  async #refer(cid: CID, reference: BlockReference, use: number, options: Abortable): Promise<void> {
     if (this.#full()) await this.#room(options)
     this.#throwFailure()
-    const key = block.cid.multihash.bytes
-    if (this.#isComing(textOf(key), which)) return
+    if (impliedBytes(cid)) return
+    const key = cid.multihash.bytes
     this.#underwayBlocks++
-    this.#keep({ kind: 'reference', key, reference }, 0)
+    this.#locations.push({ key, reference, use })
+    if (use === uses.listed && !this.#isComing(textOf(key), { mayRefer: true })) {
+      this.#underwayBlocks++
+      this.#keep({ kind: 'reference', key, sizeBytes: reference.length }, 0)
+    }
+    if (this.#locations.length >= commitBlocks) this.#commit()
   }
 
   async clone(path: string): Promise<Clone | undefined> {
@@ -151,6 +175,8 @@ export class StoreWriter implements BlockWriter {
     // One that has failed gives up whatever waits.
     this.#commit()
     await this.#commits
+    // One that stays is removed when it is next read.
+    await this.#references.removeOutdated(this.#changedPaths).catch(() => {})
     if (this.#clones.length === 0) return
     // One that stays behind is an orphan.
     const isEmpty = ({ fileId }: FileName) => !this.#catalog.clones.has(fileId)
@@ -165,12 +191,12 @@ export class StoreWriter implements BlockWriter {
   }
 
   /** True for a block that need not be written: it is on its way already, or whole and safe from collections. */
-  async #has(block: Block, which: { mayRefer: boolean }, options: Abortable): Promise<boolean> {
+  async #has(block: Block, options: Abortable): Promise<boolean> {
     this.#throwFailure()
     const { cid } = block
-    if (impliedBytes(cid) || this.#isComing(textOf(cid.multihash.bytes), which)) return true
+    if (impliedBytes(cid) || this.#isComing(textOf(cid.multihash.bytes), { mayRefer: false })) return true
     const entry = this.#catalog.entry(cid.multihash.bytes)
-    if (!entry || (entry.kind === 'reference' && (!which.mayRefer || entry.broken))) return false
+    if (!entry || entry.kind === 'reference') return false
     return (await this.#isWhole(block, options)) && this.touch(cid)
   }
 
@@ -248,7 +274,9 @@ export class StoreWriter implements BlockWriter {
 
   // Commits run one after the other; each takes what waits when it is asked for.
   #commit(): void {
-    if (this.#waiting.size === 0) return
+    if (this.#waiting.size === 0 && this.#locations.length === 0) return
+    const locations = this.#locations
+    this.#locations = []
     const batch = [...this.#waiting.values()]
     const batchBytes = this.#waitingBytes
     this.#waiting = new Map()
@@ -266,6 +294,8 @@ export class StoreWriter implements BlockWriter {
         unneeded = await this.#catalog.change(() => {
           const { heldBytes } = this.#catalog.counts
           const unneeded = batch.flatMap((kept) => this.#apply(kept))
+          for (const { key, reference, use } of locations)
+            if (this.#references.record(key, reference, use)) this.#changedPaths.add(reference.path)
           newBytes = this.#catalog.counts.heldBytes - heldBytes
           this.#leased.newBytes += newBytes
           return unneeded
@@ -275,7 +305,7 @@ export class StoreWriter implements BlockWriter {
         this.#fail(error)
       }
       this.#underwayBytes -= batchBytes
-      this.#underwayBlocks -= batch.length
+      this.#underwayBlocks -= batch.length + locations.length
       // One that stays behind is an orphan, which a later sweep removes.
       await this.#files.remove(unneeded).catch(() => {})
       this.#files.settle(files)
@@ -297,7 +327,7 @@ export class StoreWriter implements BlockWriter {
     const old = catalog.entry(kept.key)
     const isInPlace = kept.kind !== 'cloned' && old && (old.kind !== 'reference' || kept.kind === 'reference')
     if (kept.kind === 'touch' || isInPlace) {
-      if (old) catalog.set(kept.key, { ...refreshed(old, kept, generation), ...held }, { old })
+      if (old) catalog.set(kept.key, { ...old, generation, ...held }, { old })
       return kept.kind === 'file' ? [{ key: kept.key, fileId: kept.fileId }] : []
     }
     const life = {
@@ -315,18 +345,7 @@ export class StoreWriter implements BlockWriter {
       const { fileId, offset, sizeBytes } = kept
       catalog.set(kept.key, { kind: 'cloned', fileId, offset, sizeBytes, ...life }, { old })
       if (old?.kind === 'file') return [{ key: kept.key, fileId: old.fileId }]
-    } else
-      catalog.set(
-        kept.key,
-        {
-          kind: 'reference',
-          broken: false,
-          reference: kept.reference,
-          sizeBytes: kept.reference.length,
-          ...life,
-        },
-        { old },
-      )
+    } else catalog.set(kept.key, { kind: 'reference', broken: false, sizeBytes: kept.sizeBytes, ...life }, { old })
     return []
   }
 
@@ -346,9 +365,4 @@ export class StoreWriter implements BlockWriter {
 
 function brings(kept: Kept | undefined, mayRefer: boolean): boolean {
   return kept !== undefined && kept.kind !== 'touch' && (mayRefer || kept.kind !== 'reference')
-}
-
-function refreshed(old: Entry, kept: Kept, generation: number): Entry {
-  const mended = old.kind === 'reference' && kept.kind === 'reference'
-  return mended ? { ...old, reference: kept.reference, broken: false, generation } : { ...old, generation }
 }

@@ -10,9 +10,8 @@ import type { BlockReader } from '../../src/core/ports.ts'
 import { encodePb } from '../../src/files/unixfs/dag-pb.ts'
 import { writeTo } from '../../src/files/write/write.ts'
 import { WrittenPieces } from '../../src/files/write/written-pieces.ts'
-import { VirtualClock } from '../twins/clock.ts'
 import { MemoryBlocks } from '../twins/memory-blocks.ts'
-import { MemoryTable } from '../twins/table.ts'
+import { piecesDeps } from './pieces.ts'
 import { temporaryFolder } from './trees.ts'
 
 /** A folder of 300 files, whose links claim what `claimed` says. */
@@ -35,7 +34,7 @@ async function scene(context: TestContext, claimed = (sizeBytes: number) => size
       for (const cid of cids) onLeaf?.(cid, await blocks.get(cid))
     },
   }
-  const deps = { table: new MemoryTable(), clock: new VirtualClock(), random: seededRandom(1) }
+  const deps = await piecesDeps(seededRandom(1))
   const get = () => writeTo({ ...deps, reader, pieces: new WrittenPieces(deps) }, root.cid, path, {})
   const pathOf = (at: number) => join(path, links[at]!.name)
   const assertAll = async () => {
@@ -50,12 +49,11 @@ test('they come together, and are read from their places for as long as they are
   await get()
   await assertAll()
   assert.deepEqual([asked.together.length, asked.alone.length], [300, 0])
-  const pieces = new WrittenPieces(deps)
-  for (const { cid, bytes } of leaves) assert.deepEqual((await pieces.read(cid))?.bytes, bytes)
+  for (const { cid, bytes } of leaves) assert.deepEqual(await deps.read(cid), bytes)
   await writeFile(pathOf(1), 'secret')
   await rm(pathOf(2))
   for (const { cid } of leaves.slice(1, 3))
-    assert.deepEqual([await pieces.read(cid), pieces.sizeOf(cid)], [undefined, undefined])
+    assert.deepEqual([await deps.read(cid), deps.readable.sizeOf(cid)], [undefined, undefined])
 })
 
 test('what came before a failure stays, and is not asked for again', async (context) => {

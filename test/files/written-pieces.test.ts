@@ -6,15 +6,15 @@ import { link, readFile, rename, rm, symlink, truncate, writeFile } from 'node:f
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import type { CID } from 'multiformats/cid'
+import { varintBytes } from '../../src/base/frames.ts'
 import { seededRandom } from '../../src/base/random.ts'
-import { limits } from '../../src/core/limits.ts'
+import { cid as cidShape, count, message, row, text } from '../../src/core/shapes.ts'
 import { addPath } from '../../src/files/add/add.ts'
 import { leavesOf } from '../../src/files/read/read.ts'
 import { writeTo } from '../../src/files/write/write.ts'
 import { type HalfWritten, WrittenPieces } from '../../src/files/write/written-pieces.ts'
-import { VirtualClock } from '../twins/clock.ts'
 import { MemoryBlocks } from '../twins/memory-blocks.ts'
-import { MemoryTable } from '../twins/table.ts'
+import { piecesDeps } from './pieces.ts'
 import { temporaryFolder, tinyV1 } from './trees.ts'
 
 const weekMs = 7 * 24 * 3_600_000
@@ -30,37 +30,37 @@ async function scene(context: TestContext) {
   const { cid } = await addPath({ writer: blocks }, source, { profile: tinyV1 })
   const leaves: CID[] = []
   for await (const leaf of leavesOf(blocks, cid, { skipRaw: true })) leaves.push(leaf.cid)
-  const [table, clock] = [new MemoryTable(), new VirtualClock()]
-  const deps = { table, clock, random }
+  const deps = await piecesDeps(random)
+  const { table, clock } = deps
   const path = join(home, 'film')
   const pieces = new WrittenPieces(deps)
   const get = (to = path) => writeTo({ reader: blocks, random, pieces }, cid, to, {})
   return { home, content, blocks, cid, leaves, table, clock, deps, path, pieces, get }
 }
 
-test('pieces are found where they were written, after a restart too', async (context) => {
+test('pieces are found where they were written', async (context) => {
   const { content, leaves, deps, path, get } = await scene(context)
   await get()
-  const pieces = new WrittenPieces(deps)
   for (const [at, cid] of leaves.entries()) {
-    assert.equal(pieces.sizeOf(cid), at === 99 ? 5 : 10)
-    assert.deepEqual((await pieces.read(cid))?.bytes, content.subarray(at * 10, at * 10 + 10))
+    assert.equal(deps.readable.sizeOf(cid), at === 99 ? 5 : 10)
+    assert.deepEqual(await deps.read(cid), content.subarray(at * 10, at * 10 + 10))
   }
   await rename(path, `${path} of mine`)
-  assert.equal(await pieces.read(leaves[0]!), undefined)
-  assert.equal(pieces.sizeOf(leaves[0]!), undefined, 'what is gone is not offered again')
+  assert.equal(await deps.read(leaves[0]!), undefined)
+  assert.equal(deps.readable.sizeOf(leaves[0]!), undefined, 'what is gone is not offered again')
 })
 
 test('what people have put into such a file is nobody else’s to read', async (context) => {
-  const { content, leaves, path, pieces, get } = await scene(context)
+  const { content, leaves, path, deps, get } = await scene(context)
   await get()
   await writeFile(path, Buffer.concat([Buffer.from('my secrets'), content.subarray(10, 500)]))
-  assert.equal(await pieces.read(leaves[0]!), undefined)
-  assert.ok(await pieces.read(leaves[1]!), 'the rest is what it was')
-  assert.equal(await pieces.read(leaves[80]!), undefined, 'the file has become shorter')
+  assert.equal(await deps.read(leaves[0]!), undefined)
+  assert.ok(await deps.read(leaves[1]!), 'the rest is what it was')
+  assert.equal(await deps.read(leaves[80]!), undefined, 'the file has become shorter')
   await rm(path)
-  await symlink('/etc/passwd', path)
-  assert.equal(await pieces.read(leaves[2]!), undefined)
+  await writeFile(`${path} of mine`, Buffer.alloc(100))
+  await symlink(`${path} of mine`, path)
+  assert.equal(await deps.read(leaves[2]!), undefined)
 })
 
 test('a file that was interrupted is gone on with, and only what is missing is asked for', async (context) => {
@@ -79,7 +79,8 @@ test('a file that was interrupted is gone on with, and only what is missing is a
   const again = blocks.asked.filter((asked) => leaves.some((leaf) => leaf.equals(asked)))
   assert.ok(again.length > 0 && again.length < 60, `${again.length} pieces were asked for again`)
   assert.deepEqual(readdirSync(home).toSorted(), ['film', 'source'])
-  assert.ok(await pieces.read(leaves[3]!))
+  assert.deepEqual(deps.references.pathsOf(leaves[3]!), [path])
+  assert.equal(deps.table.size, 0)
 })
 
 test('where a half-written file lies is known as soon as it is gone on with', async (context) => {
@@ -134,21 +135,46 @@ test('a half-written file that nobody comes back for is deleted after a week', a
   assert.equal(table.size, 0, 'nothing is known of it any more')
 })
 
-test('files that are gone are forgotten, and the oldest when there are too many', async (context) => {
-  const { home, leaves, table, clock, pieces, get } = await scene(context)
-  await get(join(home, 'gone'))
-  await rm(join(home, 'gone'))
-  await pieces.step()
-  assert.equal(table.size, 0)
-  await get(join(home, 'old'))
-  const ofOld = table.size
-  await clock.advance(1_000)
-  const many = pieces.begin({ root: leaves[0]!, path: join(home, 'source'), target: join(home, 'source') })
-  const wrote = { cid: leaves[0]!, offset: 0, length: 10 }
-  for (let piece = 0; piece < limits.writtenPiecesMax; piece++) many.wrote(wrote)
-  await many.end()
-  await pieces.step()
-  assert.ok(table.size < ofOld)
-  assert.equal(pieces.sizeOf(leaves[1]!), undefined)
-  assert.equal(pieces.sizeOf(leaves[0]!), 10)
+test('the rows of earlier releases become references, even if that is interrupted at any write', async (context) => {
+  const shape = {
+    path: text('path', 999),
+    target: text('path', 999),
+    root: cidShape('root'),
+    pieces: count('pieces'),
+    wroteMs: count('time'),
+  }
+  const { encode } = message(row('note', shape), { refuse: (what) => new Error(what) })
+  for (let writes = 0; writes < 4; writes++) {
+    const { home, content, cid, leaves, table, deps } = await scene(context)
+    const note = (id: string, path: string, target = path) => ({
+      put: `file/${id}`,
+      value: encode({ path, target, root: cid, pieces: 1, wroteMs: 0 }),
+    })
+    const piece = (at: number, id: string, suffix = '') => ({
+      put: `piece/${Buffer.from(leaves[at]!.multihash.bytes).toString('hex')}`,
+      value: Buffer.concat([Buffer.from(id), varintBytes(10 * at), varintBytes(10), Buffer.from(suffix)]),
+    })
+    const [file, folder, half] = ['a'.repeat(12), 'b'.repeat(12), 'c'.repeat(12)]
+    const source = join(home, 'source')
+    await table.write([note(file, source), note(folder, home), note(half, source, 'target')])
+    await table.write([
+      piece(0, file),
+      piece(1, folder, source.slice(home.length)),
+      piece(2, half),
+      piece(3, 'd'.repeat(12)),
+    ])
+    let left = writes
+    const crashing =
+      <T>(write: (given: T) => Promise<void>) =>
+      (given: T) =>
+        left-- > 0 ? write(given) : Promise.reject(new Error('crash'))
+    context.mock.method(table, 'write', crashing(table.write.bind(table)))
+    context.mock.method(deps.references, 'add', crashing(deps.references.add.bind(deps.references)))
+    await new WrittenPieces(deps).migrate().catch(() => {})
+    context.mock.restoreAll()
+    const pieces = new WrittenPieces(deps)
+    await pieces.migrate()
+    for (const at of [0, 1, 2]) assert.deepEqual(await deps.read(leaves[at]!), content.subarray(10 * at, 10 * at + 10))
+    assert.deepEqual([table.size, pieces.halfWritten().size], [1, 1])
+  }
 })

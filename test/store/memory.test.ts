@@ -15,7 +15,7 @@ import { deps, node, putAll, raw } from './stores.ts'
 
 const large = (salt: string) => raw(Buffer.alloc(100_000, salt))
 /** Of writers of which nothing is held for a cluster. */
-const leased = { isHeld: false, newBytes: 0 }
+const leased = { generation: 1, isHeld: false, newBytes: 0 }
 const fullDisk = () => Object.assign(new Error('no room'), { code: 'ENOSPC' })
 
 /** A disk whose writes each wait until they are let through, in order. */
@@ -285,7 +285,8 @@ test('a file that cannot be removed costs no block', async () => {
   })
   const nothing = () => Promise.reject(new StoreError('NOT_FOUND', 'nothing is read here'))
   const reader = { get: nothing, unverified: nothing }
-  const writer = () => new StoreWriter({ catalog, files: stubborn, reader, leased })
+  const { references } = new Store(deps, catalog, files)
+  const writer = () => new StoreWriter({ catalog, files: stubborn, reader, references, leased })
   await using first = writer()
   await using second = writer()
   // Both have written it before either has flushed: the second file is one too many.
@@ -307,7 +308,7 @@ test('copies in place of references, and references twice, take no more commits 
   const reader = new Store(deps, catalog, files)
   const blocks = Array.from({ length: limits.writeBlocksMax + 2_000 }, (_, index) => raw(`block ${index}`))
   {
-    await using writer = new StoreWriter({ catalog, files, reader, leased })
+    await using writer = new StoreWriter({ catalog, files, reader, references: reader.references, leased })
     for (const block of blocks) {
       const reference = { path: '/gone', offset: 0, length: block.bytes.byteLength, mtimeMs: 0 }
       for (let twice = 0; twice < 2; twice++) await writer.putReference(block, reference)
@@ -324,7 +325,7 @@ test('copies in place of references, and references twice, take no more commits 
       return typeof value === 'function' ? value.bind(target) : value
     },
   })
-  await using writer = new StoreWriter({ catalog: counting, files, reader, leased })
+  await using writer = new StoreWriter({ catalog: counting, files, reader, references: reader.references, leased })
   for (const block of blocks) await writer.put(block)
   await writer.flush()
   assert.ok(commits < 20, `${commits} commits`)

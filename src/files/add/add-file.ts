@@ -18,6 +18,14 @@ import { leafBlock, type Part, partOf } from '../unixfs/unixfs.ts'
 interface Origin {
   path: string
   mtimeMs: number
+  use: 'reference' | 'only' | 'also'
+}
+
+export interface AddFileOptions {
+  /** Raw leaves stay in the file and count as present for pins. */
+  reference: boolean
+  /** Records the locations of raw leaves, which count as no copy: instead of storing the leaves (`only`), or in addition. */
+  locations?: 'only' | 'also' | undefined
 }
 
 /** What is kept of files, folders and links besides their content. It gives them other CIDs. */
@@ -104,15 +112,14 @@ export class AddRun {
     this.signal?.throwIfAborted()
     const block = cid ? Block.known(cid, bytes, memory) : leafBlock(this.profile, bytes, { more, memory })
     // An empty leaf has nothing that could stay.
-    if (clone && bytes.byteLength > 0) {
-      this.#count(block)
-      const range = { clone, offset, length: bytes.byteLength }
-      await this.#writer.putCloned!(block.cid, range, { signal: this.signal })
-    } else if (origin && bytes.byteLength > 0) {
-      this.#count(block)
-      const reference = { ...origin, offset, length: bytes.byteLength }
-      await this.#writer.putReference(block, reference, { signal: this.signal })
-    } else await this.put(block)
+    const length = bytes.byteLength
+    const reference = origin && length > 0 && { path: origin.path, mtimeMs: origin.mtimeMs, offset, length }
+    const options = { signal: this.signal }
+    this.#count(block)
+    if (reference && origin.use !== 'reference') await this.#writer.putLocation?.(block.cid, reference, options)
+    if (clone && length > 0) await this.#writer.putCloned!(block.cid, { clone, offset, length }, options)
+    else if (reference && origin.use === 'reference') await this.#writer.putReference(block, reference, options)
+    else if (!reference || origin.use === 'also' || !this.#writer.putLocation) await this.#writer.put(block, options)
     this.sizeBytes += bytes.byteLength
     this.tell(path)
     return partOf(block, bytes.byteLength)
@@ -150,7 +157,9 @@ export class AddRun {
 }
 
 /** Adds the file at an absolute path. Throws FILE_CHANGED, SPECIAL_FILE, PERMISSION, NOT_FOUND_PATH. */
-export async function addFile(run: AddRun, path: string, options: { reference: boolean }): Promise<Part> {
+export async function addFile(run: AddRun, path: string, options: AddFileOptions): Promise<Part> {
+  const use = options.reference ? 'reference' : run.profile.rawLeaves ? options.locations : undefined
+  let origin: Origin | undefined
   const descriptor = await openToRead(path)
   let sizeBytes: number
   let clone: Clone | undefined
@@ -158,8 +167,8 @@ export async function addFile(run: AddRun, path: string, options: { reference: b
     const before = await describeOpen(descriptor, path)
     if (!before.isFile()) throw new FilesError('SPECIAL_FILE', `'${path}' is not a file, a folder or a link`)
     sizeBytes = before.size
-    clone = options.reference ? undefined : await run.clone(path, sizeBytes)
-    const origin = options.reference ? { path, mtimeMs: before.mtimeMs } : undefined
+    clone = use === 'reference' || use === 'only' ? undefined : await run.clone(path, sizeBytes)
+    origin = use && { path, mtimeMs: before.mtimeMs, use }
     const root = clone ? undefined : await addOpen(run, { descriptor, path, sizeBytes, origin })
     // By path, not by descriptor: a file that was replaced meanwhile has changed too.
     const after = await describe(path)
@@ -171,7 +180,7 @@ export async function addFile(run: AddRun, path: string, options: { reference: b
   // That does not change any more, whatever becomes of the file.
   const cloned = await openToRead(clone!.path)
   try {
-    return await addOpen(run, { descriptor: cloned, path, sizeBytes, clone })
+    return await addOpen(run, { descriptor: cloned, path, sizeBytes, origin, clone })
   } finally {
     await closeFile(cloned, path)
   }

@@ -77,7 +77,7 @@ interface WriteDeps {
  */
 export async function writeTo(deps: WriteDeps, cid: CID, targetPath: string, options: WriteOptions): Promise<Written> {
   const small = new SmallFiles({ ...deps, replaces: options.overwrite ?? false })
-  await using whole = deps.pieces?.below(cid, resolve(targetPath))
+  await using whole = deps.pieces?.below(resolve(targetPath))
   try {
     await using lanes = new Lanes(limits.filesInFlightMax, options)
     const root = await deps.reader.get(cid, { signal: lanes.signal })
@@ -371,7 +371,7 @@ class Writing implements AsyncDisposable {
       return stats !== undefined && this.#replacing !== undefined
     }
     await setAttributes(file.path, await this.#attributesOf(undefined, file.path))
-    if (this.#pieces?.pathOf(file.cid) !== file.path) this.#whole?.add(file)
+    if (!this.#pieces?.isRecorded(file)) this.#whole?.add(file)
     this.#kept++
     this.#files++
     this.#done(file.sizeBytes, file.path)
