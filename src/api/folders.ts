@@ -1,22 +1,9 @@
 // Operations on folders that live: the same on every machine that has them open, with every version kept.
 import type { PeerId } from '../core/peer.ts'
+import { aFile, byName, fileOperations, inFolder } from './folder-files.ts'
 import { operation, positional } from './operation.ts'
-import {
-  bytes,
-  count,
-  flag,
-  list,
-  nullable,
-  object,
-  optional,
-  path,
-  quantity,
-  type TypeOf,
-  text,
-  word,
-} from './schema.ts'
-
-const byName = positional<[name: string]>({ name: text('the name of a folder') })
+import { replication } from './pins.ts'
+import { count, flag, list, nullable, object, optional, path, quantity, type TypeOf, text, word } from './schema.ts'
 
 const mode = optional(
   word(
@@ -25,17 +12,25 @@ const mode = optional(
   ),
 )
 
-const inFolder = text('a path in the folder')
-const aFile = positional<[name: string, file: string]>({ ...byName.fields, file: inFolder })
+const keepMs = optional(quantity('duration', 'how long versions are kept, milliseconds; default: 30 days'))
+const lean = optional(
+  flag("the store refers to the directory's files instead of copying them; they do not count as a copy"),
+)
+const only = optional(
+  list(text(), 'paths from the top of the folder to keep on this machine, at most 1,000; `.` is all of it'),
+)
+const missing = list(text(), 'selected paths that are not in the folder now')
+
 const time = quantity('past', 'milliseconds since 1970')
 
-const opened = object({ name: text(), path: nullable(text(), "directory on the peer's machine; null if it has none") })
+const located = { name: text(), path: text("directory on the peer's machine") }
+const opened = object(located)
 export type OpenedFolder = TypeOf<typeof opened>
 
 const listed = object({
   name: text(),
-  path: nullable(text(), "directory on the peer's machine; null if the folder is not open there"),
-  files: nullable(count()),
+  path: nullable(text(), "directory on the peer's machine; null if it has none there"),
+  files: nullable(count(), 'null if the folder is not open on that machine'),
   size: nullable(count('bytes')),
 })
 export type ListedFolder = TypeOf<typeof listed>
@@ -91,6 +86,17 @@ export const folderStatus = object({
   size: count('bytes'),
   extra: count('bytes of files replaced by other machines and kept temporarily'),
   ...retention,
+  replication: optional(replication),
+  only: optional(list(text(), 'the paths that this machine keeps; absent if it keeps all')),
+  lean,
+  paused: optional(flag('true if it was paused with `folder/pause`')),
+  referenced: optional(count("bytes that the store has only as references to the folder's files; never a copy")),
+  deselecting: optional(
+    object(
+      { files: count(), bytes: count(), waitingFor: word(['scan', 'copies', 'removal']) },
+      'files that are no longer selected and are still on this disk',
+    ),
+  ),
   // Only if that was asked for.
   disk: optional(
     object({
@@ -99,8 +105,8 @@ export const folderStatus = object({
       versions: count('the part of `besides` used only by earlier versions'),
     }),
   ),
-  machines: count('machines that have the folder open, including this one'),
-  holders: list(text<PeerId>(), 'those of `machines` that have all of its content'),
+  machines: count('machines that have the folder open in a directory, including this one'),
+  holders: list(text<PeerId>(), 'those of `machines` that have all of its content; lean and partial ones are left out'),
   behind: list(
     object({
       machine: text(),
@@ -143,77 +149,45 @@ export const folderStatus = object({
 })
 export type FolderInfo = TypeOf<typeof folderStatus>
 
-const entry = object({
-  name: text(),
-  type: word(['file', 'link', 'folder']),
-  cid: nullable(text(), 'null for an empty folder'),
-  size: count('bytes; for a directory, the total of its contents'),
-  files: count('for a directory, the total number of files in it'),
-  changedMs: count('time of the last content change, milliseconds since 1970'),
-  conflict: flag('true for a conflict copy'),
-})
-export type FolderEntry = TypeOf<typeof entry>
+const pauseResult = object({ name: text(), paused: flag() })
 
-/** Without a shell on the machine of the peer. */
-const fileOperations = {
-  files: operation({
-    path: 'folder/files',
-    summary: 'List a folder or one of its subdirectories',
-    allows: 'read',
-    positional: positional<[name: string, file?: string]>({ ...byName.fields, file: optional(inFolder) }),
-    gives: 'many',
-    result: entry,
-  }),
-  put: operation({
-    path: 'folder/put',
-    summary: 'Write a file into a folder; a replaced file is kept as a version',
+/** They apply to this machine only. */
+const localOperations = {
+  select: operation({
+    path: 'folder/select',
+    summary: 'Get or change which paths of a folder this machine keeps',
     allows: 'write',
-    positional: positional<[name: string, file: string, content: AsyncIterable<Uint8Array>]>({
-      ...aFile.fields,
-      content: bytes('file content'),
-    }),
-    body: 'content',
-    options: { modifiedMs: optional(count('modification time, milliseconds since 1970; default: now')) },
-    result: object({ name: text(), file: text(), cid: text(), size: count() }),
+    positional: byName,
+    options: { only },
+    result: object({ name: text(), only: nullable(list(text()), 'null for the whole folder'), missing }),
   }),
-  delete: operation({
-    path: 'folder/delete',
-    summary: 'Delete a file or directory from a folder on all machines; it can be restored',
+  pause: operation({
+    path: 'folder/pause',
+    summary: 'Stop scanning, writing and fetching a folder on this machine until it is resumed',
     allows: 'write',
-    positional: aFile,
-    result: object({ name: text(), file: text(), files: count('number of files deleted') }),
+    positional: byName,
+    result: pauseResult,
   }),
-  settle: operation({
-    path: 'folder/settle',
-    summary: 'Resolve a conflict; the discarded file is kept as a version',
+  resume: operation({
+    path: 'folder/resume',
+    summary: 'Continue synchronizing a paused folder',
     allows: 'write',
-    positional: positional<[name: string, file: string, keep: 'copy' | 'file' | 'both']>({
-      ...byName.fields,
-      file: text('path of the conflict copy, as listed in `conflicts` of the folder status'),
-      keep: word(
-        ['copy', 'file', 'both'],
-        'copy: the conflict copy replaces the file; file: discard the conflict copy; both: keep both',
-      ),
-    }),
-    result: object({ name: text(), file: text('path of the file that was kept') }),
-  }),
-  places: operation({
-    path: 'folder/places',
-    summary: "Browse directories on the peer's machine, to choose one to share",
-    allows: 'manage',
-    positional: positional<[path?: string]>({ path: optional(text("default: the user's home directory")) }),
-    result: object({
-      path: text(),
-      above: nullable(text(), 'parent directory; null at the root'),
-      folders: list(
-        object({ name: text(), path: text(), folder: optional(text('the name under which it is shared')) }),
-      ),
-    }),
+    positional: byName,
+    result: pauseResult,
   }),
 }
 
 export const folderOperations = {
   ...fileOperations,
+  ...localOperations,
+  create: operation({
+    path: 'folder/create',
+    summary: 'Create an empty folder without a local directory',
+    allows: 'write',
+    positional: byName,
+    options: { keepMs },
+    result: object({ name: text() }),
+  }),
   share: operation({
     path: 'folder/share',
     summary: 'Share a folder: other machines can open it by its name',
@@ -221,8 +195,9 @@ export const folderOperations = {
     positional: positional<[path: string]>({ path: path('the directory to share') }),
     options: {
       name: optional(text('default: the name of the directory')),
-      keepMs: optional(quantity('duration', 'how long versions are kept, milliseconds; default: 30 days')),
+      keepMs,
       mode,
+      lean,
     },
     result: opened,
   }),
@@ -234,16 +209,16 @@ export const folderOperations = {
       ...byName.fields,
       path: path('local directory; existing files are merged into the folder'),
     }),
-    options: { mode },
-    result: opened,
+    options: { mode, only, lean },
+    result: object({ ...located, missing: optional(missing) }),
   }),
   set: operation({
     path: 'folder/set',
-    summary: 'Change the settings of a folder on all machines',
+    summary: 'Change the retention period of a folder on all machines, or lean mode on this one',
     allows: 'write',
     positional: byName,
-    options: { keepMs: optional(quantity('duration', 'how long earlier versions are kept, milliseconds')) },
-    result: object({ name: text(), ...retention }),
+    options: { keepMs: optional(quantity('duration', 'how long earlier versions are kept, milliseconds')), lean },
+    result: object({ name: text(), ...retention, lean }),
   }),
   list: operation({
     path: 'folder/ls',
@@ -254,7 +229,7 @@ export const folderOperations = {
   }),
   status: operation({
     path: 'folder/status',
-    summary: 'Get the sync state of folders open on this peer',
+    summary: 'Get the sync state and the copies of a folder, or of all that are open on this peer',
     allows: 'read',
     positional: positional<[name?: string]>({ name: optional(text('default: all folders open on this peer')) }),
     options: { disk: optional(flag('also measure disk usage, which traverses the whole folder')) },
@@ -312,7 +287,7 @@ export const folderOperations = {
     },
     result: object({
       name: text(),
-      path: text('location of the restored content'),
+      path: text('location of the restored content; a REF if the folder has no directory here'),
       files: count('number of files restored or removed'),
       note: optional(text('why it is not on this disk yet')),
     }),
@@ -321,7 +296,7 @@ export const folderOperations = {
     path: 'folder/purge',
     summary: 'Permanently delete the earlier versions of a path on all machines',
     allows: 'write',
-    positional: positional<[name: string, file: string]>({ ...byName.fields, file: inFolder }),
+    positional: aFile,
     result: object({ name: text(), file: text(), versions: count('number of versions deleted') }),
   }),
   remove: operation({
@@ -336,6 +311,6 @@ export const folderOperations = {
     summary: 'Stop synchronizing a folder on this machine; its files stay on disk',
     allows: 'write',
     positional: byName,
-    result: opened,
+    result: object({ name: text(), path: nullable(text(), 'its directory; null if it had none') }),
   }),
 }

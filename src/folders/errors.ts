@@ -8,6 +8,7 @@ export type FoldersErrorCode =
   | 'FOLDER_PATH_UNKNOWN'
   | 'FOLDER_PAUSED'
   | 'FOLDER_UNKNOWN'
+  | 'SELECTION_INVALID'
 
 export class FoldersError extends CodedError<FoldersErrorCode> {}
 

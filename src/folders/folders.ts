@@ -8,53 +8,35 @@ import { sentenceOf } from '../base/errors.ts'
 import type { Random } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
 import { shellWord } from '../base/shell-word.ts'
-import { Turns } from '../base/turns.ts'
-import { type StepResult, type Worker, WorkerLoop } from '../base/worker.ts'
-import { limits } from '../core/limits.ts'
-import type { FetchOptions, Table, TableOperation } from '../core/ports.ts'
-import { count, flag, list, maybe, message, row, type TypeOf, text, word } from '../core/shapes.ts'
-import { times } from '../core/times.ts'
+import { Turns, TurnsByKey } from '../base/turns.ts'
+import { WorkerLoop } from '../base/worker.ts'
+import type { Table, TableOperation } from '../core/ports.ts'
+import type { Pins } from '../pins/types.ts'
+import { DefinitionPoller } from './definition-poller.ts'
 import { type EndedDeps, EndedFolders } from './ended.ts'
-import { FoldersError, invalid } from './errors.ts'
+import { FoldersError } from './errors.ts'
 import { LeftFolders, notLeft, nowLeft } from './left.ts'
-import { machineOf, writerPrefix } from './map/entries.ts'
+import { includes } from './map/join.ts'
 import type { State } from './map/types.ts'
-import { OpenFolder, type OpenFolderDeps, type OpenFolderOptions, peersOf } from './open-folder.ts'
-import type { Definition, FolderRecords } from './records.ts'
+import { OpenFolder, type OpenFolderDeps } from './open-folder.ts'
+import { deleteOpenRow, newWriter, type OpenFolderOptions, openRows, putOpenRow } from './open-rows.ts'
+import { publishedStates } from './published.ts'
+import type { Definition } from './records.ts'
 import { retentionKey } from './retention.ts'
-import { readState } from './state.ts'
-import type { FolderMode } from './types.ts'
+import { type FolderHandle, FolderViews } from './views.ts'
 
 export interface FoldersDeps extends OpenFolderDeps {
   /** Which folders are open here. */
   table: Table
-  pins: OpenFolderDeps['pins'] & EndedDeps['pins']
+  pins: OpenFolderDeps['pins'] & EndedDeps['pins'] & Pick<Pins, 'requireUpgraded'>
   random: Random
 }
 
-const kept = row('open folder', {
-  name: text('name', Number.POSITIVE_INFINITY),
-  id: text('id', limits.folderWriterCharactersMax),
-  writer: text('writer', limits.folderWriterCharactersMax),
-  path: maybe(text('path', Number.POSITIVE_INFINITY)),
-  mode: word<FolderMode>('mode', ['both', 'send', 'receive']),
-  keepMs: count('time'),
-  /** Under which this machine writes since its home was restored; before that it is `writer`. */
-  author: maybe(text('writer', limits.folderWriterCharactersMax)),
-  only: maybe(list('selection', text('path', Number.POSITIVE_INFINITY), Number.POSITIVE_INFINITY)),
-  lean: maybe(flag),
-  isPaused: maybe(flag),
-})
-type Kept = TypeOf<typeof kept>
-const keptRows = message(kept, { refuse: invalid })
-const openPrefix = 'open/'
+type Wish = Pick<OpenFolderOptions, 'name' | 'path' | 'mode' | 'only' | 'lean'>
+export type ShareOptions = Wish & Abortable & { keepMs: number }
 
-export interface ShareOptions extends Abortable {
-  name: string
-  path: string | undefined
-  mode: FolderMode
-  keepMs: number
-}
+/** The options that can change while a folder is open. */
+export type LocalOptions = Pick<OpenFolderOptions, 'only' | 'lean' | 'isPaused'>
 
 export class Folders implements AsyncDisposable {
   readonly ended: EndedFolders
@@ -63,6 +45,9 @@ export class Folders implements AsyncDisposable {
   readonly #scope = new Scope()
   readonly #names: WorkerLoop
   readonly #left: LeftFolders
+  readonly #views: FolderViews
+  /** By folder name: writes through the API, and reopening with other options. Taken before `#turns`. */
+  readonly #writes = new TurnsByKey<string>()
   /** Opening and closing: two at once would look after the same files of the disk. */
   readonly #turns = new Turns()
   #isClosed = false
@@ -70,7 +55,8 @@ export class Folders implements AsyncDisposable {
   private constructor(deps: FoldersDeps) {
     this.#deps = deps
     const { records, clock, log } = deps
-    this.#names = new WorkerLoop({ worker: new Names(this, records), clock, log })
+    this.#names = new WorkerLoop({ worker: new DefinitionPoller(this, records), clock, log })
+    this.#views = this.#scope.use(new FolderViews(deps))
     this.ended = new EndedFolders(deps)
     this.#left = new LeftFolders(deps, this.#turns)
     const leaving = new WorkerLoop({ worker: this.#left, clock, log })
@@ -89,12 +75,12 @@ export class Folders implements AsyncDisposable {
   /** Opens what was open here before. One that cannot be opened now is passed over, and said. */
   static async open(deps: FoldersDeps): Promise<Folders> {
     const folders = new Folders(deps)
-    for (const [, value] of deps.table.range({ from: openPrefix, to: 'open0' })) {
-      const one = keptRows.decode(value)
+    await folders.#views.recover()
+    for (const one of openRows(deps.table)) {
       try {
         folders.#open.set(one.name, await OpenFolder.open(deps, one, []))
       } catch (error) {
-        deps.log.warn(`the folder ${one.name} at ${one.path} is not open: ${sentenceOf(error)}`)
+        deps.log.warn(`the folder ${one.name}${at(one)} is not open: ${sentenceOf(error)}`)
       }
     }
     folders.#names.start()
@@ -117,40 +103,73 @@ export class Folders implements AsyncDisposable {
     throw new FoldersError('FOLDER_UNKNOWN', why)
   }
 
+  /** Any folder of the cluster in the newest state that can be reached. Throws FOLDER_UNKNOWN, FOLDER_PAUSED and UPGRADE_NEEDED. */
+  async read(name: string, signal: AbortSignal): Promise<FolderHandle> {
+    const open = this.get(name)
+    const handle = open ? { folder: open, [Symbol.dispose]: () => {} } : await this.#view(name, signal)
+    try {
+      await handle.folder.catchUp(signal)
+      return handle
+    } catch (error) {
+      handle[Symbol.dispose]()
+      throw error
+    }
+  }
+
+  async #view(name: string, signal: AbortSignal): Promise<FolderHandle> {
+    const known = await this.#definition(name, { signal })
+    await this.#requireUpgraded({ path: undefined }, { signal })
+    return await this.#views.acquire(known)
+  }
+
+  /** Opens a folder without a directory, unless it is open. Throws FOLDER_UNKNOWN and UPGRADE_NEEDED. */
+  async attach(name: string, signal: AbortSignal): Promise<OpenFolder> {
+    const wish: Wish = { name, path: undefined, mode: 'both' }
+    return this.get(name) ?? (await this.#turns.run(async () => this.get(name) ?? (await this.#join(wish, { signal }))))
+  }
+
+  /** Runs one change at a time on the newest state, and publishes the result. Throws what `read` throws. */
+  async write<T>(name: string, signal: AbortSignal, change: (folder: OpenFolder) => Promise<T>): Promise<T> {
+    const { folder, result } = await this.#writes.run(name.normalize('NFC'), async () => {
+      const folder = await this.attach(name, signal)
+      folder.requireRunning()
+      await folder.catchUp(signal)
+      return { folder, result: await change(folder) }
+    })
+    await folder.publish()
+    return result
+  }
+
+  /** Stores other options for a folder that is open here, and applies them. Throws FOLDER_UNKNOWN and UPGRADE_NEEDED. */
+  async configure(name: string, changes: LocalOptions, options: Abortable = {}): Promise<OpenFolder> {
+    await this.#requireUpgraded({ path: '', ...changes }, options)
+    return await this.#exclusively(name, async () => {
+      const folder = this.need(name)
+      const next = { ...folder.options, ...changes }
+      return sameLocalOptions(folder.options, next) ? folder : await this.#reopen(folder, next)
+    })
+  }
+
   /** The UnixFS directory of a folder as it is now, open here or not; undefined if there is none. Throws FOLDER_PAUSED. */
   async picture(name: string, options: Abortable = {}): Promise<CID | undefined> {
     return (await this.top(name, options))?.picture
   }
 
   /** The same with its map. */
-  async top(name: string, options: Abortable = {}): Promise<State['top']> {
+  async top(name: string, { signal = new AbortController().signal }: Abortable = {}): Promise<State['top']> {
     const open = this.get(name)
-    const known = open ? undefined : await this.#deps.records.get(name, options)
+    const known = open ? undefined : await this.#deps.records.get(name, { signal })
     if (!open && (!known || known.isEnded)) return undefined
-    const top = open ? open.state.state.top : await this.#told(known?.ids ?? [], options)
+    const [first, ...others] = known ? await publishedStates(this.#deps, known.ids, { signal }) : []
+    let top = first?.top
+    // Concurrent states that no machine has merged yet are merged here.
+    if (open || (first && !others.every((other) => includes(first, other)))) {
+      using handle = await this.read(name, signal).catch(() => void signal.throwIfAborted())
+      top = handle?.folder.state.state.top ?? top
+    }
     if (top) return top
     const why = `nothing of the folder '${name}' is known yet: it is empty, is being read for the first time, or its machines are away`
     throw new FoldersError('FOLDER_PAUSED', why, { retryable: true })
-  }
-
-  /** What those machines say that have a folder open, or else what members keep of it; undefined if none can. */
-  async #told(ids: readonly string[], options: Abortable): Promise<State['top']> {
-    const { records, membership } = this.#deps
-    const heads = (await Promise.all(ids.map((id) => records.heads(id, options)))).flat()
-    const told = await this.#latest(
-      heads.map(({ root }) => root),
-      { ...options, hints: peersOf(membership, heads) },
-    )
-    return told ?? (await this.#latest(await records.kept(ids, options), options))
-  }
-
-  async #latest(roots: readonly CID[], options: FetchOptions): Promise<State['top']> {
-    if (roots.length === 0) return undefined
-    await using session = this.#deps.fetcher.session(roots[0]!, undefined, options)
-    const states = await Promise.allSettled(roots.map((root) => readState(session, root, options)))
-    const found = states.flatMap((state) => (state.status === 'fulfilled' ? [state.value] : []))
-    // Whoever has seen most is nearest to what all will have.
-    return found.sort((a, b) => writesIn(b) - writesIn(a))[0]?.top
   }
 
   known(options: Abortable = {}): AsyncIterable<Definition> {
@@ -158,39 +177,57 @@ export class Folders implements AsyncDisposable {
   }
 
   /** Throws FOLDER_EXISTS, and what writing a record throws. */
-  share({ name, path, mode, keepMs, signal }: ShareOptions): Promise<OpenFolder> {
+  share({ keepMs, signal, ...wish }: ShareOptions): Promise<OpenFolder> {
+    const { name, path } = wish
     const { records, random } = this.#deps
     return this.#turns.run(async () => {
+      await this.#requireUpgraded(wish, { signal })
       const known = await records.get(name, { signal })
       if (known && !known.isEnded) {
+        if (path === undefined) throw new FoldersError('FOLDER_EXISTS', `the folder '${name}' exists already`)
         const here = this.get(name)?.options.path
-        const joining = `potluck folder open ${shellWord(name)} ${shellWord(path ?? 'PATH')}`
+        const joining = `potluck folder open ${shellWord(name)} ${shellWord(path)}`
         const why = here ? `is open here already, at ${here}` : `is there already: '${joining}' joins it`
         throw new FoldersError('FOLDER_EXISTS', `the folder '${name}' ${why}; --name takes another name`)
       }
       // Before others hear of it.
-      this.#requireFree(name.normalize('NFC'), path)
+      this.#requireFree(wish)
       const id = Buffer.from(random.bytes(12)).toString('base64url')
       await records.set(name, { id, keepMs }, known?.version, { signal })
-      return await this.#begin({ name, id, path, mode, keepMs }, [id], { isNew: true })
+      return await this.#begin({ ...wish, id, keepMs }, [id], { isNew: true })
     })
   }
 
-  /** Throws FOLDER_UNKNOWN. */
-  join({ name, path, mode, signal }: Omit<ShareOptions, 'keepMs'>): Promise<OpenFolder> {
-    return this.#turns.run(async () => {
-      const known = await this.#deps.records.get(name, { signal })
-      if (!known || known.isEnded) throw unknown(name)
-      const { ids, keepMs } = known
-      return await this.#begin({ name, id: ids[0]!, path, mode, keepMs }, ids)
+  /** Also gives a directory to a folder that is open without one. Throws FOLDER_UNKNOWN, FOLDER_EXISTS and UPGRADE_NEEDED. */
+  join({ signal, ...wish }: Wish & Abortable): Promise<OpenFolder> {
+    return this.#exclusively(wish.name, async () => {
+      const open = this.get(wish.name)
+      if (!open || open.options.path !== undefined) return await this.#join(wish, { signal })
+      await this.#requireUpgraded(wish, { signal })
+      this.#requireFree(wish, open)
+      // A new writer starts with an empty record of its disk, also after a failed attempt at another path.
+      const { name, writer, author = writer } = open.options
+      const next = { ...open.options, ...wish, name, author, isPaused: undefined }
+      return await this.#reopen(open, { ...next, writer: newWriter(this.#deps.machine(), this.#deps.random) })
     })
+  }
+
+  async #join(wish: Wish, options: Abortable): Promise<OpenFolder> {
+    const { ids, keepMs } = await this.#definition(wish.name, options)
+    await this.#requireUpgraded(wish, options)
+    return await this.#begin({ ...wish, id: ids[0]!, keepMs }, ids)
+  }
+
+  async #definition(name: string, options: Abortable): Promise<Definition> {
+    const known = await this.#deps.records.get(name, options)
+    if (!known || known.isEnded) throw unknown(name)
+    return known
   }
 
   /** Changes the retention period on all machines; the folder need not be open here. Throws FOLDER_UNKNOWN. */
   async setRetention(name: string, keepMs: number, options: Abortable = {}): Promise<void> {
     const { records, clock } = this.#deps
-    const known = await records.get(name, options)
-    if (!known || known.isEnded) throw unknown(name)
+    const known = await this.#definition(name, options)
     await records.setRetention(known.ids, { keepMs, atMs: Math.max(0, Math.round(clock.nowMs())) }, options)
     await this.get(name)?.retention.refresh(known.ids, options)
   }
@@ -219,7 +256,7 @@ export class Folders implements AsyncDisposable {
       folder.follow(ids)
       return
     }
-    this.#deps.log.info(`the folder '${name}' has been ended: ${folder.options.path} stays as it is`)
+    this.#deps.log.info(`the folder '${name}'${at(folder.options)} has been ended; its files stay`)
     void this.close(name, { hasEnded: isEnded && folder.isKnown === true }).catch((error: unknown) =>
       this.#deps.log.warn(`the folder '${name}' is not closed: ${sentenceOf(error)}`),
     )
@@ -227,11 +264,12 @@ export class Folders implements AsyncDisposable {
 
   /** The files stay. Throws FOLDER_UNKNOWN. */
   async close(name: string, { hasEnded = false } = {}): Promise<void> {
-    const folder = this.need(name)
+    const { id } = this.need(name).options
     const { records, table, membership } = this.#deps
     await this.#turns.run(async () => {
       // Whoever ends a folder closes it, and so does whoever hears of that.
-      if (this.get(name) !== folder) return
+      const folder = this.get(name)
+      if (folder?.options.id !== id) return
       this.#open.delete(folder.options.name)
       await folder[Symbol.asyncDispose]()
       try {
@@ -239,7 +277,7 @@ export class Folders implements AsyncDisposable {
         await records.untell(folder.options.id, membership.self)
       } finally {
         await table.write([
-          { delete: openPrefix + folder.options.name },
+          deleteOpenRow(folder.options.name),
           { delete: retentionKey(folder.options.id) },
           this.#nowLeft(folder.options, hasEnded),
         ])
@@ -255,45 +293,71 @@ export class Folders implements AsyncDisposable {
   }
 
   async #begin(
-    given: Pick<Kept, 'name' | 'id' | 'path' | 'mode' | 'keepMs'> & Pick<OpenFolderOptions, 'only' | 'lean'>,
+    given: Omit<OpenFolderOptions, 'writer' | 'author'>,
     ids: readonly string[],
     { isNew = false } = {},
   ): Promise<OpenFolder> {
     const { table, random, machine } = this.#deps
     const name = given.name.normalize('NFC')
-    this.#requireFree(name, given.path)
-    if (this.#isClosed) throw new FoldersError('FOLDER_PAUSED', 'this peer has stopped, or left its cluster, meanwhile')
-    const writer = `${writerPrefix(machine())}~${randomTail(random)}`
-    const one: Kept = {
-      ...given,
-      name,
-      writer,
-      author: undefined,
-      only: given.only,
-      lean: given.lean,
-      isPaused: undefined,
-    }
+    this.#requireFree(given)
+    this.#requireRunning()
+    const one = { ...given, name, writer: newWriter(machine(), random), author: undefined }
     // First of all: what it takes in from its first moment on must be found again after a crash.
-    await table.write([{ put: openPrefix + name, value: keptRows.encode(one) }, notLeft(one.id)])
+    await table.write([putOpenRow(one), notLeft(one.id)])
     try {
       const folder = await OpenFolder.open(this.#deps, one, ids, { isNew })
       folder.isKnown = true
       this.#open.set(name, folder)
       return folder
     } catch (error) {
-      await table.write([{ delete: openPrefix + name }, this.#nowLeft(one, false)])
+      await table.write([deleteOpenRow(name), this.#nowLeft(one, false)])
       throw error
     }
   }
 
-  #nowLeft({ id, name }: Pick<Kept, 'id' | 'name'>, hasEnded: boolean): TableOperation {
+  #exclusively<T>(name: string, work: () => Promise<T>): Promise<T> {
+    return this.#writes.run(name.normalize('NFC'), () => this.#turns.run(work))
+  }
+
+  /** If the folder cannot be opened with the new options, it keeps the old ones. */
+  async #reopen(folder: OpenFolder, next: OpenFolderOptions): Promise<OpenFolder> {
+    this.#requireRunning()
+    const open = async (options: OpenFolderOptions): Promise<OpenFolder> => {
+      const opened = await OpenFolder.open(this.#deps, options, folder.ids, { before: folder })
+      this.#open.set(options.name, opened)
+      return opened
+    }
+    await this.#deps.table.write([putOpenRow(next)])
+    try {
+      await folder[Symbol.asyncDispose]()
+      return await open(next)
+    } catch (error) {
+      this.#open.delete(next.name)
+      await this.#deps.table.write([putOpenRow(folder.options)])
+      await open(folder.options)
+      throw error
+    }
+  }
+
+  #requireRunning(): void {
+    if (this.#isClosed) throw new FoldersError('FOLDER_PAUSED', 'this peer has stopped, or left its cluster, meanwhile')
+  }
+
+  async #requireUpgraded({ path, only, lean }: Omit<Wish, 'name' | 'mode'>, options: Abortable): Promise<void> {
+    const { pins } = this.#deps
+    if (path === undefined) await pins.requireUpgraded('using a folder without a local directory', options)
+    if (only) await pins.requireUpgraded('keeping part of a folder', options)
+    if (lean) await pins.requireUpgraded('lean mode', options)
+  }
+
+  #nowLeft({ id, name }: Pick<OpenFolderOptions, 'id' | 'name'>, hasEnded: boolean): TableOperation {
     return nowLeft({ id, name, hasEnded, atMs: Math.max(0, Math.round(this.#deps.clock.nowMs())) })
   }
 
-  #requireFree(name: string, path: string | undefined): void {
-    for (const { options } of this.all()) {
-      if (options.name === name)
-        throw new FoldersError('FOLDER_EXISTS', `the folder '${name}' is open here already, at ${options.path}`)
+  #requireFree({ name, path }: Wish, except?: OpenFolder): void {
+    for (const { options } of this.all().filter((folder) => folder !== except)) {
+      if (options.name === name.normalize('NFC'))
+        throw new FoldersError('FOLDER_EXISTS', `the folder '${options.name}' is open here already,${at(options)}`)
       if (path === undefined || options.path === undefined) continue
       if (resolve(options.path) === resolve(path))
         throw new FoldersError('FOLDER_EXISTS', `'${path}' is the folder '${options.name}' already`)
@@ -306,59 +370,16 @@ export class Folders implements AsyncDisposable {
   }
 }
 
-/** Looks now and then what the members know of the folders that are open here: news may have been missed. */
-class Names implements Worker {
-  readonly name = 'names of folders'
-  readonly #folders: Folders
-  readonly #records: FolderRecords
-
-  constructor(folders: Folders, records: FolderRecords) {
-    this.#folders = folders
-    this.#records = records
-  }
-
-  status(): string {
-    return `${this.#folders.all().length} folders are open here`
-  }
-
-  async step(signal: AbortSignal): Promise<StepResult> {
-    const all = this.#folders.all()
-    for (const folder of all) {
-      const { name } = folder.options
-      const known = await this.#records.get(name, { signal })
-      // What was known before it was shared anew would close it.
-      if (this.#folders.get(name) !== folder) continue
-      if (known) this.#folders.heard(known)
-      else if (!folder.isKnown) folder.isKnown = false
-    }
-    const areKnown = all.every(({ isKnown }) => isKnown)
-    return { next: 'later', delayMs: areKnown ? times.folderHeadsEveryMs : times.folderAgainMs }
-  }
-}
-
 function isWithin(path: string, folder: string): boolean {
   return `${resolve(path)}/`.startsWith(join(resolve(folder), '/'))
 }
 
-/**
- * To be called when this home is a copy of one that may have gone on. What that wrote since is not known here, and others would take
- * whatever is written under the same name for something that they have seen and replaced.
- */
-export async function renewAuthors(table: Table, random: Random): Promise<void> {
-  const rows = [...table.range({ from: openPrefix, to: 'open0' })]
-  const renewed = rows.map(([put, value]) => {
-    const one = keptRows.decode(value)
-    return { put, value: keptRows.encode({ ...one, author: `${machineOf(one)}~${randomTail(random)}` }) }
-  })
-  await table.write(renewed)
+function sameLocalOptions(a: LocalOptions, b: LocalOptions): boolean {
+  return !a.lean === !b.lean && !a.isPaused === !b.isPaused && a.only?.join('\0') === b.only?.join('\0')
 }
 
-function randomTail(random: Random): string {
-  return Buffer.from(random.bytes(6)).toString('base64url')
-}
-
-function writesIn({ vector }: State): number {
-  return [...vector.values()].reduce((sum, count) => sum + count, 0)
+function at({ path }: Pick<Wish, 'path'>): string {
+  return path === undefined ? ' without a directory' : ` at ${path}`
 }
 
 function unknown(name: string): FoldersError {

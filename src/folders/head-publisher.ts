@@ -1,21 +1,46 @@
 // Publishes this machine's head for a folder: which state it has, and what its disk lacks.
 import type { CID } from 'multiformats/cid'
+import { withDeadline } from '../base/abort.ts'
+import type { Clock } from '../base/clock.ts'
+import { Turns } from '../base/turns.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
+import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import { folderLimits } from './limits.ts'
 import { writerPrefix } from './map/entries.ts'
-import type { OpenFolder, OpenFolderDeps } from './open-folder.ts'
+import type { FolderRecords, Head } from './records.ts'
+import type { SharedState } from './state.ts'
+import type { FolderDisk } from './types.ts'
+
+interface Deps {
+  records: FolderRecords
+  membership: Membership
+  machine: () => string
+  clock: Clock
+}
+
+interface Folder {
+  readonly options: { name: string; id: string }
+  readonly state: SharedState
+  readonly disk: FolderDisk
+  readonly replication: { head(): Pick<Head, 'isWhole' | 'keeps'> }
+  readonly others: readonly Head[]
+  readonly isKnown: boolean | undefined
+}
 
 export class HeadPublisher implements Worker {
   readonly name: string
-  readonly #deps: OpenFolderDeps
-  readonly #folder: OpenFolder
+  readonly #deps: Deps
+  readonly #folder: Folder
+  readonly #turns = new Turns()
+  #isClosed = false
   #told = ''
   #toldRoot: CID | undefined
   /** Since when it has had something to tell that can wait. */
   #waitingSinceMs: number | undefined
   #wake = () => {}
 
-  constructor(deps: OpenFolderDeps, folder: OpenFolder) {
+  constructor(deps: Deps, folder: Folder) {
     this.name = `telling of folder ${folder.options.name}`
     this.#deps = deps
     this.#folder = folder
@@ -30,7 +55,24 @@ export class HeadPublisher implements Worker {
     return this.#told === '' ? 'nothing has been told yet' : 'the others are told of every change'
   }
 
-  async step(signal: AbortSignal): Promise<StepResult> {
+  step(signal: AbortSignal): Promise<StepResult> {
+    return this.#turns.run(() => this.#publish(signal))
+  }
+
+  /** Publishes a change at once, so that the next read on another machine finds it. If that fails, the worker retries. */
+  async flush(): Promise<void> {
+    const publish = (signal: AbortSignal): Promise<StepResult> => this.step(signal)
+    await withDeadline(this.#deps.clock, folderLimits.publishMs, 'publishing a head', publish).catch(() => {})
+  }
+
+  /** A head published after this could undo the closing of the folder. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isClosed = true
+    await this.#turns.run(async () => {})
+  }
+
+  async #publish(signal: AbortSignal): Promise<StepResult> {
+    if (this.#isClosed) return { next: 'never' }
     const { state, options, disk } = this.#folder
     const { records, membership, clock } = this.#deps
     const root = state.cid

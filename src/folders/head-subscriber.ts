@@ -1,26 +1,55 @@
 // Follows the heads that other machines publish for a folder, and merges their states into this machine's.
+import type { CID } from 'multiformats/cid'
+import { SharedWork, withDeadline } from '../base/abort.ts'
+import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
+import type { Log } from '../base/log.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
 import type { PeerId } from '../core/peer.ts'
+import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
-import type { OpenFolder, OpenFolderDeps } from './open-folder.ts'
-import type { Head } from './records.ts'
+import type { Arrival } from './arrival.ts'
+import { FoldersError } from './errors.ts'
+import { folderLimits } from './limits.ts'
+import type { OpenFolderOptions } from './open-rows.ts'
+import type { FolderRecords, Head } from './records.ts'
+import type { Retention } from './retention.ts'
+import type { SharedState } from './state.ts'
+
+interface Deps {
+  records: FolderRecords
+  membership: Membership
+  clock: Clock
+  log: Log
+}
+
+interface Folder {
+  readonly options: OpenFolderOptions
+  readonly state: SharedState
+  readonly arrival: Arrival
+  readonly retention: Retention
+  readonly others: readonly Head[]
+}
 
 export class HeadSubscriber implements Worker {
   readonly name: string
-  readonly #deps: OpenFolderDeps
-  readonly #folder: OpenFolder
+  readonly #deps: Deps
+  readonly #folder: Folder
   readonly #heads: Map<PeerId, Head>
   readonly #ids: ReadonlySet<string>
   /** By machine, the state that was taken in last. */
   readonly #joined = new Map<PeerId, string>()
+  /** By machine, the last state that `catchUp` could not get. Only the worker tries it again while the machine is away. */
+  readonly #unavailable = new Map<PeerId, string>()
+  /** Merges in progress, by state. */
+  readonly #joining = new Map<string, SharedWork<void>>()
   #keptAtMs = Number.NEGATIVE_INFINITY
   #isAskDue = false
   #askedAtMs = Number.NEGATIVE_INFINITY
   #failure: string | undefined
   #wake = () => {}
 
-  constructor(deps: OpenFolderDeps, folder: OpenFolder, heads: Map<PeerId, Head>, ids: ReadonlySet<string>) {
+  constructor(deps: Deps, folder: Folder, heads: Map<PeerId, Head>, ids: ReadonlySet<string>) {
     this.name = `hearing of folder ${folder.options.name}`
     this.#deps = deps
     this.#folder = folder
@@ -63,6 +92,66 @@ export class HeadSubscriber implements Worker {
     await this.#folder.retention.refresh(this.#ids, { signal })
   }
 
+  /** Merges the newest states that can be reached. Throws FOLDER_PAUSED if there is a state and none can be. */
+  async catchUp(signal: AbortSignal): Promise<void> {
+    const { clock, log, records } = this.#deps
+    const { state, options } = this.#folder
+    // A machine that is cut off goes on with what it has.
+    await this.ask(signal).catch((error: unknown) => {
+      if (signal.aborted || !state.cid) throw error
+    })
+    const attempt = (root: CID, isAway: boolean): Promise<boolean> => {
+      const join = (signal: AbortSignal): Promise<void> => this.#join(root, signal)
+      const joining =
+        isAway && state.cid
+          ? withDeadline(clock, folderLimits.absentHeadMs, 'fetching a state', join, { signal })
+          : join(signal)
+      return joining.then(
+        () => true,
+        (error: unknown) => {
+          signal.throwIfAborted()
+          log.debug(`a state of the folder ${options.name} cannot be fetched: ${sentenceOf(error)}`)
+          return false
+        },
+      )
+    }
+    const heads = this.#headsInOrder()
+    let hasFailed = false
+    for (const { peer, root } of heads) {
+      const [text, isAway] = [root.toString(), this.#isAway(peer)]
+      if (this.#joined.get(peer) === text || (isAway && state.cid && this.#unavailable.get(peer) === text)) continue
+      const isJoined = await attempt(root, isAway)
+      ;(isJoined ? this.#joined : this.#unavailable).set(peer, text)
+      hasFailed ||= !isJoined
+    }
+    if (!hasFailed && heads.length > 0) return
+    const kept = await records.kept(this.#ids, { signal }).catch(() => [])
+    for (const root of kept) await attempt(root, true)
+    if (!state.cid && heads.length + kept.length > 0) {
+      const why = `no machine that has the file list of the folder '${options.name}' can be reached`
+      throw new FoldersError('FOLDER_PAUSED', why, { retryable: true })
+    }
+  }
+
+  #join(root: CID, signal: AbortSignal): Promise<void> {
+    const key = root.toString()
+    const running = this.#joining.get(key)
+    const work =
+      running?.isOver === false ? running : new SharedWork((signal) => this.#folder.state.join(root, { signal }))
+    this.#joining.set(key, work)
+    return work.wait({ signal }).finally(() => {
+      if (work.isOver && this.#joining.get(key) === work) this.#joining.delete(key)
+    })
+  }
+
+  #isAway(peer: PeerId): boolean {
+    return this.#deps.membership.member(peer)?.liveness !== 'alive'
+  }
+
+  #headsInOrder(): Head[] {
+    return [...this.#heads.values()].sort((a, b) => Number(this.#isAway(a.peer)) - Number(this.#isAway(b.peer)))
+  }
+
   async step(signal: AbortSignal): Promise<StepResult> {
     const { arrival, state, options } = this.#folder
     if (options.isPaused) {
@@ -80,10 +169,12 @@ export class HeadSubscriber implements Worker {
   }
 
   async #joinAll(signal: AbortSignal): Promise<StepResult> {
-    const { clock, log, membership } = this.#deps
+    const { clock, log } = this.#deps
     // News may have been missed: while somebody seems to lack something it is asked more often.
     const isCalm = () =>
-      this.#folder.others.every(({ root, files }) => files === 0 && `${root}` === this.#folder.state.root)
+      this.#folder.others.every(
+        ({ root, files, keeps }) => keeps === 'nothing' || (files === 0 && `${root}` === this.#folder.state.root),
+      )
     if (
       this.#isAskDue ||
       clock.monotonicMs() - this.#askedAtMs >= (isCalm() ? times.folderHeadsEveryMs : times.folderAgainMs)
@@ -93,14 +184,12 @@ export class HeadSubscriber implements Worker {
       this.#askedAtMs = clock.monotonicMs()
     }
     this.#failure = undefined
-    const isAway = (peer: PeerId) => membership.member(peer)?.liveness !== 'alive'
-    const heads = [...this.#heads.values()].sort((a, b) => Number(isAway(a.peer)) - Number(isAway(b.peer)))
-    for (const { peer, root, machine } of heads) {
+    for (const { peer, root, machine } of this.#headsInOrder()) {
       // The search for an absent machine's state is slow, and the first scan need not wait for it.
-      if (isAway(peer) && this.#folder.state.cid) this.#folder.arrival.complete()
+      if (this.#isAway(peer) && this.#folder.state.cid) this.#folder.arrival.complete()
       if (this.#joined.get(peer) === root.toString()) continue
       try {
-        await this.#folder.state.join(root, { signal })
+        await this.#join(root, signal)
         this.#joined.set(peer, root.toString())
       } catch (error) {
         signal.throwIfAborted()
@@ -118,7 +207,7 @@ export class HeadSubscriber implements Worker {
     // Each that nobody has takes as long as a search, and news wait meanwhile.
     if (clock.monotonicMs() - this.#keptAtMs < times.folderHeadsEveryMs) return
     for (const root of await records.kept(this.#ids, { signal }))
-      await this.#folder.state.join(root, { signal }).catch((error: unknown) => {
+      await this.#join(root, signal).catch((error: unknown) => {
         signal.throwIfAborted()
         log.debug(`what members keep of a folder cannot be had now: ${sentenceOf(error)}`)
       })

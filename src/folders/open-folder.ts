@@ -9,16 +9,18 @@ import { WorkerLoop } from '../base/worker.ts'
 import type { PeerId, PeerInfo } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import { Arrival } from './arrival.ts'
+import { FoldersError } from './errors.ts'
 import { GitRepairer } from './git/repairer.ts'
 import { HeadPublisher } from './head-publisher.ts'
 import { HeadSubscriber } from './head-subscriber.ts'
 import { noDisk, pausedDisk } from './idle-disks.ts'
 import { writerPrefix } from './map/entries.ts'
 import type { State } from './map/types.ts'
+import type { OpenFolderOptions } from './open-rows.ts'
 import type { Head } from './records.ts'
 import { FolderReplication, type ReplicationDeps } from './replication.ts'
 import { Retention, type RetentionDeps } from './retention.ts'
-import { SharedState, type StateDeps } from './state.ts'
+import { keptState, SharedState, type StateDeps } from './state.ts'
 import { StateLookup } from './state-lookup.ts'
 import type { DiskOptions, FolderDisk, FolderState } from './types.ts'
 
@@ -30,19 +32,8 @@ export interface OpenFolderDeps extends Omit<StateDeps, 'sources' | 'isSafe'>, R
   log: Log
 }
 
-/** What this machine keeps of a folder that is open. They never change: the folder is closed and opened with the new ones. */
-export interface OpenFolderOptions extends Omit<DiskOptions, 'id' | 'path' | 'shared'> {
-  name: string
-  /** The local directory. Undefined: this machine reads and writes the folder without one. */
-  path: string | undefined
-  /** Nothing is scanned, written or fetched. */
-  isPaused?: boolean | undefined
-  /** Of the folder. */
-  id: string
-  keepMs: number
-  writer: string
-  author: string | undefined
-}
+/** The ID under which a view keeps its state. */
+export const viewStateId = (id: string): string => `view-${id}`
 
 export class OpenFolder implements AsyncDisposable {
   readonly options: OpenFolderOptions
@@ -58,6 +49,7 @@ export class OpenFolder implements AsyncDisposable {
   readonly #heads: Map<PeerId, Head>
   readonly #scope: Scope
   readonly #subscriber: HeadSubscriber
+  readonly #publisher: HeadPublisher
   /** All ids under which the folder has been shared. */
   readonly #ids = new Set<string>()
 
@@ -76,27 +68,30 @@ export class OpenFolder implements AsyncDisposable {
     this.#scope = parts.scope
     this.#subscriber = new HeadSubscriber(deps, this, parts.heads, this.#ids)
     this.replication = this.#scope.use(new FolderReplication(this, deps))
+    this.#publisher = this.#scope.use(new HeadPublisher(deps, this))
   }
 
-  /** `isNew`: it is being shared right now, so no other machine has a state of it. */
+  /** `isNew`: it is being shared right now, so no other machine has a state of it. `before`: the same folder with its last options. */
   static async open(
     deps: OpenFolderDeps,
     options: OpenFolderOptions,
     ids: readonly string[],
-    { isNew = false } = {},
+    { isNew = false, before }: { isNew?: boolean; before?: OpenFolder } = {},
   ): Promise<OpenFolder> {
     await using scope = new Scope()
-    const heads = new Map<PeerId, Head>()
+    const heads = new Map(before?.others.map((head) => [head.peer, head]))
     const sources = () => peersOf(deps.membership, heads.values())
     let folder: OpenFolder | undefined
     const isSafe = async (state: State) => (await folder?.replication.isSafe(state)) ?? false
     // The random tail identifies the writer; the name before it follows when the machine is renamed.
     const tail = (options.author ?? options.writer).replace(/^.*~/, '~')
     const author = () => writerPrefix(deps.machine()) + tail
-    const state = await SharedState.open({ ...deps, sources, isSafe }, { ...options, author })
+    const id = options.isView ? viewStateId(options.id) : options.id
+    const state = await SharedState.open({ ...deps, sources, isSafe }, { ...options, id, author })
     scope.defer(() => state.close())
     const hasScanned = state.done !== undefined || state.state.vector.has(author())
-    const arrival = new Arrival(deps.clock, isNew || hasScanned)
+    const hasArrived = before !== undefined && before.options.path !== undefined && before.arrival.isComplete
+    const arrival = new Arrival(deps.clock, isNew || hasScanned || hasArrived)
     const shared = new StateLookup(state, options.id, arrival)
     const { path, isPaused } = options
     const opened =
@@ -106,10 +101,10 @@ export class OpenFolder implements AsyncDisposable {
     const disk = isPaused ? pausedDisk(opened) : opened
     const parts = { state, disk, heads, arrival, scope: scope.move() }
     folder = new OpenFolder(deps, options, parts)
+    folder.isKnown = before?.isKnown
     folder.follow([options.id, ...ids])
-    const publisher = new HeadPublisher(deps, folder)
-    if (isNew) await folder.#publishRules(publisher)
-    folder.#start(publisher)
+    if (isNew) await folder.#publishRules()
+    if (!options.isView) folder.#start()
     return folder
   }
 
@@ -142,30 +137,52 @@ export class OpenFolder implements AsyncDisposable {
     return this.#subscriber.ask(signal)
   }
 
+  /** Merges the newest states that can be reached, unless a directory follows them anyway. Throws FOLDER_PAUSED if there is none. */
+  async catchUp(signal: AbortSignal): Promise<void> {
+    const { path, isPaused, isView, id } = this.options
+    if (isPaused || path !== undefined) return
+    // This machine may have been the last to close the folder.
+    const closed = isView ? keptState(this.#deps.store.pins, id) : undefined
+    if (closed) await this.state.join(closed, { signal })
+    await this.#subscriber.catchUp(signal)
+  }
+
+  /** Throws FOLDER_PAUSED if the user has paused it. */
+  requireRunning(): void {
+    const { name, isPaused } = this.options
+    if (isPaused)
+      throw new FoldersError('FOLDER_PAUSED', `the folder '${name}' is paused here; 'potluck folder resume' resumes it`)
+  }
+
+  /** Gives the other machines a moment to learn of the present state. Never throws. */
+  publish(): Promise<void> {
+    return this.#publisher.flush()
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#scope.close()
   }
 
   /** A machine that opens the folder right after it was shared must find its ignore rules. */
-  async #publishRules(publisher: HeadPublisher): Promise<void> {
+  async #publishRules(): Promise<void> {
     this.isKnown = true
     try {
       await this.disk.prepare?.()
-      await publisher.step(new AbortController().signal)
+      await this.#publisher.step(new AbortController().signal)
     } catch (error) {
       // The workers retry, and report the failure in the status.
       this.#deps.log.debug(`the ignore rules of ${this.options.name} are not published yet: ${sentenceOf(error)}`)
     }
   }
 
-  #start(publisher: HeadPublisher): void {
+  #start(): void {
     const { clock, log } = this.#deps
     const { name, mode, path, isPaused } = this.options
     const repairing =
       mode === 'receive' || path === undefined ? [] : [new GitRepairer({ ...this.#deps, state: this.state }, name)]
     const ofDisk = this.disk.workers.map((worker) => this.arrival.delaying(worker))
     const active = isPaused ? [] : [...this.replication.workers, ...repairing, ...ofDisk]
-    for (const worker of [this.#subscriber, publisher, ...active]) {
+    for (const worker of [this.#subscriber, this.#publisher, ...active]) {
       const loop = new WorkerLoop({ worker, clock, log })
       loop.start()
       this.#scope.defer(() => loop.stop())

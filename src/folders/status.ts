@@ -1,5 +1,6 @@
 // How a folder that is open here is doing: whether all machines have the same, and if not who lacks what, and why.
 import type { CID } from 'multiformats/cid'
+import type { Replication } from '../api/pins.ts'
 import type { Abortable } from '../base/abort.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
@@ -34,38 +35,35 @@ export interface FolderStatus {
   bytes: number
   /** Of files that others have replaced, and that are kept here for a while. */
   extraBytes: number
+  /** Those that have it in a directory. */
   machines: number
-  /** Those of them that have all of it. */
+  /** Those of them that have all of it, in their store too. */
   holders: PeerId[]
   behind: Behind[]
   problems: readonly Problem[]
   checks: DiskStatus
   conflicts: { path: string; machine: string; atMs: number }[]
   changes: Change[]
+  replication: Replication
 }
 
 const unknown =
   'the members of this cluster know no folder of this name: close it here, and share it again if they shall have it'
 
 export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}): Promise<FolderStatus> {
-  const { state, disk, options: opened, others, self } = folder
+  const { state, disk, options: opened, self } = folder
+  const others = folder.others.filter(({ keeps }) => keeps !== 'nothing')
   const { top } = state.state
   const on = disk.status()
-  const behind: Behind[] = []
-  const { files, bytes, why } = on.missing
-  // What is never written out is not missing: nothing at all, and what others send to a folder that only sends.
-  const isWritten = state.root === '' || opened.mode === 'send' || state.done === state.root
-  // People may have changed anything while no peer ran.
-  if (on.state === 'scanning')
-    behind.push({ machine: 'this machine', peer: undefined, files, bytes, why: 'its disk is being looked through' })
-  else if (files > 0 || !isWritten)
-    behind.push({ machine: 'this machine', peer: undefined, files, bytes, why: why ?? 'it is being written out' })
+  const behind = [behindHere(folder, on)].filter((one) => one !== undefined)
   for (const head of others) {
     const one = await behindOf(folder, head, options)
     if (one) behind.push(one)
   }
   const conflicts = await copiesIn(state.nodes, top, limits.folderConflictsShown)
-  const isCalm = behind.length === 0 && !on.pending
+  const isCalm = behind.length === 0 && !on.pending && !on.deselecting
+  const keepsAll = opened.path !== undefined && !opened.only && !opened.lean
+  const isBehind = (machine: PeerId | undefined): boolean => behind.some(({ peer }) => peer === machine)
   return {
     name: opened.name,
     path: opened.path,
@@ -90,24 +88,40 @@ export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}
     files: top?.files ?? 0,
     bytes: top?.bytes ?? 0,
     extraBytes: on.extraBytes,
-    machines: others.length + 1,
+    machines: others.length + (opened.path === undefined ? 0 : 1),
     holders: [
-      ...(behind.some(({ peer }) => peer === undefined) ? [] : [self]),
-      ...others.flatMap(({ peer }) => (behind.some((one) => one.peer === peer) ? [] : [peer])),
+      ...(keepsAll && !isBehind(undefined) ? [self] : []),
+      ...others.flatMap(({ peer, keeps }) => (keeps === 'files' || isBehind(peer) ? [] : [peer])),
     ],
     behind,
     problems: on.problems,
     checks: on,
     conflicts,
     changes: await changesIn(state.nodes, top, { most: limits.folderChangesShown }),
+    replication: await folder.replication.status(options),
   }
 }
 
-async function behindOf({ state }: OpenFolder, head: Head, options: Abortable): Promise<Behind | undefined> {
+function behindHere({ state, options }: OpenFolder, on: DiskStatus): Behind | undefined {
+  if (options.path === undefined) return undefined
+  const here = { machine: 'this machine', peer: undefined }
+  if (options.isPaused) return { ...here, files: undefined, bytes: undefined, why: 'it is paused' }
+  const { files, bytes, why } = on.missing
+  // People may have changed anything while no peer ran.
+  if (on.state === 'scanning') return { ...here, files, bytes, why: 'its disk is being looked through' }
+  // What is never written out is not missing: nothing at all, and what others send to a folder that only sends.
+  const isWritten = state.root === '' || options.mode === 'send' || state.done === state.root
+  return files > 0 || !isWritten ? { ...here, files, bytes, why: why ?? 'it is being written out' } : undefined
+}
+
+async function behindOf(folder: OpenFolder, head: Head, options: Abortable): Promise<Behind | undefined> {
+  const { state } = folder
   const { machine, peer, root, files, bytes, why, trouble } = head
   if (trouble !== undefined) return { machine, peer, files: undefined, bytes: undefined, why: trouble }
   if (root.toString() === state.root)
     return files > 0 ? { machine, peer, files, bytes, why: why ?? 'it is writing them' } : undefined
+  // Comparing would fetch its state.
+  if (folder.options.isPaused) return undefined
   try {
     state.told.requireSound(root)
     const its = await readState(state.reader, root, options)

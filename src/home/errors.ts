@@ -165,6 +165,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   FOLDER_PATH_UNKNOWN: [notFound, 404],
   FOLDER_PAUSED: [failed, 503],
   FOLDER_UNKNOWN: [notFound, 404],
+  SELECTION_INVALID: [usage, 400],
 
   ADDRESS_INVALID: [usage, 400],
   CIRCUIT_FAILED: [failed, 502],

@@ -4,7 +4,7 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
-import type { FolderEntry } from '../../src/api/folders.ts'
+import type { FolderEntry } from '../../src/api/folder-files.ts'
 import { codeOf } from '../../src/base/errors.ts'
 import { Home } from '../../src/home/home.ts'
 import type { LocalPeer } from '../../src/operations/local-peer.ts'

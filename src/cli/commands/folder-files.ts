@@ -1,9 +1,10 @@
-// `potluck folder put`, `delete` and `settle`: changing a shared folder through the running peer, such as from a script or over SSH. Where the
+// `potluck folder put`, `delete`, `mv` and `settle`: changing a shared folder through the running peer, such as from a script or over SSH. Where the
 // folder is open on a disk, the tools for files do the same.
 import { basename } from 'node:path'
 import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
+import { oneLine } from '../output.ts'
 import { sourceAt } from '../source.ts'
 import { count } from './folder-versions.ts'
 
@@ -14,12 +15,17 @@ export const registerFolderFiles: Register = (folder) => {
     name: 'put',
     args: '<name> <source> [file]',
     summary: "write a file ('-' for stdin) into a folder; a replaced file is kept as a version",
-    examples: ['potluck folder put photos beach.jpg', 'date | potluck folder put notes - log/last-run.txt'],
-    action: onPeer(async ({ peer, output, signal }, [name = '', source = '', file = basename(source)]) => {
+    flags: [['--wait <n>', 'return when the folder has this many proven copies']],
+    examples: ['potluck folder put photos beach.jpg --wait 2', 'date | potluck folder put notes - log/last-run.txt'],
+    action: onPeer(async ({ peer, output, signal }, [name = '', source = '', file = basename(source)], flags) => {
       if (file === '-') throw new NodeError('REQUEST_INVALID', 'say what it shall be called in the folder')
+      const wait = flags.wait === undefined ? undefined : Number(flags.wait)
+      if (wait !== undefined && !/^[1-9]\d*$/.test(String(flags.wait)))
+        throw new NodeError('REQUEST_INVALID', `--wait must be a whole number, 1 or more, and not '${flags.wait}'`)
       const content = await sourceAt(source)
-      const put = await peer.folders.put(name, file, content, { signal })
-      await output.result(put, `${put.name}/${put.file}  ${formatSize(put.size)}`)
+      const put = await peer.folders.put(name, file, content, { wait, signal, onProgress: output.progress })
+      const copies = put.copies === undefined ? '' : `  ${put.copies} ${put.copies === 1 ? 'copy' : 'copies'}`
+      await output.result(put, `${put.name}/${put.file}  ${formatSize(put.size)}${copies}`)
     }),
   })
   define(folder, {
@@ -30,6 +36,16 @@ export const registerFolderFiles: Register = (folder) => {
     action: onPeer(async ({ peer, output, signal }, [name = '', file = '']) => {
       const deleted = await peer.folders.delete(name, file, { signal })
       await output.result(deleted, `${deleted.file}  ${count(deleted.files, 'file')} deleted`)
+    }),
+  })
+  define(folder, {
+    name: 'mv',
+    args: '<name> <from> <to>',
+    summary: 'rename or move a file or directory in a folder, on all machines; nothing is overwritten',
+    examples: ['potluck folder mv photos inbox/beach.jpg 2026/beach.jpg', 'potluck folder mv photos 2025 archive/2025'],
+    action: onPeer(async ({ peer, output, signal }, [name = '', from = '', to = '']) => {
+      const moved = await peer.folders.move(name, from, to, { signal })
+      await output.result(moved, `${oneLine(moved.to)}  ${count(moved.files, 'file')} moved`)
     }),
   })
   define(folder, {

@@ -1,22 +1,40 @@
-// `potluck folder set`: changes the settings of a shared folder. Retention applies to all machines, whichever one sets it.
+// `potluck folder set`: changes the settings of a shared folder. Retention applies to all machines, lean mode to this one.
 import type { FolderInfo } from '../../api/folders.ts'
 import { NodeError } from '../../home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { durationFlag } from '../typed-flags.ts'
 
+export const leanFlag: [string, string] = [
+  '--lean',
+  'store no second copy of the files on this machine, which then does not count as a copy',
+]
+
 export const registerFolderSet: Register = (folder) =>
   define(folder, {
     name: 'set',
     args: '<name>',
-    summary: 'change the settings of a folder on all machines',
-    flags: [['--keep <time>', 'how long earlier versions are kept; older ones are deleted permanently']],
-    examples: ['potluck folder set photos --keep 90d', "potluck folder set photos --keep '1 year'"],
+    summary: 'change the settings of a folder',
+    flags: [
+      ['--keep <time>', 'how long all machines keep earlier versions; older ones are deleted permanently'],
+      leanFlag,
+      ['--no-lean', 'store a copy of the files on this machine again'],
+    ],
+    examples: [
+      'potluck folder set photos --keep 90d',
+      "potluck folder set photos --keep '1 year'",
+      'potluck folder set photos --lean',
+    ],
     action: onPeer(async ({ peer, output, signal }, [name = ''], flags) => {
       const keepMs = durationFlag(output, '--keep', flags.keep)
-      if (keepMs === undefined)
+      const lean = flags.lean as boolean | undefined
+      if (keepMs === undefined && lean === undefined)
         throw new NodeError('REQUEST_INVALID', 'nothing to change; give a setting such as --keep 90d')
-      const settings = await peer.folders.set(name, { keepMs, signal })
-      await output.result(settings, `${settings.name}  ${retentionText(settings)}`)
+      const settings = await peer.folders.set(name, { keepMs, lean, signal })
+      const changed = [
+        keepMs !== undefined && retentionText(settings),
+        lean !== undefined && `lean mode is ${lean ? 'on' : 'off'} here`,
+      ]
+      await output.result(settings, `${settings.name}  ${changed.filter(Boolean).join('; ')}`)
     }),
   })
 

@@ -2,6 +2,7 @@
 // machine, as the peer's home is.
 
 import { basename, resolve } from 'node:path'
+import type { FolderEntry } from '../../api/folder-files.ts'
 import type { FolderInfo } from '../../api/folders.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { formatSize } from '../../core/units.ts'
@@ -10,8 +11,10 @@ import { define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { durationFlag } from '../typed-flags.ts'
 import { checkLines, registerFolderChecks } from './folder-checks.ts'
+import { copyLines } from './folder-copies.ts'
 import { registerFolderFiles } from './folder-files.ts'
-import { registerFolderSet, retentionText } from './folder-set.ts'
+import { registerFolderLocal, warnMissing } from './folder-local.ts'
+import { leanFlag, registerFolderSet, retentionText } from './folder-set.ts'
 import { count, line, registerVersions } from './folder-versions.ts'
 
 interface Flags {
@@ -20,6 +23,8 @@ interface Flags {
   sendOnly?: boolean
   receiveOnly?: boolean
   disk?: boolean
+  lean?: boolean
+  only?: string[]
 }
 
 const oneWay: [string, string][] = [
@@ -27,24 +32,40 @@ const oneWay: [string, string][] = [
   ['--receive-only', 'apply the changes of other machines, but do not send local ones'],
 ]
 
+const noDirectory = 'no directory here'
+
 export const registerFolders: Register = (parent) => {
   const folder = parent.command('folder').description('synchronize folders between machines, with version history')
+  registerOpenings(folder)
+  registerListings(folder)
+  registerFolderSet(folder)
+  registerFolderLocal(folder)
+  registerFolderChecks(folder, text)
+  registerVersions(folder)
+  registerFolderFiles(folder)
+  registerEnds(folder)
+}
+
+const keepFlag: [string, string] = ['--keep <time>', 'how long versions are kept (default: 30d)']
+
+const registerOpenings: Register = (folder) => {
   define(folder, {
     name: 'share',
     args: '<path>',
     summary: 'share a local directory as a synchronized folder',
     flags: [
       ['--name <name>', 'name of the folder (default: the name of the directory)'],
-      ['--keep <time>', 'how long versions are kept (default: 30d)'],
+      keepFlag,
+      leanFlag,
       ...oneWay,
     ],
     examples: ['potluck folder share ~/photos', 'potluck folder share ~/Documents --name team/papers --keep 90d'],
     async action(context, [path = ''], flags) {
       const { output, signal } = context
-      const { name, keep } = flags as Flags
+      const { name, keep, lean } = flags as Flags
       await using peer = await context.runningPeer()
       const keepMs = durationFlag(output, '--keep', keep)
-      const shared = await peer.folders.share(resolve(path), { name, keepMs, mode: modeOf(flags), signal })
+      const shared = await peer.folders.share(resolve(path), { name, keepMs, lean, mode: modeOf(flags), signal })
       await output.result(shared, `${shared.name}  ${shared.path}`)
       output.say(`on another machine: potluck folder open ${shellWord(shared.name)}`)
     },
@@ -53,26 +74,58 @@ export const registerFolders: Register = (parent) => {
     name: 'open',
     args: '<name> [path]',
     summary: 'synchronize a shared folder to this machine; existing files at the path are merged into it',
-    flags: oneWay,
-    examples: ['potluck folder open photos', 'potluck folder open team/papers ~/Documents'],
+    flags: [['--only <subpath...>', "keep only these paths here; 'folder select' changes them"], leanFlag, ...oneWay],
+    examples: [
+      'potluck folder open photos',
+      'potluck folder open team/papers ~/Documents',
+      'potluck folder open photos ~/photos --only 2026 favorites',
+    ],
     action: onPeer(async ({ peer, output, signal }, [name = '', path = basename(name)], flags) => {
-      const opened = await peer.folders.open(name, resolve(path), { mode: modeOf(flags), signal })
+      const { only, lean } = flags as Flags
+      const opened = await peer.folders.open(name, resolve(path), { only, lean, mode: modeOf(flags), signal })
       await output.result(opened, `${opened.name}  ${opened.path}`)
+      warnMissing(output, opened.missing)
     }),
   })
   define(folder, {
+    name: 'create',
+    args: '<name>',
+    summary: 'create an empty folder without a local directory',
+    flags: [keepFlag],
+    examples: ['potluck folder create backups', 'potluck folder create team/scans --keep 90d'],
+    action: onPeer(async ({ peer, output, signal }, [name = ''], flags) => {
+      const created = await peer.folders.create(name, { keepMs: durationFlag(output, '--keep', flags.keep), signal })
+      await output.result(created, `${created.name}  created`)
+      output.say(`to add a file: potluck folder put ${shellWord(created.name)} FILE`)
+    }),
+  })
+}
+
+function entryLine({ name, type, size, files }: FolderEntry): string {
+  return oneLine(
+    type === 'folder' ? `${name}/  ${count(files, 'file')}, ${formatSize(size)}` : `${name}  ${formatSize(size)}`,
+  )
+}
+
+const registerListings: Register = (folder) => {
+  define(folder, {
     name: 'ls',
-    summary: 'list shared folders and their local paths',
-    examples: ['potluck folder ls'],
-    action: onPeer(async ({ peer, output, signal }) => {
-      for await (const one of peer.folders.list({ signal }))
-        await output.result(one, `${one.name}  ${one.path ?? 'not open here'}`)
+    args: '[name] [directory]',
+    summary: 'list shared folders and their local paths, or the files in a folder',
+    examples: ['potluck folder ls', 'potluck folder ls photos 2026'],
+    action: onPeer(async ({ peer, output, signal }, [name, directory]) => {
+      if (name !== undefined)
+        for await (const entry of peer.folders.files(name, directory, { signal }))
+          await output.result(entry, entryLine(entry))
+      else
+        for await (const one of peer.folders.list({ signal }))
+          await output.result(one, `${one.name}  ${one.path ?? (one.files === null ? 'not open here' : noDirectory)}`)
     }),
   })
   define(folder, {
     name: 'status',
     args: '[name]',
-    summary: 'show sync state, machines that are behind, conflicts and recent changes',
+    summary: 'show sync state, copies, machines that are behind, conflicts and recent changes',
     flags: [['--disk', "also measure the folder's extra disk usage (several seconds for 100,000 files)"]],
     examples: ['potluck folder status', 'potluck folder status photos --disk', 'potluck --json folder status photos'],
     action: onPeer(async ({ peer, output, signal }, [name], flags) => {
@@ -80,11 +133,6 @@ export const registerFolders: Register = (parent) => {
       for await (const info of peer.folders.status(name, { disk, signal })) await output.result(info, text(info))
     }),
   })
-  registerFolderSet(folder)
-  registerFolderChecks(folder, text)
-  registerVersions(folder)
-  registerFolderFiles(folder)
-  registerEnds(folder)
 }
 
 const registerEnds: Register = (folder) => {
@@ -95,7 +143,10 @@ const registerEnds: Register = (folder) => {
     examples: ['potluck folder close photos'],
     action: onPeer(async ({ peer, output, signal }, [name = '']) => {
       const closed = await peer.folders.close(name, { signal })
-      await output.result(closed, `${closed.name}  closed; its files stay in ${closed.path}`)
+      await output.result(
+        closed,
+        `${closed.name}  closed${closed.path === null ? '' : `; its files stay in ${closed.path}`}`,
+      )
     }),
   })
   define(folder, {
@@ -143,8 +194,9 @@ function text({
   ...checks
 }: FolderInfo): string {
   const lines = [
-    `${name}  ${state}${why === undefined ? '' : `: ${why}`}  ${count(files, 'file')}, ${formatSize(size)}, on ${count(machines, 'machine')}  ${path}`,
+    `${name}  ${state}${why === undefined ? '' : `: ${why}`}  ${count(files, 'file')}, ${formatSize(size)}, on ${count(machines, 'machine')}  ${path ?? `(${noDirectory})`}`,
     ...modeLines[mode],
+    ...copyLines(checks),
     ...(disk && disk.shared + disk.besides > 0 ? [`  ${costs(disk)}`] : []),
     ...behind.map(({ machine, files, bytes, why }) => {
       // What was deleted is lacked too.

@@ -120,7 +120,14 @@ class Plan implements Repair {
     const block = Block.of(codecs.raw, Buffer.from(`${id}\n`))
     const sizeBytes = block.bytes.byteLength
     this.blocks.push(block)
-    const now = { ...source.item, cid: block.cid, sizeBytes, dagBytes: sizeBytes }
+    const now = {
+      type: 'file' as const,
+      mode: source.item.mode,
+      mtimeMs: source.item.mtimeMs,
+      cid: block.cid,
+      sizeBytes,
+      dagBytes: sizeBytes,
+    }
     return this.#add({ path, before: undefined, now, copyOfMs })
   }
 

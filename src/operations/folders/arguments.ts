@@ -20,7 +20,7 @@ export function withFolderArguments(methods: PeerFolders, needFolders: () => Fol
       const open = openFolders(needFolders)
       const name = (isAbsolute(typed) && open.find(({ path }) => path === resolve(typed))?.name) || folderName(typed)
       const root = open.find((folder) => folder.name === name)?.path
-      // Not for put, delete and purge, where a wrong reading of the path would change another file.
+      // Not for put, delete, move and purge, where a wrong reading of the path would change another file.
       if (['files', 'versions', 'settle'].includes(key)) rest[0] = relativeFile(rest[0], root)
       if (key === 'restore' && rest[1])
         rest[1] = { ...rest[1], file: relativeFile((rest[1] as { file?: string }).file, root) }
@@ -54,6 +54,12 @@ function relativeFile(file: unknown, root: string | undefined): unknown {
 export function requireChoice(argument: string, value: string, choices: readonly string[]): void {
   if (!choices.includes(value))
     throw new NodeError('REQUEST_INVALID', `${argument} must be one of: ${choices.join(', ')}`)
+}
+
+/** Throws REQUEST_INVALID. */
+export function requireFlag(argument: string, value: unknown): void {
+  if (value !== undefined && typeof value !== 'boolean')
+    throw new NodeError('REQUEST_INVALID', `${argument} must be true or false`)
 }
 
 /** Also accepts what converts to a number, such as a Date. Throws REQUEST_INVALID. */

@@ -5,6 +5,7 @@ import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { DiskStatus, Loss } from '../../folders/types.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { FolderFilesDeps } from './files.ts'
+import { withDirectory } from './local-options.ts'
 
 export function folderChecks(
   { operations, needFolders }: FolderFilesDeps,
@@ -13,7 +14,7 @@ export function folderChecks(
   return {
     scan: (name, { quick = false, ...options } = {}) =>
       operations.run(options, async (signal) => {
-        const folder = needFolders().need(name)
+        const folder = withDirectory(needFolders().need(name))
         await folder.disk.scan({ rehash: !quick, signal })
         return await statusOf(folder, signal)
       }),

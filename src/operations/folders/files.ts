@@ -4,36 +4,40 @@
 
 import { homedir } from 'node:os'
 import { dirname, extname, join } from 'node:path'
+import type { folderOperations } from '../../api/folders.ts'
+import type { OptionsOf } from '../../api/operation.ts'
 import type { PeerFolders } from '../../api/operations.ts'
+import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { platform } from '../../base/platform.ts'
 import { limits } from '../../core/limits.ts'
 import { addStream } from '../../files/add/add.ts'
 import { FilesError } from '../../files/errors.ts'
 import { readFolder, realPath } from '../../files/system/disk.ts'
-import { profileNamed } from '../../files/unixfs/profiles.ts'
+import { defaultProfile } from '../../files/unixfs/profiles.ts'
 import { requireEntryName } from '../../files/write/names.ts'
 import { FoldersError } from '../../folders/errors.ts'
 import type { Folders } from '../../folders/folders.ts'
 import { originalOf } from '../../folders/map/conflict-names.ts'
 import { listShown } from '../../folders/map/put.ts'
 import type { Shown } from '../../folders/map/shown.ts'
+import { planMove, requireParents } from '../../folders/move.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Home } from '../../home/home.ts'
 import type { Store } from '../../store/open.ts'
 import type { Operations } from '../operations.ts'
 import { requireChoice, requireTime } from './arguments.ts'
+import { requireReachable, waitForCopies } from './copies.ts'
 
-type Methods = Pick<PeerFolders, 'files' | 'put' | 'delete' | 'settle' | 'places'>
+type Methods = Pick<PeerFolders, 'files' | 'put' | 'delete' | 'move' | 'settle' | 'places'>
 
 export interface FolderFilesDeps {
   home: Home
   store: Store
   clock: Clock
   operations: Operations
-  /** How files become blocks. */
-  profile: () => string
+  profile?: () => string
   /** Throws NO_PEER while the peer is offline, and NO_MEMBER on one that is none. */
   needFolders: () => Folders
   /** What nothing keeps goes soon, and not when the disk is nearly full. */
@@ -41,41 +45,28 @@ export interface FolderFilesDeps {
 }
 
 export function folderFiles(deps: FolderFilesDeps): Methods {
-  const { store, clock, operations, needFolders, profile } = deps
+  const { operations, needFolders } = deps
+  const change = <T>(name: string, options: Abortable, work: (folder: OpenFolder, signal: AbortSignal) => Promise<T>) =>
+    operations.run(options, (signal) => needFolders().write(name, signal, (folder) => work(writable(folder), signal)))
   return {
     files: (name, file, options = {}) =>
-      operations.stream(options, async function* () {
-        const { nodes, state } = needFolders().need(name).state
-        const found = await listShown(nodes, state.top, pathOf(file))
-        if (!found) throw unknown(file)
+      operations.stream(options, async function* (signal) {
+        using handle = await needFolders().read(name, signal)
+        const { nodes, state } = handle.folder.state
+        const names = pathOf(file)
+        const at = names.length > 0 ? await nodes.shownAt(state.top, names) : undefined
+        // An empty directory has no rows.
+        const found =
+          at && !at.below ? (at.item.type === 'folder' ? [] : undefined) : await listShown(nodes, state.top, names)
+        if (!found)
+          throw at ? new FoldersError('FOLDER_PATH_UNKNOWN', `'${file}' is a file, not a directory`) : unknown(file)
         // One after the other: of a hundred thousand, all else would wait.
         for (const shown of found) yield entryOf(shown)
       }),
-    put: (name, file, content, { modifiedMs, ...options } = {}) =>
-      operations.run(options, async (signal) => {
-        const folder = writable(needFolders().need(name))
-        requireTime('modifiedMs', modifiedMs ?? 0, Number.MAX_SAFE_INTEGER)
-        const names = newPath(file)
-        await requireFile(folder, names)
-        using lease = store.lease('put into a folder')
-        await using writer = store.writer(lease)
-        const how = { profile: profileNamed(profile()), signal }
-        const { cid, dagBytes, sizeBytes } = await addStream({ writer }, content, how).catch((error: unknown) => {
-          // Much of it may be here.
-          deps.collectSoon()
-          throw error
-        })
-        await writer.flush({ signal })
-        const mtimeMs = Math.max(0, Math.round(modifiedMs ?? clock.nowMs()))
-        const item = { type: 'file' as const, cid, sizeBytes, dagBytes, mode: 0o644, mtimeMs }
-        // Somebody may have put a folder there meanwhile.
-        await requireFile(folder, names)
-        await folder.state.put([{ names, item }], { signal })
-        return { name, file: names.join('/'), cid: cid.toString(), size: sizeBytes }
-      }),
+    put: (name, file, content, options = {}) =>
+      operations.run(options, (signal) => putFile(deps, [name, file, content, { ...options, signal }])),
     delete: (name, file, options = {}) =>
-      operations.run(options, async (signal) => {
-        const { state } = writable(needFolders().need(name))
+      change(name, options, async ({ state }, signal) => {
         const names = pathOf(file)
         const shown = await state.nodes.shownAt(state.state.top, names)
         if (!shown) throw unknown(file)
@@ -83,9 +74,16 @@ export function folderFiles(deps: FolderFilesDeps): Methods {
         const files = shown.item.type === 'folder' ? await state.restore(names, undefined, { signal }) : 1
         return { name, file: names.join('/'), files }
       }),
+    move: (name, from, to, options = {}) =>
+      change(name, options, async ({ state }, signal) => {
+        const paths = { from: pathOf(from), to: newPath(to) }
+        if (paths.from.length === 0) throw new NodeError('REQUEST_INVALID', 'the top of a folder cannot be moved')
+        const { puts, files } = await planMove(state.nodes, state.state.top, paths)
+        await state.put(puts, { signal })
+        return { name, from: paths.from.join('/'), to: paths.to.join('/'), files }
+      }),
     settle: (name, file, keep, options = {}) =>
-      operations.run(options, async (signal) => {
-        const folder = writable(needFolders().need(name))
+      change(name, options, async (folder, signal) => {
         requireChoice('keep', keep, ['copy', 'file', 'both'])
         const original = originalOf(pathOf(file).join('/'))
         const copy = await folder.state.nodes.shownAt(folder.state.state.top, pathOf(file))
@@ -101,6 +99,46 @@ export function folderFiles(deps: FolderFilesDeps): Methods {
       }),
     places: (path = homedir()) => placesIn(path, needFolders()),
   }
+}
+
+type PutOptions = OptionsOf<typeof folderOperations.put> & { signal: AbortSignal }
+
+async function putFile(
+  { store, clock, needFolders, collectSoon }: FolderFilesDeps,
+  [name, file, content, { modifiedMs, wait, signal, onProgress }]: [
+    string,
+    string,
+    AsyncIterable<Uint8Array>,
+    PutOptions,
+  ],
+): ReturnType<Methods['put']> {
+  const folders = needFolders()
+  requireTime('modifiedMs', modifiedMs ?? 0, Number.MAX_SAFE_INTEGER)
+  const names = newPath(file)
+  const before = writable(await folders.attach(name, signal))
+  before.requireRunning()
+  if (wait !== undefined) await requireReachable(before, wait, { signal })
+  await requireFile(before, names)
+  using lease = store.lease('put into a folder')
+  await using writer = store.writer(lease)
+  // The profile of the disk code: with another one, equal files would get different CIDs and conflict.
+  const adding = addStream({ writer }, content, { profile: defaultProfile, signal })
+  const { cid, dagBytes, sizeBytes } = await adding.catch((error: unknown) => {
+    // Much of it may be here.
+    collectSoon()
+    throw error
+  })
+  await writer.flush({ signal })
+  const mtimeMs = Math.max(0, Math.round(modifiedMs ?? clock.nowMs()))
+  const item = { type: 'file' as const, cid, sizeBytes, dagBytes, mode: 0o644, mtimeMs }
+  await folders.write(name, signal, async (folder) => {
+    // Somebody may have put a folder there meanwhile.
+    await requireFile(writable(folder), names)
+    await folder.state.put([{ names, item }], { signal })
+  })
+  const put = { name, file: names.join('/'), cid: cid.toString(), size: sizeBytes }
+  if (wait === undefined) return put
+  return { ...put, copies: await waitForCopies({ clock, folders }, { name, count: wait }, { signal, onProgress }) }
 }
 
 /** The folders in a folder of the disk, with the names of those that are shared. */
@@ -151,14 +189,9 @@ function newPath(file: string): string[] {
 
 /** Neither is there a folder in its place, nor a file where one of its folders has to be. Throws TARGET_EXISTS. */
 async function requireFile({ state }: OpenFolder, names: readonly string[]): Promise<void> {
-  for (let length = 1; length <= names.length; length++) {
-    const shown = await state.nodes.shownAt(state.state.top, names.slice(0, length))
-    if (!shown) return
-    const isFolder = shown.item.type === 'folder'
-    if (isFolder === length < names.length) continue
-    const path = names.slice(0, length).join('/')
-    throw new FilesError('TARGET_EXISTS', `'${path}' is a ${isFolder ? 'folder' : 'file'} already`)
-  }
+  await requireParents(state.nodes, state.state.top, names)
+  const shown = await state.nodes.shownAt(state.state.top, names)
+  if (shown?.item.type === 'folder') throw new FilesError('TARGET_EXISTS', `'${names.join('/')}' is a folder already`)
 }
 
 /** `notes 2.txt` beside `notes.txt`. */

@@ -32,9 +32,10 @@ import { NodeError } from '../../home/errors.ts'
 import type { Home } from '../../home/home.ts'
 import { isName } from '../../records/names.ts'
 import { almostCid } from '../refs.ts'
-import { requireChoice, requireTime, withFolderArguments } from './arguments.ts'
+import { requireChoice, requireFlag, requireTime, withFolderArguments } from './arguments.ts'
 import { folderChecks, shownChecks } from './checks.ts'
 import { type FolderFilesDeps, folderFiles, writable } from './files.ts'
+import { localOptions, readSelection, selectionIn, withDirectory } from './local-options.ts'
 
 export interface PeerFoldersDeps extends FolderFilesDeps {
   random: Random
@@ -46,34 +47,77 @@ export function peerFolders(deps: PeerFoldersDeps): PeerFolders {
 
 const modes = ['both', 'send', 'receive']
 
-function folderMethods(deps: PeerFoldersDeps): PeerFolders {
-  const { home, operations, needFolders } = deps
+/** Making a folder, opening it, and changing its settings. */
+function openings({
+  home,
+  operations,
+  needFolders,
+}: PeerFoldersDeps): Pick<PeerFolders, 'create' | 'share' | 'open' | 'set'> {
   return {
-    share: (path, { name = basename(path), keepMs = times.folderKeepMs, mode = 'both', ...options } = {}) =>
+    create: (name, { keepMs = times.folderKeepMs, ...options } = {}) =>
+      operations.run(options, async (signal) => {
+        const wish = { name, path: undefined, keepMs: validKeepMs(keepMs) }
+        return { name: (await needFolders().share({ ...wish, mode: 'both', signal })).options.name }
+      }),
+    share: (path, { name = basename(path), keepMs = times.folderKeepMs, mode = 'both', lean, ...options } = {}) =>
       operations.run(options, async (signal) => {
         requireChoice('mode', mode, modes)
+        requireFlag('lean', lean)
         const real = await realPath(path)
         if (!(await stat(real)).isDirectory())
           throw new FilesError('NOT_DIRECTORY', `'${path}' is not a folder; put it into one, and share that`)
         await requireOutside(home, real)
-        return opened(
-          await needFolders().share({ name: folderName(name), path: real, keepMs: validKeepMs(keepMs), mode, signal }),
-        )
+        const wish = { name: folderName(name), path: real, keepMs: validKeepMs(keepMs), mode, lean }
+        return { name: (await needFolders().share({ ...wish, signal })).options.name, path: real }
       }),
-    open: (name, path, { mode = 'both', ...options } = {}) =>
+    open: (name, path, { mode = 'both', only, lean, ...options } = {}) =>
       operations.run(options, async (signal) => {
         requireChoice('mode', mode, modes)
+        requireFlag('lean', lean)
+        const typed = only === undefined ? undefined : readSelection(only)
         const real = await futurePath(path)
         await requireOutside(home, real)
-        return opened(await needFolders().join({ name, path: real, mode, signal }))
+        // Without a file list the paths are taken as typed, and opening reports what else is wrong.
+        using handle =
+          typed &&
+          (await needFolders()
+            .read(name, signal)
+            .catch(() => void signal.throwIfAborted()))
+        const selection = handle && (await selectionIn(handle.folder, typed))
+        const folder = await needFolders().join({
+          name,
+          path: real,
+          mode,
+          only: selection?.only ?? typed,
+          lean,
+          signal,
+        })
+        return { name: folder.options.name, path: real, ...(selection && { missing: selection.missing }) }
       }),
-    set: (name, { keepMs: given, ...options } = {}) =>
+    set: (name, { keepMs: given, lean, ...options } = {}) =>
       operations.run(options, async (signal) => {
-        const keepMs = validKeepMs(given)
-        await needFolders().setRetention(name, keepMs, { signal })
-        const folder = needFolders().get(name)
-        return { name, ...(folder ? retentionOf(folder) : period(keepMs)) }
+        const folders = needFolders()
+        requireFlag('lean', lean)
+        if (lean === undefined || given !== undefined) validKeepMs(given)
+        if (lean !== undefined) {
+          withDirectory(folders.need(name))
+          await folders.configure(name, { lean }, { signal })
+        }
+        if (given !== undefined) await folders.setRetention(name, given, { signal })
+        const folder = folders.get(name)
+        return {
+          name,
+          ...(folder ? retentionOf(folder) : period(validKeepMs(given))),
+          ...(lean !== undefined && { lean }),
+        }
       }),
+  }
+}
+
+function folderMethods(deps: PeerFoldersDeps): PeerFolders {
+  const { operations, needFolders } = deps
+  return {
+    ...openings(deps),
     list: (options = {}) =>
       operations.stream(options, async function* (signal) {
         const folders = needFolders()
@@ -88,14 +132,16 @@ function folderMethods(deps: PeerFoldersDeps): PeerFolders {
     status: (name, { disk = false, ...options } = {}) =>
       operations.stream(options, async function* (signal) {
         const folders = needFolders()
-        for (const folder of name === undefined ? folders.all() : [folders.need(name)]) {
+        using handle = name === undefined ? undefined : await folders.read(name, signal)
+        for (const folder of handle ? [handle.folder] : folders.all()) {
           const status = await statusOf(folder, signal)
-          yield disk ? { ...status, disk: onDisk(await folder.state.cost({ signal }), status.extra) } : status
+          yield disk ? { ...status, ...onDisk(await folder.state.cost({ signal }), status.extra) } : status
         }
       }),
     ...histories(deps),
     ...folderChecks(deps, statusOf),
     ...folderFiles(deps),
+    ...localOptions(deps),
     remove: (name, options = {}) =>
       operations.run(options, async (signal) => {
         await needFolders().end(name, { signal })
@@ -104,9 +150,9 @@ function folderMethods(deps: PeerFoldersDeps): PeerFolders {
     close: (name, options = {}) =>
       operations.run(options, async () => {
         const folders = needFolders()
-        const closed = opened(folders.need(name))
+        const closed = folders.need(name).options
         await folders.close(name)
-        return closed
+        return { name: closed.name, path: closed.path ?? null }
       }),
   }
 }
@@ -119,24 +165,26 @@ function histories({
 }: PeerFoldersDeps): Pick<PeerFolders, 'versions' | 'diff' | 'restore' | 'purge'> {
   return {
     versions: (name, file, { most = limits.folderVersionsShown, ...options } = {}) =>
-      operations.stream(options, async function* () {
-        const { nodes, state } = needFolders().need(name).state
+      operations.stream(options, async function* (signal) {
+        using handle = await needFolders().read(name, signal)
+        const { nodes, state } = handle.folder.state
         const found = await changesIn(nodes, state.top, { most, names: namesOf(file) })
         yield* found.map(changeOf)
       }),
     diff: (name, sinceMs, options = {}) =>
-      operations.stream(options, async function* () {
-        const { nodes, state } = needFolders().need(name).state
+      operations.stream(options, async function* (signal) {
+        using handle = await needFolders().read(name, signal)
+        const { nodes, state } = handle.folder.state
         requireTime('sinceMs', sinceMs)
         for await (const change of changedSince(nodes, state.top, sinceMs)) yield changeOf(change)
       }),
     restore: (name, atMs, { file, output, deletedOnly, ...options } = {}) =>
       operations.run(options, async (signal) => {
-        const folder = needFolders().need(name)
         requireTime('atMs', atMs)
         const names = namesOf(file)
-        if (output === undefined)
-          return await restoreInPlace(needFolders(), folder, { names, atMs, deletedOnly, signal })
+        if (output === undefined) return await restoreInPlace(needFolders(), name, { names, atMs, deletedOnly, signal })
+        using handle = await needFolders().read(name, signal)
+        const { folder } = handle
         const write = async (top: Directory) => {
           const { reader, nodes } = folder.state
           const { cid } = await resolvePath(reader, { root: top.picture, path: names }, { signal })
@@ -148,26 +196,30 @@ function histories({
         return { name, path, files }
       }),
     purge: (name, file, options = {}) =>
-      operations.run(options, async (signal) => {
-        const { state } = needFolders().need(name)
-        await changesIn(state.nodes, state.state.top, { most: 1, names: namesOf(file) })
-        return { name, file, versions: await state.purge(namesOf(file), { signal }) }
-      }),
+      operations.run(options, (signal) =>
+        needFolders().write(name, signal, async ({ state }) => {
+          await changesIn(state.nodes, state.state.top, { most: 1, names: namesOf(file) })
+          return { name, file, versions: await state.purge(namesOf(file), { signal }) }
+        }),
+      ),
   }
 }
 
 async function restoreInPlace(
   folders: Folders,
-  folder: OpenFolder,
-  { names, atMs, ...how }: RestoreOptions & { names: string[]; atMs: number },
+  typed: string,
+  { names, atMs, ...how }: RestoreOptions & { names: string[]; atMs: number; signal: AbortSignal },
 ): ReturnType<PeerFolders['restore']> {
-  const { state, disk, options } = writable(folder)
-  const { name, path, mode } = options
-  const restored = { name, path: join(path ?? name, ...names), files: await state.restore(names, atMs, how) }
+  const { state, disk, options, files } = await folders.write(typed, how.signal, async (folder) => {
+    const { state, disk, options } = writable(folder)
+    return { state, disk, options, files: await state.restore(names, atMs, how) }
+  })
+  const { name, path, mode, only, lean } = options
+  const restored = { name, path: path === undefined ? [name, ...names].join('/') : join(path, ...names), files }
   if (names.length === 0 && (await disk.wasRemoved?.())) {
     // Opened anew, it knows nothing of what lay there, and takes nothing for deleted. Nobody may interrupt it half-way.
     await folders.close(name)
-    await folders.join({ name, path, mode })
+    await folders.join({ name, path, mode, only, lean })
     return { ...restored, files: state.state.top?.files ?? 0 }
   }
   const { why } = disk.status()
@@ -214,10 +266,6 @@ function retentionOf({ retention, others }: OpenFolder): Pick<FolderInfo, 'keepM
   return { ...period(retention.keepMs), ...(limit && { keepLimit: { ...limit, ...period(limit.keepMs) } }) }
 }
 
-function opened({ options: { name, path } }: OpenFolder): { name: string; path: string | null } {
-  return { name, path: path ?? null }
-}
-
 function listed(name: string, folder: OpenFolder | undefined) {
   const top = folder?.state.state.top
   return {
@@ -229,7 +277,9 @@ function listed(name: string, folder: OpenFolder | undefined) {
 }
 
 async function statusOf(folder: OpenFolder, signal: AbortSignal): Promise<FolderInfo> {
-  return { ...shown(await statusOfFolder(folder, { signal })), ...retentionOf(folder) }
+  const { only, lean = false, isPaused: paused = false } = folder.options
+  const local = { ...(only && { only: [...only] }), lean, paused }
+  return { ...shown(await statusOfFolder(folder, { signal })), ...retentionOf(folder), ...local }
 }
 
 function shown({
@@ -260,6 +310,7 @@ function shown({
     })),
     problems: [...problems],
     ...shownChecks(checks),
+    ...(checks.deselecting && { deselecting: checks.deselecting }),
     conflicts: conflicts.map(({ atMs, path, machine }) => ({
       path,
       file: originalOf(path) ?? path,
@@ -270,8 +321,10 @@ function shown({
   }
 }
 
-function onDisk({ sharedBytes, copiedBytes, versionsBytes }: Cost, extraBytes: number): FolderInfo['disk'] {
-  return { shared: sharedBytes, besides: copiedBytes + versionsBytes + extraBytes, versions: versionsBytes }
+function onDisk(cost: Cost, extraBytes: number): Pick<FolderInfo, 'disk' | 'referenced'> {
+  const { sharedBytes, copiedBytes, referencedBytes, versionsBytes } = cost
+  const disk = { shared: sharedBytes, besides: copiedBytes + versionsBytes + extraBytes, versions: versionsBytes }
+  return { disk, referenced: referencedBytes }
 }
 
 function changeOf({ what, atMs, sizeBytes, cid, ...change }: Change): FolderChange {

@@ -1,0 +1,102 @@
+// Operations on the files of a folder. They need no local directory.
+import { limits } from '../core/limits.ts'
+import { operation, positional } from './operation.ts'
+import { bytes, count, flag, list, nullable, object, optional, type TypeOf, text, word } from './schema.ts'
+
+export const byName = positional<[name: string]>({ name: text('the name of a folder') })
+export const inFolder = text('a path in the folder')
+export const aFile = positional<[name: string, file: string]>({ ...byName.fields, file: inFolder })
+
+const entry = object({
+  name: text(),
+  type: word(['file', 'link', 'folder']),
+  cid: nullable(text(), 'null for an empty folder'),
+  size: count('bytes; for a directory, the total of its contents'),
+  files: count('for a directory, the total number of files in it'),
+  changedMs: count('time of the last content change, milliseconds since 1970'),
+  conflict: flag('true for a conflict copy'),
+})
+export type FolderEntry = TypeOf<typeof entry>
+
+/** Without a shell on the machine of the peer. */
+export const fileOperations = {
+  files: operation({
+    path: 'folder/files',
+    summary: 'List a folder or one of its subdirectories',
+    allows: 'read',
+    positional: positional<[name: string, file?: string]>({ ...byName.fields, file: optional(inFolder) }),
+    gives: 'many',
+    result: entry,
+  }),
+  put: operation({
+    path: 'folder/put',
+    summary: 'Write a file into a folder; a replaced file is kept as a version',
+    allows: 'write',
+    positional: positional<[name: string, file: string, content: AsyncIterable<Uint8Array>]>({
+      ...aFile.fields,
+      content: bytes('file content'),
+    }),
+    body: 'content',
+    options: {
+      modifiedMs: optional(count('modification time, milliseconds since 1970; default: now')),
+      wait: optional(
+        count('wait until the folder has this many proven copies; default: until it is durable on this peer', {
+          minimum: 1,
+          maximum: limits.copiesMax,
+        }),
+      ),
+    },
+    result: object({
+      name: text(),
+      file: text(),
+      cid: text(),
+      size: count(),
+      copies: optional(count('proven copies, with `wait`')),
+    }),
+  }),
+  delete: operation({
+    path: 'folder/delete',
+    summary: 'Delete a file or directory from a folder on all machines; it can be restored',
+    allows: 'write',
+    positional: aFile,
+    result: object({ name: text(), file: text(), files: count('number of files deleted') }),
+  }),
+  move: operation({
+    path: 'folder/mv',
+    summary: 'Rename or move a file or directory in a folder, on all machines',
+    allows: 'write',
+    positional: positional<[name: string, from: string, to: string]>({
+      ...byName.fields,
+      from: inFolder,
+      to: text('its new path, which must not exist'),
+    }),
+    result: object({ name: text(), from: text(), to: text(), files: count('number of files moved') }),
+  }),
+  settle: operation({
+    path: 'folder/settle',
+    summary: 'Resolve a conflict; the discarded file is kept as a version',
+    allows: 'write',
+    positional: positional<[name: string, file: string, keep: 'copy' | 'file' | 'both']>({
+      ...byName.fields,
+      file: text('path of the conflict copy, as listed in `conflicts` of the folder status'),
+      keep: word(
+        ['copy', 'file', 'both'],
+        'copy: the conflict copy replaces the file; file: discard the conflict copy; both: keep both',
+      ),
+    }),
+    result: object({ name: text(), file: text('path of the file that was kept') }),
+  }),
+  places: operation({
+    path: 'folder/places',
+    summary: "Browse directories on the peer's machine, to choose one to share",
+    allows: 'manage',
+    positional: positional<[path?: string]>({ path: optional(text("default: the user's home directory")) }),
+    result: object({
+      path: text(),
+      above: nullable(text(), 'parent directory; null at the root'),
+      folders: list(
+        object({ name: text(), path: text(), folder: optional(text('the name under which it is shared')) }),
+      ),
+    }),
+  }),
+}

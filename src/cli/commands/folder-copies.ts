@@ -1,0 +1,51 @@
+// The lines of `potluck folder status` about a folder's copies and about what this machine keeps of it.
+import type { FolderInfo } from '../../api/folders.ts'
+import type { Replication } from '../../api/pins.ts'
+import { formatSize } from '../../core/units.ts'
+import { count } from './folder-versions.ts'
+
+/** Paths in one list; `--json` has more. */
+const pathsMost = 20
+
+const deselectingText = {
+  scan: 'they are being checked for local changes',
+  copies: 'they stay until other machines have proven their copies',
+  removal: 'they are being removed',
+}
+
+type Kept = Pick<FolderInfo, 'replication' | 'only' | 'lean' | 'referenced' | 'deselecting'>
+
+export function copyLines({ replication, only, lean, referenced, deselecting }: Kept): string[] {
+  const bytes = referenced === undefined ? 'the files here' : `${formatSize(referenced)} of files here`
+  const lines = [
+    ...(replication ? replicationLines(replication) : []),
+    ...(lean ? [`lean: the store refers to ${bytes}, which do not count as a copy`] : []),
+    ...(only ? [`selected: ${only.slice(0, pathsMost).join(', ')}${more(only.length - pathsMost)}`] : []),
+    ...(deselecting
+      ? [
+          `deselected: ${count(deselecting.files, 'file')}, ${formatSize(deselecting.bytes)}; ${deselectingText[deselecting.waitingFor]}`,
+        ]
+      : []),
+  ]
+  return lines.map((line) => `  ${line}`)
+}
+
+function replicationLines({ state, wanted, copies, copiesWithAway, why, lost }: Replication): string[] {
+  const reason = why ? `: ${why}` : ''
+  if (state === 'unknown') return [`copies: unknown${reason}`]
+  const away = copiesWithAway > copies ? `, ${copiesWithAway - copies} more on machines that are away` : ''
+  const lines = [`copies: ${copies} of ${wanted} proven${away}${state === 'safe' && !why ? '' : `; ${state}${reason}`}`]
+  if (!lost || lost.files + lost.versions === 0) return lines
+  const paths = lost.paths.slice(0, pathsMost)
+  const hope = lost.away.length > 0 ? `; ${count(lost.away.length, 'absent machine')} may still have them` : ''
+  return [
+    ...lines,
+    `unreadable: ${count(lost.files, 'file')} and ${count(lost.versions, 'earlier version')}${hope}`,
+    ...paths.map((path) => `lost: ${path}`),
+    ...(lost.files > paths.length ? [`lost:${more(lost.files - paths.length)}`] : []),
+  ]
+}
+
+function more(number: number): string {
+  return number > 0 ? ` and ${number} more` : ''
+}

@@ -1,0 +1,49 @@
+// `potluck folder select`, `pause` and `resume`: what this machine keeps of a folder, and whether it synchronizes.
+import { NodeError } from '../../home/errors.ts'
+import { define, onPeer, type Register } from '../define.ts'
+import { type Output, oneLine } from '../output.ts'
+
+export const registerFolderLocal: Register = (folder) => {
+  define(folder, {
+    name: 'select',
+    args: '<name> [subpath...]',
+    summary: 'keep only these paths of a folder on this machine; without paths, show the selection',
+    flags: [['--all', 'keep the whole folder again']],
+    examples: ['potluck folder select photos 2026 favorites', 'potluck folder select photos --all'],
+    action: onPeer(async ({ peer, output, signal }, [name = '', ...subpaths], flags) => {
+      if (flags.all && subpaths.length > 0) throw new NodeError('REQUEST_INVALID', 'give either paths or --all')
+      const only = flags.all ? ['.'] : subpaths.length > 0 ? subpaths : undefined
+      const selected = await peer.folders.select(name, { only, signal })
+      await output.result(selected, selected.only?.map(oneLine).join('\n') ?? '.')
+      if (!selected.only) output.say('the whole folder is selected')
+      else if (only)
+        output.say('other files are removed from this machine once other machines have proven their copies')
+      warnMissing(output, selected.missing)
+    }),
+  })
+  define(folder, {
+    name: 'pause',
+    args: '<name>',
+    summary: 'stop scanning, writing and fetching a folder on this machine until it is resumed',
+    examples: ['potluck folder pause photos'],
+    action: onPeer(async ({ peer, output, signal }, [name = '']) => {
+      const paused = await peer.folders.pause(name, { signal })
+      await output.result(paused, `${paused.name}  paused`)
+    }),
+  })
+  define(folder, {
+    name: 'resume',
+    args: '<name>',
+    summary: 'continue synchronizing a paused folder',
+    examples: ['potluck folder resume photos'],
+    action: onPeer(async ({ peer, output, signal }, [name = '']) => {
+      const resumed = await peer.folders.resume(name, { signal })
+      await output.result(resumed, `${resumed.name}  resumed`)
+    }),
+  })
+}
+
+export function warnMissing(output: Output, missing: readonly string[] = []): void {
+  for (const path of missing)
+    output.say(oneLine(`warning: '${path}' is not in the folder now; it is selected if it appears`))
+}

@@ -1,0 +1,16 @@
+// Limits of opening folders and of using them without a directory, each with its reason.
+
+export const folderLimits = {
+  /** Every path of a scan is compared with the selection, and status lists it. */
+  subpathsMax: 1_000,
+  /** How long a read or write waits for the state of an absent machine, if it has another state to go on with. */
+  absentHeadMs: 3_000,
+  /** How long a write waits for its head to be published. The write is durable either way. */
+  publishMs: 2_000,
+  /** A view outlives its last read by this long, so that a series of commands fetches the file list once. */
+  viewIdleMs: 600_000,
+  /** How often a write that waits for copies checks them. */
+  copiesPollMs: 250,
+  /** It gives up when no copies have been in progress for this long. */
+  copiesStalledMs: 15_000,
+} as const

@@ -1,0 +1,56 @@
+// Renames a file or directory in a folder's state. Only the map is read: the content need not be on this machine.
+import { FilesError } from '../files/errors.ts'
+import { FoldersError } from './errors.ts'
+import type { Nodes } from './map/nodes.ts'
+import type { Put } from './map/put.ts'
+import { type Shown, shownIn } from './map/shown.ts'
+import { tagOf } from './map/tags.ts'
+import type { Directory } from './map/types.ts'
+
+type Names = readonly string[]
+
+/**
+ * The puts of a move, to be applied in one change, and how many files they move. Each removes only the write that it copies, so
+ * an edit that arrives in between survives under the old name. Throws FOLDER_PATH_UNKNOWN, TARGET_EXISTS and OPTION_CONFLICT.
+ */
+export async function planMove(
+  nodes: Nodes,
+  top: Directory | undefined,
+  { from, to }: { from: Names; to: Names },
+): Promise<{ puts: Put[]; files: number }> {
+  const [source, target] = [from.join('/'), to.join('/')]
+  const moved = await nodes.shownAt(top, from)
+  if (!moved) throw new FoldersError('FOLDER_PATH_UNKNOWN', `there is no '${source}' in the folder now`)
+  if (`${target}/`.startsWith(`${source}/`))
+    throw new FilesError('OPTION_CONFLICT', `'${source}' cannot be moved ${source === target ? 'onto' : 'into'} itself`)
+  const existing = await nodes.shownAt(top, to)
+  if (existing) {
+    const hint = existing.item.type === 'folder' ? `to move into it, give '${target}/${moved.name}'` : 'delete it first'
+    throw new FilesError('TARGET_EXISTS', `'${target}' exists already; ${hint}`)
+  }
+  await requireParents(nodes, top, to)
+  const puts: Put[] = []
+  const waiting: [below: Names, Shown][] = [[[], moved]]
+  for (let next = waiting.pop(); next; next = waiting.pop()) {
+    const [below, shown] = next
+    // A conflict copy that is given another name is an ordinary file.
+    const copyOfMs = shown.isCopy && shown.name === (below.at(-1) ?? to.at(-1)) ? shown.entries[0]?.atMs : undefined
+    puts.push({ names: [...from, ...below], item: undefined, before: tagOf(shown) })
+    puts.push({ names: [...to, ...below], item: shown.item, before: null, copyOfMs })
+    for (const child of shown.below ? shownIn(await nodes.rows(shown.below.names)) : [])
+      waiting.push([[...below, child.name], child])
+  }
+  return { puts, files: puts.filter(({ item }) => item && item.type !== 'folder').length }
+}
+
+/** Throws TARGET_EXISTS if a file is where a parent directory of the path has to be. */
+export async function requireParents(nodes: Nodes, top: Directory | undefined, names: Names): Promise<void> {
+  let directory = top
+  for (const [level, name] of names.slice(0, -1).entries()) {
+    const shown = await nodes.shownAt(directory, [name])
+    if (!shown) return
+    if (shown.item.type !== 'folder')
+      throw new FilesError('TARGET_EXISTS', `'${names.slice(0, level + 1).join('/')}' is a file already`)
+    directory = shown.below
+  }
+}

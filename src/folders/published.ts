@@ -1,0 +1,35 @@
+// Reads the published states of a folder that is not open on this machine, without fetching their file lists.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../base/abort.ts'
+import type { Fetcher, FetchOptions, Membership } from '../core/ports.ts'
+import type { State } from './map/types.ts'
+import { peersOf } from './open-folder.ts'
+import type { FolderRecords } from './records.ts'
+import { readState } from './state.ts'
+
+interface Deps {
+  records: FolderRecords
+  membership: Membership
+  fetcher: Fetcher
+}
+
+/** The states of the heads that can be fetched, or else those that members keep; the one with the most writes first. */
+export async function publishedStates(deps: Deps, ids: readonly string[], options: Abortable): Promise<State[]> {
+  const { records, membership, fetcher } = deps
+  const heads = (await Promise.all(ids.map((id) => records.heads(id, options)))).flat()
+  const roots = heads.map(({ root }) => root)
+  const states = await readStates(fetcher, roots, { ...options, hints: peersOf(membership, heads) })
+  return states[0]?.top ? states : await readStates(fetcher, await records.kept(ids, options), options)
+}
+
+async function readStates(fetcher: Fetcher, roots: readonly CID[], options: FetchOptions): Promise<State[]> {
+  if (roots.length === 0) return []
+  await using session = fetcher.session(roots[0]!, undefined, options)
+  const states = await Promise.allSettled(roots.map((root) => readState(session, root, options)))
+  const found = states.flatMap((state) => (state.status === 'fulfilled' ? [state.value] : []))
+  return found.sort((a, b) => writesIn(b) - writesIn(a))
+}
+
+function writesIn({ vector }: State): number {
+  return [...vector.values()].reduce((sum, count) => sum + count, 0)
+}

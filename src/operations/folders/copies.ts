@@ -1,0 +1,39 @@
+// Checks of a folder's proven copies: waiting for them after a write, and before this machine stops replicating its writes.
+import type { LongOptions } from '../../api/operation.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { type Clock, sleep } from '../../base/clock.ts'
+import type { Folders } from '../../folders/folders.ts'
+import { folderLimits } from '../../folders/limits.ts'
+import type { OpenFolder } from '../../folders/open-folder.ts'
+import { NodeError } from '../../home/errors.ts'
+import { PinsError } from '../../pins/errors.ts'
+
+/** Throws REQUEST_INVALID for a number of copies that the folder will never have. */
+export async function requireReachable(folder: OpenFolder, count: number, options: Abortable): Promise<void> {
+  if (!Number.isSafeInteger(count) || count < 1)
+    throw new NodeError('REQUEST_INVALID', 'wait must be a whole number, 1 or more')
+  const { wanted } = await folder.replication.status(options)
+  if (count > wanted)
+    throw new NodeError('REQUEST_INVALID', `cannot wait for ${count} copies: the 'copies' setting asks for ${wanted}`)
+}
+
+/** Resolves with the number of proven copies once it is at least `count`. Throws COPIES_UNAVAILABLE if no more will be made. */
+export async function waitForCopies(
+  { clock, folders }: { clock: Clock; folders: Folders },
+  { name, count }: { name: string; count: number },
+  { signal, onProgress }: LongOptions,
+): Promise<number> {
+  let hopefulAtMs = clock.monotonicMs()
+  for (;;) {
+    const folder = folders.need(name)
+    folder.requireRunning()
+    const { copies, state, why } = await folder.replication.status({ signal })
+    if (copies >= count) return copies
+    const note = `${copies} of ${count} copies${why ? `; ${why}` : ''}`
+    if (state === 'copying') hopefulAtMs = clock.monotonicMs()
+    else if (clock.monotonicMs() - hopefulAtMs >= folderLimits.copiesStalledMs)
+      throw new PinsError('COPIES_UNAVAILABLE', `the file is written, but the folder has only ${note}`)
+    onProgress?.({ phase: 'copying', done: copies, total: count, unit: 'peers', note })
+    await sleep(clock, folderLimits.copiesPollMs, signal)
+  }
+}
