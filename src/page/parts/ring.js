@@ -3,6 +3,7 @@
 // hidden from screen readers.
 import { html } from 'htm/preact'
 import { useMemo } from 'preact/hooks'
+import { roomBytes } from '../space.js'
 
 const middle = 92
 const width = 22
@@ -26,12 +27,13 @@ export function arcsOf(members) {
   const weights = sorted.map(({ capacity }) => Math.max(capacity / total, 0.4 / members.length))
   const scale = (360 - gaps) / weights.reduce((sum, weight) => sum + weight, 0)
   let at = 0
-  return sorted.map(({ peerId, zone, capacity, used }, index) => {
+  return sorted.map((member, index) => {
+    const { peerId, zone, used } = member
     const from = at
     const to = from + weights[index] * scale
     const isLastOfZone = sorted[index + 1]?.zone !== zone
     at = to + (isLastOfZone ? zoneGap : gap) * thin
-    const part = capacity > 0 ? Math.min(1, (used ?? 0) / capacity) : 0
+    const part = roomBytes(member) > 0 ? Math.min(1, (used ?? 0) / roomBytes(member)) : 0
     return { peerId, zone, from, to, part }
   })
 }

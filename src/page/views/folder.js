@@ -43,14 +43,15 @@ export function Folder({ name, path, query }) {
       </header>
       <p class="facts">
         <${FolderState} state=${folder.state} />
-        <span class="quiet">${counted(inside.files, 'file')}, ${sizeText(inside.size)}, on ${counted(folder.machines, 'machine')}</span>
+        <span class="quiet">${counted(inside.files, 'file')}, ${sizeText(inside.size)}${folder.machines > 0 && `, on ${counted(folder.machines, 'machine')}`}</span>
         <span class="quiet">Versions kept for ${(folder.keepLimit ?? folder).keep}</span>
         ${entries && html`<${DownloadAll} name=${name} cid=${cid ?? folder.cid} path=${path} />`}
         <a href=${query.has('deleted') ? here : `${here}?deleted`}>${query.has('deleted') ? 'Back to the files' : 'Deleted files'}</a>
       </p>
       ${folder.why && html`<p class="banner care">${sentence(folder.why)}</p>`}
       ${folder.problems?.length > 0 && html`<${Problems} problems=${folder.problems} />`}
-      ${path.length === 0 && html`<${FolderChecks} folder=${folder} />`}
+      ${folder.only && html`<p class="quiet">This machine keeps only ${counted(folder.only.length, 'path')}: ${folder.only.slice(0, 5).join(', ')}${folder.only.length > 5 && ' …'}</p>`}
+      ${path.length === 0 && folder.path !== null && !folder.paused && html`<${FolderChecks} folder=${folder} />`}
       ${folder.conflicts.length > 0 && html`<${Conflicts} folder=${folder} />`}
       ${failure && html`<p class="banner care">${sentence(failure.message)}</p>`}
       ${

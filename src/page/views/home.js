@@ -9,6 +9,7 @@ import { Icon } from '../parts/icon.js'
 import { isAway, nameOf, Ring, zonesOf } from '../parts/ring.js'
 import { ask } from '../peer.js'
 import { to } from '../place.js'
+import { freeBytes, roomBytes } from '../space.js'
 import { agoText, capital, compareNames, counted, rateText, sentence, sizeText, spanText } from '../words.js'
 
 export function Home() {
@@ -113,7 +114,7 @@ function Machines({ members, chosen }) {
   const zones = zonesOf(members)
   const marked = pointed ? new Set([pointed]) : chosen
   const one = members.find(({ peerId }) => peerId === pointed)
-  const left = members.reduce((sum, { capacity, used }) => sum + Math.max(0, capacity - (used ?? 0)), 0)
+  const left = members.reduce((sum, member) => sum + freeBytes(member), 0)
   // Who is away comes first: there may be more machines than are listed.
   const shown = members.toSorted(
     (a, b) => isAway(b) - isAway(a) || b.self - a.self || compareNames(nameOf(a), nameOf(b)),
@@ -171,12 +172,12 @@ function Space() {
   `
 }
 
-const spaceText = ({ capacity, used }) =>
-  capacity === 0
-    ? 'gives no space'
-    : (used ?? 0) < capacity / 100
-      ? `${sizeText(capacity)} free`
-      : `${sizeText(used)} of ${sizeText(capacity)}`
+function spaceText(member) {
+  const { capacity, used } = member
+  if (capacity === 0) return 'gives no space'
+  const room = roomBytes(member)
+  return (used ?? 0) < room / 100 ? `${sizeText(freeBytes(member))} free` : `${sizeText(used)} of ${sizeText(room)}`
+}
 
 /** Pointing at a folder shows in the ring which machines have all of it. */
 function FolderList({ folders, choose }) {

@@ -7,6 +7,7 @@ import { say, sayWrong } from '../parts/notice.js'
 import { isAway, nameOf } from '../parts/ring.js'
 import { ask, follow } from '../peer.js'
 import { to } from '../place.js'
+import { freeBytes, roomBytes } from '../space.js'
 import { counted, sentence, sizeText } from '../words.js'
 
 export function Machine({ member, onClose }) {
@@ -17,13 +18,13 @@ export function Machine({ member, onClose }) {
   }, [])
   const name = nameOf(member)
   if (way) return html`<${Going} ...${ways[way](member)} onClose=${onClose} />`
-  const { self, zone, trouble, capacity, used } = member
+  const { self, zone, trouble, capacity } = member
   return html`
     <${Dialog} title=${name} onClose=${onClose}>
       ${trouble && html`<p class="banner ill">${sentence(trouble)}</p>`}
       <dl class="about">
         <div><dt>Zone</dt><dd>${zone}</dd></div>
-        <div><dt>Space</dt><dd>${capacity === 0 ? 'Keeps nothing for others' : spaceText(capacity, used)}</dd></div>
+        <div><dt>Space</dt><dd>${capacity === 0 ? 'Keeps nothing for others' : spaceText(member)}</dd></div>
         <div><dt>Reached</dt><dd>${self ? 'This is the machine that shows this page' : reachedText(member, connections)}</dd></div>
         <div><dt>Key</dt><dd class="key">${member.peerId}</dd></div>
       </dl>
@@ -42,10 +43,10 @@ export function Machine({ member, onClose }) {
   `
 }
 
-const spaceText = (capacity, used) =>
-  used === null
-    ? `Gives ${sizeText(capacity)}; it does not say how much is taken`
-    : `${sizeText(Math.max(0, capacity - used))} free of ${sizeText(capacity)}`
+const spaceText = (member) =>
+  member.used === null
+    ? `Gives ${sizeText(member.capacity)}; it does not say how much is taken`
+    : `${sizeText(freeBytes(member))} free of ${sizeText(roomBytes(member))}`
 
 function reachedText(member, connections) {
   if (isAway(member)) return 'It does not answer; it may be asleep or switched off'

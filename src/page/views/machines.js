@@ -10,6 +10,7 @@ import { QrCode } from '../parts/qr.js'
 import { isAway, nameOf, zonesOf } from '../parts/ring.js'
 import { ask } from '../peer.js'
 import { go, to } from '../place.js'
+import { roomBytes } from '../space.js'
 import { compareNames, sentence, sizeText } from '../words.js'
 import { Machine } from './machine.js'
 
@@ -49,8 +50,9 @@ export function Machines({ names: [chosen] }) {
   `
 }
 
-function Filled({ capacity, used }) {
-  if (capacity === 0) return html`<span class="quiet filled">Keeps nothing for others</span>`
+function Filled({ capacity: quota, used, free }) {
+  const capacity = roomBytes({ capacity: quota, used, free })
+  if (quota === 0) return html`<span class="quiet filled">Keeps nothing for others</span>`
   const text = used === null ? `Gives ${sizeText(capacity)}` : `${sizeText(used)} of ${sizeText(capacity)}`
   return html`
     <span class="quiet filled">

@@ -1,0 +1,16 @@
+// How much space a member has: its quota, unless its disk has less. Pure.
+
+/** @typedef {{ capacity: number, used: number | null, free?: number | null | undefined }} Space */
+
+/** @param {Space} member */
+export function freeBytes({ capacity, used, free }) {
+  return Math.max(0, Math.min(capacity - (used ?? 0), free ?? Number.POSITIVE_INFINITY))
+}
+
+/**
+ * The most that it can store.
+ * @param {Space} member
+ */
+export function roomBytes(member) {
+  return Math.min(member.capacity, (member.used ?? 0) + freeBytes(member))
+}
