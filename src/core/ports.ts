@@ -97,6 +97,11 @@ export interface Lease extends Disposable {
 export interface LeaseOptions {
   /** What is written or touched under it is to be held for the cluster, and counts so (see HeldBytes). */
   isHeld?: boolean
+  /**
+   * For content that is only read. The lease protects nothing, and its writers store blocks only while the cache has room, so a
+   * block that was put may be absent afterwards.
+   */
+  isCache?: boolean
 }
 
 export interface BlockStore extends BlockReader {

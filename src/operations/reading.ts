@@ -19,6 +19,9 @@ export interface ReadingDeps {
   peer: { readonly settings: Pick<Config, 'dnslinks'> }
 }
 
+/** Operations that use each block as it arrives, so that what they fetch is only cached. The others rely on the store keeping it. */
+const passingReads = new Set(['cat', 'ls', 'gateway', 'link download'])
+
 export class Reading {
   readonly #store: BlockStore
   readonly #operations: Operations
@@ -61,7 +64,7 @@ export class Reading {
   ): Promise<T> {
     return this.#operations.run(options, async (signal) => {
       const resolved = await this.resolve(ref, { signal })
-      using lease = this.#store.lease(`${reason} ${ref}`)
+      using lease = this.#store.lease(`${reason} ${ref}`, { isCache: passingReads.has(reason) })
       const deps = { store: this.#store, online: this.#online() }
       const { onProgress, patienceMs } = options
       await using content = contentOf(deps, { root: resolved.root, lease, signal, onProgress, patienceMs })
@@ -81,7 +84,7 @@ export class Reading {
     yield* this.#operations.stream(options, async function* (signal) {
       const resolved = await resolve(signal)
       const deps = open()
-      using lease = deps.store.lease(`${reason} ${ref}`)
+      using lease = deps.store.lease(`${reason} ${ref}`, { isCache: passingReads.has(reason) })
       await using content = contentOf(deps, { root: resolved.root, lease, signal, onProgress: options.onProgress })
       yield* work(content, resolved, signal)
     })

@@ -33,6 +33,8 @@ export interface Counts {
   lostBytes: number
   /** Bytes stored since the last collection, and those that only leases kept from it. */
   uncollectedBytes: number
+  /** The part of those that was only read (cache.ts). */
+  cachedBytes: number
 }
 
 /** A block as the catalog lists it. */
@@ -50,6 +52,7 @@ const countNames = [
   'heldBytes',
   'lostBytes',
   'uncollectedBytes',
+  'cachedBytes',
 ] as const
 /** Version 2 added clones; version 3 added metadata-only roots, loss records and locations. Earlier versions open in place. */
 const formatVersion = 3

@@ -6,13 +6,15 @@ import type { StepResult, Worker } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import { times } from '../core/times.ts'
 import { formatSize } from '../core/units.ts'
+import { cacheBound } from './cache.ts'
 import type { Collected } from './collect.ts'
 import type { DiskSpace } from './disk-space.ts'
+import type { Garbage } from './garbage.ts'
 import { storeLimits } from './limits.ts'
-import type { Garbage, Store } from './open.ts'
+import type { Store } from './open.ts'
 
 export interface CollectingDeps {
-  store: Pick<Store, 'gc' | 'stats' | 'garbage'>
+  store: Pick<Store, 'gc' | 'stats' | 'garbage' | 'cache'>
   /** Of the disk that the store lies on. */
   space: () => Promise<DiskSpace>
   clock: Clock
@@ -60,6 +62,7 @@ export class Collecting implements Worker {
   /** Bytes that the store may have; 0 and undefined: as many as the disk has. */
   set capacity(bytes: number | undefined) {
     this.#capacity = bytes || Number.POSITIVE_INFINITY
+    this.#deps.store.cache.bytesMax = cacheBound(this.#capacity, Number.POSITIVE_INFINITY)
   }
 
   onWork(wake: () => void): void {
@@ -81,6 +84,8 @@ export class Collecting implements Worker {
     const space = await this.#deps.space()
     signal.throwIfAborted()
     const [ownBytes, garbage] = [this.#ownBytes(), this.#deps.store.garbage()]
+    const { cache } = this.#deps.store
+    cache.bytesMax = cacheBound(this.#capacity, space.freeBytes + cache.bytes)
     const why = pressure(ownBytes, this.#capacity, space)
     const usage = { ownBytes, garbage, capacity: this.#capacity, isUnderPressure: why !== undefined }
     const waitMs = nextCollectionMs(this.#last, usage, this.#wantedMs) - this.#deps.clock.monotonicMs()
@@ -145,6 +150,9 @@ export function nextCollectionMs(last: LastCollection, usage: Usage, wantedMs: n
   return Math.min(
     wantedMs === undefined ? never : Math.max(wantedMs, after(times.collectSoonMs)),
     isWorthwhile ? after(times.collectEveryMs) : never,
+    garbage.isCacheFull && garbage.bytes !== undefined
+      ? after(Math.max(times.collectEveryMs, (last.tookMs ?? 0) / storeLimits.cacheCollectingPart))
+      : never,
     isUnderPressure && haveRootsChanged ? last.endedMs + times.collectMostMs : never,
   )
 }

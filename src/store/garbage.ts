@@ -3,6 +3,17 @@
 import type { Catalog } from './catalog.ts'
 import type { Leased } from './collect.ts'
 
+/** What a collection might free. */
+export interface Garbage {
+  /** An estimate that ignores removed roots; undefined after the recovery of a lost catalog. */
+  bytes: number | undefined
+  isCacheFull: boolean
+  /** Pins removed since the store was opened. */
+  pinsRemoved: number
+  /** Named roots replaced or removed since the store was opened. */
+  rootsReplaced: number
+}
+
 export class GarbageEstimate {
   readonly #catalog: Catalog
   #leased: Leased | undefined
@@ -22,10 +33,11 @@ export class GarbageEstimate {
   /** Runs a collection and resets the estimate. */
   async collect<T extends { leased: Leased }>(collect: () => Promise<T>): Promise<T> {
     const catalog = this.#catalog
-    const before = catalog.counts.uncollectedBytes
+    const before = { ...catalog.counts }
     const collected = await collect()
     await catalog.change(() => {
-      catalog.counts.uncollectedBytes += collected.leased.bytes - before
+      catalog.counts.uncollectedBytes += collected.leased.bytes - before.uncollectedBytes
+      catalog.counts.cachedBytes -= before.cachedBytes
       catalog.isRecovered = false
     })
     this.#leased = collected.leased

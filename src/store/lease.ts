@@ -7,16 +7,23 @@ export class StoreLease implements Lease {
   readonly reason: string
   readonly generation: number
   readonly isHeld: boolean
+  readonly isCache: boolean
   newBytes = 0
   readonly #end: (lease: StoreLease) => void
 
   constructor(
     reason: string,
-    { generation, isHeld, end }: Pick<StoreLease, 'generation' | 'isHeld'> & { end: (lease: StoreLease) => void },
+    {
+      generation,
+      isHeld,
+      isCache,
+      end,
+    }: Pick<StoreLease, 'generation' | 'isHeld' | 'isCache'> & { end: (lease: StoreLease) => void },
   ) {
     this.reason = reason
     this.generation = generation
     this.isHeld = isHeld
+    this.isCache = isCache
     this.#end = end
   }
 

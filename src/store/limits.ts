@@ -9,6 +9,12 @@ export const storeLimits = {
   garbageUnderPressureBytes: 16 * MiB,
   /** The same when there is enough space. */
   garbageWithoutPressureBytes: 256 * MiB,
+  /** Content that is only read: enough for a web site or an album, and little on any disk. */
+  cacheBytesMax: 256 * MiB,
+  /** Roughly what a block costs in the catalog besides its bytes. */
+  entryBytes: 128,
+  /** Collections that only empty the cache take at most this part of the time. */
+  cacheCollectingPart: 1 / 50,
   /** Locations that one read tries: a common block can be in thousands of files. */
   locationsTriedMax: 64,
   /** Locations changed in one transaction. */

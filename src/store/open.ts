@@ -26,11 +26,12 @@ import type {
 import type { Reporting } from '../core/progress.ts'
 import { adoptFiles } from './adopt.ts'
 import { type BlockFiles, cloneName, DiskFiles, makeBlocksFolder } from './block-files.ts'
+import { Cache } from './cache.ts'
 import { Catalog, type Listed } from './catalog.ts'
 import { type Collected, collect } from './collect.ts'
 import { type Entry, isSameCopy } from './entry.ts'
 import { referenceChanged, StoreError, writeError } from './errors.ts'
-import { GarbageEstimate } from './garbage.ts'
+import { type Garbage, GarbageEstimate } from './garbage.ts'
 import { GcRoots } from './gc-roots.ts'
 import { StoreLease } from './lease.ts'
 import { PassingReader } from './passing.ts'
@@ -59,16 +60,6 @@ export interface StoreStats {
   pins: number
 }
 
-/** What a collection might free. */
-export interface Garbage {
-  /** An estimate that ignores removed roots; undefined after the recovery of a lost catalog. */
-  bytes: number | undefined
-  /** Pins removed since the store was opened. */
-  pinsRemoved: number
-  /** Named roots replaced or removed since the store was opened. */
-  rootsReplaced: number
-}
-
 /** Opens the store below `directory`, making it if need be. Throws HOME_TOO_NEW, CATALOG_DAMAGED, STORE_FAILED. */
 export async function openStore(deps: StoreDeps, { directory }: { directory: string }): Promise<Store> {
   await using scope = new Scope()
@@ -84,6 +75,7 @@ export async function openStore(deps: StoreDeps, { directory }: { directory: str
 
 export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   readonly pins: GcRoots
+  readonly cache: Cache
   readonly references: StoreReferences
   /** Also has the blocks that only have a location in a user's file, which the store itself does not count. */
   readonly readable: BlockStore
@@ -109,6 +101,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     this.#files = files
     this.#passing = new PassingReader({ catalog, files, clock: deps.clock })
     this.#linksOf = deps.linksOf
+    this.cache = new Cache(catalog)
     this.#garbage = new GarbageEstimate(catalog)
     this.pins = new GcRoots({ catalog, clock: deps.clock })
     this.references = new StoreReferences({ catalog, clock: deps.clock, userFiles: deps.userFiles ?? diskUserFiles })
@@ -196,8 +189,8 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     }
   }
 
-  lease(reason: string, { isHeld = false }: LeaseOptions = {}): Lease {
-    const lease = new StoreLease(reason, { generation: this.#catalog.generation, isHeld, end: this.#endLease })
+  lease(reason: string, { isHeld = false, isCache = false }: LeaseOptions = {}): Lease {
+    const lease = new StoreLease(reason, { generation: this.#catalog.generation, isHeld, isCache, end: this.#endLease })
     this.#leases.add(lease)
     return lease
   }
@@ -207,7 +200,15 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     if (!this.#leases.has(leased)) throw new Error('the lease of this writer has ended')
     const onCloned = () => this.#tidySoon()
     const { references } = this
-    return new StoreWriter({ catalog: this.#catalog, files: this.#files, reader: this, references, leased, onCloned })
+    const writer = new StoreWriter({
+      catalog: this.#catalog,
+      files: this.#files,
+      reader: this,
+      references,
+      leased,
+      onCloned,
+    })
+    return leased.isCache ? this.cache.writer(writer) : writer
   }
 
   /** Deletes what no pin and no lease needs, and what a crash left. One collection runs at a time; a second one waits. */
@@ -226,6 +227,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
       const { blocks, bytes, kept, incomplete } = await this.#garbage.collect(() =>
         collect({ ...deps, count }, options),
       )
+      this.cache.isFull = false
       await tidyClones(deps, options)
       return { blocks, bytes, kept, incomplete }
     })
@@ -233,7 +235,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
 
   /** Leases are in the order of their creation, and generations only grow. */
   #oldestLease(): number | undefined {
-    return this.#leases.values().next().value?.generation
+    return this.#leases.values().find(({ isCache }) => !isCache)?.generation
   }
 
   /** One that cannot be looked at now is looked at with the next. */
@@ -302,7 +304,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
 
   garbage(): Garbage {
     const bytes = this.#garbage.bytes(this.#oldestLease())
-    return { bytes, pinsRemoved: this.pins.removed, rootsReplaced: this.pins.replaced }
+    return { bytes, isCacheFull: this.cache.isFull, pinsRemoved: this.pins.removed, rootsReplaced: this.pins.replaced }
   }
 
   /** Waits for a running collection; writers must have been flushed. */

@@ -44,7 +44,7 @@ export interface WriterDeps {
   reader: Reader
   references: Pick<StoreReferences, 'record' | 'removeOutdated'>
   /** `isHeld`: what it writes and touches counts as held for the cluster. `newBytes` grows by what did not before. */
-  leased: { readonly generation: number; readonly isHeld: boolean; newBytes: number }
+  leased: { readonly generation: number; readonly isHeld: boolean; readonly isCache?: boolean; newBytes: number }
   /** Is told when blocks may have left a clone. */
   onCloned?: () => void
 }
@@ -186,6 +186,7 @@ export class StoreWriter implements BlockWriter {
   }
 
   #isFresh({ generation, held }: Entry): boolean {
+    if (this.#leased.isCache) return true
     const now = this.#catalog.generation
     return generation >= now && (!this.#leased.isHeld || (held?.isLeased === true && held.generation >= now))
   }
@@ -322,9 +323,10 @@ export class StoreWriter implements BlockWriter {
   // Runs inside the transaction. What another writer brought meanwhile stays; the file of this one is then not needed.
   #apply(kept: Kept): FileName[] {
     const catalog = this.#catalog
-    const { generation } = catalog
-    const held = this.#leased.isHeld && { held: { generation, isLeased: true } }
     const old = catalog.entry(kept.key)
+    // Generation 0 is older than every lease.
+    const generation = this.#leased.isCache ? (old?.generation ?? 0) : catalog.generation
+    const held = this.#leased.isHeld && { held: { generation, isLeased: true } }
     const isInPlace = kept.kind !== 'cloned' && old && (old.kind !== 'reference' || kept.kind === 'reference')
     if (kept.kind === 'touch' || isInPlace) {
       if (old) catalog.set(kept.key, { ...old, generation, ...held }, { old })

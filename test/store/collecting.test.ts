@@ -18,7 +18,7 @@ import { node, putAll, raw, withFolder } from './stores.ts'
 
 const hour = 3_600_000
 const day = 24 * hour
-const roomy: DiskSpace = { freeBytes: 50, totalBytes: 100 }
+const roomy: DiskSpace = { freeBytes: 50e9, totalBytes: 100e9 }
 
 let made = 0
 function blockOf(sizeBytes: number): Block {
@@ -33,6 +33,7 @@ async function collectingStore(work: (world: CollectingWorld) => Promise<void>):
   const store = await openMemoryStore({ disk: new MemoryDisk(), linksOf, clock })
   const world: CollectingWorld = { clock, store, space: roomy, startedMs: [], collecting: undefined as never }
   const counted = {
+    cache: store.cache,
     stats: () => store.stats(),
     garbage: () => store.garbage(),
     gc: (options: Parameters<Store['gc']>[0]) => {
@@ -248,6 +249,56 @@ test('pressure: by what the store may have, by what the disk has left, or none',
   assert.match(pressure(901, 1_000, roomy) ?? '', /901 B of 1000 B/)
   assert.equal(pressure(2 ** 50, unbounded, roomy), undefined)
   assert.match(pressure(0, unbounded, { freeBytes: 49, totalBytes: 1_000 }) ?? '', /the disk has only 49 B left/)
+})
+
+test('one long read keeps the store within the bound of the cache, whatever other leases are open', () =>
+  collectingStore(async ({ clock, store, startedMs }) => {
+    using _other = store.lease('adding')
+    using lease = store.lease('cat', { isCache: true })
+    await using writer = store.writer(lease)
+    let cached = 0
+    for (let read = 0; read < 200; read++) {
+      const block = blockOf(40_000)
+      await writer.put(block)
+      await writer.flush()
+      if (store.has(block.cid)) cached++
+      assert.ok(store.stats().bytes <= 100_000)
+      await clock.advance(10_000)
+    }
+    assert.ok(startedMs.length > 3 && cached > 2 * 3, 'the cache is emptied, and fills again')
+  }))
+
+test('the cache takes a quarter of the free space at most', () =>
+  collectingStore(async (world) => {
+    world.space = { freeBytes: 40_000, totalBytes: 100_000 }
+    await world.clock.advance(times.collectPollMs)
+    assert.equal(world.store.cache.bytesMax, 10_000)
+  }))
+
+test('a cached block stays once a lease or a root needs it, and the cache is still counted after a restart', async () => {
+  const disk = new MemoryDisk()
+  const store = await openMemoryStore({ disk, linksOf })
+  const [touched, rooted, other] = [blockOf(1_000), blockOf(1_000), blockOf(1_000)]
+  const reading = store.writer(store.lease('cat', { isCache: true }))
+  for (const block of [touched, rooted, other]) await reading.put(block)
+  await reading.flush()
+  assert.ok((await openMemoryStore({ disk, linksOf })).cache.bytes >= 3_000)
+  const keeping = store.writer(store.lease('pin add'))
+  assert.ok(keeping.touch(touched.cid))
+  await keeping.flush()
+  await store.pins.keep('folder', rooted.cid)
+  assert.deepEqual([(await store.gc()).blocks, store.has(other.cid), store.cache.bytes], [1, false, 0])
+})
+
+test('a full disk does not fail a read', async () => {
+  const commit = () => Promise.reject(Object.assign(new Error('full'), { code: 'ENOSPC' }))
+  const store = await openMemoryStore({ disk: new MemoryDisk(), linksOf, commit })
+  await using writer = store.writer(store.lease('cat', { isCache: true }))
+  for (const block of [blockOf(100_000), blockOf(100)]) {
+    await writer.put(block)
+    await writer.flush()
+    assert.equal(writer.touch(block.cid), false)
+  }
 })
 
 test('the space of a real disk', () =>

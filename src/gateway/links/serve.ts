@@ -97,7 +97,7 @@ export class LinkPages {
     const { links, reading } = this.#deps
     const { signal, send } = request
     const root = await links.shownBy(wanted.link, { signal })
-    await reading.run(`/ipfs/${root}`, 'link', { signal }, async (content, _, signal) => {
+    await reading.run(`/ipfs/${root}`, 'link download', { signal }, async (content, _, signal) => {
       const found = await resolvePath(content, { root, path: wanted.names }, { signal })
       const give = found.type === 'directory' ? folderReply : fileReply
       await send(await give({ ...wanted, content, found, request, atMs: this.#deps.clock.nowMs(), signal }))
