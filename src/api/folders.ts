@@ -77,7 +77,7 @@ const volume = object({
 
 export const folderStatus = object({
   name: text(),
-  path: nullable(text(), 'null if the folder has no directory on this machine'),
+  path: text('empty if the folder has no directory on this machine'),
   mode,
   cid: nullable(text(), 'CID of the current content; null while the folder is empty'),
   state: word(['in step', 'syncing', 'paused', 'conflicts']),
@@ -311,6 +311,6 @@ export const folderOperations = {
     summary: 'Stop synchronizing a folder on this machine; its files stay on disk',
     allows: 'write',
     positional: byName,
-    result: object({ name: text(), path: nullable(text(), 'its directory; null if it had none') }),
+    result: object({ name: text(), path: text('its directory; empty if it had none') }),
   }),
 }

@@ -1,7 +1,6 @@
 // All folders of this machine: sharing one, opening one that others share, and closing it. What is open is kept in a table and opened
 // again with the peer.
 
-import { join, resolve } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import { sentenceOf } from '../base/errors.ts'
@@ -19,10 +18,19 @@ import { LeftFolders, notLeft, nowLeft } from './left.ts'
 import { includes } from './map/join.ts'
 import type { State } from './map/types.ts'
 import { OpenFolder, type OpenFolderDeps } from './open-folder.ts'
-import { deleteOpenRow, newWriter, type OpenFolderOptions, openRows, putOpenRow } from './open-rows.ts'
+import {
+  type LocalOptions,
+  type OpenFolderOptions,
+  requireApart,
+  sameLocalOptions,
+  type Wish,
+  whereIs,
+} from './open-options.ts'
+import { deleteOpenRow, newWriter, openRows, putOpenRow } from './open-rows.ts'
 import { publishedStates } from './published.ts'
 import type { Definition } from './records.ts'
 import { retentionKey } from './retention.ts'
+import { keptState } from './state.ts'
 import { type FolderHandle, FolderViews } from './views.ts'
 
 export interface FoldersDeps extends OpenFolderDeps {
@@ -32,11 +40,7 @@ export interface FoldersDeps extends OpenFolderDeps {
   random: Random
 }
 
-type Wish = Pick<OpenFolderOptions, 'name' | 'path' | 'mode' | 'only' | 'lean'>
 export type ShareOptions = Wish & Abortable & { keepMs: number }
-
-/** The options that can change while a folder is open. */
-export type LocalOptions = Pick<OpenFolderOptions, 'only' | 'lean' | 'isPaused'>
 
 export class Folders implements AsyncDisposable {
   readonly ended: EndedFolders
@@ -80,7 +84,7 @@ export class Folders implements AsyncDisposable {
       try {
         folders.#open.set(one.name, await OpenFolder.open(deps, one, []))
       } catch (error) {
-        deps.log.warn(`the folder ${one.name}${at(one)} is not open: ${sentenceOf(error)}`)
+        deps.log.warn(`the folder ${one.name}${whereIs(one)} is not open: ${sentenceOf(error)}`)
       }
     }
     folders.#names.start()
@@ -120,6 +124,13 @@ export class Folders implements AsyncDisposable {
     const known = await this.#definition(name, { signal })
     await this.#requireUpgraded({ path: undefined }, { signal })
     return await this.#views.acquire(known)
+  }
+
+  /** Throws FOLDER_UNKNOWN for a folder that was closed on this machine, for as long as its last state is kept. */
+  async requireNotClosed(name: string, options: Abortable): Promise<void> {
+    if (this.get(name)) return
+    const { ids } = await this.#definition(name, options)
+    if (ids.some((id) => keptState(this.#deps.store.pins, id))) this.need(name)
   }
 
   /** Opens a folder without a directory, unless it is open. Throws FOLDER_UNKNOWN and UPGRADE_NEEDED. */
@@ -256,7 +267,7 @@ export class Folders implements AsyncDisposable {
       folder.follow(ids)
       return
     }
-    this.#deps.log.info(`the folder '${name}'${at(folder.options)} has been ended; its files stay`)
+    this.#deps.log.info(`the folder '${name}'${whereIs(folder.options)} has been ended; its files stay`)
     void this.close(name, { hasEnded: isEnded && folder.isKnown === true }).catch((error: unknown) =>
       this.#deps.log.warn(`the folder '${name}' is not closed: ${sentenceOf(error)}`),
     )
@@ -354,32 +365,9 @@ export class Folders implements AsyncDisposable {
     return nowLeft({ id, name, hasEnded, atMs: Math.max(0, Math.round(this.#deps.clock.nowMs())) })
   }
 
-  #requireFree({ name, path }: Wish, except?: OpenFolder): void {
-    for (const { options } of this.all().filter((folder) => folder !== except)) {
-      if (options.name === name.normalize('NFC'))
-        throw new FoldersError('FOLDER_EXISTS', `the folder '${options.name}' is open here already,${at(options)}`)
-      if (path === undefined || options.path === undefined) continue
-      if (resolve(options.path) === resolve(path))
-        throw new FoldersError('FOLDER_EXISTS', `'${path}' is the folder '${options.name}' already`)
-      if (isWithin(options.path, path) || isWithin(path, options.path))
-        throw new FoldersError(
-          'FOLDER_EXISTS',
-          `'${path}' and '${options.path}' of the folder '${options.name}' are one in the other: a file has one folder`,
-        )
-    }
+  #requireFree(wish: Wish, except?: OpenFolder): void {
+    for (const folder of this.all()) if (folder !== except) requireApart(wish, folder.options)
   }
-}
-
-function isWithin(path: string, folder: string): boolean {
-  return `${resolve(path)}/`.startsWith(join(resolve(folder), '/'))
-}
-
-function sameLocalOptions(a: LocalOptions, b: LocalOptions): boolean {
-  return !a.lean === !b.lean && !a.isPaused === !b.isPaused && a.only?.join('\0') === b.only?.join('\0')
-}
-
-function at({ path }: Pick<Wish, 'path'>): string {
-  return path === undefined ? ' without a directory' : ` at ${path}`
 }
 
 function unknown(name: string): FoldersError {

@@ -5,24 +5,8 @@ import type { Table, TableOperation } from '../core/ports.ts'
 import { count, flag, list, maybe, message, row, text, word } from '../core/shapes.ts'
 import { invalid } from './errors.ts'
 import { machineOf, writerPrefix } from './map/entries.ts'
-import type { DiskOptions, FolderMode } from './types.ts'
-
-/** They never change on an open folder: it is closed, and opened with the new ones. */
-export interface OpenFolderOptions extends Omit<DiskOptions, 'id' | 'path' | 'shared'> {
-  name: string
-  /** Of the folder. */
-  id: string
-  /** The local directory. Undefined: this machine reads and writes the folder without one. */
-  path: string | undefined
-  keepMs: number
-  writer: string
-  /** Under which this machine writes since its home was restored or the folder got a directory; before that it is `writer`. */
-  author: string | undefined
-  /** Nothing is scanned, written or fetched. */
-  isPaused?: boolean | undefined
-  /** Opened temporarily for reading. It has no row, publishes no head and runs no workers. */
-  isView?: boolean | undefined
-}
+import type { OpenFolderOptions } from './open-options.ts'
+import type { FolderMode } from './types.ts'
 
 const rows = message(
   row('open folder', {

@@ -23,7 +23,7 @@ test('two machines take turns writing one file of a created folder, without conf
     if (turn % 3 === 0) assert.equal(await text(reader.peer.cat('turns/a/counter')), `${turn}`)
   }
   const { path, state, conflicts, behind, machines, files } = await anna.status('turns')
-  assert.deepEqual([path, state, conflicts, behind, machines, files], [null, 'in step', [], [], 0, 1])
+  assert.deepEqual([path, state, conflicts, behind, machines, files], ['', 'in step', [], [], 0, 1])
   assert.equal((await anna.history('turns')).length, 6)
   await assert.rejects(ben.peer.folders.create('turns'), { code: 'FOLDER_EXISTS' })
 })

@@ -2,7 +2,8 @@
 // API.
 import type { MemberInfo } from '../../src/api/cluster.ts'
 import type { PeerEvent } from '../../src/api/events.ts'
-import type { FolderChange, FolderEntry, FolderInfo } from '../../src/api/folder-files.ts'
+import type { FolderEntry } from '../../src/api/folder-files.ts'
+import type { FolderChange, FolderInfo } from '../../src/api/folders.ts'
 import type { Peer } from '../../src/api/operations.ts'
 import type { Happening, Match } from '../../src/api/overview.ts'
 import type { PeerId } from '../../src/core/peer.ts'

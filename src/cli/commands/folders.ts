@@ -145,7 +145,7 @@ const registerEnds: Register = (folder) => {
       const closed = await peer.folders.close(name, { signal })
       await output.result(
         closed,
-        `${closed.name}  closed${closed.path === null ? '' : `; its files stay in ${closed.path}`}`,
+        `${closed.name}  closed${closed.path === '' ? '' : `; its files stay in ${closed.path}`}`,
       )
     }),
   })
@@ -194,7 +194,7 @@ function text({
   ...checks
 }: FolderInfo): string {
   const lines = [
-    `${name}  ${state}${why === undefined ? '' : `: ${why}`}  ${count(files, 'file')}, ${formatSize(size)}, on ${count(machines, 'machine')}  ${path ?? `(${noDirectory})`}`,
+    `${name}  ${state}${why === undefined ? '' : `: ${why}`}  ${count(files, 'file')}, ${formatSize(size)}, on ${count(machines, 'machine')}  ${path || `(${noDirectory})`}`,
     ...modeLines[mode],
     ...copyLines(checks),
     ...(disk && disk.shared + disk.besides > 0 ? [`  ${costs(disk)}`] : []),

@@ -132,6 +132,8 @@ function folderMethods(deps: PeerFoldersDeps): PeerFolders {
     status: (name, { disk = false, ...options } = {}) =>
       operations.stream(options, async function* (signal) {
         const folders = needFolders()
+        // Scripts check that a folder is still synchronized here by its status.
+        if (name !== undefined) await folders.requireNotClosed(name, { signal })
         using handle = name === undefined ? undefined : await folders.read(name, signal)
         for (const folder of handle ? [handle.folder] : folders.all()) {
           const status = await statusOf(folder, signal)
@@ -152,7 +154,7 @@ function folderMethods(deps: PeerFoldersDeps): PeerFolders {
         const folders = needFolders()
         const closed = folders.need(name).options
         await folders.close(name)
-        return { name: closed.name, path: closed.path ?? null }
+        return { name: closed.name, path: closed.path ?? '' }
       }),
   }
 }
@@ -297,7 +299,7 @@ function shown({
 }: FolderStatus): Omit<FolderInfo, 'keepMs' | 'keep'> {
   return {
     ...status,
-    path: path ?? null,
+    path: path ?? '',
     cid: cid?.toString() ?? null,
     ...(why !== undefined && { why }),
     size: bytes,

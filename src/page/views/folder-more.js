@@ -41,7 +41,7 @@ export function FolderMore({ folder: { name, path, keep, keepLimit } }) {
     ${
       shown === 'all' &&
       html`<${Dialog} title=${name} onClose=${close}>
-        <p class="quiet">${path === null ? 'It has no directory on this machine' : `On this machine it is in ${path}`}</p>
+        <p class="quiet">${path === '' ? 'It has no directory on this machine' : `On this machine it is in ${path}`}</p>
         <${Retention} name=${name} keep=${keep} keepLimit=${keepLimit} onSaved=${close} />
         <h3>Close it on this machine</h3>
         <p>It changes here no longer when others change it. The files stay in their place, and on the other machines all goes on.</p>

@@ -51,7 +51,7 @@ export function Folder({ name, path, query }) {
       ${folder.why && html`<p class="banner care">${sentence(folder.why)}</p>`}
       ${folder.problems?.length > 0 && html`<${Problems} problems=${folder.problems} />`}
       ${folder.only && html`<p class="quiet">This machine keeps only ${counted(folder.only.length, 'path')}: ${folder.only.slice(0, 5).join(', ')}${folder.only.length > 5 && ' …'}</p>`}
-      ${path.length === 0 && folder.path !== null && !folder.paused && html`<${FolderChecks} folder=${folder} />`}
+      ${path.length === 0 && folder.path !== '' && !folder.paused && html`<${FolderChecks} folder=${folder} />`}
       ${folder.conflicts.length > 0 && html`<${Conflicts} folder=${folder} />`}
       ${failure && html`<p class="banner care">${sentence(failure.message)}</p>`}
       ${

@@ -44,7 +44,7 @@ function AllFolders() {
             <li key=${name}>
               <a href=${to('folders', name)}>
                 <${Icon} name="folder" size=${24} />
-                <span class="name">${name}<small>${path ?? 'No directory on this machine'}</small></span>
+                <span class="name">${name}<small>${path || 'No directory on this machine'}</small></span>
                 <span class="quiet wide-only">${counted(files, 'file')}, ${sizeText(size)}</span>
                 <span class="quiet wide-only">${counted(machines, 'machine')}</span>
                 <${FolderState} state=${state} />

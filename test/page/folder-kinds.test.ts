@@ -1,0 +1,30 @@
+// The page with folders that have no directory, are partial or are paused, and with a quota that exceeds the disk.
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { freeBytes, roomBytes } from '../../src/page/space.js'
+import { findingsOf, noBrowser, Viewer } from './browser.ts'
+
+test('free space is the smaller of quota and disk', () => {
+  const both = (member: Parameters<typeof freeBytes>[0]) => [freeBytes(member), roomBytes(member)]
+  assert.deepEqual(both({ capacity: 300, used: 10, free: 76 }), [76, 86])
+  assert.deepEqual(both({ capacity: 50, used: 10, free: 76 }), [40, 50])
+  assert.deepEqual(both({ capacity: 50, used: 60 }), [0, 50])
+})
+
+test('a folder is shown without a directory, in part and paused', { skip: noBrowser }, async () => {
+  await using viewer = await Viewer.open()
+  const { folders } = viewer.peer
+  await folders.create('scans')
+  await folders.put('scans', 'taxes/a.txt', new Blob(['a']).stream())
+  const { page } = await viewer.look()
+  await page.evaluate(() => location.assign('#/folders'))
+  await page.getByText('No directory on this machine').click()
+  await page.getByRole('link', { name: /taxes/ }).waitFor()
+  assert.equal(await page.getByText('Check now').count(), 0)
+  await folders.open('scans', join(viewer.directory, 'scans'), { only: ['taxes'] })
+  await page.getByText('This machine keeps only 1 path: taxes').waitFor()
+  await folders.pause('scans')
+  await page.getByText('Paused', { exact: true }).waitFor()
+  assert.deepEqual(await findingsOf(page), [])
+})
