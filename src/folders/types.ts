@@ -109,8 +109,8 @@ export interface PathVersion {
 /** What a disk looks up in the shared state before it reports anything. */
 export interface SharedLookup {
   readonly folderId: string
-  /** Throws FOLDER_PAUSED until the state and these files have arrived. */
-  ruleFiles(options: Abortable): Promise<SharedRuleFile[]>
+  /** Throws FOLDER_PAUSED until the state and these files have arrived. `saved` gives content that need not be read. */
+  ruleFiles(options: Abortable & { saved?: (cid: CID) => Uint8Array | undefined }): Promise<SharedRuleFile[]>
   /** The retained versions of some names in a directory, newest first. */
   versionsIn(directory: string, names: readonly string[]): Promise<Map<string, PathVersion[]>>
   /** True if the state includes the writes that a tag names, even if they were replaced since. */
@@ -145,6 +145,8 @@ export interface DiskStatus {
   missing: { files: number; bytes: number; why?: string | undefined }
   /** Bytes of files that others have replaced, and that are kept for a while. */
   extraBytes: number
+  /** Of a lean or partial disk: the size of its files, to which the store refers. */
+  referencedBytes?: number | undefined
   /** What is on this disk and cannot be shared. */
   problems: readonly Problem[]
   warnings?: readonly Warning[]

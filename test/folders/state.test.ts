@@ -75,11 +75,11 @@ test('what has been purged is collected as soon as the disk has come to that', (
 test('it says what a folder costs besides its files', () =>
   withNote(async ({ state, save }) => {
     await save('1234')
-    assert.deepEqual(await state.cost(), { sharedBytes: 0, copiedBytes: 4, versionsBytes: 0 })
+    assert.deepEqual(await state.cost(), { sharedBytes: 0, copiedBytes: 4, referencedBytes: 0, versionsBytes: 0 })
     await save('/shared')
-    assert.deepEqual(await state.cost(), { sharedBytes: 7, copiedBytes: 0, versionsBytes: 4 })
+    assert.deepEqual(await state.cost(), { sharedBytes: 7, copiedBytes: 0, referencedBytes: 0, versionsBytes: 4 })
     await save('1234')
-    assert.deepEqual(await state.cost(), { sharedBytes: 0, copiedBytes: 4, versionsBytes: 7 })
+    assert.deepEqual(await state.cost(), { sharedBytes: 0, copiedBytes: 4, referencedBytes: 0, versionsBytes: 7 })
   }))
 
 test('what comes after a folder was closed is refused, and not lost with the next change', () =>

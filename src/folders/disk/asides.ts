@@ -24,6 +24,7 @@ import { diskLimits } from './limits.ts'
 import { pathIn } from './looking.ts'
 import { contentOf } from './reading.ts'
 import type { Root } from './root.ts'
+import { type Storage, storedAside, storedNothing } from './storage.ts'
 import type { Seen, UserFiles } from './user-files.ts'
 import type { Volumes } from './volumes.ts'
 import { groupsOf } from './walk.ts'
@@ -38,6 +39,7 @@ export interface AsidesDeps {
   volumes: Volumes
   damage: Damage
   leftOut: LeftOut
+  storage: Storage
   turns: Turns
   /** The writer ID of this disk. */
   writer: string
@@ -75,11 +77,13 @@ export class Asides {
 
   /** After a crash: what was moved away and not noted yet has not been deleted by anybody. Before the first scan. */
   async recover(): Promise<void> {
-    const { files, memory, root, places } = this.#deps
+    const { files, memory, root, places, storage } = this.#deps
     this.#doubted = new Set(this.#kept.keys())
     for (const aside of memory.asides()) {
       const { path, tag, cid, seen, mtimeMs = 0 } = aside
-      const isThere = (await places.find(aside)) !== undefined
+      const found = await places.find(aside)
+      if (found) storage.check(storedAside(aside, found.place))
+      const isThere = found !== undefined
       const known = memory.get(path)
       if (isThere && known?.tag !== tag) continue
       const now = await files.look(root.at(path)).catch(() => undefined)
@@ -122,7 +126,7 @@ export class Asides {
 
   /** `needsSpace`: none waits for its time, since its content is in the store as a version. Returns whether any has gone. */
   async tidy({ signal, needsSpace = false }: Abortable & { needsSpace?: boolean } = {}): Promise<boolean> {
-    const { memory, places, files, clock, turns } = this.#deps
+    const { memory, places, files, clock, turns, storage } = this.#deps
     if (!needsSpace && clock.monotonicMs() < this.#tidyAtMs) return false
     const beganMs = clock.monotonicMs()
     const count = this.#kept.size
@@ -137,13 +141,16 @@ export class Asides {
       // A file is recorded before it is moved, in the same turn.
       const found = await turns.run(() => Promise.all(group.map((aside) => places.find(aside))))
       const open = await files.inUse(found.flatMap((each) => each?.place ?? []))
-      const changes: Change[] = []
+      const [changes, removed]: [Change[], string[]] = [[], []]
       for (const [at, aside] of group.entries()) {
         signal?.throwIfAborted()
         const there = found[at]
         if (this.#claimed.has(aside.file) || (there && open.has(there.place))) continue
-        if (!there || (await this.#letGo(aside, there, { signal, needsSpace }))) changes.push({ dropped: aside.file })
+        if (there && !(await this.#letGo(aside, there, { signal, needsSpace }))) continue
+        changes.push({ dropped: aside.file })
+        if (there) removed.push(there.place)
       }
+      await storage.record(removed.map(storedNothing))
       if (changes.length > 0) await memory.write(changes)
     }
     return this.#kept.size < count
@@ -162,10 +169,10 @@ export class Asides {
     { place, now }: { place: string; now: Seen },
     { signal, needsSpace }: Abortable & { needsSpace: boolean },
   ): Promise<boolean> {
-    const { places, memory, state, store, clock, turns } = this.#deps
+    const { places, memory, state, store, storage, clock, turns } = this.#deps
     const isOld = clock.nowMs() - aside.atMs >= times.folderReplacedMs
-    const mayGo =
-      isOld || (needsSpace && aside.cid !== undefined && store.has(aside.cid)) || (await state.isSafe(aside.root))
+    const isUnneeded = isOld || (needsSpace && aside.cid !== undefined && store.has(aside.cid))
+    const mayGo = (isUnneeded && !storage.mayLackCopies) || (await state.isSafe(aside.root))
     if (!mayGo && hasSameBytes(aside.seen, now)) return false
     this.#unlist(aside.file)
     try {

@@ -15,7 +15,7 @@ import { type Change, folderOf, type Known, type Memory, nameOf } from './known.
 import { diskLimits } from './limits.ts'
 import type { Looked } from './looking.ts'
 import type { Root } from './root.ts'
-import type { UserFiles } from './user-files.ts'
+import type { Seen, UserFiles } from './user-files.ts'
 import { groupsOf } from './walk.ts'
 
 const zeroSector = Buffer.alloc(512)
@@ -143,16 +143,16 @@ export class Damage {
     if (found.sizeBytes > item.sizeBytes || !(keptTime || (isInDoubt && now.mtimeMs <= receivedAtMs))) return false
     // Without a crash, a few zeroed sectors are more likely a write through a memory map.
     return (
-      found.sizeBytes === 0 ||
-      (await this.isRemnant(this.#deps.root.at(path), item.cid, isInDoubt || found.sizeBytes < item.sizeBytes))
+      found.sizeBytes === 0 || (await this.#isRemnantAt(path, now, item, isInDoubt || found.sizeBytes < item.sizeBytes))
     )
   }
 
   /** The crash came after the file had taken its place and before that was recorded. It has the time that was meant for it. */
   async #isUnrecorded({ path, now, volume }: Looked, { item }: Wanted): Promise<boolean> {
     if (item?.type !== 'file' || now?.kind !== 'file' || now.sizeBytes > item.sizeBytes) return false
-    if (Math.abs(now.mtimeMs - item.mtimeMs) >= volume.timeStepMs || !this.#deps.store.has(item.cid)) return false
-    return await this.isRemnant(this.#deps.root.at(path), item.cid, true)
+    const mayHaveCome = this.#deps.memory.leanBytes !== undefined || this.#deps.store.has(item.cid)
+    if (Math.abs(now.mtimeMs - item.mtimeMs) >= volume.timeStepMs || !mayHaveCome) return false
+    return now.sizeBytes === 0 || (await this.#isRemnantAt(path, now, item, true))
   }
 
   #isInDoubt({ receivedAtMs }: Known): boolean {
@@ -168,6 +168,38 @@ export class Damage {
     if (seen?.kind !== 'folder') return folder !== '' && (await this.#isLost(folder, receivedAtMs))
     // FAT has coarse times, none for its top directory, and drivers that leave those of directories alone.
     return seen.mtimeMs <= receivedAtMs && !(seen.isMarkWeak && seen.mtimeMs % 10 === 0)
+  }
+
+  /**
+   * For a file that differs from what was written. A lean disk has to fetch that, so it first rules out what it can. If nobody has
+   * it, the file counts as edited: that loses nothing, and does not hold up other changes.
+   */
+  async #isRemnantAt(
+    path: string,
+    now: Seen,
+    written: { cid: CID; sizeBytes: number },
+    allowsIntact: boolean,
+  ): Promise<boolean> {
+    const { memory, root } = this.#deps
+    const place = root.at(path)
+    if (memory.leanBytes === undefined) return await this.isRemnant(place, written.cid, allowsIntact)
+    const { some, all } = await this.#zeroSectors(place)
+    if (all || !allowsIntact || (!some && now.sizeBytes === written.sizeBytes)) return all
+    return await this.isRemnant(place, written.cid, true).catch(() => false)
+  }
+
+  async #zeroSectors(place: string): Promise<{ some: boolean; all: boolean }> {
+    await using file = await this.#deps.files.open(place)
+    const found = { some: false, all: true }
+    for (let offset = 0; found.all || !found.some; ) {
+      const bytes = await file.read(offset, 2_048 * zeroSector.byteLength)
+      if (bytes.byteLength === 0) break
+      for (let at = 0; at < bytes.byteLength; at += zeroSector.byteLength)
+        if (bytes.subarray(at, at + zeroSector.byteLength).every((byte) => byte === 0)) found.some = true
+        else found.all = false
+      offset += bytes.byteLength
+    }
+    return found
   }
 
   /** True if each sector of the file is zeros or, with `allowsIntact`, what was written there. */

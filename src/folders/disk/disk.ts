@@ -26,6 +26,7 @@ import type { Root } from './root.ts'
 import { Scanning } from './scanning.ts'
 import { rehashPauseMs } from './schedule.ts'
 import { Selection } from './selection.ts'
+import { isLean } from './storage.ts'
 import { userFiles } from './user-files.ts'
 import { Watching } from './watching.ts'
 import { Writing } from './writing.ts'
@@ -81,6 +82,7 @@ export class Disk implements FolderDisk {
     const now = memory.opening ? undefined : await deps.files.look(options.path)
     if (now || !new Selection(memory.selection.tracked).includes(new Selection(options.only)))
       await Baseline.request(deps.table, options)
+    if (isLean(options)) await memory.setLean(true)
     await recordSelection(memory, options.only)
     if (now) await memory.write([{ opening: { device: now.device, mark: now.mark } }])
     return new Disk(deps, options, memory)
@@ -167,7 +169,12 @@ export class Disk implements FolderDisk {
       status: () => this.#paused ?? `waiting for ${this.#deselection.status?.waitingFor ?? 'nothing'}`,
       step: (signal) => this.#pausing(() => this.#deselection.step(signal)),
     }
-    const all = options.mode === 'send' ? [finder, rehasher] : [finder, writer, rehasher]
+    const storer: Worker = {
+      name: `storing ${options.path}`,
+      status: () => this.#paused ?? 'records where the blocks of files are, and copies those that the store lacks',
+      step: (signal) => this.#pausing(() => this.#repairStorage(signal)),
+    }
+    const all = options.mode === 'send' ? [finder, rehasher, storer] : [finder, writer, rehasher, storer]
     return this.#leftOut.isDeselecting ? [...all, deselector] : all
   }
 
@@ -187,6 +194,7 @@ export class Disk implements FolderDisk {
       failure: this.#failure,
       missing: missing.files === 0 && altered.files > 0 ? { ...altered, why: alteredReason } : missing,
       extraBytes: this.#asides.bytes,
+      referencedBytes: this.#memory.leanBytes,
       ...reports.shown,
       pending: this.#finding.pending,
       localChanges: localChanges.shown,
@@ -301,6 +309,13 @@ export class Disk implements FolderDisk {
     const delayMs = await this.#scanning.pass(signal)
     if (this.#mode === 'send') await this.#leftOut.settled()
     return { next: 'later', delayMs }
+  }
+
+  async #repairStorage(signal: AbortSignal): Promise<StepResult> {
+    const { storage } = this.#deps
+    if (!this.#scanning.mayWrite) return { next: 'later', delayMs: times.folderBusyMs }
+    if (storage.needsRepair) await storage.repair({ signal })
+    return { next: 'later', delayMs: times.folderRootMs }
   }
 
   async #rehashSlice(signal: AbortSignal): Promise<StepResult> {

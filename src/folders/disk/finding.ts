@@ -20,11 +20,13 @@ import type { LocalChanges } from './local-changes.ts'
 import { isHidden, type Looked } from './looking.ts'
 import { type Read, type ReadingDeps, readChanged } from './reading.ts'
 import type { ScanCost } from './schedule.ts'
+import type { DiskStore, Stored } from './storage.ts'
 import type { Seen, UserFiles } from './user-files.ts'
-import { hasOtherInode, Walk, type WalkDeps } from './walk.ts'
+import { hasOtherInode, Walk, type WalkDeps, type WalkOptions } from './walk.ts'
 
 export interface FindingDeps extends WalkDeps, ReadingDeps {
   state: FolderState
+  store: DiskStore
   mode: FolderMode
   damage: Damage
   localChanges: LocalChanges
@@ -57,10 +59,10 @@ export class Finding {
   }
 
   /** Looks at everything. */
-  async scan({ makeWay, ...options }: Abortable & { makeWay: () => Promise<void> }): Promise<ScanCost> {
+  async scan({ makeWay, checksStorage, ...options }: Abortable & WalkOptions): Promise<ScanCost> {
     const { files, clock, reports, localChanges } = this.#deps
     const beganMs = clock.monotonicMs() - this.#readMs
-    const walk = new Walk(this.#deps, await files.mountPoints(), makeWay)
+    const walk = new Walk(this.#deps, await files.mountPoints(), { makeWay, checksStorage })
     for (const findings of [reports.problems, localChanges.found]) findings.beginScan()
     await this.#takeAll(walk.all(), { ...options, makeWay })
     for (const findings of [reports.problems, localChanges.found]) findings.endScan()
@@ -78,7 +80,7 @@ export class Finding {
   /** Removes from `unseen` each path that it takes. */
   async #takeAll(
     paths: AsyncIterable<string>,
-    { makeWay, ...options }: Abortable & { makeWay?: () => Promise<void> },
+    { makeWay, ...options }: Abortable & WalkOptions,
     unseen?: Set<string>,
   ): Promise<void> {
     const { memory, origins, turns, clock } = this.#deps
@@ -177,7 +179,7 @@ export class Finding {
   }
 
   async #tell(changed: Looked[], lookedAtMs: number, { signal }: Abortable): Promise<void> {
-    const { store, state, memory, root, files, mode, damage, localChanges, leftOut, onDamaged } = this.#deps
+    const { store, state, memory, root, files, mode, damage, localChanges, leftOut, storage, onDamaged } = this.#deps
     using lease = store.lease('changes in a folder')
     await using writer = store.writer(lease)
     const { read, busy } = await readChanged(this.#deps, changed, {
@@ -223,6 +225,12 @@ export class Finding {
     // What seemed to be gone may have been on a disk that was just taken away.
     await root.require()
     this.reported += edits.length
+    // Before others learn of new content, and ask for it.
+    const kept = [
+      ...edited.map(({ looked, item }) => storage.at(looked.path, item, looked.now)),
+      ...this.#storedOf(changes),
+    ]
+    await storage.record(kept)
     const tags = edits.length > 0 ? await state.edit(edits, { signal }) : []
     for (const [at, { path, now }] of edits.entries())
       changes.push(now ? { known: this.#knownOf(edited[at]!, { tag: tags[at] }, lookedAtMs) } : { forget: path })
@@ -232,6 +240,11 @@ export class Finding {
     await this.#sync(changes, files)
     await memory.write(changes)
     for (const path of damaged) onDamaged(path)
+  }
+
+  #storedOf(changes: readonly Change[]): Stored[] {
+    const known = changes.flatMap((change) => ('known' in change ? [change.known] : []))
+    return known.map(({ path, item, seen }) => this.#deps.storage.at(path, item, seen))
   }
 
   /** A directory that may contain unselected paths is not this disk's to delete. */

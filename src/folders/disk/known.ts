@@ -13,11 +13,14 @@ import {
   knownRows,
   type LastWrite,
   lastWriteRows,
+  leanRows,
   type Opening,
   openingRows,
   type RehashProgress,
   rehashRows,
+  ruleFilesRows,
   rulesRows,
+  type SavedRuleFile,
   type StoredSelection,
   selectionRows,
   unlockedRows,
@@ -31,10 +34,13 @@ export class Memory {
   readonly #table: Table
   readonly #prefix: string
   #missing = { files: 0, bytes: 0, others: 0 }
+  #leanBytes: number | undefined
 
   constructor(table: Table, id: string) {
     this.#table = table
     this.#prefix = `disk/${id}/`
+    const lean = table.get(`${this.#prefix}lean`)
+    this.#leanBytes = lean && leanRows.decode(lean).bytes
     for (const wanted of this.allWanted()) this.#missing = withOne(this.#missing, wanted, 1)
   }
 
@@ -166,6 +172,39 @@ export class Memory {
     return value ? selectionRows.decode(value) : { only: undefined, tracked: undefined, hasUntrackedRows: false }
   }
 
+  /** The shared ignore files as they were last read. Only a lean disk saves them. */
+  get ruleFiles(): readonly SavedRuleFile[] {
+    const value = this.#table.get(`${this.#prefix}rule-files`)
+    return value ? ruleFilesRows.decode(value) : []
+  }
+
+  /** The total size of the files; undefined unless the store may have no copies of them. */
+  get leanBytes(): number | undefined {
+    return this.#leanBytes
+  }
+
+  async setLean(isLean: boolean): Promise<void> {
+    if (isLean === (this.#leanBytes !== undefined)) return
+    this.#leanBytes = isLean ? this.all().reduce((sum, known) => sum + sizeOf(known), 0) : undefined
+    await this.#table.write(this.#leanRow())
+  }
+
+  #leanRow(): TableOperation[] {
+    return this.#set(
+      'lean',
+      this.#leanBytes === undefined ? undefined : leanRows.encode({ bytes: Math.max(0, this.#leanBytes) }),
+    )
+  }
+
+  /** By how much the changes raise the total size of the files. */
+  #growthOf(changes: readonly Change[]): number {
+    const sizes = new Map<string, number>()
+    for (const change of changes)
+      if ('known' in change) sizes.set(change.known.path, sizeOf(change.known))
+      else if ('forget' in change) sizes.set(change.forget, 0)
+    return sizes.entries().reduce((sum, [path, size]) => sum + size - sizeOf(this.get(path)), 0)
+  }
+
   /** All or nothing; durable when it resolves. What is wanted is changed by one at a time. */
   async write(changes: readonly Change[]): Promise<void> {
     const latest = new Map<string, Wanted | undefined>()
@@ -178,7 +217,13 @@ export class Memory {
       more = withOne(more, now, 1)
       latest.set(path, now)
     }
-    await this.#table.write(changes.flatMap((change) => this.#operations(change)))
+    const operations = changes.flatMap((change) => this.#operations(change))
+    const growth = this.#leanBytes === undefined ? 0 : this.#growthOf(changes)
+    if (growth !== 0) this.#leanBytes! += growth
+    await this.#table.write(growth === 0 ? operations : [...operations, ...this.#leanRow()]).catch((error: unknown) => {
+      if (this.#leanBytes !== undefined) this.#leanBytes -= growth
+      throw error
+    })
     const { files, bytes, others } = this.#missing
     this.#missing = { files: files + more.files, bytes: bytes + more.bytes, others: others + more.others }
     for (const change of changes) for (const listener of this.#listeners) listener(change)
@@ -186,7 +231,7 @@ export class Memory {
 
   /** Forgets everything but the files that were moved out of the way. */
   async clear(): Promise<void> {
-    const singles = ['last-write', 'rehash', 'opening', 'rules', 'selection']
+    const singles = ['last-write', 'rehash', 'opening', 'rules', 'rule-files', 'selection', 'lean']
     for (const start of ['known/', 'wanted/', 'unstored/', 'unlocked/', ...singles])
       for (;;) {
         const from = this.#prefix + start
@@ -196,6 +241,7 @@ export class Memory {
         await this.#table.write(some.map(([key]) => ({ delete: key })))
       }
     this.#missing = { files: 0, bytes: 0, others: 0 }
+    this.#leanBytes = undefined
   }
 
   #operations(change: Change): TableOperation[] {
@@ -214,6 +260,7 @@ export class Memory {
     if ('opening' in change) return [{ put: `${this.#prefix}opening`, value: openingRows.encode(change.opening) }]
     if ('rules' in change) return [{ put: `${this.#prefix}rules`, value: rulesRows.encode(change) }]
     if ('selection' in change) return this.#set('selection', selectionRows.encode(change.selection))
+    if ('ruleFiles' in change) return this.#set('rule-files', ruleFilesRows.encode(change.ruleFiles))
     if ('rehash' in change) return this.#set('rehash', rehashRows.encode(change.rehash))
     if ('lastWrite' in change)
       return this.#set('last-write', change.lastWrite && lastWriteRows.encode(change.lastWrite))
@@ -270,6 +317,10 @@ function unstoredKey(known: Known | undefined): string | undefined {
   return isUnstored ? `unstored/${hashOf(`${item.cid}`)}/${hashOf(path)}` : undefined
 }
 
+function sizeOf(known: Known | undefined): number {
+  return known?.item.type === 'file' ? known.item.sizeBytes : 0
+}
+
 function withOne(sum: Memory['missing'], wanted: Wanted | undefined, by: 1 | -1) {
   const { item } = wanted ?? {}
   if (!item || item.type === 'folder') return wanted ? { ...sum, others: sum.others + by } : sum
@@ -287,6 +338,7 @@ export type Change =
   | { dropped: string }
   | { opening: Opening }
   | { rules: string }
+  | { ruleFiles: readonly SavedRuleFile[] }
   | { selection: StoredSelection }
   | { rehash: Memory['rehash'] }
   | { lastWrite: Memory['lastWrite'] }

@@ -2,6 +2,7 @@
 // this disk or in the shared state. Changes there are not reported, and remote changes are not written there.
 // The same holds for the unselected paths of a partial disk.
 import { sep } from 'node:path'
+import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -12,7 +13,7 @@ import { times } from '../../core/times.ts'
 import { isGitTransient } from '../git/transient.ts'
 import { rulesInForce, unreadableRules } from '../ignore/in-force.ts'
 import { matcherOf, ruleFileNames } from '../ignore/patterns.ts'
-import type { SharedLookup } from '../types.ts'
+import type { SharedLookup, SharedRuleFile } from '../types.ts'
 import { isOutOfTheWay } from './aside-places.ts'
 import type { Memory } from './known.ts'
 import type { Root } from './root.ts'
@@ -111,8 +112,8 @@ export class LeftOut {
   }
 
   async #readOnce(options: Abortable): Promise<string> {
-    const { files, root, memory, shared } = this.#deps
-    const sharedFiles = new Map((await shared?.ruleFiles(options))?.map((file) => [file.name, file]))
+    const { files, root, memory } = this.#deps
+    const sharedFiles = new Map((await this.#readShared(options)).map((file) => [file.name, file]))
     const names = [...new Set([...ruleFileNames, ...sharedFiles.keys()])]
     const present = await files.lookAll(names.map((name) => root.at(name)))
     const rules: string[] = []
@@ -127,6 +128,17 @@ export class LeftOut {
       rules.push(...rulesInForce({ path, local, synced, shared: sharedFiles.get(name) }))
     }
     return [...new Set(rules)].filter(Boolean).sort().join('\n\n')
+  }
+
+  /** A lean disk saves their content: an edit would destroy it, and no edit is reported before the rules have been read. */
+  async #readShared(options: Abortable): Promise<SharedRuleFile[]> {
+    const { memory, shared } = this.#deps
+    const before = memory.ruleFiles
+    const saved = (cid: CID): Uint8Array | undefined => before.find((file) => file.cid.equals(cid))?.content
+    const all = (await shared?.ruleFiles({ ...options, saved })) ?? []
+    const ruleFiles = all.flatMap(({ cid, content }) => (content instanceof Error ? [] : [{ cid, content }]))
+    if (memory.leanBytes !== undefined && ruleFiles.some(({ cid }) => !saved(cid))) await memory.write([{ ruleFiles }])
+    return all
   }
 
   async #readLocal(path: string): Promise<Uint8Array | undefined> {

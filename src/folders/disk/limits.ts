@@ -16,6 +16,8 @@ export const diskLimits = {
   earlyEditsMax: 4_000,
   /** Recently written directories that are recorded by name, so that a start checks only those for lost writes. */
   recentDirectoriesMax: 100,
+  /** Files that are read into the store at the same time after lean mode was turned off. */
+  repairsAtOnce: 16,
   /** The pause factor for rehashing: a terabyte at 200 MB/s is read once in 17 days. */
   rehashPauseFactor: 300,
   /** Vanished files that are remembered to recognize renames, and new paths that a scan holds back for that. */

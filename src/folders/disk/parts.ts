@@ -3,7 +3,7 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import { Turns } from '../../base/turns.ts'
-import type { BlockStore, Table } from '../../core/ports.ts'
+import type { Table } from '../../core/ports.ts'
 import type { DiskOptions, FolderState } from '../types.ts'
 import { AsidePlaces } from './aside-places.ts'
 import { Damage } from './damage.ts'
@@ -15,12 +15,13 @@ import { Looking } from './looking.ts'
 import { ReadOnlyDirectories } from './read-only.ts'
 import { Reports } from './reports.ts'
 import { Root } from './root.ts'
+import { type DiskStore, Storage } from './storage.ts'
 import type { UserFiles, UserFilesDeps } from './user-files.ts'
 import { Volumes } from './volumes.ts'
 
 export interface DiskDeps extends UserFilesDeps {
   state: FolderState
-  store: BlockStore
+  store: DiskStore
   table: Table
   /** The home of this peer, which is never taken; replaced files go there if it is on the same disk. */
   home: string
@@ -45,20 +46,24 @@ export interface Shared extends PartsDeps, Pick<DiskOptions, 'mode'> {
   readOnly: ReadOnlyDirectories
   places: AsidePlaces
   leftOut: LeftOut
+  storage: Storage
   damage: Damage
   reports: Reports
   looking: Looking
   localChanges: LocalChanges
 }
 
-export function sharedParts(deps: PartsDeps, { path, mode, id, shared }: DiskOptions, memory: Memory): Shared {
+export function sharedParts(deps: PartsDeps, options: DiskOptions, memory: Memory): Shared {
+  const { path, mode, id, shared } = options
   const base = { ...deps, mode, writer: id, memory, root: new Root({ ...deps, memory }, path), turns: new Turns() }
+  const places = new AsidePlaces(base)
   const parts = {
     ...base,
     volumes: new Volumes(base),
     databases: new Databases(base),
     readOnly: new ReadOnlyDirectories(base),
-    places: new AsidePlaces(base),
+    places,
+    storage: new Storage({ ...base, places }, options),
     leftOut: new LeftOut({ ...base, shared }),
     damage: new Damage(base),
     reports: new Reports(memory),

@@ -15,10 +15,12 @@ import { stepTo } from './decide.ts'
 import { type Aside, type Change, folderOf } from './known.ts'
 import { inUse, isHidden, type Looked, type Looking } from './looking.ts'
 import { changedHere, type Placement, Steps, type StepsDeps, type Temporary } from './steps.ts'
+import { type Storage, type Stored, storedAside, storedNothing } from './storage.ts'
 
 export interface PlacingDeps extends StepsDeps {
   looking: Looking
   damage: Damage
+  storage: Storage
   state: Pick<FolderState, 'root'>
   turns: Turns
   /** Files that are on their way here. */
@@ -119,7 +121,7 @@ export class Placing {
   }
 
   async #placeAll(batch: Waiting[]): Promise<void> {
-    const { memory, root, files, readOnly, places, damage } = this.#deps
+    const { memory, root, files, readOnly, places, damage, storage } = this.#deps
     const placed = await this.#admit(batch)
     for (const [folder, parent] of new Map(placed.map(({ path, parent }) => [folderOf(path), parent])))
       await readOnly.unlock(folder, parent).catch(() => {})
@@ -143,19 +145,29 @@ export class Placing {
     // FUSE may ignore the sync of a directory. That of a file commits its new name too.
     const unsure = changed.filter(({ one }) => one.isMoved && one.volume.remote)
     await files.syncAll(unsure.map(({ one }) => root.at(one.path))).catch(() => {})
-    if (changed.length > 0)
-      await memory
-        .write([...changed.flatMap(({ changes }) => changes!), damage.written(directories)])
-        .catch((error: unknown) => {
-          this.#deps.onUnrecorded()
-          throw error
-        })
+    try {
+      await storage.record(changed.flatMap((result) => this.#storedOf(result)))
+      if (changed.length > 0)
+        await memory.write([...changed.flatMap(({ changes }) => changes!), damage.written(directories)])
+    } catch (error) {
+      this.#deps.onUnrecorded()
+      throw error
+    }
     const reused = changed.findLast(({ one }) => one.temporary?.aside !== undefined)
     if (reused) await places.vacated(reused.one.temporary!.path)
     for (const { one, error } of results) {
       if (error === undefined) one.settled.resolve(one.isMoved)
       else one.settled.reject(error)
     }
+  }
+
+  /** The files that a step has moved, with their content at their new places. */
+  #storedOf({ one: { path, wanted, aside, asidePlace, temporary, isMoved } }: Result): Stored[] {
+    const { storage } = this.#deps
+    const stored = isMoved || asidePlace !== undefined ? [storage.at(path, wanted.item)] : []
+    if (aside && asidePlace !== undefined) stored.push(storedAside(aside, asidePlace))
+    if (isMoved && temporary?.aside !== undefined) stored.push(storedNothing(temporary.path))
+    return stored
   }
 
   /** New files, which need not wait for each other. */

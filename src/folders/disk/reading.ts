@@ -3,11 +3,12 @@
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { limits } from '../../core/limits.ts'
-import type { BlockStore, BlockWriter } from '../../core/ports.ts'
+import type { BlockWriter } from '../../core/ports.ts'
 import { AddRun } from '../../files/add/add-file.ts'
 import { Lanes } from '../../files/lanes.ts'
 import { defaultProfile } from '../../files/unixfs/profiles.ts'
 import { type Part, partOf, symlinkBlock } from '../../files/unixfs/unixfs.ts'
+import { ruleFileNames } from '../ignore/patterns.ts'
 import type { Item, Loss } from '../types.ts'
 import type { Databases } from './databases.ts'
 import { type Content, itemOf } from './decide.ts'
@@ -15,13 +16,14 @@ import type { Looked } from './looking.ts'
 import type { Origins } from './origins.ts'
 import type { Reports } from './reports.ts'
 import type { Root } from './root.ts'
+import type { Storage } from './storage.ts'
 import type { Seen, UserFiles } from './user-files.ts'
 import { groupsOf } from './walk.ts'
 
 export interface ReadingDeps {
   files: UserFiles
   root: Root
-  store: BlockStore
+  storage: Storage
   databases: Databases
   origins: Origins
   reports: Reports
@@ -43,10 +45,13 @@ export async function readChanged(
   const { problems } = deps.reports
   const [read, busy]: [Read[], string[]] = [[], []]
   await using lanes = new Lanes(limits.filesInFlightMax, { signal })
-  const run = new AddRun(writer, { profile: defaultProfile, signal: lanes.signal })
-  const small = await addSmall(deps, run, changed)
+  const options = { profile: defaultProfile, signal: lanes.signal }
+  const [locating, copying] = [new AddRun(deps.storage.writerFor(writer), options), new AddRun(writer, options)]
+  const small = await addSmall(deps, locating, changed)
   const readOne = async (looked: Looked, now: Seen): Promise<void> => {
     const { path } = looked
+    // No file has the bytes of a database with its log, and ignore rules must stay readable while their file is edited.
+    const run = now.journal !== undefined || ruleFileNames.includes(path) ? copying : locating
     try {
       const content =
         now.kind === 'folder' ? undefined : (small.get(path) ?? (await readContent(deps, run, looked, now)))
@@ -90,8 +95,11 @@ async function addSmall(
   run: AddRun,
   changed: readonly Looked[],
 ): Promise<Map<string, Content>> {
-  const isSmall = ({ now, journals }: Looked): boolean =>
-    now?.kind === 'file' && now.sizeBytes <= limits.inlineBytesMax && journals.paths.length === 0
+  const isSmall = ({ path, now, journals }: Looked): boolean =>
+    now?.kind === 'file' &&
+    !ruleFileNames.includes(path) &&
+    now.sizeBytes <= limits.inlineBytesMax &&
+    journals.paths.length === 0
   const small = changed.filter(isSmall).map(({ path }) => path)
   const found = new Map<string, Content>()
   for (const paths of groupsOf(small.length > 1 ? small : [], limits.folderEditsAtOnce)) {
@@ -105,10 +113,10 @@ async function addSmall(
 }
 
 async function readContent(deps: ReadingDeps, run: AddRun, looked: Looked, now: Seen): Promise<Content> {
-  const { files, root, store, origins, databases } = deps
+  const { files, root, storage, origins, databases } = deps
   if (now.kind === 'file') {
     const moved = origins.unchanged(looked)?.item
-    if (moved?.type === 'file' && store.has(moved.cid))
+    if (moved?.type === 'file' && storage.hasContent(moved.cid))
       return { cid: moved.cid, sizeBytes: moved.sizeBytes, dagBytes: moved.dagBytes }
     return contentOf(await databases.add(run, looked.path, now))
   }

@@ -1,6 +1,19 @@
 // The stored form of what a disk remembers of its folder. Rows are positional: a new field goes to the end and is optional, so that
 // the rows of earlier releases stay readable.
-import { cid, count, flag, list, maybe, message, row, type Shape, type TypeOf, text, word } from '../../core/shapes.ts'
+import {
+  bytes,
+  cid,
+  count,
+  flag,
+  list,
+  maybe,
+  message,
+  row,
+  type Shape,
+  type TypeOf,
+  text,
+  word,
+} from '../../core/shapes.ts'
 import { invalid } from '../errors.ts'
 import { item } from '../map/encoding.ts'
 import { type Item, type Loss, unappliedKinds, unsentKinds } from '../types.ts'
@@ -89,6 +102,12 @@ export const unlockedRows = message(row('row', { path: text('path', any), mode: 
 const selection = row('row', { only: paths, tracked: paths, hasUntrackedRows: flag })
 export const selectionRows = message(selection, { refuse: invalid })
 
+/** Present while the store may have no copies of the files; their total size. */
+export const leanRows = message(row('row', { bytes: count('size') }), { refuse: invalid })
+const ruleFile = row('ignore file', { cid: cid('CID'), content: bytes('content', any) })
+export const ruleFilesRows = message(list('list of ignore files', ruleFile, any), { refuse: invalid })
+
+export type SavedRuleFile = TypeOf<typeof ruleFile>
 export type StoredSelection = TypeOf<typeof selection>
 export type LastWrite = TypeOf<typeof lastWrite>
 export type RehashProgress = TypeOf<typeof rehash>

@@ -65,7 +65,7 @@ export class Scanning {
     await this.#checkSuspects(signal, { withBusy: true })
     if (hasMissed || isDue || !this.isScanned || leftOut.needsScan) {
       leftOut.needsScan = false
-      this.last = { atMs: clock.nowMs(), ...(await finding.scan({ signal, makeWay })) }
+      this.last = { atMs: clock.nowMs(), ...(await finding.scan({ signal, makeWay, checksStorage: !this.isScanned })) }
       this.#scannedAtMs = clock.monotonicMs()
       await turns.run(() => damage.settle())
       this.isScanned = restarts === this.#restarts

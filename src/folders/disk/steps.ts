@@ -48,6 +48,8 @@ export interface Placement extends Looked {
   aside: Aside | undefined
   /** The temporary file has taken its place. */
   isMoved: boolean
+  /** Where the file that was there has been moved. */
+  asidePlace?: string
 }
 
 export class Steps {
@@ -64,7 +66,6 @@ export class Steps {
     const done = { done: path, was: wanted }
     const place = root.at(path)
     if (one.isJournal) return [passedOver(one), done]
-    let movedTo: string | undefined
     let lost: readonly Loss[] = []
     switch (stepTo(wanted, known, now)) {
       case 'none':
@@ -80,7 +81,7 @@ export class Steps {
       case 'adjust':
         return [{ known: await this.#adjust(item!, tag!, one) }, done]
       case 'remove':
-        if (aside) await this.#setAside(one, aside)
+        if (aside) one.asidePlace = await this.#setAside(one, aside)
         else if (!(await files.removeFolder(place))) {
           if (await this.#isEmptySoon(path))
             throw new FilesError('TARGET_EXISTS', `what is in '${path}' has to go first`, { retryable: true })
@@ -91,7 +92,7 @@ export class Steps {
       case 'replace':
         if (item!.type === 'file' && !one.temporary) throw changedHere(path)
         if (now!.kind === 'file' && one.temporary) lost = await files.inherit(place, one.temporary.path)
-        if (aside) movedTo = await this.#setAside(one, aside)
+        if (aside) one.asidePlace = await this.#setAside(one, aside)
         else if (!(await files.removeFolder(place)))
           throw new FilesError('TARGET_EXISTS', `a folder with other things in it is where '${path}' shall be`)
         break
@@ -102,7 +103,7 @@ export class Steps {
     try {
       return this.placed(one, await this.#put(one), lost)
     } catch (error) {
-      if (movedTo !== undefined) await files.move(movedTo, place)
+      if (one.asidePlace !== undefined) await files.move(one.asidePlace, place)
       throw error
     }
   }

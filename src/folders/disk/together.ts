@@ -2,23 +2,26 @@
 // together. By itself each of them would cost several times as much as its bytes do.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
+import { textOf } from '../../base/bytes.ts'
 import { type Block, codecs } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
-import type { BlockStore } from '../../core/ports.ts'
 import { FilesError } from '../../files/errors.ts'
 import type { FolderState, Item, Wanted } from '../types.ts'
 import { ownersMode } from './decide.ts'
 import { folderOf } from './known.ts'
 import type { Placing } from './placing.ts'
+import { LeanReader, readLocal } from './receiving.ts'
 import type { Root } from './root.ts'
+import type { DiskStore, Storage } from './storage.ts'
 import type { UserFiles } from './user-files.ts'
 
 export interface TogetherDeps {
   files: UserFiles
   root: Root
   placing: Placing
-  state: Pick<FolderState, 'bringAll'>
-  store: Pick<BlockStore, 'get' | 'sizeOf'>
+  state: Pick<FolderState, 'bringAll' | 'reader'>
+  store: DiskStore
+  storage: Storage
   /** Makes a folder with those above it. */
   needFolder: (folder: string) => Promise<void>
 }
@@ -35,14 +38,14 @@ export function isSmall(wanted: Wanted): wanted is SmallWanted {
 
 /** Gives what went wrong, by path. Throws what fetching throws, and then none of them is there. */
 export async function bringTogether(
-  { files, root, placing, state, store, needFolder }: TogetherDeps,
+  { files, root, placing, state, store, storage, needFolder }: TogetherDeps,
   all: readonly SmallWanted[],
   { signal }: Abortable,
 ): Promise<Map<string, unknown>> {
   const failed = new Map<string, unknown>()
   await Promise.all(Array.from(new Set(all.map(({ path }) => folderOf(path))), needFolder))
   const contents = await contentsOf(
-    { state, store },
+    { state, store, storage },
     all.map(({ item }) => item.cid),
     { signal },
   )
@@ -68,21 +71,35 @@ export async function bringTogether(
   return failed
 }
 
-/** They are in the store by then. Whoever told of them may have told wrong sizes, and so many large ones would fill the memory. */
+/**
+ * They are in the store by then, unless the disk is lean. Whoever told of them may have told wrong sizes, and so many large ones
+ * would fill the memory.
+ */
 async function contentsOf(
-  { state, store }: Pick<TogetherDeps, 'state' | 'store'>,
+  { state, store, storage }: Pick<TogetherDeps, 'state' | 'store' | 'storage'>,
   cids: CID[],
   { signal }: Abortable,
 ): Promise<Uint8Array[]> {
-  const came = new Map<CID, Uint8Array>()
+  const came = new Map<string, Uint8Array | undefined>()
+  const keyOf = (cid: CID): string => textOf(cid.bytes)
   const onLeaf = (cid: CID, block: Block) => {
-    if (block.bytes.byteLength <= limits.inlineBytesMax) came.set(cid, block.lasting().bytes)
+    came.set(keyOf(cid), block.bytes.byteLength <= limits.inlineBytesMax ? block.lasting().bytes : undefined)
   }
-  await state.bringAll(cids, { signal, onLeaf })
-  for (const cid of cids.filter((cid) => !came.has(cid))) {
-    if ((store.sizeOf(cid) ?? 0) > limits.inlineBytesMax)
-      throw new FilesError('DAG_INVALID', 'a file is larger than a machine has told')
-    came.set(cid, (await store.get(cid, { signal })).bytes)
+  if (storage.isLean) {
+    for (const cid of cids.filter((cid) => store.readable.has(cid))) {
+      const block = came.has(keyOf(cid)) ? undefined : await readLocal(store, cid, { signal })
+      if (block) onLeaf(cid, block)
+    }
+    const remote = cids.filter((cid) => !came.has(keyOf(cid)))
+    await state.bringAll(remote, { signal, onLeaf, isKept: false })
+  } else await state.bringAll(cids, { signal, onLeaf })
+  const reader = storage.isLean ? new LeanReader({ state, store }) : store
+  const contents: Uint8Array[] = []
+  for (const cid of cids) {
+    if (!came.has(keyOf(cid))) onLeaf(cid, await reader.get(cid, { signal }))
+    const bytes = came.get(keyOf(cid))
+    if (!bytes) throw new FilesError('DAG_INVALID', 'a file is larger than a machine has told')
+    contents.push(bytes)
   }
-  return cids.map((cid) => came.get(cid)!)
+  return contents
 }

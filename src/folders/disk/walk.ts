@@ -10,6 +10,7 @@ import type { LeftOut } from './left-out.ts'
 import { isHidden, type Looking, looksAtOnce, pathIn } from './looking.ts'
 import type { Reports } from './reports.ts'
 import type { Root } from './root.ts'
+import type { Storage } from './storage.ts'
 import type { Seen, UserFiles } from './user-files.ts'
 import type { Volumes } from './volumes.ts'
 
@@ -21,6 +22,14 @@ export interface WalkDeps {
   volumes: Volumes
   leftOut: LeftOut
   reports: Reports
+  storage: Storage
+}
+
+export interface WalkOptions {
+  /** Awaited before each group of paths. */
+  makeWay?: (() => Promise<void>) | undefined
+  /** Also checks that the store knows where the unchanged files are. */
+  checksStorage?: boolean | undefined
 }
 
 /** Something that lay in the folder. */
@@ -37,13 +46,12 @@ const lainOf = ({ path, item }: Known): Lain => ({ path, isFolder: item.type ===
 export class Walk {
   readonly #deps: WalkDeps
   readonly #mounts: { has(path: string): boolean }
-  readonly #makeWay: (() => Promise<void>) | undefined
+  readonly #options: WalkOptions
   /** The files that it has passed. */
   files = 0
 
-  /** `makeWay` is awaited before each group of paths. */
-  constructor(deps: WalkDeps, mounts: { has(path: string): boolean }, makeWay?: () => Promise<void>) {
-    this.#makeWay = makeWay
+  constructor(deps: WalkDeps, mounts: { has(path: string): boolean }, options: WalkOptions = {}) {
+    this.#options = options
     this.#deps = deps
     this.#mounts = mounts
   }
@@ -126,8 +134,8 @@ export class Walk {
     some: readonly (Known | { path: string; item?: undefined })[],
     { isDeep }: { isDeep: boolean },
   ): AsyncGenerator<string> {
-    const { files, root, leftOut } = this.#deps
-    await this.#makeWay?.()
+    const { files, root, leftOut, storage } = this.#deps
+    await this.#options.makeWay?.()
     const seen = await files.lookAll(some.map(({ path }) => root.at(path)))
     for (const [at, each] of some.entries()) {
       const [{ path }, now] = [each, seen[at]]
@@ -147,8 +155,9 @@ export class Walk {
         if ((isDeep || known?.item.type !== 'folder') && (await this.#mayEnter(path, known)))
           yield* this.#differingIn(path, { isDeep: true })
       } else if (known?.item.type === 'folder') yield* this.#allKnown(lainOf(known))
-      else if (now && now.kind !== 'other' && known && isUntouched(known.seen, now)) continue
-      else if (known || (now && now.kind !== 'other')) yield path
+      else if (now && now.kind !== 'other' && known && isUntouched(known.seen, now)) {
+        if (this.#options.checksStorage) storage.check(storage.at(path, known.item, known.seen))
+      } else if (known || (now && now.kind !== 'other')) yield path
     }
   }
 

@@ -8,32 +8,27 @@ import { codeOf, sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { platform } from '../../base/platform.ts'
 import { limits } from '../../core/limits.ts'
-import type { BlockStore } from '../../core/ports.ts'
 import { discardingWriter } from '../../files/add/add.ts'
 import { AddRun } from '../../files/add/add-file.ts'
 import { defaultProfile } from '../../files/unixfs/profiles.ts'
 import { requirePath } from '../../files/write/names.ts'
-import type { DiskStatus, FolderMode, FolderState, Wanted } from '../types.ts'
+import type { DiskStatus, FolderMode, Wanted } from '../types.ts'
 import type { Asides } from './asides.ts'
 import { ownersMode, stepTo } from './decide.ts'
 import { type Change, folderOf, versionOf } from './known.ts'
 import type { LeftOut } from './left-out.ts'
 import { inUse, isHidden } from './looking.ts'
-import { placeOnce } from './once.ts'
 import { Parents, type ParentsDeps } from './parents.ts'
 import { PathSet } from './path-set.ts'
-import type { Placing } from './placing.ts'
 import { Postponed } from './postponed.ts'
+import { Receiving, type ReceivingDeps } from './receiving.ts'
 import { bringTogether, isSmall, type SmallWanted } from './together.ts'
 import type { Seen } from './user-files.ts'
 import { groupsOf } from './walk.ts'
 
-export interface WritingDeps extends ParentsDeps {
+export interface WritingDeps extends ParentsDeps, ReceivingDeps {
   setAside: Asides
   leftOut: LeftOut
-  placing: Placing
-  state: FolderState
-  store: BlockStore
   mode: FolderMode
   /** Is told of paths that somebody has changed, which must be looked at before anything can be written there. */
   onChanged: (path: string) => void
@@ -61,6 +56,7 @@ export class Writing implements AsyncDisposable {
   #nextDone = Promise.withResolvers<void>()
   readonly #postponed: Postponed
   readonly #parents: Parents
+  readonly #receiving: Receiving
   /** A write has found the disk full since space was last made. */
   #needsSpace = false
 
@@ -68,6 +64,7 @@ export class Writing implements AsyncDisposable {
     this.#deps = deps
     this.#postponed = new Postponed(deps.clock)
     this.#parents = new Parents(deps)
+    this.#receiving = new Receiving(deps)
     deps.memory.onWrite((change) => {
       if ('done' in change) this.#postponed.delete(change.done)
     })
@@ -290,7 +287,7 @@ export class Writing implements AsyncDisposable {
   }
 
   async #bringAbout(wanted: Wanted, signal: AbortSignal, onWritten: () => void): Promise<void> {
-    const { files, root, memory, state, store, mode } = this.#deps
+    const { files, root, memory, state, mode } = this.#deps
     const { path, item } = wanted
     const known = memory.get(path)
     // Where nothing was known to be nothing is, nearly always, and it is looked at again before anything is put there.
@@ -303,35 +300,21 @@ export class Writing implements AsyncDisposable {
     const isInTheWay = step === 'look' && mode === 'receive' && !(await this.#isThere(wanted, now))
     if (item && (needsBytes || isInTheWay)) {
       await this.#parents.need(folderOf(path))
-      const isSmall = item.type !== 'file' || item.sizeBytes <= defaultProfile.chunkBytes
-      // A large file is written while it comes. One that could not be had may lack its last piece for long, and waits for it.
-      const isHere = isSmall || this.#postponed.has(path)
-      if (item.type !== 'folder' && isHere) await state.bring(item.cid, { signal })
-      if (item.type === 'file') {
-        const attributes = { mode: ownersMode(item), mtimeMs: item.mtimeMs, isSynced: !isSmall }
-        const place = async (path: string) => {
-          if (!isHere) await state.bring(item.cid, { signal })
-          const isPlaced = await placeOnce(store, { ...item, path }, () => {
-            onWritten()
-            return this.#deps.placing.place(wanted, { path, isSynced: !isSmall })
-          })
-          // It stays if the same is there already, or something else shall be by now.
-          if (!isPlaced) await files.remove(path).catch(() => {})
-        }
-        const content = { reader: isHere ? store : state.reader, cid: item.cid, signal }
-        return await files.write(root.at(path), content, attributes, place)
-      }
+      if (item.type === 'link') await state.bring(item.cid, { signal })
+      if (item.type === 'file')
+        return await this.#receiving.receive(wanted, item, { signal, onWritten, isRetry: this.#postponed.has(path) })
     }
     await this.#deps.placing.place(wanted)
   }
 
   /** True, and known from then on, if a file that nobody has told of has the content that shall be there. */
   async #isThere({ path, item, tag }: Wanted, now: Seen | undefined): Promise<boolean> {
-    const { files, root, memory, turns } = this.#deps
+    const { files, root, memory, turns, storage } = this.#deps
     if (item?.type !== 'file' || now?.kind !== 'file' || now.sizeBytes !== item.sizeBytes) return false
     const run = new AddRun(discardingWriter, { profile: defaultProfile })
     const { cid } = await files.add(run, root.at(path))
     if (!cid.equals(item.cid)) return false
+    await storage.record([storage.at(path, item)])
     await turns.run(() => memory.write([{ known: { path, tag, item, seen: now, isMount: false } }]))
     return true
   }

@@ -29,7 +29,7 @@ test('files that were said to be small are not read into memory together', async
   const store = await openMemoryStore({ ...deps, disk: new MemoryDisk() })
   await putAll(store, [block])
   const state = { bringAll: async () => {} }
-  const others = { store, state, needFolder: async () => {} } as unknown as TogetherDeps
+  const others = { store, state, storage: { isLean: false }, needFolder: async () => {} } as unknown as TogetherDeps
   const all = [{ path: 'a', item: fileOf(block, 1), tag: 'tag' }]
   await assert.rejects(bringTogether(others, all, {}), { code: 'DAG_INVALID' })
 })

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { Block, codecs } from '../../../src/core/block.ts'
 import { Selection } from '../../../src/folders/disk/selection.ts'
 import { nameBeside } from '../../../src/folders/map/shown.ts'
 import { root, textAt, World } from './world.ts'
@@ -15,6 +16,12 @@ const problems = (world: World) => world.disk.status().problems.map(({ path }) =
 async function partial(context, only: string[] | undefined, { mode = 'both', ...options } = {}): Promise<World> {
   const world = await World.open(options)
   Object.assign(world, { only, mode })
+  // Where the state says that an edit is safe, others must really have it.
+  const save = world.save.bind(world)
+  world.save = (path, text) => {
+    void world.state.elsewhere.put(Block.of(codecs.raw, Buffer.from(text)))
+    save(path, text)
+  }
   for (const path of everything) await world.saveElsewhere(path, `text of ${path}`)
   await world.start()
   context?.after(() => world.kill())

@@ -1,7 +1,7 @@
 // A folder's shared state at its plainest, for tests of a disk: a map from path to what is there, changed by this disk and by others.
 // What two wrote without knowing of each other stays, the second beside the first. It remembers every content that it was ever told.
 import type { CID } from 'multiformats/cid'
-import type { BlockReader } from '../../../src/core/ports.ts'
+import type { BlockReader, DagOptions } from '../../../src/core/ports.ts'
 import type { Changes, Edit, FolderState, Item, Wanted } from '../../../src/folders/types.ts'
 import type { MemoryBlocks } from '../../twins/memory-blocks.ts'
 
@@ -96,8 +96,10 @@ export class PlainState implements FolderState {
     await this.#here(cid)
   }
 
-  async bringAll(cids: readonly CID[]): Promise<void> {
-    for (const cid of cids) await this.#here(cid)
+  async bringAll(cids: readonly CID[], { isKept = true, onLeaf }: DagOptions = {}): Promise<void> {
+    for (const cid of cids)
+      if (isKept) await this.#here(cid)
+      else onLeaf?.(cid, await this.reader.get(cid))
   }
 
   async isSafe(): Promise<boolean> {

@@ -66,8 +66,8 @@ export class World {
   /** `folds`: its disk takes names for one that differ in case alone. */
   static async open({ homeDisk = 1, canClone = true, folds = false, quirks = {} } = {}): Promise<World> {
     const disk = new MemoryDisk()
-    const userFile = (path: string) => (canClone ? world.files.bytesAt(path) : undefined)
-    const world: World = new World(await openMemoryStore({ disk, linksOf, userFile }), disk, {
+    const userFile = (path: string) => world.files.bytesAt(path)
+    const world: World = new World(await openMemoryStore({ disk, linksOf, userFile, clones: canClone }), disk, {
       homeDisk,
       quirks: { foldsCase: folds, ...quirks },
     })
@@ -82,6 +82,10 @@ export class World {
     }))
     const textsOf = (shares: boolean) => files.filter((file) => isClone(file) === shares).map(({ text }) => text)
     return { own: textsOf(false), shared: textsOf(true) }
+  }
+
+  get store() {
+    return this.#store
   }
 
   get disk(): Disk {
@@ -109,6 +113,12 @@ export class World {
         await this.#table.write(operations)
       },
     }
+    const { references } = this.#store
+    for (const name of ['add', 'forget'])
+      references[name] = async (files) => {
+        if (files.length > 0) await gate()
+        await Object.getPrototypeOf(references)[name].call(references, files)
+      }
     const deps = { state: this.state, store: this.#store, table, home: '/home', asides: '/home', log: silentLog }
     const ports = { clock: this.clock, random: this.random, files: this.files.process(gate) }
     const options = { path: root, mode: this.mode, id: 'id', only: this.only, lean: this.lean }

@@ -1,0 +1,195 @@
+// How the content of a folder's files is stored. A lean disk only records where each block is in the user's files. Any other disk
+// has its own copy in the store, and records the same locations for repair. Locations are derived from a file's inner nodes, so
+// recording them reads no content.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { Breaks } from '../../base/breaks.ts'
+import type { Clock } from '../../base/clock.ts'
+import { codeOf } from '../../base/errors.ts'
+import { codecs } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import type { BlockStore, BlockWriter, ReferencedFile, References } from '../../core/ports.ts'
+import { AddRun } from '../../files/add/add-file.ts'
+import { Lanes } from '../../files/lanes.ts'
+import { leavesOf } from '../../files/read/read.ts'
+import { defaultProfile } from '../../files/unixfs/profiles.ts'
+import type { DiskOptions, Item } from '../types.ts'
+import type { AsidePlaces } from './aside-places.ts'
+import type { Aside, Memory } from './known.ts'
+import { diskLimits } from './limits.ts'
+import type { Root } from './root.ts'
+import type { Seen, UserFiles } from './user-files.ts'
+
+export type DiskStore = BlockStore & { readonly readable: BlockStore; readonly references: References }
+
+interface StorageDeps {
+  files: UserFiles
+  store: DiskStore
+  memory: Memory
+  root: Root
+  places: AsidePlaces
+  clock: Clock
+}
+
+/** What is at an absolute path. Without a CID: nothing whose bytes are those of blocks. */
+export interface Stored {
+  place: string
+  cid: CID | undefined
+  sizeBytes: number
+}
+
+export function isLean({ lean, only }: Pick<DiskOptions, 'lean' | 'only'>): boolean {
+  return lean === true || only !== undefined
+}
+
+export class Storage {
+  readonly isLean: boolean
+  readonly #deps: StorageDeps
+  /** Some file lacks its locations, its inner nodes or its copy. */
+  #needsRepair: boolean
+
+  constructor(deps: StorageDeps, options: Pick<DiskOptions, 'lean' | 'only'>) {
+    this.#deps = deps
+    this.isLean = isLean(options)
+    this.#needsRepair = this.mayLackCopies && !this.isLean
+  }
+
+  /** True while a user's file may be this machine's only copy: on a lean disk, and until one that was lean has copied its files. */
+  get mayLackCopies(): boolean {
+    return this.#deps.memory.leanBytes !== undefined
+  }
+
+  get needsRepair(): boolean {
+    return this.#needsRepair
+  }
+
+  /** The writer for reading files whose locations will be recorded. On a lean disk it drops their leaves. */
+  writerFor(writer: BlockWriter): BlockWriter {
+    if (!this.isLean) return writer
+    return {
+      lend: (sizeBytes) => writer.lend?.(sizeBytes),
+      put: async (block, options) => {
+        if (block.cid.code !== codecs.raw || block.bytes.byteLength === 0) await writer.put(block, options)
+      },
+      putReference: (block, reference, options) => writer.putReference(block, reference, options),
+      touch: (cid) => writer.touch(cid),
+      flush: (options) => writer.flush(options),
+      [Symbol.asyncDispose]: async () => {},
+    }
+  }
+
+  /** True if a file of this content need not be read to be stored. */
+  hasContent(cid: CID): boolean {
+    return (this.isLean && cid.code === codecs.raw) || this.#deps.store.has(cid)
+  }
+
+  /** Without its log, a database does not have the bytes that were shared. */
+  at(path: string, item: Item | undefined, seen?: Seen): Stored {
+    const file = item?.type === 'file' && seen?.journal === undefined ? item : undefined
+    return { place: this.#deps.root.at(path), cid: file?.cid, sizeBytes: file?.sizeBytes ?? 0 }
+  }
+
+  /** Replaces the locations in these files; durable when it resolves. Their inner nodes must have been flushed. */
+  async record(all: readonly Stored[]): Promise<void> {
+    const { references } = this.#deps.store
+    await references.forget(all.map(({ place }) => place))
+    const found: ReferencedFile[] = []
+    for (const stored of all.filter((each) => this.#isWorthLocating(each))) {
+      const blocks = await this.#leavesOf(stored)
+      if (blocks) found.push({ path: stored.place, blocks })
+      else this.#needsRepair = true
+    }
+    await references.add(found)
+  }
+
+  /** For files that are not read after a start: the mode may have changed, and the locations of a missing disk expire. */
+  check(stored: Stored): void {
+    this.#needsRepair ||= !this.#isLocated(stored)
+  }
+
+  /** Goes through all files and stores what is missing. One that cannot be read is left to the scan. */
+  async repair({ signal }: Abortable): Promise<void> {
+    const { memory, root, clock } = this.#deps
+    this.#needsRepair = false
+    try {
+      const copies = this.mayLackCopies && !this.isLean
+      const breaks = new Breaks(clock)
+      let batch: Stored[] = []
+      for await (const stored of this.#all()) {
+        await breaks.due({ signal })
+        if (!stored.cid || (!copies && this.#isLocated(stored))) continue
+        if (batch.push(stored) < limits.folderEditsAtOnce) continue
+        await this.#repairSome(batch, { signal })
+        batch = []
+      }
+      await this.#repairSome(batch, { signal })
+      await root.require()
+      if (copies) await memory.setLean(false)
+    } catch (error) {
+      this.#needsRepair = true
+      throw error
+    }
+  }
+
+  async *#all(): AsyncGenerator<Stored> {
+    const { memory, places } = this.#deps
+    for (const { path, item, seen } of memory.all()) yield this.at(path, item, seen)
+    for (const aside of memory.asides()) {
+      const found = await places.find(aside)
+      if (found) yield storedAside(aside, found.place)
+    }
+  }
+
+  async #repairSome(all: readonly Stored[], { signal }: Abortable): Promise<void> {
+    const { store, files, root } = this.#deps
+    await root.require()
+    using lease = store.lease('files of a folder')
+    await using writer = store.writer(lease)
+    await using lanes = new Lanes(diskLimits.repairsAtOnce, { signal })
+    const run = new AddRun(this.writerFor(writer), { profile: defaultProfile, signal: lanes.signal })
+    for (const stored of all) {
+      const leaves = await this.#leavesOf(stored)
+      if (leaves && (this.isLean || leaves.every(({ cid }) => store.has(cid) && !store.isReference?.(cid)))) continue
+      await lanes.start(async () => void (await files.add(run, stored.place).catch(unlessUnreadable)))
+    }
+    await lanes.idle()
+    await writer.flush({ signal })
+    const found: ReferencedFile[] = []
+    for (const stored of all.filter((each) => this.#isWorthLocating(each)))
+      found.push({ path: stored.place, blocks: (await this.#leavesOf(stored)) ?? [] })
+    // The file may have been replaced meanwhile, and its new locations must stay.
+    await store.references.add(found)
+  }
+
+  /** A small block is stored in the catalog itself, where its location would cost about as much as the copy. */
+  #isWorthLocating({ cid, sizeBytes }: Stored): boolean {
+    return cid !== undefined && sizeBytes > (this.isLean ? 0 : limits.inlineBytesMax)
+  }
+
+  #isLocated(stored: Stored): boolean {
+    const { store } = this.#deps
+    if (!this.#isWorthLocating(stored)) return true
+    return store.references.hasFile(stored.place) && (stored.cid!.code === codecs.raw || store.has(stored.cid!))
+  }
+
+  /** The leaves whose bytes are those of the file; undefined if an inner node is missing. */
+  async #leavesOf({ cid, sizeBytes }: Stored): Promise<ReferencedFile['blocks'] | undefined> {
+    if (cid!.code === codecs.raw) return [{ cid: cid!, offset: 0, length: sizeBytes }]
+    const leaves = await Array.fromAsync(leavesOf(this.#deps.store, cid!, { skipRaw: true })).catch(() => undefined)
+    return leaves?.filter((leaf) => leaf.cid.code === codecs.raw)
+  }
+}
+
+export function storedAside({ cid, seen }: Aside, place: string): Stored {
+  const isContent = seen.kind === 'file' && seen.journal === undefined
+  return { place, cid: isContent ? cid : undefined, sizeBytes: seen.sizeBytes }
+}
+
+export function storedNothing(place: string): Stored {
+  return { place, cid: undefined, sizeBytes: 0 }
+}
+
+function unlessUnreadable(error: unknown): void {
+  const codes = ['FILE_CHANGED', 'NOT_FOUND_PATH', 'SPECIAL_FILE', 'PERMISSION', 'DISK_FAILED', 'FILE_IN_USE']
+  if (!codes.includes(codeOf(error) ?? '')) throw error
+}
