@@ -17,6 +17,9 @@ import type { FolderState, Item, PathVersion, SharedLookup, SharedRuleFile } fro
 
 type Source = Pick<FolderState, 'reader' | 'bring'> & { readonly nodes: Nodes; readonly state: State }
 
+/** Content that the caller has kept, because a lean store may not have it any more. */
+type SavedContent = (cid: CID) => Uint8Array | undefined
+
 export class StateLookup implements SharedLookup {
   readonly folderId: string
   readonly #arrival: Pick<Arrival, 'isComplete'>
@@ -30,7 +33,7 @@ export class StateLookup implements SharedLookup {
     this.folderId = folderId
   }
 
-  async ruleFiles(options: Abortable): Promise<SharedRuleFile[]> {
+  async ruleFiles({ saved, ...options }: Abortable & { saved?: SavedContent }): Promise<SharedRuleFile[]> {
     if (!this.#arrival.isComplete)
       throw new FoldersError('FOLDER_PAUSED', 'waiting for its file list and ignore rules from a machine that has it')
     const { top } = this.#source.state
@@ -38,7 +41,7 @@ export class StateLookup implements SharedLookup {
     for (const { name, item, entries } of top ? shownIn([...(await this.#ruleRowsIn(top))]) : []) {
       if (item.type === 'folder') continue
       const machine = machineOfCopy(name) ?? machineOf(entries[0]!.dot)
-      const content = await this.#contentOf(item, options).catch((error: unknown) => {
+      const content = await this.#contentOf(item, saved, options).catch((error: unknown) => {
         options.signal?.throwIfAborted()
         throw new FoldersError('FOLDER_PAUSED', `waiting for '${name}' from ${machine}: ${sentenceOf(error)}`)
       })
@@ -66,10 +69,14 @@ export class StateLookup implements SharedLookup {
     return rows
   }
 
-  async #contentOf(item: Exclude<Item, { type: 'folder' }>, options: Abortable): Promise<Uint8Array | Error> {
+  async #contentOf(
+    item: Exclude<Item, { type: 'folder' }>,
+    saved: SavedContent | undefined,
+    options: Abortable,
+  ): Promise<Uint8Array | Error> {
     if (item.type === 'link') return new Error('it is a symbolic link; replace it with a file')
     if (item.sizeBytes > limits.folderRulesBytesMax) return new Error('it is too large; shorten it')
-    return await readContent(this.#source, item, options)
+    return saved?.(item.cid) ?? (await readContent(this.#source, item, options))
   }
 
   async versionsIn(directory: string, names: readonly string[]): Promise<Map<string, PathVersion[]>> {
