@@ -2,7 +2,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { exporter } from 'ipfs-unixfs-exporter'
+import { importer } from 'ipfs-unixfs-importer'
+import type { CID } from 'multiformats/cid'
 import { Block, codecs } from '../../src/core/block.ts'
+import { resolvePath } from '../../src/files/read/resolve.ts'
 import { changeDirectoryLinks } from '../../src/files/unixfs/change-directory.ts'
 import { type PackedLink, packed } from '../../src/files/unixfs/dag-pb.ts'
 import { directoryBlocks } from '../../src/files/unixfs/directory.ts'
@@ -11,16 +15,16 @@ import { defaultProfile, type Profile } from '../../src/files/unixfs/profiles.ts
 import { MemoryBlocks } from '../twins/memory-blocks.ts'
 
 /** Split early, so that a few names fill several levels. */
-const profiles = (['block-bytes', 'links-bytes'] as const).map((shardBy) => ({
-  ...defaultProfile,
-  shardBy,
-  shardAboveBytes: 400,
-}))
+const profiles: Profile[] = [
+  { ...defaultProfile, shardAboveBytes: 400 },
+  { ...defaultProfile, shardAboveBytes: 400, shardBy: 'links-bytes', shardBits: 6 },
+]
 
 /** Some whose hashes begin alike, and so share one slot, or two levels of them. */
 const names = (() => {
   const all = Array.from({ length: 60_000 }, (_, at) => `n${at}`)
-  const alike = (characters: number) => Map.groupBy(all, (name) => hashOf(name).slice(0, characters)).values()
+  const alike = (characters: number) =>
+    Map.groupBy(all, (name) => hashOf(defaultProfile, name).slice(0, characters)).values()
   const [deep, wide] = [alike(2).find(({ length }) => length > 3)!, alike(1).next().value!]
   return [...new Set([...deep.slice(0, 4), ...wide.slice(0, 8), ...all.slice(0, 12)])]
 })()
@@ -69,4 +73,30 @@ test('a directory that is changed in place is the one that would be built anew',
     { numRuns: 300 },
   )
   assert.ok(inPlace > 100, `${inPlace} changes were made in place`)
+})
+
+test('a HAMT with a fan-out of 64 is what the reference importer builds, and both readers find its entries', async () => {
+  const blocks = new MemoryBlocks()
+  const profile = profiles[1]!
+  const many = Array.from({ length: 700 }, (_, at) => `file ${at}`)
+  const { cid } = await built(
+    profile,
+    blocks,
+    many.map((name) => ({ ...linkOf(name, 1), tsize: 1 })),
+  )
+  const files = many.map((path) => ({ path, content: Buffer.from('1') }))
+  const options = { wrapWithDirectory: true, shardFanoutBits: 6, shardSplitThresholdBytes: 400 }
+  const imported = await Array.fromAsync(importer(files, { put: async (cid) => cid }, options))
+  assert.equal(cid.toString(), imported.at(-1)!.cid.toString())
+  const leaf = Block.of(codecs.raw, Buffer.from('1'))
+  await blocks.put(leaf)
+  const store = {
+    async *get(cid: CID) {
+      yield (await blocks.get(cid)).bytes
+    },
+  }
+  for (const name of many.slice(0, 100)) {
+    assert.ok((await resolvePath(blocks, { root: cid, path: [name] })).cid.equals(leaf.cid))
+    assert.ok((await exporter(`${cid}/${name}`, store)).cid.equals(leaf.cid))
+  }
 })

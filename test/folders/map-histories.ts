@@ -70,7 +70,10 @@ export async function allShown(nodes: Nodes, top: Directory | undefined, above =
 
 export async function assertDescribed(nodes: Nodes, directory: Directory | undefined, form: Form): Promise<void> {
   if (!directory) return
-  const profile = form === 1 ? unixfsV1 : { ...unixfsV1, shardBy: 'links-bytes' as const, shardAboveBytes: 16_384 }
+  const profile =
+    form === 1
+      ? unixfsV1
+      : { ...unixfsV1, shardBy: 'links-bytes' as const, shardAboveBytes: 16_384, shardBits: 6 as const }
   const build = (links: Parameters<typeof packed>[0][]) => {
     const blocks = directoryBlocks(profile, links.map(packed))
     for (;;) {

@@ -30,6 +30,7 @@ interface Changing extends ChangeHamtDeps {
 /** What is left at a slot. */
 type Left = { entry: Hashed } | { part: Part } | undefined
 
+/** The same for every fan-out that a profile can have. */
 const digits = slotDigits(8)
 
 /**
@@ -41,9 +42,9 @@ export async function changeHamt(
   root: UnixfsNode,
   changes: EntryChanges,
 ): Promise<Part | undefined> {
-  const links = shardLinks(root)
+  const links = shardLinks(deps.profile, root)
   if (!links) return undefined
-  const all = Array.from(changes, ([name, now]) => ({ hash: hashOf(name), name, now }))
+  const all = Array.from(changes, ([name, now]) => ({ hash: hashOf(deps.profile, name), name, now }))
   const changing = { ...deps, grownBytes: 0 }
   const after = await changeLevel(changing, links, all, 0)
   // It was above the threshold before, so only a directory that has shrunk has to be measured.
@@ -56,12 +57,12 @@ async function putLevel({ profile, writer }: ChangeHamtDeps, links: Link[]): Pro
   return partOf(block, 0, links)
 }
 
-async function linksOf({ reader }: Pick<ChangeHamtDeps, 'reader'>, cid: CID): Promise<Link[] | undefined> {
-  return shardLinks(unixfsOf(await reader.get(cid)))
+async function linksOf({ profile, reader }: ChangeHamtDeps, cid: CID): Promise<Link[] | undefined> {
+  return shardLinks(profile, unixfsOf(await reader.get(cid)))
 }
 
-function shardLinks(node: UnixfsNode): Link[] | undefined {
-  return node.type === 'shard' && node.slotBits === 8 ? node.links : undefined
+function shardLinks(profile: Profile, node: UnixfsNode): Link[] | undefined {
+  return node.type === 'shard' && node.slotBits === profile.shardBits ? node.links : undefined
 }
 
 async function changeLevel(deps: Changing, links: Link[], changes: Change[], depth: number): Promise<Link[]> {
@@ -88,11 +89,11 @@ async function changeSlot(deps: Changing, link: Link | undefined, changes: Chang
     const [only, second] = after
     if (!only) return undefined
     // One entry alone has no level of its own.
-    return second || isLevel(only) ? { part: await putLevel(deps, after) } : { entry: entryOf(only) }
+    return second || isLevel(only) ? { part: await putLevel(deps, after) } : { entry: entryOf(deps.profile, only) }
   }
   const entries = new Map<string, Hashed>()
   if (link) {
-    const before = entryOf(link)
+    const before = entryOf(deps.profile, link)
     entries.set(before.entry.name, before)
   }
   for (const { name, hash, now } of changes) {
@@ -126,9 +127,9 @@ function isLevel({ name }: Link): boolean {
   return name.length === digits
 }
 
-function entryOf({ name: named, cid, tsize }: Link): Hashed {
+function entryOf(profile: Profile, { name: named, cid, tsize }: Link): Hashed {
   const name = named.slice(digits)
-  return { hash: hashOf(name), entry: packed({ name, cid, tsize }) }
+  return { hash: hashOf(profile, name), entry: packed({ name, cid, tsize }) }
 }
 
 /** True if the names and CIDs alone are too many for one block. Reads no more than it takes to know that. */

@@ -8,24 +8,28 @@ import { type Link, type PackedLink, unpacked } from './dag-pb.ts'
 import type { Profile } from './profiles.ts'
 import { type Part, partOf, shardBlock } from './unixfs.ts'
 
-/** Slots of a level that we write: Kubo's figure. With it, a level takes one byte of the hash. */
-const slots = 256
 const hashBits = 64
 
 export interface Hashed {
-  /** Of the name; one byte a character, as in PackedLink. */
+  /** The name's slot at each level, one a character. */
   hash: string
   entry: PackedLink
 }
 
 /** The blocks of a directory as a HAMT, each after those below it; returns the root. */
 export function* shardBlocks(profile: Profile, entries: PackedLink[], more?: Uint8Array): Generator<Block, Part> {
-  const hashed = entries.map((entry) => ({ hash: hashOf(entry.name), entry }))
+  const hashed = entries.map((entry) => ({ hash: hashOf(profile, entry.name), entry }))
   return yield* levelBlocks(profile, hashed, 0, more)
 }
 
-export function hashOf(name: string): string {
-  return Buffer.from(nameHash(name)).toString('latin1')
+export function hashOf({ shardBits }: Profile, name: string): string {
+  const hash = nameHash(name)
+  const slots: number[] = []
+  for (let bit = 0; bit + shardBits <= hashBits; bit += shardBits) {
+    const twoBytes = (hash[bit >> 3]! << 8) | (hash[(bit >> 3) + 1] ?? 0)
+    slots.push((twoBytes >> (16 - shardBits - (bit & 7))) & (2 ** shardBits - 1))
+  }
+  return String.fromCharCode(...slots)
 }
 
 /** The blocks of one level and those below it; entries are those whose hashes lead there, in any order. */
@@ -46,7 +50,7 @@ export function* levelBlocks(
 // Sorted by hash, the entries of each slot are neighbours, at every level.
 function* level(profile: Profile, entries: Hashed[], depth: number, more?: Uint8Array): Generator<Block, Part> {
   const links: Link[] = []
-  if (depth === hashBits / 8)
+  if (depth === levelsMax(profile.shardBits))
     throw new FilesError(
       'NAME_INVALID',
       `'${entries[0]!.entry.name}' and '${entries[1]!.entry.name}' have the same hash`,
@@ -55,7 +59,7 @@ function* level(profile: Profile, entries: Hashed[], depth: number, more?: Uint8
     const slot = entries[from]!.hash.charCodeAt(depth)
     let to = from + 1
     while (to < entries.length && entries[to]!.hash.charCodeAt(depth) === slot) to++
-    const prefix = slotName(slot, 8)
+    const prefix = slotName(slot, profile.shardBits)
     if (to - from === 1) {
       const { name, cid, tsize } = unpacked(entries[from]!.entry)
       links.push({ name: prefix + name, cid, tsize })
@@ -72,7 +76,7 @@ function* level(profile: Profile, entries: Hashed[], depth: number, more?: Uint8
 
 /** The block of a level with these links, which are in the order of their slots. */
 export function levelBlock(profile: Profile, links: Link[], more?: Uint8Array): Block {
-  const field = new Uint8Array(slots / 8)
+  const field = new Uint8Array(2 ** profile.shardBits / 8)
   for (const { name } of links) {
     const slot = slotIn(name)
     field[field.length - 1 - (slot >> 3)]! |= 1 << (slot & 7)

@@ -15,6 +15,8 @@ export interface Profile {
   shardBy: 'block-bytes' | 'links-bytes'
   /** A directory larger than this is split into a HAMT. */
   shardAboveBytes: number
+  /** Bits of a name's hash that one level of a HAMT takes: 8 gives Kubo's fan-out of 256. */
+  shardBits: 6 | 8
 }
 
 export const unixfsV1: Profile = {
@@ -25,6 +27,7 @@ export const unixfsV1: Profile = {
   linksMax: 1024,
   shardBy: 'block-bytes',
   shardAboveBytes: 256 * 1024,
+  shardBits: 8,
 }
 
 export const unixfsV0: Profile = {
@@ -35,6 +38,7 @@ export const unixfsV0: Profile = {
   linksMax: 174,
   shardBy: 'links-bytes',
   shardAboveBytes: 256 * 1024,
+  shardBits: 8,
 }
 
 export const defaultProfile = unixfsV1

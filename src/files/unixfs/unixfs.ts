@@ -113,7 +113,8 @@ export function directoryBlock(profile: Profile, links: Link[], more?: Uint8Arra
 }
 
 export function shardBlock(profile: Profile, slots: Uint8Array, links: Link[], more?: Uint8Array): Block {
-  const unixfs = new UnixFS({ type: 'hamt-sharded-directory', data: slots, fanout: 256n, hashType: 0x22n })
+  const fanout = BigInt(2 ** profile.shardBits)
+  const unixfs = new UnixFS({ type: 'hamt-sharded-directory', data: slots, fanout, hashType: 0x22n })
   return nodeBlock(profile, unixfs, links, more)
 }
 

@@ -22,7 +22,12 @@ export interface UpdateDeps extends DirectoriesDeps {
 
 const profiles: Record<Form, Profile> = {
   1: unixfsV1,
-  2: { ...unixfsV1, shardBy: 'links-bytes', shardAboveBytes: mapLimits.shardAboveBytes },
+  2: {
+    ...unixfsV1,
+    shardBy: 'links-bytes',
+    shardAboveBytes: mapLimits.shardAboveBytes,
+    shardBits: mapLimits.shardBits,
+  },
 }
 
 type Totals = Pick<Directory, 'items' | 'files' | 'bytes' | 'odd'>

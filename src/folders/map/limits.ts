@@ -2,8 +2,10 @@
 const KiB = 1024
 
 export const mapLimits = {
-  /** Format: in form 2, a UnixFS directory whose names and CIDs exceed this is sharded. A full shard is nearly as large. */
+  /** Format: in form 2, a UnixFS directory whose names and CIDs exceed this is sharded. Smaller ones stay one block. */
   shardAboveBytes: 16 * KiB,
+  /** Format: a fan-out of 64 in form 2. An edit rewrites 3 KB for each level, against 13 KB with the usual 256. */
+  shardBits: 6,
   /** Format: size of the extension of a file item. S3 allows 2 KiB of user metadata for an object. */
   extensionBytesMax: 4 * KiB,
   /** Up to this many rows, a UnixFS directory is built from the rows, which is as cheap as patching it. */
