@@ -1,0 +1,57 @@
+// A scan that takes long holds up neither local nor remote changes.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import { sleep } from '../../../src/base/clock.ts'
+import { PathSet } from '../../../src/folders/disk/path-set.ts'
+import { textAt, World } from './world.ts'
+
+/** A shared folder of many directories, stopped, whose next process needs 300 ms to list each. */
+async function slowWorld(context): Promise<World> {
+  const world = await World.open()
+  for (let at = 0; at < 50; at++) world.save(`${at}/file`, `text ${at}`)
+  await world.start()
+  await world.rest()
+  await world.kill()
+  const process = world.files.process.bind(world.files)
+  world.files.process = (gate) => {
+    const files = process(gate)
+    return { ...files, list: (folder) => sleep(world.clock, 300).then(() => files.list(folder)) }
+  }
+  context.after(() => world.kill())
+  return world
+}
+
+test('changes go both ways while the first scan runs', async (context) => {
+  const world = await slowWorld(context)
+  await world.start()
+  await world.clock.advance(100)
+  for (const at of [0, 25, 49]) world.save(`${at}/file`, `mine ${at}`)
+  await world.saveElsewhere('7/file', 'theirs')
+  await world.clock.advance(4_000)
+  assert.deepEqual([world.disk.status().state, textAt(world, '7/file')], ['scanning', 'theirs'])
+  assert.deepEqual(world.inState, world.onDisk)
+})
+
+test('a change that the scan has not reached is not overwritten', async (context) => {
+  const world = await slowWorld(context)
+  for (const at of [0, 25, 49]) {
+    world.save(`${at}/file`, `mine ${at}`)
+    world.save(`${at}/new`, `new ${at}`)
+    await world.saveElsewhere(`${at}/new`, `theirs ${at}`)
+    world.state.elsewhereDone(`${at}/file`, undefined)
+  }
+  await world.start()
+  await world.clock.advance(60_000)
+  assert.deepEqual([world.onDisk, world.lost, world.wronglyEnded], [world.inState, [], []])
+  assert.equal(Object.keys(world.onDisk).length, 56)
+})
+
+test('a set of paths has what was added, and nothing else', () => {
+  const property = fc.property(fc.nat(3_000), fc.array(fc.nat(4_000)), (size, asked) => {
+    const set = new PathSet()
+    for (let at = 0; at < size; at++) set.add(`a/${at}`)
+    for (const at of [...asked, size - 1, size]) assert.equal(set.has(`a/${at}`), at >= 0 && at < size)
+  })
+  fc.assert(property, { seed: 1, numRuns: 30 })
+})
