@@ -20,7 +20,10 @@ export function pausedDisk(disk: FolderDisk): FolderDisk {
   const refuse = (): Promise<never> => Promise.reject(new FoldersError('FOLDER_PAUSED', pausedReason))
   return {
     ...noDisk,
-    status: () => ({ ...idle, state: 'paused', why: pausedReason, extraBytes: disk.status().extraBytes }),
+    status: () => {
+      const { extraBytes, referencedBytes } = disk.status()
+      return { ...idle, state: 'paused', why: pausedReason, extraBytes, referencedBytes }
+    },
     scan: refuse,
     revert: refuse,
     forget: () => disk.forget(),

@@ -1,7 +1,9 @@
 // Reads the published states of a folder that is not open on this machine, without fetching their file lists.
 import type { CID } from 'multiformats/cid'
-import type { Abortable } from '../base/abort.ts'
+import { type Abortable, withDeadline } from '../base/abort.ts'
+import type { Clock } from '../base/clock.ts'
 import type { Fetcher, FetchOptions, Membership } from '../core/ports.ts'
+import { folderLimits } from './limits.ts'
 import type { State } from './map/types.ts'
 import { peersOf } from './open-folder.ts'
 import type { FolderRecords } from './records.ts'
@@ -11,23 +13,29 @@ interface Deps {
   records: FolderRecords
   membership: Membership
   fetcher: Fetcher
+  clock: Clock
 }
 
 /** The states of the heads that can be fetched, or else those that members keep; the one with the most writes first. */
 export async function publishedStates(deps: Deps, ids: readonly string[], options: Abortable): Promise<State[]> {
-  const { records, membership, fetcher } = deps
+  const { records, membership } = deps
   const heads = (await Promise.all(ids.map((id) => records.heads(id, options)))).flat()
   const roots = heads.map(({ root }) => root)
-  const states = await readStates(fetcher, roots, { ...options, hints: peersOf(membership, heads) })
-  return states[0]?.top ? states : await readStates(fetcher, await records.kept(ids, options), options)
+  const states = await readStates(deps, roots, { ...options, hints: peersOf(membership, heads) })
+  return states[0]?.top ? states : await readStates(deps, await records.kept(ids, options), options)
 }
 
-async function readStates(fetcher: Fetcher, roots: readonly CID[], options: FetchOptions): Promise<State[]> {
+async function readStates({ fetcher, clock }: Deps, roots: readonly CID[], options: FetchOptions): Promise<State[]> {
   if (roots.length === 0) return []
   await using session = fetcher.session(roots[0]!, undefined, options)
-  const states = await Promise.allSettled(roots.map((root) => readState(session, root, options)))
-  const found = states.flatMap((state) => (state.status === 'fulfilled' ? [state.value] : []))
-  return found.sort((a, b) => writesIn(b) - writesIn(a))
+  const found: State[] = []
+  const reads = roots.map(async (root) => found.push(await readState(session, root, options)))
+  await Promise.any(reads).catch(() => {})
+  // The search for an absent machine's state is slow.
+  const rest = (): Promise<unknown> => Promise.allSettled(reads)
+  await withDeadline(clock, folderLimits.absentHeadMs, 'fetching states', rest, options).catch(() => {})
+  options.signal?.throwIfAborted()
+  return found.toSorted((a, b) => writesIn(b) - writesIn(a))
 }
 
 function writesIn({ vector }: State): number {

@@ -16,10 +16,11 @@ const deselectingText = {
 type Kept = Pick<FolderInfo, 'replication' | 'only' | 'lean' | 'referenced' | 'deselecting'>
 
 export function copyLines({ replication, only, lean, referenced, deselecting }: Kept): string[] {
-  const bytes = referenced === undefined ? 'the files here' : `${formatSize(referenced)} of files here`
   const lines = [
     ...(replication ? replicationLines(replication) : []),
-    ...(lean ? [`lean: the store refers to ${bytes}, which do not count as a copy`] : []),
+    ...(lean || referenced
+      ? [`${lean ? 'lean: ' : ''}${formatSize(referenced ?? 0)} referenced in the files here, not counted as a copy`]
+      : []),
     ...(only ? [`selected: ${only.slice(0, pathsMost).join(', ')}${more(only.length - pathsMost)}`] : []),
     ...(deselecting
       ? [

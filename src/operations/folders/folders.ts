@@ -137,7 +137,7 @@ function folderMethods(deps: PeerFoldersDeps): PeerFolders {
         using handle = name === undefined ? undefined : await folders.read(name, signal)
         for (const folder of handle ? [handle.folder] : folders.all()) {
           const status = await statusOf(folder, signal)
-          yield disk ? { ...status, ...onDisk(await folder.state.cost({ signal }), status.extra) } : status
+          yield disk ? { ...status, disk: onDisk(await folder.state.cost({ signal }), status.extra) } : status
         }
       }),
     ...histories(deps),
@@ -312,6 +312,7 @@ function shown({
     })),
     problems: [...problems],
     ...shownChecks(checks),
+    ...(checks.referencedBytes !== undefined && { referenced: checks.referencedBytes }),
     ...(checks.deselecting && { deselecting: checks.deselecting }),
     conflicts: conflicts.map(({ atMs, path, machine }) => ({
       path,
@@ -323,10 +324,8 @@ function shown({
   }
 }
 
-function onDisk(cost: Cost, extraBytes: number): Pick<FolderInfo, 'disk' | 'referenced'> {
-  const { sharedBytes, copiedBytes, referencedBytes, versionsBytes } = cost
-  const disk = { shared: sharedBytes, besides: copiedBytes + versionsBytes + extraBytes, versions: versionsBytes }
-  return { disk, referenced: referencedBytes }
+function onDisk({ sharedBytes, copiedBytes, versionsBytes }: Cost, extraBytes: number): FolderInfo['disk'] {
+  return { shared: sharedBytes, besides: copiedBytes + versionsBytes + extraBytes, versions: versionsBytes }
 }
 
 function changeOf({ what, atMs, sizeBytes, cid, ...change }: Change): FolderChange {
