@@ -9,7 +9,9 @@ import { Scope } from '../base/scope.ts'
 import { shellWord } from '../base/shell-word.ts'
 import { Turns, TurnsByKey } from '../base/turns.ts'
 import { WorkerLoop } from '../base/worker.ts'
-import type { Table, TableOperation } from '../core/ports.ts'
+import type { BlockStore, Table, TableOperation } from '../core/ports.ts'
+import { directoryBlocks } from '../files/unixfs/directory.ts'
+import { defaultProfile } from '../files/unixfs/profiles.ts'
 import type { Pins } from '../pins/types.ts'
 import { DefinitionPoller } from './definition-poller.ts'
 import { type EndedDeps, EndedFolders } from './ended.ts'
@@ -163,6 +165,12 @@ export class Folders implements AsyncDisposable {
 
   /** The UnixFS directory of a folder as it is now, open here or not; undefined if there is none. Throws FOLDER_PAUSED. */
   async picture(name: string, options: Abortable = {}): Promise<CID | undefined> {
+    const open = this.get(name)
+    if (open && open.options.path === undefined && !open.state.cid) {
+      await open.catchUp(options.signal ?? new AbortController().signal)
+      // It was created, and nothing has been written yet.
+      if (!open.state.cid) return await storeEmptyDirectory(this.#deps.store, options)
+    }
     return (await this.top(name, options))?.picture
   }
 
@@ -368,6 +376,15 @@ export class Folders implements AsyncDisposable {
   #requireFree(wish: Wish, except?: OpenFolder): void {
     for (const folder of this.all()) if (folder !== except) requireApart(wish, folder.options)
   }
+}
+
+async function storeEmptyDirectory(store: BlockStore, options: Abortable): Promise<CID> {
+  const [block] = directoryBlocks(defaultProfile, [])
+  using lease = store.lease('an empty folder')
+  await using writer = store.writer(lease)
+  await writer.put(block!)
+  await writer.flush(options)
+  return block!.cid
 }
 
 function unknown(name: string): FoldersError {

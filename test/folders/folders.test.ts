@@ -13,8 +13,10 @@ import type { PeerId } from '../../src/core/peer.ts'
 import { times } from '../../src/core/times.ts'
 import { linksOf } from '../../src/files/unixfs/links.ts'
 import { Folders, type FoldersDeps } from '../../src/folders/folders.ts'
+import { folderLimits } from '../../src/folders/limits.ts'
 import { FolderRecords } from '../../src/folders/records.ts'
 import { statusOfFolder } from '../../src/folders/status.ts'
+import { PinsError } from '../../src/pins/errors.ts'
 import type { Records, ShownSibling } from '../../src/records/types.ts'
 import { openMemoryStore } from '../../src/store/memory.ts'
 import { MemoryDisk } from '../../src/store/memory-disk.ts'
@@ -94,7 +96,12 @@ beforeEach(async () => {
     table,
     // Others have what is here.
     fetcher: { session: () => ({ get: (cid: CID) => store.get(cid), [Symbol.asyncDispose]: async () => {} }) },
-    pins: { awayMs: () => 0, restore: async () => true, unpin: async (cid: CID) => unpinned.push(cid.toString()) },
+    pins: {
+      requireUpgraded: async () => {},
+      awayMs: () => 0,
+      restore: async () => true,
+      unpin: async (cid: CID) => unpinned.push(cid.toString()),
+    },
     records: new FolderRecords(slowRecords()),
     membership: { self: 'A', member: (peer: string) => members.get(peer) },
     openDisk,
@@ -344,4 +351,77 @@ test('machines that cannot apply a longer retention period are reported', async 
   assert.equal(retention.limit(heads), undefined)
   await clock.until(folders.setRetention('photos', 90 * dayMs))
   assert.deepEqual(retention.limit(heads), { keepMs: 30 * dayMs, machines: ['old'] })
+})
+
+const never = new AbortController().signal
+
+/** A folder that only another machine has open. */
+async function sharedByBen() {
+  const { state } = await clock.until(share('other', '/other'))
+  await clock.until(state.edit([{ path: '2026', before: undefined, now: { type: 'folder', mode: 0o755 } }]))
+  const ben = new FolderRecords(slowRecords('B'))
+  const head = { root: state.cid!, machine: 'ben', atMs: 0, files: 0, bytes: 0, why: undefined, isWhole: true }
+  await clock.until(ben.set('photos', { id: 'bens', keepMs: 1 }, undefined))
+  await clock.until(ben.tell('bens', { peer: 'B' as PeerId, ...head }))
+  return { ben, head }
+}
+
+test('a view publishes nothing, and its state is dropped when it is idle or after a restart', async () => {
+  await sharedByBen()
+  const isKept = () => store.pins.kept('folder/view-bens') !== undefined
+  const first = await clock.until(folders.read('photos', never))
+  ;(await clock.until(folders.read('photos', never)))[Symbol.dispose]()
+  await clock.advance(2 * folderLimits.viewIdleMs)
+  assert.deepEqual([isKept(), values.has('folder-head/bens/A'), folders.get('photos')], [true, false, undefined])
+  first[Symbol.dispose]()
+  await clock.advance(2 * folderLimits.viewIdleMs)
+  assert.equal(isKept(), false)
+  await clock.until(folders.read('photos', never))
+  await clock.until(folders[Symbol.asyncDispose]())
+  folders = await clock.until(Folders.open(deps))
+  assert.equal(isKept(), false)
+})
+
+test('nothing is written to a folder whose file list cannot be fetched', async () => {
+  const { ben, head } = await sharedByBen()
+  const root = Block.of(codecs.dagCbor, Buffer.from('lost')).cid
+  await clock.until(ben.tell('bens', { peer: 'B' as PeerId, ...head, root }))
+  await assert.rejects(clock.until(folders.write('photos', never, async () => assert.fail())), {
+    code: 'FOLDER_PAUSED',
+  })
+})
+
+test('a machine without a directory is not behind', async () => {
+  const { head } = await sharedByBen()
+  const folder = folders.need('other')
+  await clock.until(folder.state.edit([{ path: '2027', before: undefined, now: { type: 'folder', mode: 0o755 } }]))
+  await folder.state.written(folder.state.root)
+  const statusWith = async (keeps: 'all' | 'nothing') => {
+    await clock.until(
+      new FolderRecords(slowRecords('B')).tell(folder.options.id, { peer: 'B' as PeerId, ...head, keeps }),
+    )
+    await clock.advance(2 * times.folderHeadsEveryMs)
+    const { state, machines } = await clock.until(statusOfFolder(folder))
+    return [state, machines]
+  }
+  assert.deepEqual(await statusWith('all'), ['syncing', 2])
+  assert.deepEqual(await statusWith('nothing'), ['in step', 1])
+})
+
+test('new features wait for all members to be upgraded and change nothing, but pausing does not', async () => {
+  await sharedByBen()
+  deps.pins.requireUpgraded = () => Promise.reject(new PinsError('UPGRADE_NEEDED', 'ben'))
+  const rows = () => [...table.range({})]
+  const before = rows()
+  for (const call of [
+    () => folders.share({ name: 'new', path: undefined, mode: 'both', keepMs: 1 }),
+    () => folders.share({ name: 'new', path: '/new', mode: 'both', keepMs: 1, lean: true }),
+    () => folders.join({ name: 'photos', path: '/photos', mode: 'both', only: ['a'] }),
+    () => folders.attach('photos', never),
+    () => folders.read('photos', never),
+    () => folders.configure('other', { lean: true }),
+  ])
+    await assert.rejects(clock.until(call()), { code: 'UPGRADE_NEEDED' }, String(call))
+  assert.deepEqual([rows(), values.has('folder/new')], [before, false])
+  assert.equal((await clock.until(folders.configure('other', { isPaused: true }))).options.isPaused, true)
 })

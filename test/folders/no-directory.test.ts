@@ -15,6 +15,7 @@ const openOn = async ({ peer }: Member) => (await Array.fromAsync(peer.folders.s
 
 test('two machines take turns writing one file of a created folder, without conflicts or stale reads', async () => {
   await anna.peer.folders.create('turns')
+  assert.deepEqual(await Array.fromAsync(anna.peer.ls('turns')), [])
   await eventually('ben knows it', async () => (await Array.fromAsync(ben.peer.folders.list())).length > 0)
   assert.deepEqual(await names(ben, 'turns'), [])
   for (let turn = 0; turn < 6; turn++) {

@@ -194,7 +194,7 @@ function text({
   ...checks
 }: FolderInfo): string {
   const lines = [
-    `${name}  ${state}${why === undefined ? '' : `: ${why}`}  ${count(files, 'file')}, ${formatSize(size)}, on ${count(machines, 'machine')}  ${path || `(${noDirectory})`}`,
+    `${name}  ${state}${why === undefined ? '' : `: ${why}`}  ${count(files, 'file')}, ${formatSize(size)}${machines > 0 ? `, on ${count(machines, 'machine')}` : ''}  ${path || `(${noDirectory})`}`,
     ...modeLines[mode],
     ...copyLines(checks),
     ...(disk && disk.shared + disk.besides > 0 ? [`  ${costs(disk)}`] : []),
