@@ -6,6 +6,7 @@ import { encode } from '@ipld/dag-pb'
 import type { CID } from 'multiformats/cid'
 import { textOf } from '../../base/bytes.ts'
 import { cidFrom } from '../../core/cid.ts'
+import { isUsualRawCid } from './raw-cid.ts'
 
 export interface Link {
   name: string
@@ -47,11 +48,33 @@ export function encodePb(data: Uint8Array, links: Link[]): Uint8Array {
 export function decodePb(bytes: Uint8Array, begins = ''): PbNode {
   const cursor = new Cursor(bytes)
   const beginning = Buffer.from(begins)
-  let data: Uint8Array | undefined
   const links: Link[] = []
+  const data = readNode(cursor, (cidAt, cidEnd, nameAt, nameEnd, tsize) => {
+    if (cursor.has(beginning, nameAt, nameEnd))
+      links.push({ cid: cidFrom(cursor.piece(cidAt, cidEnd)), name: cursor.text(nameAt, nameEnd), tsize })
+  })
+  return { data, links }
+}
+
+/** Only the CIDs of the links, with the same checks. `skipRaw` allows leaving out those of raw blocks. */
+export function decodePbLinks(bytes: Uint8Array, skipRaw: boolean): CID[] {
+  const cursor = new Cursor(bytes)
+  const cids: CID[] = []
+  readNode(cursor, (cidAt, cidEnd) => {
+    if (!skipRaw || !isUsualRawCid(bytes, cidAt, cidEnd)) cids.push(cidFrom(cursor.piece(cidAt, cidEnd)))
+  })
+  return cids
+}
+
+/** Receives the positions of a link's CID and name. */
+type OnLink = (cidAt: number, cidEnd: number, nameAt: number, nameEnd: number, tsize: number) => void
+
+/** Returns the node's data. */
+function readNode(cursor: Cursor, onLink: OnLink): Uint8Array | undefined {
+  let data: Uint8Array | undefined
   let linksBegun = false
   let linksEnded = false
-  while (cursor.at < bytes.byteLength) {
+  while (cursor.at < cursor.length) {
     const tag = cursor.varint()
     const end = tag === dataTag || tag === linkTag ? cursor.end() : 0
     if (tag === dataTag) {
@@ -61,12 +84,11 @@ export function decodePb(bytes: Uint8Array, begins = ''): PbNode {
     } else if (tag === linkTag) {
       if (linksEnded) throw new Error('its links are not together')
       linksBegun = true
-      const link = linkAt(cursor, end, beginning)
-      if (link) links.push(link)
+      linkAt(cursor, end, onLink)
     } else throw new Error('it has an unknown field')
     cursor.at = end
   }
-  return { data, links }
+  return data
 }
 
 const dataTag = 0x0a
@@ -76,7 +98,7 @@ const nameTag = 0x12
 const tsizeTag = 0x18
 
 /** Notes first where its parts are: most links of a large folder are passed over, and nothing is made for those. */
-function linkAt(cursor: Cursor, end: number, begins: Buffer): Link | undefined {
+function linkAt(cursor: Cursor, end: number, onLink: OnLink): void {
   let cidEnd = 0
   let nameEnd = 0
   let cidAt = 0
@@ -97,8 +119,7 @@ function linkAt(cursor: Cursor, end: number, begins: Buffer): Link | undefined {
   }
   if (cursor.at > end) throw new Error('it ends inside a number')
   if (cidEnd === 0) throw new Error('one of its links has no CID')
-  if (!cursor.has(begins, nameAt, nameEnd)) return undefined
-  return { cid: cidFrom(cursor.piece(cidAt, cidEnd)), name: cursor.text(nameAt, nameEnd), tsize: tsize ?? 0 }
+  onLink(cidAt, cidEnd, nameAt, nameEnd, tsize ?? 0)
 }
 
 /** One for a whole block: folders have thousands of links. */
@@ -110,13 +131,17 @@ class Cursor {
     this.#bytes = Buffer.from(buffer, byteOffset, byteLength)
   }
 
+  get length(): number {
+    return this.#bytes.length
+  }
+
   /** Up to 64 bits; past 2^53 it is not exact, which only a false `tsize` can be. */
   varint(): number {
     let value = 0
-    for (let shift = 0; shift < 64; shift += 7) {
+    for (let shift = 0, factor = 1; shift < 64; shift += 7, factor *= 128) {
       const byte = this.#bytes[this.at++]
       if (byte === undefined) throw new Error('it ends inside a number')
-      value += (byte & 0x7f) * 2 ** shift
+      value += (byte & 0x7f) * factor
       if (byte < 0x80) return value
     }
     throw new Error('it has a number that is too large')

@@ -6,20 +6,27 @@ import { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../base/errors.ts'
 import { type Block, codecs } from '../../core/block.ts'
 import { decodeCbor } from '../../core/cbor.ts'
-import type { LinksOf } from '../../core/ports.ts'
 import { FilesError } from '../errors.ts'
-import { decodePb } from './dag-pb.ts'
+import { scanCborLinks } from './cbor-links.ts'
+import { decodePbLinks } from './dag-pb.ts'
 
-/** Throws CODEC_UNSUPPORTED or DAG_INVALID. */
-export const linksOf: LinksOf = (block) => {
+/** `skipRaw` leaves out links to raw blocks, which is much faster than filtering the result. Throws CODEC_UNSUPPORTED or DAG_INVALID. */
+export function linksOf(block: Block, { skipRaw = false }: { skipRaw?: boolean | undefined } = {}): CID[] {
+  const links = decodeLinks(block, skipRaw)
+  // The decoders skip only the usual kind of raw CID.
+  return skipRaw ? links.filter(({ code }) => code !== codecs.raw) : links
+}
+
+function decodeLinks(block: Block, skipRaw: boolean): CID[] {
   switch (block.cid.code) {
     case codecs.raw:
     case codecs.cbor:
     case codecs.json:
       return []
     case codecs.dagPb:
-      return decodedAs(block, decodePb).links.map((link) => link.cid)
+      return decodedAs(block, (bytes) => decodePbLinks(bytes, skipRaw))
     case codecs.dagCbor:
+      return scanCborLinks(block.bytes, skipRaw) ?? cidsIn(dataIn(block))
     case codecs.dagJson:
       return cidsIn(dataIn(block))
     default:
