@@ -113,6 +113,8 @@ class Sweep {
   readonly #deps: CollectDeps
   readonly #marking: Marking
   readonly #threshold: number
+  /** Gathered across batches, since every transaction rewrites the upper pages of the catalog. */
+  readonly #changing: Uint8Array[] = []
   blocks = 0
   bytes = 0
   leasedBytes = 0
@@ -124,24 +126,30 @@ class Sweep {
   }
 
   async run({ signal, onProgress }: Abortable & Reporting): Promise<void> {
-    const { catalog, files } = this.#deps
+    const { catalog } = this.#deps
     const total = catalog.counts.blocks
     let done = 0
     for (let after: Uint8Array | undefined; ; ) {
       signal?.throwIfAborted()
       const batch = catalog.entries(after, storeLimits.collectBatchBlocks)
-      if (batch.length === 0) return
+      if (batch.length === 0) return await this.#commit(this.#changing.length)
       after = batch.at(-1)!.key
-      const changing = batch.filter((listed) => {
+      for (const listed of batch) {
         const action = this.#actionFor(listed)
         if (action === 'keep for lease') this.leasedBytes += ownBytesOf(listed.entry)
-        return action !== 'keep' && action !== 'keep for lease'
-      })
-      if (changing.length === 0) await catalog.pause()
-      else await files.remove(await catalog.change(() => changing.flatMap(({ key }) => this.#apply(key))))
+        else if (action !== 'keep') this.#changing.push(listed.key)
+      }
+      if (this.#changing.length < storeLimits.collectBatchBlocks) await catalog.pause()
+      else await this.#commit(storeLimits.collectBatchBlocks)
       done += batch.length
       onProgress?.({ phase: 'sweeping', done, total, unit: 'blocks' })
     }
+  }
+
+  async #commit(count: number): Promise<void> {
+    const { catalog, files } = this.#deps
+    const keys = this.#changing.splice(0, count)
+    if (keys.length > 0) await files.remove(await catalog.change(() => keys.flatMap((key) => this.#apply(key))))
   }
 
   #actionFor({ key, entry }: Listed): Action {
