@@ -41,6 +41,8 @@ export async function adopt(catalog: Catalog, files: BlockFiles, name: FileName)
   const bytes = await readable(files, name)
   if (bytes === 'unreadable') return true
   if (!bytes || !isWhole(key, bytes) || catalog.entry(key)) return false
+  // Its writer may have been killed before it synced the file.
+  await files.syncShards([name])
   const { generation } = catalog
   await catalog.change(() =>
     catalog.set(key, { kind: 'file', fileId, sizeBytes: bytes.byteLength, generation, since: 0 }),

@@ -44,14 +44,14 @@ export interface Place {
 export interface BlockFiles {
   /** What is to be written had better lie here. */
   readonly memory: BlockMemory
-  /** Writes and syncs the bytes; the folder entry is durable after `syncShards`. Returns the id of the file. */
+  /** Writes a file, which is durable after `syncShards`. Returns the id of the file. */
   write(key: Uint8Array, bytes: Uint8Array): Promise<string>
   /**
    * Copies a user's file so that both share their bytes, until one of them is changed. Its name is durable after `syncShards`.
    * Undefined where the disk cannot do that.
    */
   clone(path: string): Promise<Clone | undefined>
-  /** Makes the names of written files durable. */
+  /** Makes written files and their names durable. */
   syncShards(names: FileName[]): Promise<void>
   /** The files are in the catalog, or given up. */
   settle(names: FileName[]): void
@@ -148,6 +148,7 @@ export class DiskFiles implements BlockFiles {
 
   async syncShards(names: FileName[]): Promise<void> {
     try {
+      await this.#durable.sync(names.filter((name) => !isClone(name)).map((name) => this.#path(name)))
       await this.#syncShardNames()
       const shards = new Set(names.map(({ key }) => shardOf(key)))
       await Promise.all(Array.from(shards, (shard) => syncDirectory(join(this.#directory, shard))))

@@ -1,11 +1,14 @@
-// Writes new files whose bytes are on the disk when it returns. Where the system allows, bytes go past its page cache: filling
+// Writes new files and makes their bytes durable. Where the system allows, bytes go past its page cache: filling
 // the cache with what was only just received costs ten times the CPU of the write itself, and pushes out what the user
 // works with. Such a write wants memory and lengths aligned to pages: what does not lie in such memory is copied to some, and
-// the file is cut to its length afterwards. A file system that does not know direct writes gets ordinary ones, with the same
-// promise.
+// the file is cut to its length afterwards. A file system that does not know direct writes gets ordinary ones.
+//
+// Directly written files are synced later and together, which is cheaper than syncing between writes. Other files are synced at once,
+// because the kernel may forget an error of buffered writing once the file is closed.
 import { constants, type FileHandle, open, rm } from 'node:fs/promises'
 import { codeOf } from '../base/errors.ts'
 import { whenFree } from '../base/open-files.ts'
+import { eachOf } from '../base/parallel.ts'
 import { limits } from '../core/limits.ts'
 import type { BlockMemory } from './block-memory.ts'
 
@@ -17,25 +20,38 @@ export class DurableFiles {
   readonly #waiting: (() => void)[] = []
   #writing = 0
   #direct = constants.O_DIRECT !== undefined
+  #hasWrittenDirectly = false
 
   constructor(memory: BlockMemory) {
     this.#memory = memory
   }
 
-  /** Makes a file with these bytes. Its name is durable once the folder has been synced. Leaves nothing behind when it throws. */
+  /** Makes a file with these bytes. They are durable after `sync`, and its name once the folder is synced. Leaves nothing behind when it throws. */
   async write(path: string, bytes: Uint8Array): Promise<void> {
     if (this.#writing >= limits.fileWritesMax) await new Promise<void>((resolve) => this.#waiting.push(resolve))
     else this.#writing++
     try {
-      if (this.#direct && (await this.#writeDirect(path, bytes))) return
+      if (this.#direct && (await this.#writeDirect(path, bytes))) {
+        this.#hasWrittenDirectly = true
+        return
+      }
       await create(path, 0, async (file) => {
         for (let at = 0; at < bytes.byteLength; ) at += (await file.write(bytes, at)).bytesWritten
+        await file.datasync()
       })
     } finally {
       const next = this.#waiting.shift()
       if (next) next()
       else this.#writing--
     }
+  }
+
+  async sync(paths: string[]): Promise<void> {
+    if (!this.#direct && !this.#hasWrittenDirectly) return
+    await eachOf(paths, limits.fileWritesMax, async (path) => {
+      await using file = await whenFree(() => open(path, 'r'))
+      await file.datasync()
+    })
   }
 
   /** False if there are no direct writes here. */
@@ -85,7 +101,6 @@ async function create(path: string, flags: number, fill: (file: FileHandle) => P
     await using file = await whenFree(() => open(path, how, 0o600))
     made = true
     await fill(file)
-    await file.datasync()
   } catch (error) {
     // Some file systems make the file before they refuse to open it for direct writes.
     if (made || codeOf(error) === 'EINVAL') await rm(path, { force: true }).catch(() => {})
