@@ -4,16 +4,22 @@ import type { Abortable } from '../base/abort.ts'
 import { ByteReader } from '../base/frames.ts'
 import { limits } from '../core/limits.ts'
 import type { Channel } from '../core/ports.ts'
-import { encodeQuestion } from './blocks-protocol.ts'
+import { encodeQuestion, type Question } from './blocks-protocol.ts'
 import { ExchangeError } from './errors.ts'
-import type { Supplier, SupplierEvents } from './supplier.ts'
+import type { Presence, Supplier, SupplierEvents } from './supplier.ts'
+
+export interface Asked {
+  question: Question
+  cid: CID
+}
 
 export class BlocksSupplier implements Supplier {
   readonly #channel: Channel
   readonly #events: SupplierEvents
   /** Asked and not answered, in order. */
-  #open: CID[] = []
+  #open: Asked[] = []
   #answered = 0
+  #presences: Presence[] = []
   #closed = false
 
   constructor(channel: Channel, events: SupplierEvents) {
@@ -26,11 +32,11 @@ export class BlocksSupplier implements Supplier {
     return this.#channel.peer
   }
 
-  ask(cids: CID[]): void {
+  ask(cids: CID[], question: Question = 'want'): void {
     for (let at = 0; at < cids.length; at += limits.blocksRequestWantsMax) {
       const some = cids.slice(at, at + limits.blocksRequestWantsMax)
-      this.#open.push(...some)
-      this.#channel.write([encodeQuestion('want', some)]).catch((error) => this.#gone(error))
+      for (const cid of some) this.#open.push({ question, cid })
+      this.#channel.write([encodeQuestion(question, some)]).catch((error) => this.#gone(error))
     }
   }
 
@@ -49,12 +55,14 @@ export class BlocksSupplier implements Supplier {
     try {
       while (!(await reader.atEnd())) {
         const size = await reader.varint()
-        const cid = this.#open[this.#answered++]
-        if (!cid) throw new ExchangeError('PEER_BROKEN', 'the peer sent what nobody asked for')
+        const asked = this.#open[this.#answered++]
+        if (!asked) throw new ExchangeError('PEER_BROKEN', 'the peer sent what nobody asked for')
+        const { question, cid } = asked
         if (this.#answered > 1024) this.#forgetAnswered()
         if (size > limits.blockBytesMax + 1)
           throw new ExchangeError('PEER_BROKEN', 'the peer announced a block that is too large')
-        if (size === 0) await this.#events.onAnswer(cid, undefined)
+        if (question === 'have') this.#receivePresence(reader, { cid, isHeld: size > 0 })
+        else if (size === 0) await this.#events.onAnswer(cid, undefined)
         else await this.#receiveBlock(reader, cid, size - 1)
         if (this.#closed) return
       }
@@ -62,6 +70,13 @@ export class BlocksSupplier implements Supplier {
     } catch (error) {
       this.#gone(error)
     }
+  }
+
+  /** Answers that arrive together are reported together. */
+  #receivePresence(reader: ByteReader, presence: Presence): void {
+    this.#presences.push(presence)
+    if (reader.buffered > 0 && this.#open[this.#answered]?.question === 'have') return
+    this.#events.onPresence?.(this.#presences.splice(0))
   }
 
   async #receiveBlock(reader: ByteReader, cid: CID, sizeBytes: number): Promise<void> {

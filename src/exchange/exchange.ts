@@ -35,6 +35,8 @@ export interface ExchangeDeps {
   store: BlockStore
   linksOf: LinksOf
   findProviders: FindProviders
+  /** The members that are believed to be running. A fetch asks them for blocks that none of its suppliers has. */
+  members?: () => readonly PeerInfo[]
   clock: Clock
   log: Log
 }
@@ -94,13 +96,14 @@ export class Exchange implements Fetcher, AsyncDisposable {
   }
 
   session(root: CID, lease: Lease | undefined, options: FetchOptions = {}): Session {
-    const { network, store, linksOf, findProviders, pacing, clock, log } = this.#deps
+    const { network, store, linksOf, findProviders, members = () => [], pacing, clock, log } = this.#deps
     const deps = {
       self: network.self,
       store,
       writer: lease ? store.writer(lease) : forgetful(store),
       linksOf,
       findProviders,
+      members,
       connect: (provider: PeerInfo, events: SupplierEvents, more: Abortable) => this.#connect(provider, events, more),
       pacing,
       clock,

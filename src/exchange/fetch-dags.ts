@@ -6,6 +6,7 @@ import { limits } from '../core/limits.ts'
 import type { BlockStore, BlockWriter, DagOptions, LinksOf } from '../core/ports.ts'
 import type { Awaiting, Listener } from './arrivals.ts'
 import { Frontier } from './frontier.ts'
+import { exchangeLimits } from './limits.ts'
 import { blockFromHere } from './local.ts'
 import type { Tally } from './tally.ts'
 
@@ -25,6 +26,7 @@ export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: 
   const { signal, rereads = false, isKept = true, linksOf = deps.linksOf, onLeaf } = options
   const frontier = new Frontier(roots, { linksOf })
   let open = 0
+  let active = 0
   let moved = Promise.withResolvers<void>()
   const take = (cid: CID, block: Block) => {
     if (cid.code === codecs.raw) return onLeaf?.(cid, block)
@@ -32,16 +34,24 @@ export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: 
     frontier.expand(block.lasting())
   }
   const want = (cid: CID) => {
-    let isOver = false
+    let state: 'active' | 'unavailable' | 'over' = 'active'
     const end = (block?: Block) => {
-      if (isOver) return
-      isOver = true
+      if (state === 'over') return
+      if (state === 'active') active--
+      state = 'over'
       open--
       if (block) take(cid, block)
-      if (open === 0 || cid.code !== codecs.raw || open === limits.fetchFrontierMax / 2) moved.resolve()
+      if (open === 0 || cid.code !== codecs.raw || active === limits.fetchFrontierMax / 2) moved.resolve()
+    }
+    // A block that nobody has is still waited for, but gives up its place to the rest of the DAG.
+    const setAside = () => {
+      if (state !== 'active' || open - active >= exchangeLimits.unavailableMax) return
+      state = 'unavailable'
+      if (--active === limits.fetchFrontierMax / 2) moved.resolve()
     }
     open++
-    deps.want(cid, end, { isKept, onLacking: options.skipsLacking ? end : undefined })
+    active++
+    deps.want(cid, end, { isKept, onLacking: options.skipsLacking ? end : setAside })
   }
   const isCopied = (cid: CID) => options.copiesReferences === true && store.isReference?.(cid) === true
   const readHere = async (cid: CID) => {
@@ -51,7 +61,7 @@ export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: 
     return block !== undefined
   }
   for (;;) {
-    while (open < limits.fetchFrontierMax) {
+    while (active < limits.fetchFrontierMax) {
       signal?.throwIfAborted()
       const cid = frontier.next()
       if (!cid) break

@@ -5,7 +5,7 @@
 
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable, linkedController } from '../base/abort.ts'
-import { type Clock, sleep } from '../base/clock.ts'
+import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import { Block, codecs, type LentMemory, requireKnownHash } from '../core/block.ts'
@@ -22,17 +22,15 @@ import type {
   Using,
 } from '../core/ports.ts'
 import { times } from '../core/times.ts'
-import { formatTime } from '../core/units.ts'
 import { Arrivals, type Awaiting, type Listener } from './arrivals.ts'
 import { ExchangeError } from './errors.ts'
 import { fetchDags } from './fetch-dags.ts'
-import { hopeless, waiting } from './hopeless.ts'
 import { blockFromHere } from './local.ts'
 import type { Pace, Pacing } from './pacing.ts'
-import { Providers } from './providers.ts'
 import { Silence } from './silence.ts'
-import type { Supplier, SupplierEvents } from './supplier.ts'
+import type { Presence, Supplier, SupplierEvents } from './supplier.ts'
 import { SupplierLine } from './supplier-line.ts'
+import { Suppliers } from './suppliers.ts'
 import { Tally } from './tally.ts'
 import { Wants } from './wants.ts'
 
@@ -42,6 +40,7 @@ export interface SessionDeps {
   writer: BlockWriter
   linksOf: LinksOf
   findProviders: FindProviders
+  members: () => readonly PeerInfo[]
   /** Dials a provider and gives a supplier in whichever protocol it speaks. */
   connect: (provider: PeerInfo, events: SupplierEvents, options: Abortable) => Promise<Supplier>
   pacing: Pacing
@@ -52,20 +51,14 @@ export interface SessionDeps {
 const checkEveryMs = 1_000
 /** Waiting for longer than this is shown. */
 const quietMs = 2_000
-const searchAgainFirstMs = 500
-const searchAgainMostMs = 5_000
 /** Blocks that an idle supplier takes over from a busy one at a time: more would mostly be fetched twice. */
 const stealBlocks = 2
 
 export class Session implements FetchSession {
   readonly #deps: SessionDeps
-  readonly #root: CID
   readonly #options: FetchOptions & { patienceMs: number }
   readonly #wants = new Wants()
-  readonly #lines = new Map<PeerId, SupplierLine>()
-  readonly #providers: Providers
-  /** The supplier that went last, and why. */
-  #lost: string | undefined
+  readonly #suppliers: Suppliers
   readonly #arrivals = new Arrivals()
   readonly #stop: AbortController
   readonly #detach: () => void
@@ -80,17 +73,25 @@ export class Session implements FetchSession {
 
   constructor(deps: SessionDeps, root: CID, options: FetchOptions) {
     this.#deps = deps
-    this.#root = root
     this.#options = { ...options, patienceMs: options.patienceMs ?? times.lookUpMs }
     const { controller, detach } = linkedController(options.signal)
     this.#stop = controller
     this.#detach = detach
-    this.#providers = new Providers({
-      ...deps,
-      connect: (provider) => this.#connect(provider),
-      suppliers: () => [...this.#lines.values()].map((line) => !this.#isSilent(line) && !line.lacks),
-    })
     this.#silence = new Silence(deps)
+    this.#suppliers = new Suppliers(
+      {
+        ...deps,
+        root,
+        wants: this.#wants,
+        silence: this.#silence,
+        signal: controller.signal,
+        connect: (provider) => this.#connect(provider),
+        onClosed: (line) => this.#close(line),
+        onChange: () => this.#dispatch(),
+        onUnavailable: (cid) => this.#arrivals.lacking(cid),
+      },
+      options,
+    )
     this.#pace = deps.pacing.pace({ background: options.background ?? false, wake: () => this.#feedAll() })
   }
 
@@ -167,7 +168,7 @@ export class Session implements FetchSession {
     this.#wants.add(cid, how)
     if (!this.#searching) {
       this.#silence.end()
-      this.#searching = this.#search()
+      this.#searching = this.#suppliers.search()
       this.#watch()
     }
     this.#dispatch()
@@ -184,37 +185,38 @@ export class Session implements FetchSession {
   }
 
   #feedAll(): void {
-    for (const line of this.#lines.values()) this.#feed(line)
+    for (const line of this.#suppliers.lines) this.#feed(line)
   }
 
   #feed(line: SupplierLine): void {
+    if (this.#wants.size === 0 || this.#stop.signal.aborted || !this.#suppliers.has(line)) return
+    if (this.#suppliers.isSilent(line)) return
     const { peer } = line.supplier
+    if (this.#wants.owedBy(peer) === 0) line.lastAnswerMs = this.#deps.clock.monotonicMs()
+    // Queries go first: answers come in order, and theirs would wait behind the blocks.
+    const queries = this.#wants.queries(peer)
+    if (queries.length > 0) line.supplier.query?.(queries)
     const out = this.#wants.outWith(peer)
-    const room = this.#isSilent(line) ? 0 : line.room(out, this.#lines.size)
-    if (room === 0 || this.#wants.size === 0 || this.#stop.signal.aborted) return
-    const most = this.#pace.most(room, line.guessBytes)
+    if (!this.#wants.mayHaveAny(peer)) return
+    const room = line.room(out, this.#wants.busySuppliers + (out === 0 ? 1 : 0))
+    const most = room === 0 ? 0 : this.#pace.most(room, line.guessBytes)
     if (most === 0) return
     let cids = this.#wants.assign(peer, most)
-    if (cids.length === 0 && out === 0) cids = this.#steal(peer, most)
-    if (cids.length === 0) return
-    if (out === 0) line.lastAnswerMs = this.#deps.clock.monotonicMs()
-    this.#pace.spend(line.ask(cids))
+    if (cids.length === 0 && out === 0 && !line.isDoubtful) cids = this.#steal(peer, most)
+    if (cids.length > 0) this.#pace.spend(line.ask(cids))
   }
 
   #steal(peer: PeerId, most: number): CID[] {
     const { isTotal, moreAskers } = this.#silence
     // What only those have who are silent while others bring something is as good as not asked for.
-    const silent = isTotal ? [] : [...this.#lines].filter(([, line]) => this.#isSilent(line)).map(([other]) => other)
-    return this.#wants.steal(peer, { most, few: Math.min(stealBlocks, most), moreAskers, silent: new Set(silent) })
-  }
-
-  #isSilent(line: SupplierLine): boolean {
-    return line.isSilent(this.#wants.outWith(line.supplier.peer), this.#deps.clock.monotonicMs())
+    const lines = isTotal ? [] : this.#suppliers.lines.filter((line) => this.#suppliers.isSilent(line))
+    const silent = new Set(lines.map(({ supplier }) => supplier.peer))
+    return this.#wants.steal(peer, { most, few: Math.min(stealBlocks, most), moreAskers, silent })
   }
 
   #progressed(line: SupplierLine, bytes: number): void {
     if (this.#wants.outWith(line.supplier.peer) > 0) this.#pace.came(bytes)
-    const isGood = this.#silence.hear(bytes)
+    const isGood = this.#silence.hear(bytes, this.#suppliers.size)
     if (!line.progressed(bytes) || !isGood) return
     this.#silence.endForNow(line.supplier.peer)
     line.lastAnswerMs = this.#deps.clock.monotonicMs()
@@ -227,14 +229,13 @@ export class Session implements FetchSession {
     memory: LentMemory | undefined,
   ): Promise<void> {
     const { peer } = line.supplier
-    if (this.#stop.signal.aborted || this.#lines.get(peer) !== line) return
+    if (this.#stop.signal.aborted || !this.#suppliers.has(line)) return
     this.#pace.spend((bytes?.byteLength ?? 0) - line.answered())
     line.lastAnswerMs = this.#deps.clock.monotonicMs()
     if (!bytes) {
-      line.lacks = true
+      this.#silence.wasNoise(peer)
       this.#wants.missing(peer, cid)
-      if (this.#wants.isLackedBy(this.#lines.keys(), cid)) this.#arrivals.lacking(cid)
-      this.#providers.dialMore()
+      this.#suppliers.missed(line, cid)
       this.#dispatch()
       return
     }
@@ -244,13 +245,24 @@ export class Session implements FetchSession {
     } catch (error) {
       this.#silence.wasNoise(peer)
       this.#wants.wrong(peer, cid, sentenceOf(error))
-      if (this.#wants.isLackedBy(this.#lines.keys(), cid)) this.#arrivals.lacking(cid)
-      this.#drop(line, sentenceOf(error))
+      if (this.#wants.isLacked(cid)) this.#arrivals.lacking(cid)
+      this.#suppliers.drop(line, sentenceOf(error))
       return
     }
     line.received(bytes.byteLength)
     if (this.#wants.received(cid)) await this.#take(block, peer)
     this.#feed(line)
+  }
+
+  #presence(line: SupplierLine, answers: Presence[]): void {
+    if (!this.#suppliers.has(line)) return
+    line.lastAnswerMs = this.#deps.clock.monotonicMs()
+    this.#silence.wasNoise(line.supplier.peer)
+    for (const { cid, isHeld } of answers) {
+      this.#wants.presence(line.supplier.peer, isHeld)
+      if (!isHeld) this.#suppliers.missed(line, cid)
+    }
+    this.#dispatch()
   }
 
   async #take(block: Block, from: PeerId): Promise<void> {
@@ -262,88 +274,36 @@ export class Session implements FetchSession {
     } catch (error) {
       this.#fail(error)
     }
-    this.#options.onProgress?.(this.#tally.progress(this.#lines.size))
-  }
-
-  async #search(): Promise<void> {
-    const { signal } = this.#stop
-    for (const hint of this.#options.hints ?? []) this.#meet(hint)
-    for (let againMs = searchAgainFirstMs; !signal.aborted; againMs = Math.min(againMs * 2, searchAgainMostMs)) {
-      this.#options.onProgress?.({ phase: 'looking up', done: this.#lines.size, unit: 'peers' })
-      try {
-        for await (const provider of this.#deps.findProviders(this.#root, { signal })) this.#meet(provider)
-      } catch (error) {
-        if (signal.aborted) return
-        this.#deps.log.debug(`looking up ${this.#root}: ${sentenceOf(error)}`)
-      }
-      do await sleep(this.#deps.clock, againMs, signal).catch(() => {})
-      while (!signal.aborted && !this.#needsMore())
-      // Who lacked a block may have got it meanwhile, and who could not be reached may be back.
-      this.#wants.askAgain()
-      this.#providers.forgive()
-      this.#dispatch()
-    }
-  }
-
-  #needsMore(): boolean {
-    if (this.#wants.size === 0) return false
-    if (this.#lines.size === 0) return !this.#providers.isDialing
-    // Those that are here may all be about to stall, and somebody better may have come.
-    if (this.#silence.withoutBlockMs > searchAgainMostMs) return true
-    return this.#wants.lackedBy([...this.#lines.keys()]) !== undefined
-  }
-
-  #meet(provider: PeerInfo): void {
-    if (provider.peer === this.#deps.self || this.#lines.has(provider.peer)) return
-    this.#providers.found(provider)
+    this.#options.onProgress?.(this.#tally.progress(this.#suppliers.size))
   }
 
   async #connect(provider: PeerInfo): Promise<void> {
     const { signal } = this.#stop
-    this.#options.onProgress?.({ phase: 'dialing', done: this.#lines.size, unit: 'peers', note: provider.peer })
     let line: SupplierLine | undefined
     const events: SupplierEvents = {
       onAnswer: (cid, bytes, memory) => (line ? this.#answer(line, cid, bytes, memory) : undefined),
+      onPresence: (answers) => line && this.#presence(line, answers),
       // Links of other blocks are read where they lie.
       lend: (cid, sizeBytes) => (cid.code === codecs.raw ? this.#deps.writer.lend?.(sizeBytes) : undefined),
       onBytes: (bytes) => line && this.#progressed(line, bytes),
       onNoise: () => this.#silence.wasNoise(provider.peer),
-      onGone: (reason) => line && this.#drop(line, sentenceOf(reason)),
+      onGone: (reason) => line && this.#suppliers.drop(line, sentenceOf(reason)),
     }
     const supplier = await this.#deps.connect(provider, events, { signal })
     if (signal.aborted) return supplier.close()
     line = new SupplierLine(supplier, this.#deps.clock.monotonicMs())
-    this.#lines.set(provider.peer, line)
+    this.#suppliers.add(line)
     this.#feed(line)
-  }
-
-  #drop(line: SupplierLine, reason: string): void {
-    const { peer } = line.supplier
-    if (this.#lines.get(peer) !== line) return
-    this.#deps.log.debug(`${peer} no longer supplies: ${reason}`)
-    this.#lines.delete(peer)
-    this.#providers.refuse(peer, reason)
-    this.#lost = `${peer}: ${reason}`
-    this.#wants.drop(peer)
-    this.#close(line)
-    this.#dispatch()
   }
 
   // Once a second: who has been silent for too long, and is there any hope left.
   #watch(): void {
     this.#cancelCheck = this.#deps.clock.timer(checkEveryMs, () => {
-      const nowMs = this.#deps.clock.monotonicMs()
-      for (const line of this.#lines.values()) {
-        const silentMs = nowMs - line.lastAnswerMs
-        if (this.#wants.outWith(line.supplier.peer) > 0 && silentMs > times.stallMs)
-          this.#drop(line, `it sent nothing for ${formatTime(silentMs)}`)
-      }
-      if (this.#wants.size === 0 || this.#isHeld()) this.#silence.end()
+      this.#suppliers.tick()
+      if (this.#wants.size === 0 || this.#isHeld() || this.#suppliers.hasUntriedMembers) this.#silence.end()
       const silentMs = this.#silence.withoutProgressMs
-      if (silentMs > this.#options.patienceMs) this.#fail(this.#hopeless())
+      if (silentMs > this.#options.patienceMs) this.#fail(this.#suppliers.failure(this.#tally.report()))
       else if (silentMs > quietMs) this.#tellWaiting(silentMs)
-      if (this.#wants.size > 0) this.#providers.dialMore()
-      this.#dispatch()
       // However slow the line, a crash costs a second's worth. What went wrong is told by the next put.
       void this.#deps.writer.flush().catch(() => {})
       if (!this.#stop.signal.aborted) this.#watch()
@@ -352,33 +312,22 @@ export class Session implements FetchSession {
 
   /** True while nothing comes because we ask for nothing. */
   #isHeld(): boolean {
-    return this.#pace.isHeld && [...this.#lines.keys()].every((peer) => this.#wants.outWith(peer) === 0)
+    return this.#pace.isHeld && this.#wants.busySuppliers === 0
   }
 
   #tellWaiting(silentMs: number): void {
-    const note = waiting({ found: this.#lines.size, lost: this.#lost, leftMs: this.#options.patienceMs - silentMs })
+    const note = this.#suppliers.waitingNote(this.#options.patienceMs - silentMs)
     this.#options.onProgress?.({ phase: 'looking up', done: 0, unit: 'peers', note })
-  }
-
-  #hopeless(): ExchangeError {
-    const lines = [...this.#lines.keys()]
-    const cid = this.#wants.lackedBy(lines) ?? this.#root
-    const failed = this.#providers.failed()
-    const want = this.#wants.get(cid)
-    return hopeless({ cid, want, lines, failed, lost: this.#lost, report: this.#tally.report() })
   }
 
   #fail(reason: unknown): void {
     this.#failure ??= { reason }
     for (const reject of this.#waiting) reject(reason)
     this.#pace.close()
-    if (this.#stop.signal.aborted && this.#lines.size === 0) return
     this.#detach()
     this.#cancelCheck?.()
     this.#stop.abort(reason)
-    this.#providers.close()
-    for (const line of this.#lines.values()) this.#close(line)
-    this.#lines.clear()
+    this.#suppliers.close()
   }
 
   #close(line: SupplierLine): void {

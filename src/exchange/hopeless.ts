@@ -12,6 +12,8 @@ export interface Hopeless {
   want: Want | undefined
   /** The suppliers that are there. */
   lines: readonly PeerId[]
+  /** Those of them that do not have the block, or sent something else. */
+  lackers: readonly PeerId[]
   /** Those that failed since the last search, each with the reason. */
   failed: string[]
   /** The last supplier that was lost, with the reason. */
@@ -19,10 +21,10 @@ export interface Hopeless {
   report: FetchReport
 }
 
-export function hopeless({ cid, want, lines, failed, lost, report }: Hopeless): ExchangeError {
+export function hopeless({ cid, want, lines, lackers, failed, lost, report }: Hopeless): ExchangeError {
   const wrong = lines.flatMap((peer) => (want?.wrongAt.has(peer) ? [`${peer}: ${want.wrongAt.get(peer)}`] : []))
-  const lacking = lines.filter((peer) => want?.missingAt.has(peer) && !want.wrongAt.has(peer)).length
-  const silent = lines.filter((peer) => !want?.missingAt.has(peer) && !want?.wrongAt.has(peer))
+  const lacking = lackers.length - wrong.length
+  const silent = lines.filter((peer) => !lackers.includes(peer))
   const useless = [...failed, ...wrong]
   const counts: [count: number, what: string][] = [
     [lacking, 'lack it'],

@@ -5,7 +5,8 @@ import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Channel, Network } from '../core/ports.ts'
-import { BlocksSupplier } from './blocks-client.ts'
+import { type Asked, BlocksSupplier } from './blocks-client.ts'
+import type { Question } from './blocks-protocol.ts'
 import type { Supplier, SupplierEvents } from './supplier.ts'
 
 export interface MovingDeps {
@@ -22,7 +23,7 @@ export class MovingSupplier implements Supplier {
   readonly #stopListening: () => void
   #current: BlocksSupplier
   /** Asked and not answered, in order. */
-  #open: CID[] = []
+  #open: Asked[] = []
   #moving = false
 
   constructor(deps: MovingDeps, channel: Channel, events: SupplierEvents) {
@@ -35,9 +36,13 @@ export class MovingSupplier implements Supplier {
     })
   }
 
-  ask(cids: CID[]): void {
-    this.#open.push(...cids)
-    this.#current.ask(cids)
+  ask(cids: CID[], question: Question = 'want'): void {
+    for (const cid of cids) this.#open.push({ question, cid })
+    this.#current.ask(cids, question)
+  }
+
+  query(cids: CID[]): void {
+    this.ask(cids, 'have')
   }
 
   close(): void {
@@ -55,7 +60,11 @@ export class MovingSupplier implements Supplier {
       const before = this.#current
       this.#current = this.#supplierOn(channel)
       before.close()
-      this.#current.ask(this.#open)
+      const open = this.#open.splice(0)
+      for (const question of ['have', 'want'] as const) {
+        const cids = open.filter((asked) => asked.question === question).map(({ cid }) => cid)
+        this.ask(cids, question)
+      }
     } catch {
       // The line that there is goes on.
     } finally {
@@ -70,6 +79,11 @@ export class MovingSupplier implements Supplier {
         if (!isCurrent()) return
         this.#open.shift()
         await this.#events.onAnswer(cid, bytes, memory)
+      },
+      onPresence: (answers) => {
+        if (!isCurrent()) return
+        this.#open.splice(0, answers.length)
+        this.#events.onPresence?.(answers)
       },
       lend: (cid, sizeBytes) => this.#events.lend?.(cid, sizeBytes),
       onBytes: (bytes) => isCurrent() && this.#events.onBytes?.(bytes),

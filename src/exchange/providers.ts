@@ -7,14 +7,17 @@ import type { Log } from '../base/log.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId, PeerInfo } from '../core/peer.ts'
 import { times } from '../core/times.ts'
+import { exchangeLimits } from './limits.ts'
 
 export interface ProvidersDeps {
   clock: Clock
   log: Log
   /** Makes a supplier of a provider. */
   connect: (provider: PeerInfo) => Promise<void>
-  /** The suppliers that are there: whether each brings something, or still may. */
-  suppliers: () => boolean[]
+  /** The current suppliers. One that has lacked a block or is silent does not keep others from being dialed. */
+  suppliers: () => { lacks: boolean; isSilent: boolean }[]
+  /** A dial has ended, with or without success. */
+  onDialed: () => void
 }
 
 export class Providers {
@@ -34,15 +37,30 @@ export class Providers {
     return this.#dialing.size > 0
   }
 
+  /** True when no provider waits to be dialed, and no dial is expected to succeed soon. */
+  get isSettled(): boolean {
+    return this.#waiting.size === 0 && this.#recentDials() === 0
+  }
+
+  /** How many suppliers must go before the waiting providers can be dialed. */
+  get excess(): number {
+    const wanted = Math.min(this.#waiting.size, limits.fetchPeersMax)
+    return Math.max(0, this.#deps.suppliers().length + this.#dialing.size + wanted - exchangeLimits.suppliersMax)
+  }
+
   /** Who has failed, each with the reason. */
-  failed(): string[] {
-    return [...this.#refused].map(([peer, reason]) => `${peer}: ${reason}`)
+  get failed(): ReadonlyMap<PeerId, string> {
+    return this.#refused
+  }
+
+  isWaiting(peer: PeerId): boolean {
+    return this.#waiting.has(peer)
   }
 
   found(provider: PeerInfo): void {
     const { peer } = provider
     if (this.#dialing.has(peer) || this.#refused.has(peer) || this.#waiting.has(peer)) return
-    if (this.#waiting.size < limits.providersMax) this.#waiting.set(peer, provider)
+    if (this.#waiting.size < limits.membersMax) this.#waiting.set(peer, provider)
     this.dialMore()
   }
 
@@ -58,16 +76,18 @@ export class Providers {
 
   /** Dials those that wait as long as there are too few suppliers. A dial that takes long keeps nobody waiting. */
   dialMore(): void {
-    const nowMs = this.#deps.clock.monotonicMs()
+    if (this.#waiting.size === 0) return
     const suppliers = this.#deps.suppliers()
-    const useful = suppliers.filter(Boolean).length
+    const complete = suppliers.filter(({ lacks }) => !lacks)
+    const useful = complete.filter(({ isSilent }) => !isSilent).length
     for (const provider of this.#waiting.values()) {
-      const quick = [...this.#dialing.values()].filter((sinceMs) => nowMs - sinceMs < times.firstAnswerMs).length
       const isEnough =
-        useful + quick >= limits.fetchPeersMax || suppliers.length + this.#dialing.size >= limits.fetchPeersTriedMax
+        useful + this.#recentDials() >= limits.fetchPeersMax ||
+        complete.length + this.#dialing.size >= limits.fetchPeersTriedMax ||
+        suppliers.length + this.#dialing.size >= exchangeLimits.suppliersMax
       if (isEnough || this.#isClosed) return
       this.#waiting.delete(provider.peer)
-      this.#dialing.set(provider.peer, nowMs)
+      this.#dialing.set(provider.peer, this.#deps.clock.monotonicMs())
       void this.#dial(provider)
     }
   }
@@ -87,5 +107,11 @@ export class Providers {
       this.#deps.log.debug(`${peer} cannot supply: ${sentenceOf(error)}`)
       this.refuse(peer, sentenceOf(error))
     }
+    this.#deps.onDialed()
+  }
+
+  #recentDials(): number {
+    const nowMs = this.#deps.clock.monotonicMs()
+    return [...this.#dialing.values()].filter((sinceMs) => nowMs - sinceMs < times.firstAnswerMs).length
   }
 }

@@ -28,10 +28,10 @@ export class Silence {
   }
 
   /** Counts bytes. False if more have come than can be on their way, and still no block: that is noise. */
-  hear(bytes: number): boolean {
+  hear(bytes: number, suppliers: number): boolean {
     this.#lastByteMs = this.#clock.monotonicMs()
     this.#bytesSinceBlock += bytes
-    return this.#bytesSinceBlock <= limits.fetchBytesMax
+    return this.#bytesSinceBlock <= Math.max(limits.fetchBytesMax, suppliers * limits.blockBytesMax)
   }
 
   /** A good part of a block has come. */

@@ -13,7 +13,7 @@ export class SupplierLine {
   readonly supplier: Supplier
   /** Monotonic time of the last answer or good part of one, or of the first question after a pause. */
   lastAnswerMs: number
-  /** Its last answer was that it does not have the block. */
+  /** It has lacked a block, so it does not replace other suppliers. */
   lacks = false
   #partBytes = 0
   /** It has brought a block or a good part of one. */
@@ -36,6 +36,15 @@ export class SupplierLine {
     const free = most - out
     // Questions are asked by the handful, not one for each answer.
     return free >= Math.ceil(most / 4) ? free : 0
+  }
+
+  get hasBrought(): boolean {
+    return this.#hasBrought
+  }
+
+  /** It has brought nothing, and has not answered for blocks that others have brought meanwhile. */
+  get isDoubtful(): boolean {
+    return !this.#hasBrought && this.#unanswered > 0
   }
 
   get guessBytes(): number {
@@ -80,7 +89,6 @@ export class SupplierLine {
 
   received(sizeBytes: number): void {
     this.#hasBrought = true
-    this.lacks = false
     this.#guessBytes += (Math.max(sizeBytes, 512) - this.#guessBytes) / 8
     this.#receivedBytes += sizeBytes
     if (this.#receivedBytes < this.#windowBytes) return

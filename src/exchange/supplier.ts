@@ -3,9 +3,16 @@ import type { CID } from 'multiformats/cid'
 import type { LentMemory } from '../core/block.ts'
 import type { PeerId } from '../core/peer.ts'
 
+export interface Presence {
+  cid: CID
+  isHeld: boolean
+}
+
 /** What a supplier reports. `bytes` undefined: the peer says that it does not have the block. */
 export interface SupplierEvents {
   onAnswer(cid: CID, bytes: Uint8Array | undefined, memory?: LentMemory): Promise<void> | void
+  /** Answers to queries, in order. */
+  onPresence?(answers: Presence[]): void
   /** Where the bytes of a block are to go, if not into memory of their own. */
   lend?(cid: CID, sizeBytes: number): LentMemory | undefined
   /** Part of an answer has come. */
@@ -20,6 +27,8 @@ export interface Supplier {
   readonly peer: PeerId
   /** Asks for blocks; each is answered once, or the supplier goes. */
   ask(cids: CID[]): void
+  /** Asks whether it has blocks; each query is answered once, in order. Absent if the protocol does not promise that. */
+  query?(cids: CID[]): void
   /** Withdraws everything and lets go of the stream. */
   close(): void
 }

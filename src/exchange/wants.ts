@@ -2,19 +2,17 @@
 // supplier has room for it; one that is out with a slow supplier may be asked of a second one when that has nothing else
 // to do, so that the slowest never decides when a fetch ends. Each want is out with at most two suppliers at a time while
 // blocks come, which bounds what is fetched twice, and with more only when nobody brings anything. Suppliers that are silent
-// do not count.
+// do not count. A supplier that may have only part of the content is asked for what locations.ts expects it to have.
 
 import type { CID } from 'multiformats/cid'
 import { textOf } from '../base/bytes.ts'
 import type { PeerId } from '../core/peer.ts'
+import { holders, type Locatable, Locations, type PeerSet } from './locations.ts'
 
-/** There are thousands, and nearly none is ever missing or wrong: they share what is empty. */
-export interface Want {
-  readonly cid: CID
+/** There are thousands, and nearly none is ever wrong: they share what is empty. */
+export interface Want extends Locatable {
   /** Suppliers that have been asked and have not answered. */
   askedOf: readonly PeerId[]
-  /** Suppliers that do not have it. */
-  missingAt: ReadonlySet<PeerId>
   /** Suppliers that sent something else for it, with what was wrong. They are not asked for it again. */
   wrongAt: ReadonlyMap<PeerId, string>
 }
@@ -32,18 +30,23 @@ const noReasons: ReadonlyMap<PeerId, string> = new Map()
 
 export class Wants {
   readonly #wants = new Map<string, Want>()
-  /** Names in line, first come first served; `#urgent` goes before. Names that are no longer in line are passed over. */
-  #line: string[] = []
-  #urgent: string[] = []
-  readonly #waiting = new Set<string>()
-  readonly #out = new Map<PeerId, Set<string>>()
+  /** Wants that are out with nobody, first come first served; `#urgent` goes before. */
+  readonly #queue = new Set<Want>()
+  readonly #urgent = new Set<Want>()
+  readonly #out = new Map<PeerId, Set<Want>>()
+  readonly #locations = new Locations<Want>()
+  readonly #bits = new Map<PeerId, PeerSet>()
+  #suppliers: PeerSet = 0n
 
   get size(): number {
     return this.#wants.size
   }
 
-  has(cid: CID): boolean {
-    return this.#wants.has(nameOf(cid))
+  /** How many suppliers have been asked for blocks and have not answered. */
+  get busySuppliers(): number {
+    let count = 0
+    for (const wants of this.#out.values()) if (wants.size > 0) count++
+    return count
   }
 
   get(cid: CID): Want | undefined {
@@ -55,36 +58,63 @@ export class Wants {
     return this.#out.get(peer)?.size ?? 0
   }
 
+  /** The same, including presence queries. */
+  owedBy(peer: PeerId): number {
+    return this.outWith(peer) + this.#locations.pendingWith(this.#bit(peer))
+  }
+
+  /** False if there is nothing to assign to this supplier and nothing for it to steal. */
+  mayHaveAny(peer: PeerId): boolean {
+    return this.#locations.mayHaveAny(this.#bit(peer))
+  }
+
+  /** A new supplier. Until `track` is called, it is assumed to have everything. */
+  join(peer: PeerId): void {
+    this.#suppliers |= this.#bit(peer)
+  }
+
+  /** From now on the supplier is queried before it is asked for blocks. */
+  track(peer: PeerId): void {
+    this.#locations.track(this.#bit(peer))
+  }
+
   /** False if it is wanted already; being urgent, it moves to the front all the same. */
   add(cid: CID, { urgent = false }: { urgent?: boolean } = {}): boolean {
     const name = nameOf(cid)
-    const known = this.#wants.has(name)
-    if (!known) {
-      this.#wants.set(name, { cid, askedOf: [], missingAt: nobody, wrongAt: noReasons })
-      this.#waiting.add(name)
-      if (!urgent) this.#line.push(name)
-    }
-    if (urgent && this.#waiting.has(name)) this.#urgent.push(name)
+    const known = this.#wants.get(name)
+    const want = known ?? this.#create(cid, urgent)
+    this.#wants.set(name, want)
+    if (urgent && this.#queue.delete(want)) this.#urgent.add(want)
+    want.run.isUrgent ||= urgent
+    this.#locations.publish(want.run)
     return !known
   }
 
   /** Up to `most` wants for a supplier, which count as asked from now on. */
   assign(peer: PeerId, most: number): CID[] {
+    const bit = this.#bit(peer)
+    if (this.#locations.isTracked(bit))
+      return this.#locations.offers(bit, most, isWaiting).map((want) => this.#hand(want, peer))
     const assigned: CID[] = []
-    const passed: string[] = []
-    for (const line of [this.#urgent, this.#line]) {
-      let at = 0
-      for (; at < line.length && assigned.length < most; at++) {
-        const name = line[at]!
-        if (!this.#waiting.has(name)) continue
-        if (lacks(this.#wants.get(name), peer)) passed.push(name)
-        else assigned.push(this.#hand(name, peer))
+    for (const queue of [this.#urgent, this.#queue])
+      for (const want of queue) {
+        if (assigned.length >= most) return assigned
+        if (!(want.missingAt & bit)) assigned.push(this.#hand(want, peer))
       }
-      line.splice(0, at)
-    }
-    // What this supplier lacks stays first in line for the others.
-    if (passed.length > 0) this.#line = [...passed, ...this.#line]
     return assigned
+  }
+
+  /** Blocks to query a tracked supplier about. Its answers go to `presence`, in the same order. */
+  queries(peer: PeerId): CID[] {
+    return this.#locations.queries(this.#bit(peer)).map(({ cid }) => cid)
+  }
+
+  presence(peer: PeerId, isHeld: boolean): void {
+    const bit = this.#bit(peer)
+    const want = this.#locations.answered(bit)
+    if (!want) return
+    if (isHeld) this.#locations.held(bit, want)
+    else this.#locations.missing(bit, want, this.#suppliers)
   }
 
   /**
@@ -93,15 +123,17 @@ export class Wants {
    */
   steal(peer: PeerId, { most, few = most, moreAskers = 0, silent = nobody }: StealOptions): CID[] {
     const stolen: CID[] = []
-    for (const [other, names] of this.#out) {
+    const bit = this.#bit(peer)
+    const isTracked = this.#locations.isTracked(bit)
+    for (const [other, wants] of this.#out) {
       if (other === peer) continue
-      for (const name of [...names].reverse()) {
+      for (const want of [...wants].reverse()) {
         if (stolen.length >= most) return stolen
-        const want = this.#wants.get(name)
-        if (!want || want.askedOf.includes(peer) || lacks(want, peer)) continue
+        if (isTracked ? !holders(want, bit) : want.missingAt & bit) continue
+        if (want.askedOf.includes(peer)) continue
         const askers = want.askedOf.filter((asked) => !silent.has(asked)).length
         if (askers >= askersMax + moreAskers || (askers > 0 && stolen.length >= few)) continue
-        stolen.push(this.#hand(name, peer))
+        stolen.push(this.#hand(want, peer))
       }
     }
     return stolen
@@ -113,75 +145,117 @@ export class Wants {
     const want = this.#wants.get(name)
     if (!want) return false
     this.#wants.delete(name)
-    this.#waiting.delete(name)
-    for (const peer of want.askedOf) this.#out.get(peer)?.delete(name)
+    this.#dequeue(want)
+    this.#locations.remove(want)
+    for (const peer of want.askedOf) this.#out.get(peer)?.delete(want)
     return true
   }
 
   /** This supplier does not have it. */
   missing(peer: PeerId, cid: CID): void {
-    const name = nameOf(cid)
-    const want = this.#wants.get(name)
-    this.#out.get(peer)?.delete(name)
+    const want = this.get(cid)
     if (!want) return
-    want.missingAt = new Set(want.missingAt).add(peer)
-    want.askedOf = want.askedOf.filter((asked) => asked !== peer)
-    this.#backInLine(name, want)
+    this.#out.get(peer)?.delete(want)
+    this.#locations.missing(this.#bit(peer), want, this.#suppliers)
+    this.#requeue(want, peer)
   }
 
   /** This supplier sent something else: its copy may have rotted, and what else it has may be good. */
   wrong(peer: PeerId, cid: CID, reason: string): void {
     const want = this.get(cid)
     if (want) want.wrongAt = new Map(want.wrongAt).set(peer, reason)
+    this.missing(peer, cid)
   }
 
   /** The supplier has gone: what was out with it goes back to the front of the line. */
   drop(peer: PeerId): void {
-    const names = this.#out.get(peer) ?? []
+    const wants = this.#out.get(peer) ?? []
     this.#out.delete(peer)
-    for (const name of names) {
-      const want = this.#wants.get(name)
-      if (!want) continue
-      want.askedOf = want.askedOf.filter((asked) => asked !== peer)
-      this.#backInLine(name, want)
-    }
+    this.#suppliers &= ~this.#bit(peer)
+    this.#locations.untrack(this.#bit(peer))
+    for (const want of wants) this.#requeue(want, peer)
   }
 
-  /** Forgets who lacks what, so that everybody may be asked again. */
-  askAgain(): void {
-    for (const want of this.#wants.values()) want.missingAt = nobody
+  /** Forgets who lacks the wants without a known holder, so that everybody may be asked again. Returns how many there are. */
+  askAgain(): number {
+    const wants = [...this.#wants.values()].filter((want) => want.missingAt !== 0n && !this.isLocated(want))
+    for (const want of wants) this.#locations.reset(want, this.#setOf(want.wrongAt.keys()))
+    for (const run of new Set(wants.map(({ run }) => run))) this.#locations.publish(run)
+    return wants.length
   }
 
-  /** A want that every one of these suppliers lacks; undefined if there is none. */
-  lackedBy(peers: PeerId[]): CID | undefined {
-    for (const want of this.#wants.values()) if (peers.every((peer) => lacks(want, peer))) return want.cid
-    return undefined
+  /** True if it has been received, or a current supplier is likely to have it. */
+  isLocated(want: Want): boolean {
+    return !want.run.wants.has(want) || holders(want, this.#suppliers) !== 0n
   }
 
-  isLackedBy(peers: IteratorObject<PeerId>, cid: CID): boolean {
+  /** The wants that every one of these suppliers lacks. */
+  lackedBy(peers: Iterable<PeerId>): Want[] {
+    const all = this.#setOf(peers)
+    return [...this.#wants.values().filter(({ missingAt }) => (missingAt & all) === all)]
+  }
+
+  /** Has every block queried whose run can be complete only at suppliers other than these. */
+  relyOn(peers: Iterable<PeerId>): void {
+    this.#locations.mixStranded(this.#setOf(peers))
+  }
+
+  /** True if it is wanted and every current supplier lacks it. */
+  isLacked(cid: CID): boolean {
     const want = this.get(cid)
-    return peers.every((peer) => lacks(want, peer))
+    return want !== undefined && (this.#suppliers & ~want.missingAt) === 0n
   }
 
-  #hand(name: string, peer: PeerId): CID {
-    const want = this.#wants.get(name)!
-    this.#waiting.delete(name)
+  /** A test for wants that one of these suppliers is likely to have. */
+  heldBy(peers: Iterable<PeerId>): (want: Want) => boolean {
+    const set = this.#setOf(peers)
+    return (want) => holders(want, set) !== 0n
+  }
+
+  /** A test for peers that are known to lack all of these wants. */
+  lacksAll(wants: readonly Want[]): (peer: PeerId) => boolean {
+    const common = wants.reduce((peers, { missingAt }) => peers & missingAt, -1n)
+    return (peer) => (common & (this.#bits.get(peer) ?? 0n)) !== 0n
+  }
+
+  #create(cid: CID, isUrgent: boolean): Want {
+    const run = this.#locations.nextRun(isUrgent)
+    const want: Want = { cid, run, askedOf: [], wrongAt: noReasons, missingAt: 0n, heldAt: 0n, queriedAt: 0n }
+    this.#locations.add(want)
+    ;(isUrgent ? this.#urgent : this.#queue).add(want)
+    return want
+  }
+
+  #hand(want: Want, peer: PeerId): CID {
+    this.#dequeue(want)
     want.askedOf = want.askedOf.concat(peer)
-    const out = this.#out.get(peer) ?? new Set()
-    out.add(name)
-    this.#out.set(peer, out)
+    this.#out.set(peer, (this.#out.get(peer) ?? new Set<Want>()).add(want))
     return want.cid
   }
 
-  #backInLine(name: string, want: Want): void {
-    if (want.askedOf.length > 0 || this.#waiting.has(name)) return
-    this.#waiting.add(name)
-    this.#urgent.push(name)
+  #dequeue(want: Want): void {
+    if (!this.#queue.delete(want)) this.#urgent.delete(want)
+  }
+
+  #requeue(want: Want, askedInVain: PeerId): void {
+    want.askedOf = want.askedOf.filter((asked) => asked !== askedInVain)
+    if (!isWaiting(want)) return
+    if (!this.#queue.has(want)) this.#urgent.add(want)
+    this.#locations.publish(want.run)
+  }
+
+  #bit(peer: PeerId): PeerSet {
+    if (!this.#bits.has(peer)) this.#bits.set(peer, 1n << BigInt(this.#bits.size))
+    return this.#bits.get(peer)!
+  }
+
+  #setOf(peers: Iterable<PeerId>): PeerSet {
+    return [...peers].reduce((set, peer) => set | this.#bit(peer), 0n)
   }
 }
 
-function lacks(want: Want | undefined, peer: PeerId): boolean {
-  return want !== undefined && (want.missingAt.has(peer) || want.wrongAt.has(peer))
+function isWaiting({ askedOf }: Want): boolean {
+  return askedOf.length === 0
 }
 
 /** The same for all CIDs of one block. */

@@ -44,6 +44,8 @@ export function providerSearch(deps: SearchDeps): FindProviders {
     try {
       for await (const provider of search(deps, cid, controller.signal)) {
         yield provider
+        // Spread content may have more holders than the limit, and a fetch needs all of them.
+        if (provider.via === 'ring') continue
         // Several ways may name the same ones, and must not keep others from being heard of by that.
         if (peers.add(provider.peer).size === limits.providersMax) return
       }
@@ -68,7 +70,7 @@ async function* search(deps: SearchDeps, cid: CID, signal: AbortSignal): AsyncGe
     let named = 0
     try {
       for await (const { peer, addresses } of source()) {
-        if (signal.aborted || named === limits.providersMax) break
+        if (signal.aborted || named === (via === 'ring' ? limits.membersMax : limits.providersMax)) break
         const provider: Provider = { peer, addresses: addresses.slice(0, limits.addressesPerPeerMax), via }
         if (!isNew(provider)) continue
         named++

@@ -27,6 +27,8 @@ interface PeerOptions extends Partial<Line> {
   blocks?: Block[]
   /** Whom it finds; by default all providers of the world. */
   findProviders?: FindProviders
+  /** The other members of its cluster. */
+  members?: WorldPeer[]
   disk?: MemoryDisk
   /** How long each write to its disk takes. */
   diskMs?: number
@@ -51,6 +53,7 @@ export class World implements AsyncDisposable {
     const {
       blocks = [],
       findProviders = () => this.#found(),
+      members = [],
       lies = false,
       onlyBitswap = false,
       disk = new MemoryDisk(),
@@ -64,7 +67,10 @@ export class World implements AsyncDisposable {
     await putAll(store, blocks)
     const served = lies ? lying(store, lies === true ? blocks : lies) : store
     const deps = { network, store: served, linksOf, findProviders, clock, log: silentLog }
-    const exchange = await openExchange(deps, { backgroundRate })
+    const exchange = await openExchange(
+      { ...deps, members: () => members.map(({ network }) => network.info) },
+      { backgroundRate },
+    )
     if (onlyBitswap) network.accepts = (protocol) => protocol !== blocksProtocol
     const peer = { network, disk, store, exchange }
     this.#peers.push(peer)

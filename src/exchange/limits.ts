@@ -1,0 +1,19 @@
+// Limits and times of the exchange alone, each with its reason. Those that other components share are in src/core/limits.ts and
+// src/core/times.ts.
+
+export const exchangeLimits = {
+  /** Suppliers of one fetch, including those that have only part of the content. Beyond this, idle ones are replaced. */
+  suppliersMax: 64,
+  /** Consecutive wants that are assumed to have the same holders. One sample per run costs each supplier a byte per block. */
+  runBlocks: 32,
+  /** Unanswered presence queries with one supplier: 36 KiB, enough to sample half of the largest frontier. */
+  queriesMax: 1_024,
+  /** Blocks that one fetch looks up at a time, in addition to its root. */
+  blockLookupsMax: 4,
+  /** Unavailable blocks that a fetch keeps waiting for while it continues with the rest: about 150 MB. */
+  unavailableMax: 250_000,
+  /** Delay before a fetch reacts to an unavailable block, so that it handles a batch of answers together. */
+  reviewMs: 25,
+  /** Presence queries per second that a fetch may spend on asking again for unavailable blocks: 144 kB/s. */
+  repeatedQueriesPerSecond: 4_000,
+} as const

@@ -1,0 +1,212 @@
+// Which supplier has which block, for a fetch whose suppliers each hold only part of the content. It does no I/O.
+//
+// Content is spread in groups of consecutive blocks, so consecutive wants form a run that is assumed to have the same holders.
+// Each supplier is queried about one block per run, and is then asked for the runs whose sample it has. When the assumption
+// fails, or nobody has the sample, the run becomes "mixed": every supplier is queried about each of its remaining blocks.
+import type { CID } from 'multiformats/cid'
+import { exchangeLimits } from './limits.ts'
+
+/** A set of the peers of one fetch, one bit per peer. */
+export type PeerSet = bigint
+
+export interface Locatable {
+  readonly cid: CID
+  readonly run: Run<this>
+  /** Suppliers that do not have it. */
+  missingAt: PeerSet
+  /** Suppliers that reported having it. */
+  heldAt: PeerSet
+  queriedAt: PeerSet
+}
+
+export class Run<W> {
+  /** Those that have not been received. */
+  readonly wants = new Set<W>()
+  added = 0
+  isUrgent = false
+  isMixed = false
+  /** Suppliers that have one of its blocks. */
+  likely: PeerSet = 0n
+  /** Suppliers that lack one of its blocks. */
+  unlikely: PeerSet = 0n
+  sampled: PeerSet = 0n
+}
+
+/** Runs in order of insertion, urgent ones first. */
+class RunQueue<W> {
+  readonly #urgent = new Set<Run<W>>()
+  readonly #others = new Set<Run<W>>()
+
+  add(run: Run<W>): void {
+    ;(run.isUrgent ? this.#urgent : this.#others).add(run)
+  }
+
+  /** Up to `most` of the wants that `take` accepts. Runs that have nothing more to take leave the queue. */
+  take(most: number, take: (want: W) => boolean): W[] {
+    const taken: W[] = []
+    for (const runs of [this.#urgent, this.#others])
+      for (const run of runs) {
+        for (const want of run.wants) {
+          if (taken.length >= most) return taken
+          if (take(want)) taken.push(want)
+        }
+        runs.delete(run)
+      }
+    return taken
+  }
+}
+
+/** A supplier that is asked only for blocks that it is likely to have. */
+interface Tracked<W> {
+  toQuery: RunQueue<W>
+  offered: RunQueue<W>
+  /** Runs of which it has a block. Finished ones are removed lazily. */
+  holding: Set<Run<W>>
+  /** Unanswered queries, in order. */
+  pending: W[]
+}
+
+export class Locations<W extends Locatable> {
+  readonly #runs = new Set<Run<W>>()
+  #last = new Run<W>()
+  readonly #tracked = new Map<PeerSet, Tracked<W>>()
+
+  isTracked(peer: PeerSet): boolean {
+    return this.#tracked.has(peer)
+  }
+
+  pendingWith(peer: PeerSet): number {
+    return this.#tracked.get(peer)?.pending.length ?? 0
+  }
+
+  /** False for a tracked supplier that is not expected to have any wanted block. */
+  mayHaveAny(peer: PeerSet): boolean {
+    const holding = this.#tracked.get(peer)?.holding
+    if (!holding) return true
+    for (const run of holding) {
+      if (run.wants.values().some((want) => holders(want, peer) !== 0n)) return true
+      holding.delete(run)
+    }
+    return false
+  }
+
+  /** The run for the next want. A reader that waits for each block continues with the holders of the previous run. */
+  nextRun(isUrgent: boolean): Run<W> {
+    const previous = this.#last
+    if (previous.added < exchangeLimits.runBlocks) return previous
+    this.#last = new Run()
+    if (isUrgent && !previous.isMixed) this.#last.likely = previous.likely
+    return this.#last
+  }
+
+  add(want: W): void {
+    const { run } = want
+    run.added++
+    run.wants.add(want)
+    this.#runs.add(run)
+  }
+
+  remove(want: W): void {
+    const { run } = want
+    run.wants.delete(want)
+    if (run.wants.size === 0) this.#runs.delete(run)
+  }
+
+  /** Queues a run for the suppliers that should be queried about it or asked for its blocks. */
+  publish(run: Run<W>): void {
+    for (const [peer, tracked] of this.#tracked) enqueue(run, peer, tracked)
+  }
+
+  track(peer: PeerSet): void {
+    if (this.#tracked.has(peer)) return
+    const tracked: Tracked<W> = { toQuery: new RunQueue(), offered: new RunQueue(), holding: new Set(), pending: [] }
+    this.#tracked.set(peer, tracked)
+    for (const run of this.#runs) enqueue(run, peer, tracked)
+  }
+
+  /** The supplier has gone. If it returns, its unanswered queries are repeated. */
+  untrack(peer: PeerSet): void {
+    for (const want of this.#tracked.get(peer)?.pending ?? []) {
+      want.queriedAt &= ~peer
+      want.run.sampled &= ~peer
+    }
+    this.#tracked.delete(peer)
+  }
+
+  /** The next wants to query a supplier about. They count as pending from now on. */
+  queries(peer: PeerSet): W[] {
+    const tracked = this.#tracked.get(peer)
+    if (!tracked || tracked.pending.length > exchangeLimits.queriesMax / 2) return []
+    const wants = tracked.toQuery.take(exchangeLimits.queriesMax - tracked.pending.length, (want) => {
+      const { run } = want
+      if (run.isMixed ? (want.queriedAt | want.missingAt) & peer : !needsSample(run, peer)) return false
+      run.sampled |= peer
+      want.queriedAt |= peer
+      return true
+    })
+    tracked.pending.push(...wants)
+    return wants
+  }
+
+  /** The want that a supplier's next answer to a query is about. */
+  answered(peer: PeerSet): W | undefined {
+    return this.#tracked.get(peer)?.pending.shift()
+  }
+
+  /** Up to `most` wants that a supplier is likely to have and that `isWaiting` accepts. */
+  offers(peer: PeerSet, most: number, isWaiting: (want: W) => boolean): W[] {
+    return this.#tracked.get(peer)?.offered.take(most, (want) => isWaiting(want) && holders(want, peer) !== 0n) ?? []
+  }
+
+  held(peer: PeerSet, want: W): void {
+    const { run } = want
+    want.heldAt |= peer
+    run.likely |= peer
+    if (run.unlikely & peer) this.#mix(run)
+    const tracked = this.#tracked.get(peer)
+    if (tracked) enqueue(run, peer, tracked)
+  }
+
+  /** `suppliers`: all that the fetch has now. */
+  missing(peer: PeerSet, want: W, suppliers: PeerSet): void {
+    const { run } = want
+    want.missingAt |= peer
+    run.unlikely |= peer
+    if (run.likely & peer || (suppliers & ~run.unlikely) === 0n) this.#mix(run)
+  }
+
+  /** Mixes the runs that none of these suppliers can have in full. */
+  mixStranded(suppliers: PeerSet): void {
+    if (suppliers === 0n) return
+    for (const run of this.#runs) if ((suppliers & ~run.unlikely) === 0n) this.#mix(run)
+  }
+
+  /** Forgets who lacks a want, except for `stillMissing`. */
+  reset(want: W, stillMissing: PeerSet): void {
+    const { run } = want
+    Object.assign(want, { missingAt: stillMissing, heldAt: 0n, queriedAt: 0n })
+    if (!run.isMixed) Object.assign(run, { unlikely: 0n, sampled: 0n })
+  }
+
+  #mix(run: Run<W>): void {
+    if (run.isMixed) return
+    run.isMixed = true
+    this.publish(run)
+  }
+}
+
+/** Those of the peers that are likely to have it. */
+export function holders({ run, heldAt, missingAt }: Locatable, peers: PeerSet): PeerSet {
+  return (run.isMixed ? heldAt : run.likely) & ~missingAt & peers
+}
+
+function needsSample<W>(run: Run<W>, peer: PeerSet): boolean {
+  return ((run.sampled | run.likely | run.unlikely) & peer) === 0n
+}
+
+function enqueue<W>(run: Run<W>, peer: PeerSet, { toQuery, offered, holding }: Tracked<W>): void {
+  if (run.isMixed || needsSample(run, peer)) toQuery.add(run)
+  if (!(run.likely & peer)) return
+  offered.add(run)
+  holding.add(run)
+}
