@@ -3,7 +3,7 @@
 // whenever one is removed.
 
 import { type FSWatcher, lstatSync, readdirSync, watch } from 'node:fs'
-import { readdir } from 'node:fs/promises'
+import { lstat, readdir, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { codeOf } from '../../base/errors.ts'
 import { platform } from '../../base/platform.ts'
@@ -56,7 +56,10 @@ class WatchedTree implements Watcher {
   /** Not synchronous: listing a million files would block the process for seconds. */
   async #start(): Promise<void> {
     const unlisted: [Watched, string][] = [[this.#top, '']]
+    const device = await deviceCountingLinks(this.#root).catch(() => undefined)
     const list = async ([watched, path]: [Watched, string]): Promise<void> => {
+      const stats = device === undefined ? undefined : await lstat(join(this.#root, path)).catch(unlessUnwatchable)
+      if (stats?.nlink === 2 && stats.dev === device) return
       const entries = await readdir(join(this.#root, path), { withFileTypes: true }).catch(unlessUnwatchable)
       for (const entry of entries ?? []) {
         if (!entry.isDirectory() || watched.isClosed || watched.below.has(entry.name)) continue
@@ -126,6 +129,13 @@ class WatchedTree implements Watcher {
       unlessUnwatchable(error)
     }
   }
+}
+
+/** ext4, XFS and tmpfs, where a directory with two links has no subdirectories and need not be listed. */
+const typesCountingLinks = [0xef53, 0x58465342, 0x01021994]
+
+async function deviceCountingLinks(path: string): Promise<number | undefined> {
+  return typesCountingLinks.includes((await statfs(path)).type) ? (await lstat(path)).dev : undefined
 }
 
 /** Throws the error, unless the folder is gone again, or nobody may read it: then nothing in it is shared. */
