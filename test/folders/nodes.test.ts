@@ -28,6 +28,8 @@ test('what differs between two trees is found, whatever their shapes, and each n
     const differing = [...names].filter((name) => countOf(one[name]) !== countOf(other[name]))
     assert.deepEqual(found.map(([name]) => name).sort(), differing.sort())
     for (const [name, its, others] of found) assert.deepEqual([its, others], [one[name], other[name]])
+    const inOther = (await Array.fromAsync(nodes.differencesIn(await rootOf(one), await rootOf(other)))).flat()
+    assert.deepEqual(new Set(inOther), new Set(found.filter(([, , row]) => row)))
   }
   const some = fc.array(fc.tuple(fc.nat(400), fc.nat(2)), { maxLength: 3 })
   await fc.assert(

@@ -6,6 +6,7 @@ import { Seen } from '../../files/read/dag.ts'
 import { invalid } from '../errors.ts'
 import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './directories.ts'
 import { emptyRow, forget, hasSeen, joinRows, joinVectors } from './entries.ts'
+import { isSameRow } from './same.ts'
 import type { Directory, Form, State, Summary, Vector } from './types.ts'
 
 export const emptyState: State = { form: 1, vector: new Map(), forgottenMs: 0, top: undefined }
@@ -16,7 +17,8 @@ export async function joinStates(deps: DirectoriesDeps, one: State, other: State
   const form = Math.max(one.form, other.form) as Form
   // Only rows are taken from `other`, so its form does not show in the result.
   const { top } = await forgetVersions(deps, await upgradeState(deps, one, form), forgottenMs)
-  const joining = { ...deps, form, forgottenMs, seen: new Seen() }
+  const isAhead = includes(one, other) && !includes(other, one) && (top?.oldestMs ?? forgottenMs) >= forgottenMs
+  const joining = { ...deps, form, isAhead, forgottenMs, seen: new Seen() }
   const [a, b] = [
     { ...one, directory: top },
     { ...other, directory: other.top },
@@ -89,6 +91,11 @@ interface Side {
 
 interface Joining extends UpdateDeps {
   forgottenMs: number
+  /**
+   * The own state has seen more than the other, including all its deletions, and has no expired versions. Rows that the other
+   * lacks then stay as they are and need not be read.
+   */
+  isAhead: boolean
   /** Directories of the other state. */
   seen: Seen
 }
@@ -100,7 +107,8 @@ async function joinDirectories(joining: Joining, a: Side, b: Side, depth: number
   if (b.directory && (!seen.add(b.directory.names) || depth > limits.folderLevelsMax))
     throw invalid('directories that lead nowhere')
   const update = new DirectoryUpdate(joining, a.directory)
-  for await (const some of nodes.differences(a.directory?.names, b.directory?.names)) {
+  const roots = [a.directory?.names, b.directory?.names] as const
+  for await (const some of joining.isAhead ? nodes.differencesIn(...roots) : nodes.differences(...roots)) {
     for (const [name, left = emptyRow, right = emptyRow] of some) {
       const joined = joinRows({ row: left, vector: a.vector }, { row: right, vector: b.vector })
       const below =
@@ -111,7 +119,8 @@ async function joinDirectories(joining: Joining, a: Side, b: Side, depth: number
           { directory: right.below, vector: b.vector },
           depth + 1,
         ))
-      update.set(name, left, forget({ ...joined, below }, forgottenMs))
+      const row = forget({ ...joined, below }, forgottenMs)
+      if (!isSameRow(left, row)) update.set(name, left, row)
     }
     await update.writeIfFull()
   }

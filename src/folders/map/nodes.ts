@@ -158,7 +158,7 @@ export class Nodes {
   }
 
   /** What is known of some names. Each block is read once, though the names may be all over the tree. */
-  async rowsOf(root: CID | undefined, names: Iterable<string>): Promise<Map<string, Row>> {
+  async rowsOf(root: CID | undefined, names: Iterable<string>, from = ''): Promise<Map<string, Row>> {
     const found = new Map<string, Row>()
     const find = async (cid: CID | undefined, some: Pick<Change, 'name' | 'digits'>[], at: string) => {
       if (!cid || some.length === 0) return
@@ -169,7 +169,7 @@ export class Nodes {
       } else for (const [digit, few] of byDigit(some, at.length)) await find(parts[digit]?.cid, few, below(at, digit))
     }
     const all = Array.from(names, (name) => ({ name, digits: digitsOf(name) }))
-    await find(root, all, '')
+    await find(root, all, from)
     return found
   }
 
@@ -227,7 +227,23 @@ export class Nodes {
     }
   }
 
-  /** The same for a tree that is a single node. */
+  /** The same, but only for names that `other` has. Reads of `one` are limited to those names. */
+  async *differencesIn(one: CID | undefined, other: CID | undefined, at = ''): AsyncGenerator<readonly Difference[]> {
+    if (!other || one?.equals(other)) return
+    const [left, right] = [one && (await this.node(one, at)), await this.node(other, at)]
+    if (left?.parts && right.parts) {
+      for (const [digit, part] of right.parts.entries())
+        yield* this.differencesIn(left.parts[digit]?.cid, part?.cid, below(at, digit))
+      return
+    }
+    for await (const rows of this.groups(other, at)) {
+      const own = await this.rowsOf(one, new Map(rows).keys(), at)
+      const all = rows.map(([name, row]): Difference => [name, own.get(name), row])
+      yield all.filter(([, mine, its]) => !mine || !isSameRow(mine, its!))
+    }
+  }
+
+  /** The differences from a tree that is a single node. */
   async *#differencesFrom(
     rows: NonNullable<Node['rows']>,
     other: CID | undefined,
