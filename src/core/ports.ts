@@ -7,8 +7,8 @@ import type { Member, View } from './member.ts'
 import type { PeerId, PeerInfo, Provider } from './peer.ts'
 import type { Progress, Reporting } from './progress.ts'
 
-/** The CIDs that a block links to, in order, without duplicates removed. Pure. Throws for a codec it does not know. */
-export type LinksOf = (block: Block) => CID[]
+/** The CIDs that a block links to, in order, without duplicates removed. Pure. Throws for a codec it does not know. `skipRaw` allows leaving out raw links. */
+export type LinksOf = (block: Block, options?: { skipRaw?: boolean }) => CID[]
 
 /** How a block is read by whoever only gives its bytes on. */
 export interface Passing {

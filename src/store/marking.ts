@@ -94,7 +94,8 @@ export class Marking {
       return false
     }
     try {
-      for (const link of linksOf(block)) if (!root.metadataOnly || link.code !== codecs.raw) waiting.push(link)
+      const skipRaw = root.metadataOnly === true
+      for (const link of linksOf(block, { skipRaw })) if (!skipRaw || link.code !== codecs.raw) waiting.push(link)
       return true
     } catch {
       // Nothing can have been fetched through a block that cannot be decoded.
