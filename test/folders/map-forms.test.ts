@@ -210,3 +210,26 @@ test('a put replaces what is shown, the given tag, or nothing', async () => {
   assert.deepEqual([await copiesAfter(undefined), await copiesAfter(tag), await copiesAfter(null)], [0, 0, 1])
   assert.equal(await copiesAfter(tag, 3), 1)
 })
+
+test('a version that a slow clock ended in the forgotten past does not keep two machines apart', async () => {
+  const blocks = new MemoryBlocks()
+  const [anna, ben] = [new Machine('anna', blocks), new Machine('ben', blocks)]
+  anna.state = await forgetVersions(anna.deps, anna.state, 1_000)
+  await anna.write('a', 'brief')
+  await anna.remove('a')
+  await ben.hear(anna)
+  await anna.write('b', 'later')
+  await anna.hear(ben)
+  assert.deepEqual(await anna.versions(), [])
+  await ben.hear(anna)
+  assert.equal(cidOf(anna.state), cidOf(ben.state))
+})
+
+test('states with equal vectors converge although a restored home used a dot twice', async () => {
+  const blocks = new MemoryBlocks()
+  const [anna, restored] = [new Machine('anna', blocks), new Machine('anna', blocks)]
+  await anna.write('a', 'one')
+  await restored.write('b', 'two')
+  const joined = await joinStates(anna.deps, anna.state, restored.state)
+  assert.equal(cidOf(joined), cidOf(await joinStates(anna.deps, restored.state, anna.state)))
+})
