@@ -26,6 +26,7 @@ import {
 import { ExchangeError } from './errors.ts'
 import type { Held } from './held.ts'
 import type { Supplier, SupplierEvents } from './supplier.ts'
+import type { Throttle } from './throttle.ts'
 import { nameOf } from './wants.ts'
 
 export interface BitswapDeps {
@@ -33,6 +34,7 @@ export interface BitswapDeps {
   store: BlockStore
   clock: Clock
   held: Held
+  upload: Pick<Throttle, 'bytesPerSecond'>
   /** Wants of all peers that could not be met. */
   unmet: PeerBudget
   onSent: (peer: PeerId, bytes: number) => void
@@ -41,7 +43,7 @@ export interface BitswapDeps {
 /** A block up to this size is sent in place of the word that we have it. As other implementations do. */
 const inlineAnswerBytes = 1_024
 /** A message is sent when it has this size: two thirds of what a peer accepts, since one block more may go over. */
-const messageBytes = limits.bitswapMessageBytesMax / 2
+const messageBytesMax = limits.bitswapMessageBytesMax / 2
 /** After so many things that a message says, others have their turn: a long one takes a second. */
 const saidAtATime = 1_000
 
@@ -239,6 +241,8 @@ export class BitswapPeer {
   /** What the next message says, as far as there is room for it: one block at least. */
   async #nextParts(share: Share, signal: AbortSignal): Promise<Part[]> {
     const parts: Part[] = []
+    // Under an upload limit, our own wants and the peer's cancellations should not wait long behind a message.
+    const messageBytes = Math.min(messageBytesMax, this.#deps.upload.bytesPerSecond)
     let sizeBytes = 0
     const add = (part: Part) => {
       parts.push(part)

@@ -61,7 +61,7 @@ export class BlocksSupplier implements Supplier {
         if (this.#answered > 1024) this.#forgetAnswered()
         if (size > limits.blockBytesMax + 1)
           throw new ExchangeError('PEER_BROKEN', 'the peer announced a block that is too large')
-        if (question === 'have') this.#receivePresence(reader, { cid, isHeld: size > 0 })
+        if (question === 'have') this.#receivePresence(reader, { cid, sizeBytes: size > 0 ? size - 1 : undefined })
         else if (size === 0) await this.#events.onAnswer(cid, undefined)
         else await this.#receiveBlock(reader, cid, size - 1)
         if (this.#closed) return

@@ -12,7 +12,9 @@ import type { BlockStore, Channel } from '../core/ports.ts'
 import { decodeQuestion, questionBytesMax } from './blocks-protocol.ts'
 import type { Held } from './held.ts'
 import { Incoming } from './incoming.ts'
+import { exchangeLimits } from './limits.ts'
 import { Loans } from './loans.ts'
+import type { Throttle } from './throttle.ts'
 
 /** Answers are handed to the stream in pieces of about this size. */
 const pieceBytes = 256 * 1024
@@ -28,6 +30,7 @@ export interface ServingDeps {
   store: BlockStore
   clock: Clock
   held: Held
+  upload: Pick<Throttle, 'bytesPerSecond'>
   /** Hears of every block, with its bytes. */
   onSent: (bytes: number) => void
 }
@@ -63,7 +66,7 @@ export async function serveBlocks(channel: Channel, deps: ServingDeps): Promise<
 
 async function sendBlocks(
   cids: Iterable<CID>,
-  { store, onSent }: ServingDeps,
+  { store, upload, onSent }: ServingDeps,
   answers: Answers,
   loans: Loans,
 ): Promise<void> {
@@ -86,6 +89,9 @@ async function sendBlocks(
     for (; !hasRoom && ahead.length > 0; hasRoom = answers.tryReserve(size)) await sendFirst()
     if (!hasRoom) await answers.reserve(size)
     read(cid, size)
+    if (upload.bytesPerSecond >= exchangeLimits.readAheadBytesPerSecondMin) continue
+    while (ahead.length > 0) await sendFirst()
+    await answers.taken()
   }
   while (ahead.length > 0) await sendFirst()
 }
@@ -127,6 +133,11 @@ class Answers {
   async end(): Promise<void> {
     await this.flush()
     await this.#writing
+  }
+
+  /** Resolves when the other side has taken those that were handed to the stream. */
+  taken(): Promise<void> {
+    return this.#writing
   }
 
   /** An answer for which room of this size was reserved. */

@@ -29,6 +29,8 @@ import { newHeld } from './held.ts'
 import { MovingSupplier } from './moving-supplier.ts'
 import { Pacing } from './pacing.ts'
 import type { Supplier, SupplierEvents } from './supplier.ts'
+import { Throttle } from './throttle.ts'
+import { type Throttles, throttledNetwork } from './throttled-network.ts'
 
 export interface ExchangeDeps {
   network: Network
@@ -44,6 +46,9 @@ export interface ExchangeDeps {
 export interface ExchangeOptions {
   /** Bytes per second for all background fetches together; without one they take what there is. */
   backgroundRate?: number | undefined
+  /** Bytes per second for all block traffic in each direction; 0 or undefined is no limit. */
+  uploadRate?: number | undefined
+  downloadRate?: number | undefined
 }
 
 export interface ExchangeStatus {
@@ -55,8 +60,12 @@ export interface ExchangeStatus {
 }
 
 /** Registers the protocols. */
-export async function openExchange(deps: ExchangeDeps, options: ExchangeOptions = {}): Promise<Exchange> {
-  const { network } = deps
+export async function openExchange(given: ExchangeDeps, options: ExchangeOptions = {}): Promise<Exchange> {
+  const throttles = { upload: new Throttle(given), download: new Throttle(given) }
+  throttles.upload.limit(options.uploadRate)
+  throttles.download.limit(options.downloadRate)
+  const network = throttledNetwork(given.network, throttles)
+  const deps = { ...given, ...throttles, network }
   const held = newHeld()
   await using scope = new Scope()
   const status: ExchangeStatus = {
@@ -77,13 +86,15 @@ export async function openExchange(deps: ExchangeDeps, options: ExchangeOptions 
   return new Exchange({ ...deps, pacing }, bitswap, status, scope.move())
 }
 
+type Parts = ExchangeDeps & Throttles & { pacing: Pacing }
+
 export class Exchange implements Fetcher, AsyncDisposable {
-  readonly #deps: ExchangeDeps & { pacing: Pacing }
+  readonly #deps: Parts
   readonly #bitswap: Bitswap
   readonly #status: ExchangeStatus
   readonly #scope: Scope
 
-  constructor(deps: ExchangeDeps & { pacing: Pacing }, bitswap: Bitswap, status: ExchangeStatus, scope: Scope) {
+  constructor(deps: Parts, bitswap: Bitswap, status: ExchangeStatus, scope: Scope) {
     this.#deps = deps
     this.#bitswap = bitswap
     this.#status = status
@@ -91,7 +102,9 @@ export class Exchange implements Fetcher, AsyncDisposable {
   }
 
   /** Other settings from now on. */
-  change({ backgroundRate }: ExchangeOptions): void {
+  change({ backgroundRate, uploadRate, downloadRate }: ExchangeOptions): void {
+    this.#deps.upload.limit(uploadRate)
+    this.#deps.download.limit(downloadRate)
     this.#deps.pacing.bytesPerSecond = backgroundRate
   }
 

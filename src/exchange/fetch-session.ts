@@ -193,6 +193,10 @@ export class Session implements FetchSession {
     if (this.#suppliers.isSilent(line)) return
     const { peer } = line.supplier
     if (this.#wants.owedBy(peer) === 0) line.lastAnswerMs = this.#deps.clock.monotonicMs()
+    // A guess of the sizes can be wrong by a factor of a thousand, and whatever is asked for arrives at the speed of the link.
+    const { isDownloadLimited } = this.#deps.pacing
+    this.#wants.needsSizes = isDownloadLimited
+    if (isDownloadLimited) this.#suppliers.track(line)
     // Queries go first: answers come in order, and theirs would wait behind the blocks.
     const queries = this.#wants.queries(peer)
     if (queries.length > 0) line.supplier.query?.(queries)
@@ -201,9 +205,13 @@ export class Session implements FetchSession {
     const room = line.room(out, this.#wants.busySuppliers + (out === 0 ? 1 : 0))
     const most = room === 0 ? 0 : this.#pace.most(room, line.guessBytes)
     if (most === 0) return
-    let cids = this.#wants.assign(peer, most)
+    let cids =
+      isDownloadLimited && line.supplier.query
+        ? this.#wants.assign(peer, room, most * line.guessBytes)
+        : this.#wants.assign(peer, most)
     if (cids.length === 0 && out === 0 && !line.isDoubtful) cids = this.#steal(peer, most)
-    if (cids.length > 0) this.#pace.spend(line.ask(cids))
+    const sizeOf = isDownloadLimited ? (cid: CID) => this.#wants.get(cid)?.sizeBytes : undefined
+    if (cids.length > 0) this.#pace.spend(line.ask(cids, sizeOf))
   }
 
   #steal(peer: PeerId, most: number): CID[] {
@@ -211,7 +219,9 @@ export class Session implements FetchSession {
     // What only those have who are silent while others bring something is as good as not asked for.
     const lines = isTotal ? [] : this.#suppliers.lines.filter((line) => this.#suppliers.isSilent(line))
     const silent = new Set(lines.map(({ supplier }) => supplier.peer))
-    return this.#wants.steal(peer, { most, few: Math.min(stealBlocks, most), moreAskers, silent })
+    // Under a download limit, a second copy of a block that is arriving would only take its bandwidth.
+    const few = this.#deps.pacing.isDownloadLimited && !isTotal ? 0 : Math.min(stealBlocks, most)
+    return this.#wants.steal(peer, { most, few, moreAskers, silent })
   }
 
   #progressed(line: SupplierLine, bytes: number): void {
@@ -230,7 +240,7 @@ export class Session implements FetchSession {
   ): Promise<void> {
     const { peer } = line.supplier
     if (this.#stop.signal.aborted || !this.#suppliers.has(line)) return
-    this.#pace.spend((bytes?.byteLength ?? 0) - line.answered())
+    this.#pace.correct((bytes?.byteLength ?? 0) - line.answered())
     line.lastAnswerMs = this.#deps.clock.monotonicMs()
     if (!bytes) {
       this.#silence.wasNoise(peer)
@@ -258,9 +268,9 @@ export class Session implements FetchSession {
     if (!this.#suppliers.has(line)) return
     line.lastAnswerMs = this.#deps.clock.monotonicMs()
     this.#silence.wasNoise(line.supplier.peer)
-    for (const { cid, isHeld } of answers) {
-      this.#wants.presence(line.supplier.peer, isHeld)
-      if (!isHeld) this.#suppliers.missed(line, cid)
+    for (const { cid, sizeBytes } of answers) {
+      this.#wants.presence(line.supplier.peer, sizeBytes)
+      if (sizeBytes === undefined) this.#suppliers.missed(line, cid)
     }
     this.#dispatch()
   }
@@ -331,7 +341,7 @@ export class Session implements FetchSession {
   }
 
   #close(line: SupplierLine): void {
-    this.#pace.spend(-line.askedBytes)
+    this.#pace.withdraw(line.askedBytes)
     line.supplier.close()
   }
 }

@@ -16,4 +16,19 @@ export const exchangeLimits = {
   reviewMs: 25,
   /** Presence queries per second that a fetch may spend on asking again for unavailable blocks: 144 kB/s. */
   repeatedQueriesPerSecond: 4_000,
+
+  /** A throttled stream passes this much link time in one turn, */
+  sliceMs: 50,
+  /** but no more than this, so that streams interleave at high rates too. */
+  sliceBytesMax: 256 * 1024,
+  /** Unused link time that a throttle saves up. It makes up for late timers and for the gaps between blocks. */
+  burstMs: 100,
+  /** The least share of one upload. Receivers drop a supplier below `stallBytes` per `stallMs`, which is 1,093 bytes per second. */
+  shareBytesPerSecondMin: 1_500,
+  /** Under a download limit, requests run ahead of the throttle by at most this much link time plus one block. */
+  requestAheadMs: 250,
+  /** Under a download limit, background fetches get one part in this many while a foreground fetch runs. */
+  backgroundPartOfLimit: 5,
+  /** Below this upload limit a stream holds one block at a time. Reading ahead would use up the memory budget of its peer for long. */
+  readAheadBytesPerSecondMin: 8 * 1024 * 1024,
 } as const

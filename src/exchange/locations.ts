@@ -17,6 +17,8 @@ export interface Locatable {
   /** Suppliers that reported having it. */
   heldAt: PeerSet
   queriedAt: PeerSet
+  /** As a supplier reported it. */
+  sizeBytes: number | undefined
 }
 
 export class Run<W> {
@@ -33,7 +35,7 @@ export class Run<W> {
 }
 
 /** Runs in order of insertion, urgent ones first. */
-class RunQueue<W> {
+class RunQueue<W extends Locatable> {
   readonly #urgent = new Set<Run<W>>()
   readonly #others = new Set<Run<W>>()
 
@@ -41,14 +43,17 @@ class RunQueue<W> {
     ;(run.isUrgent ? this.#urgent : this.#others).add(run)
   }
 
-  /** Up to `most` of the wants that `take` accepts. Runs that have nothing more to take leave the queue. */
-  take(most: number, take: (want: W) => boolean): W[] {
+  /** Up to `most` wants that `take` accepts, ending with the one that reaches `mostBytes`. Runs that have nothing more to take leave the queue. */
+  take(most: number, take: (want: W) => boolean, mostBytes = Number.POSITIVE_INFINITY): W[] {
     const taken: W[] = []
+    let bytes = 0
     for (const runs of [this.#urgent, this.#others])
       for (const run of runs) {
         for (const want of run.wants) {
-          if (taken.length >= most) return taken
-          if (take(want)) taken.push(want)
+          if (taken.length >= most || bytes >= mostBytes) return taken
+          if (!take(want)) continue
+          taken.push(want)
+          bytes += want.sizeBytes ?? 0
         }
         runs.delete(run)
       }
@@ -57,7 +62,7 @@ class RunQueue<W> {
 }
 
 /** A supplier that is asked only for blocks that it is likely to have. */
-interface Tracked<W> {
+interface Tracked<W extends Locatable> {
   toQuery: RunQueue<W>
   offered: RunQueue<W>
   /** Runs of which it has a block. Finished ones are removed lazily. */
@@ -68,8 +73,16 @@ interface Tracked<W> {
 
 export class Locations<W extends Locatable> {
   readonly #runs = new Set<Run<W>>()
+  #needsSizes = false
   #last = new Run<W>()
   readonly #tracked = new Map<PeerSet, Tracked<W>>()
+
+  /** Whether tracked suppliers are asked only for blocks whose size they have reported. */
+  set needsSizes(needsSizes: boolean) {
+    if (needsSizes === this.#needsSizes) return
+    this.#needsSizes = needsSizes
+    for (const run of this.#runs) this.publish(run)
+  }
 
   isTracked(peer: PeerSet): boolean {
     return this.#tracked.has(peer)
@@ -79,10 +92,10 @@ export class Locations<W extends Locatable> {
     return this.#tracked.get(peer)?.pending.length ?? 0
   }
 
-  /** False for a tracked supplier that is not expected to have any wanted block. */
+  /** True if a tracked supplier is likely to have a wanted block. */
   mayHaveAny(peer: PeerSet): boolean {
     const holding = this.#tracked.get(peer)?.holding
-    if (!holding) return true
+    if (!holding) return false
     for (const run of holding) {
       if (run.wants.values().some((want) => holders(want, peer) !== 0n)) return true
       holding.delete(run)
@@ -114,14 +127,14 @@ export class Locations<W extends Locatable> {
 
   /** Queues a run for the suppliers that should be queried about it or asked for its blocks. */
   publish(run: Run<W>): void {
-    for (const [peer, tracked] of this.#tracked) enqueue(run, peer, tracked)
+    for (const [peer, tracked] of this.#tracked) this.#enqueue(run, peer, tracked)
   }
 
   track(peer: PeerSet): void {
     if (this.#tracked.has(peer)) return
     const tracked: Tracked<W> = { toQuery: new RunQueue(), offered: new RunQueue(), holding: new Set(), pending: [] }
     this.#tracked.set(peer, tracked)
-    for (const run of this.#runs) enqueue(run, peer, tracked)
+    for (const run of this.#runs) this.#enqueue(run, peer, tracked)
   }
 
   /** The supplier has gone. If it returns, its unanswered queries are repeated. */
@@ -139,7 +152,8 @@ export class Locations<W extends Locatable> {
     if (!tracked || tracked.pending.length > exchangeLimits.queriesMax / 2) return []
     const wants = tracked.toQuery.take(exchangeLimits.queriesMax - tracked.pending.length, (want) => {
       const { run } = want
-      if (run.isMixed ? (want.queriedAt | want.missingAt) & peer : !needsSample(run, peer)) return false
+      const isUnknown = run.isMixed || (this.#lacksSize(want) && run.likely & peer)
+      if (isUnknown ? (want.queriedAt | want.missingAt) & peer : !needsSample(run, peer)) return false
       run.sampled |= peer
       want.queriedAt |= peer
       return true
@@ -154,8 +168,9 @@ export class Locations<W extends Locatable> {
   }
 
   /** Up to `most` wants that a supplier is likely to have and that `isWaiting` accepts. */
-  offers(peer: PeerSet, most: number, isWaiting: (want: W) => boolean): W[] {
-    return this.#tracked.get(peer)?.offered.take(most, (want) => isWaiting(want) && holders(want, peer) !== 0n) ?? []
+  offers(peer: PeerSet, most: number, mostBytes: number, isWaiting: (want: W) => boolean): W[] {
+    const isOffered = (want: W) => isWaiting(want) && holders(want, peer) !== 0n && !this.#lacksSize(want)
+    return this.#tracked.get(peer)?.offered.take(most, isOffered, mostBytes) ?? []
   }
 
   held(peer: PeerSet, want: W): void {
@@ -164,7 +179,7 @@ export class Locations<W extends Locatable> {
     run.likely |= peer
     if (run.unlikely & peer) this.#mix(run)
     const tracked = this.#tracked.get(peer)
-    if (tracked) enqueue(run, peer, tracked)
+    if (tracked) this.#enqueue(run, peer, tracked)
   }
 
   /** `suppliers`: all that the fetch has now. */
@@ -188,6 +203,17 @@ export class Locations<W extends Locatable> {
     if (!run.isMixed) Object.assign(run, { unlikely: 0n, sampled: 0n })
   }
 
+  #lacksSize({ sizeBytes }: W): boolean {
+    return this.#needsSizes && sizeBytes === undefined
+  }
+
+  #enqueue(run: Run<W>, peer: PeerSet, { toQuery, offered, holding }: Tracked<W>): void {
+    if (run.isMixed || this.#needsSizes || needsSample(run, peer)) toQuery.add(run)
+    if (!(run.likely & peer)) return
+    offered.add(run)
+    holding.add(run)
+  }
+
   #mix(run: Run<W>): void {
     if (run.isMixed) return
     run.isMixed = true
@@ -202,11 +228,4 @@ export function holders({ run, heldAt, missingAt }: Locatable, peers: PeerSet): 
 
 function needsSample<W>(run: Run<W>, peer: PeerSet): boolean {
   return ((run.sampled | run.likely | run.unlikely) & peer) === 0n
-}
-
-function enqueue<W>(run: Run<W>, peer: PeerSet, { toQuery, offered, holding }: Tracked<W>): void {
-  if (run.isMixed || needsSample(run, peer)) toQuery.add(run)
-  if (!(run.likely & peer)) return
-  offered.add(run)
-  holding.add(run)
 }

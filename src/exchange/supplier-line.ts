@@ -62,8 +62,8 @@ export class SupplierLine {
   }
 
   /** Asks for blocks; gives how many bytes that may be. */
-  ask(cids: CID[]): number {
-    const guessedBytes = cids.length * this.#guessBytes
+  ask(cids: CID[], sizeOf?: (cid: CID) => number | undefined): number {
+    const guessedBytes = cids.reduce((sum, cid) => sum + (sizeOf?.(cid) ?? this.#guessBytes), 0)
     this.#unanswered += cids.length
     this.#askedBytes += guessedBytes
     this.supplier.ask(cids)

@@ -5,7 +5,8 @@ import type { PeerId } from '../core/peer.ts'
 
 export interface Presence {
   cid: CID
-  isHeld: boolean
+  /** Undefined if the peer does not have the block. */
+  sizeBytes: number | undefined
 }
 
 /** What a supplier reports. `bytes` undefined: the peer says that it does not have the block. */

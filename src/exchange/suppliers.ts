@@ -105,17 +105,22 @@ export class Suppliers {
     const { peer } = line.supplier
     this.#lines.set(peer, line)
     this.#deps.wants.join(peer)
-    if (this.#hasMissed || !this.#discovery.isProvider(peer)) this.#track(line)
+    if (this.#hasMissed || !this.#discovery.isProvider(peer)) this.track(line)
+  }
+
+  /** From now on the supplier is queried before it is asked for blocks, if its protocol allows that. */
+  track({ supplier }: SupplierLine): void {
+    if (supplier.query) this.#deps.wants.track(supplier.peer)
   }
 
   /** A supplier has answered that it lacks a block. */
   missed(line: SupplierLine, cid: CID): void {
     // Asking unproven suppliers for blocks one after the other would cost a round trip for each.
-    if (!this.#hasMissed) for (const other of this.lines) if (!other.hasBrought) this.#track(other)
+    if (!this.#hasMissed) for (const other of this.lines) if (!other.hasBrought) this.track(other)
     this.#hasMissed = true
     if (!line.lacks) {
       line.lacks = true
-      this.#track(line)
+      this.track(line)
       this.#providers.dialMore()
       this.#reviewSoon()
     }
@@ -173,10 +178,6 @@ export class Suppliers {
     if (this.#discovery.isProvider(peer))
       this.#options.onProgress?.({ phase: 'dialing', done: this.size, unit: 'peers', note: peer })
     await this.#deps.connect(provider)
-  }
-
-  #track({ supplier }: SupplierLine): void {
-    if (supplier.query) this.#deps.wants.track(supplier.peer)
   }
 
   #isProvider(line: SupplierLine): boolean {

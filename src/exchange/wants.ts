@@ -37,6 +37,8 @@ export class Wants {
   readonly #locations = new Locations<Want>()
   readonly #bits = new Map<PeerId, PeerSet>()
   #suppliers: PeerSet = 0n
+  /** Peers that have been asked for a block in vain. */
+  #lackers: PeerSet = 0n
 
   get size(): number {
     return this.#wants.size
@@ -47,6 +49,11 @@ export class Wants {
     let count = 0
     for (const wants of this.#out.values()) if (wants.size > 0) count++
     return count
+  }
+
+  /** Whether tracked suppliers are queried for the size of each block before they are asked for it. */
+  set needsSizes(needsSizes: boolean) {
+    this.#locations.needsSizes = needsSizes
   }
 
   get(cid: CID): Want | undefined {
@@ -65,7 +72,9 @@ export class Wants {
 
   /** False if there is nothing to assign to this supplier and nothing for it to steal. */
   mayHaveAny(peer: PeerId): boolean {
-    return this.#locations.mayHaveAny(this.#bit(peer))
+    const bit = this.#bit(peer)
+    if (this.#locations.isTracked(bit)) return this.#locations.mayHaveAny(bit)
+    return !(this.#lackers & bit) || this.#wants.values().some(({ missingAt }) => !(missingAt & bit))
   }
 
   /** A new supplier. Until `track` is called, it is assumed to have everything. */
@@ -90,11 +99,11 @@ export class Wants {
     return !known
   }
 
-  /** Up to `most` wants for a supplier, which count as asked from now on. */
-  assign(peer: PeerId, most: number): CID[] {
+  /** Up to `most` wants for a supplier, which count as asked from now on. `mostBytes` applies to those of known size. */
+  assign(peer: PeerId, most: number, mostBytes = Number.POSITIVE_INFINITY): CID[] {
     const bit = this.#bit(peer)
     if (this.#locations.isTracked(bit))
-      return this.#locations.offers(bit, most, isWaiting).map((want) => this.#hand(want, peer))
+      return this.#locations.offers(bit, most, mostBytes, isWaiting).map((want) => this.#hand(want, peer))
     const assigned: CID[] = []
     for (const queue of [this.#urgent, this.#queue])
       for (const want of queue) {
@@ -109,11 +118,12 @@ export class Wants {
     return this.#locations.queries(this.#bit(peer)).map(({ cid }) => cid)
   }
 
-  presence(peer: PeerId, isHeld: boolean): void {
+  presence(peer: PeerId, sizeBytes: number | undefined): void {
     const bit = this.#bit(peer)
     const want = this.#locations.answered(bit)
     if (!want) return
-    if (isHeld) this.#locations.held(bit, want)
+    want.sizeBytes ??= sizeBytes
+    if (sizeBytes !== undefined) this.#locations.held(bit, want)
     else this.#locations.missing(bit, want, this.#suppliers)
   }
 
@@ -156,6 +166,7 @@ export class Wants {
     const want = this.get(cid)
     if (!want) return
     this.#out.get(peer)?.delete(want)
+    this.#lackers |= this.#bit(peer)
     this.#locations.missing(this.#bit(peer), want, this.#suppliers)
     this.#requeue(want, peer)
   }
@@ -220,7 +231,16 @@ export class Wants {
 
   #create(cid: CID, isUrgent: boolean): Want {
     const run = this.#locations.nextRun(isUrgent)
-    const want: Want = { cid, run, askedOf: [], wrongAt: noReasons, missingAt: 0n, heldAt: 0n, queriedAt: 0n }
+    const want: Want = {
+      cid,
+      run,
+      askedOf: [],
+      wrongAt: noReasons,
+      missingAt: 0n,
+      heldAt: 0n,
+      queriedAt: 0n,
+      sizeBytes: undefined,
+    }
     this.#locations.add(want)
     ;(isUrgent ? this.#urgent : this.#queue).add(want)
     return want

@@ -2,13 +2,24 @@
 // before the file, the file before the defaults; the result is frozen. `config.json` holds only what was set.
 
 import { hostname } from 'node:os'
-import { CoreError } from '../core/block.ts'
 import { parseEditedJson } from '../core/input/edited-json.ts'
 import { isLabel } from '../core/input/names.ts'
-import { normalizeValue } from '../core/input/text.ts'
 import { limits } from '../core/limits.ts'
 import { times } from '../core/times.ts'
 import { exactSize, exactTime, parseRate, parseSize, parseTime } from '../core/units.ts'
+import {
+  amount,
+  countTo,
+  flag,
+  hostPort,
+  hubUrls,
+  invalid,
+  loopbackPort,
+  oneOf,
+  textList,
+  transferRate,
+  webUrls,
+} from './config-parsers.ts'
 import { dnslinksIn } from './dnslinks.ts'
 import { NodeError } from './errors.ts'
 import type { Home } from './home.ts'
@@ -44,6 +55,9 @@ export interface Config {
   /** Bytes per second; 0 is no limit. */
   readonly 'repair.rate': number
   readonly 'repair.concurrency': number
+  /** Bytes per second of all block traffic; 0 is no limit. */
+  readonly 'limit.upload': number
+  readonly 'limit.download': number
 }
 
 export type ConfigKey = keyof Config
@@ -62,70 +76,6 @@ interface KeyDoc<T> {
 }
 
 type KeyDocs = { [K in ConfigKey]: KeyDoc<Config[K]> }
-
-const textList = (value: unknown): string[] => {
-  const list = typeof value === 'string' ? value.split(/[\s,]+/).filter((item) => item !== '') : value
-  if (!Array.isArray(list) || list.some((item) => typeof item !== 'string')) throw invalid('a list of texts')
-  return list as string[]
-}
-
-const hostPort = (example: string) => (value: unknown) => {
-  // `start` prints these addresses as URLs.
-  const match = typeof value === 'string' && /^(?:http:\/\/)?([^\s/]+:(\d{1,5}))\/?$/.exec(value)
-  if (!match || Number(match[2]) > 65_535) throw invalid(`HOST:PORT, such as ${example}`)
-  return match[1]!
-}
-
-const loopbackPort = (value: unknown): string => {
-  const read = hostPort('127.0.0.1:5101')(value)
-  if (!['127.0.0.1', 'localhost', '[::1]'].includes(read.replace(/:\d+$/, '')))
-    throw invalid('a loopback address (127.0.0.1, localhost or [::1]): whoever reaches the API owns the peer')
-  return read
-}
-
-const webUrls = (expected: string) => (value: unknown) =>
-  textList(value).map((text) => {
-    const url = URL.canParse(text) ? new URL(text) : undefined
-    const isPlain = url && /^https?:$/.test(url.protocol) && !url.username && !url.password && !url.search && !url.hash
-    if (!isPlain) throw invalid(expected)
-    return url.href.replace(/\/$/, '')
-  })
-
-/** Base URLs of hubs: what the specification adds to them is left away. */
-const hubUrls = (value: unknown): string[] =>
-  webUrls('a list of URLs such as https://hub.example or http://192.168.1.20:8102')(value).map((url) =>
-    url.replace(/\/routing\/v1$/, ''),
-  )
-
-const flag = (value: unknown): boolean => {
-  const word = typeof value === 'object' ? '' : normalizeValue(String(value))
-  if (['true', 'on', 'yes', '1', 'enabled'].includes(word)) return true
-  if (['false', 'off', 'no', '0', 'disabled'].includes(word)) return false
-  throw invalid('true or false')
-}
-
-const countTo = (most: number) => (value: unknown) => {
-  const count = typeof value === 'string' && /^\d+$/.test(value) ? Number(value) : value
-  if (typeof count === 'number' && Number.isInteger(count) && count >= 1 && count <= most) return count
-  throw invalid(`a number from 1 to ${most}`)
-}
-
-/** A whole amount of 0 or more: a number as it is, text by its unit. */
-const amount = (parse: (text: string) => number, most: number, expected: string) => (value: unknown) => {
-  const read = typeof value === 'string' ? readOr(parse, value, expected) : value
-  if (typeof read === 'number' && Number.isSafeInteger(read) && read >= 0 && read <= most) return read
-  throw invalid(expected)
-}
-
-/** The part of a declaration that allows some words. */
-function oneOf<const W extends string>(choices: readonly W[]) {
-  const parse = (value: unknown): W => {
-    const found = choices.find((choice) => typeof value === 'string' && choice === normalizeValue(value))
-    if (found === undefined) throw invalid(choices.map((choice) => `'${choice}'`).join(' or '))
-    return found
-  }
-  return { choices, parse }
-}
 
 /** Letters, digits and little else: it is shown to people, and typed by them. */
 export function isMachineName(name: string): boolean {
@@ -287,6 +237,20 @@ export const configKeys: KeyDocs = {
     explain: 'contents that this machine fetches at a time to keep them',
     parse: countTo(limits.repairConcurrencyMax),
   },
+  'limit.upload': {
+    atOnce: true,
+    fallback: 0,
+    explain: 'bytes per second of content that this machine sends to other peers, such as 2MB; 0 is no limit',
+    show: exactSize,
+    parse: transferRate,
+  },
+  'limit.download': {
+    atOnce: true,
+    fallback: 0,
+    explain: 'bytes per second of content that this machine receives from other peers, such as 10MB; 0 is no limit',
+    show: exactSize,
+    parse: transferRate,
+  },
 }
 
 const fileVersion = 1
@@ -374,16 +338,4 @@ export function mergeConfig(flags: Partial<Config>, settings: Partial<Config>): 
   const keys = Object.keys(configKeys) as ConfigKey[]
   const merged = keys.map((key) => [key, flags[key] ?? settings[key] ?? configKeys[key].fallback])
   return Object.freeze(Object.fromEntries(merged)) as Config
-}
-
-function readOr(parse: (text: string) => number, text: string, expected: string): number {
-  try {
-    return parse(text)
-  } catch (error) {
-    throw invalid(error instanceof CoreError ? `${expected} (${error.message})` : expected)
-  }
-}
-
-function invalid(expected: string): Error {
-  return new Error(expected)
 }

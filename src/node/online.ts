@@ -9,6 +9,7 @@ import type { Worker, WorkerLoop } from '../base/worker.ts'
 import { runWorkers } from '../base/worker.ts'
 import type { BlockStore, Calls, LinksOf } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import type { ExchangeOptions } from '../exchange/exchange.ts'
 import { measureDag } from '../files/read/dag.ts'
 import type { WrittenPieces } from '../files/write/written-pieces.ts'
 import type { Folders } from '../folders/folders.ts'
@@ -104,6 +105,7 @@ export async function openOnline(deps: OnlineDeps, config: Config): Promise<Onli
         isInvited: config.bootstrap.length > 0,
         private: secret !== undefined,
         ...keepingOf(config),
+        ...ratesOf(config),
         trashMs: times.trashMs,
       },
     ),
@@ -153,7 +155,7 @@ async function changeParts({ host, hubs, components, machines, collecting }: Cha
   collecting.capacity = config.capacity
   components.records.change(config)
   components.pins.change(keepingOf(config))
-  components.exchange.change(keepingOf(config))
+  components.exchange.change(ratesOf(config))
   await components.members.move(config)
 }
 
@@ -168,7 +170,14 @@ function keepingOf(config: Config) {
     capacity: config.capacity,
     graceMs: config['repair.grace'],
     concurrency: config['repair.concurrency'],
+  }
+}
+
+function ratesOf(config: Config): ExchangeOptions {
+  return {
     backgroundRate: config['repair.rate'] || undefined,
+    uploadRate: config['limit.upload'],
+    downloadRate: config['limit.download'],
   }
 }
 

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { type Bucket, filled, type Pace, Pacing } from '../../src/exchange/pacing.ts'
+import { Throttle } from '../../src/exchange/throttle.ts'
 import { VirtualClock } from '../twins/clock.ts'
 import { type Dag, dagOf, largeDag } from './dags.ts'
 import { assertHas, failureOf, fetchAll, World, type WorldPeer } from './world.ts'
@@ -100,7 +101,7 @@ test('background fetches share one budget, and each has its turn', async () => {
 
 test('one that asks all the time does not keep another from its turn', async () => {
   const clock = new VirtualClock()
-  const pacing = new Pacing({ clock }, { bytesPerSecond: 100_000 })
+  const pacing = new Pacing({ clock, download: new Throttle({ clock }) }, { bytesPerSecond: 100_000 })
   const got = { greedy: 0, patient: 0 }
   const take = (pace: Pace, who: keyof typeof got) => {
     const blocks = pace.most(100, 100)

@@ -38,6 +38,8 @@ interface PeerOptions extends Partial<Line> {
   lies?: boolean | Block[]
   /** Bytes per second of its background fetches. */
   backgroundRate?: number
+  uploadRate?: number
+  downloadRate?: number
 }
 
 export class World implements AsyncDisposable {
@@ -59,6 +61,8 @@ export class World implements AsyncDisposable {
       disk = new MemoryDisk(),
       diskMs = 0,
       backgroundRate,
+      uploadRate,
+      downloadRate,
       ...line
     } = options
     const network = this.network.join(name, line)
@@ -69,7 +73,7 @@ export class World implements AsyncDisposable {
     const deps = { network, store: served, linksOf, findProviders, clock, log: silentLog }
     const exchange = await openExchange(
       { ...deps, members: () => members.map(({ network }) => network.info) },
-      { backgroundRate },
+      { backgroundRate, uploadRate, downloadRate },
     )
     if (onlyBitswap) network.accepts = (protocol) => protocol !== blocksProtocol
     const peer = { network, disk, store, exchange }
