@@ -114,6 +114,16 @@ test('what a machine is told at its first start stays, and later starts say wher
   assert.deepEqual(await readSettings(told), { zone: 'attic', listen: ['/ip4/0.0.0.0/tcp/1'], copies: 2 })
 })
 
+test('transfer limits are rates, and one that receivers would take for a stall is refused', () => {
+  for (const key of ['limit.upload', 'limit.download']) {
+    for (const rate of ['2MB', '2 MB/s', '16Mbit/s', 2e6]) assert.equal(parseSetting(key, rate), 2e6)
+    assert.equal(parseSetting(key, '0'), 0)
+    assert.equal(parseSetting(key, '2kB'), 2_000)
+    for (const rate of ['500', 1_999, -1, 'fast', null])
+      assert.throws(() => parseSetting(key, rate), { code: 'CONFIG_INVALID', message: /at least 2kB, or 0/ })
+  }
+})
+
 test('settings are shown as people write them, and read back as the same', () => {
   assert.equal(showSetting('capacity', configKeys.capacity.fallback), '100GB')
   assert.equal(showSetting('repair.grace', configKeys['repair.grace'].fallback), '12h')
