@@ -10,7 +10,13 @@ import { sentence } from '../words.js'
 const groups = [
   {
     title: 'This machine',
-    labels: { name: 'Name', zone: 'Zone', capacity: 'Space for others' },
+    labels: {
+      name: 'Name',
+      zone: 'Zone',
+      capacity: 'Space for others',
+      'limit.upload': 'Upload limit',
+      'limit.download': 'Download limit',
+    },
   },
   {
     title: 'Copies',
