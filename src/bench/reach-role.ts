@@ -89,7 +89,13 @@ async function open(command: ReachCommand & { do: 'open' }): Promise<ReachAnswer
   const writer = store.writer(lease)
   await writer.put(block)
   await writer.flush()
-  const serving = { store, clock: systemClock, held: newHeld(), onSent: () => {} }
+  const serving = {
+    store,
+    clock: systemClock,
+    held: newHeld(),
+    upload: { bytesPerSecond: Number.POSITIVE_INFINITY },
+    onSent: () => {},
+  }
   await host.network.handle(blocksProtocol, { streamsMax: 8 }, (channel) => serveBlocks(channel, serving))
   await host.network.handle(rawProtocol, { streamsMax: 4 }, sendRaw)
   const addresses = host.network.addresses().map(withoutPeerId)
