@@ -24,6 +24,7 @@ export const member = object({
   zone: text(),
   capacity: count('bytes offered to the cluster'),
   used: nullable(count(), 'bytes stored or reserved; null if not reported'),
+  free: optional(count('bytes left: the smaller of the unused capacity and the free disk space')),
   share: number('fraction of the ring for which this member is the first owner, 0 to 1'),
   latencyMs: optional(number()),
   addresses: addresses(),

@@ -3,7 +3,7 @@ import type { Abortable } from '../base/abort.ts'
 import type { PeerId } from '../core/peer.ts'
 import { addresses } from './content.ts'
 import { operation, positional } from './operation.ts'
-import { type PinInfo, type PreviewInfo, pin, preview } from './pins.ts'
+import { cause, lostFields, type PinInfo, type PreviewInfo, pin, preview } from './pins.ts'
 import {
   count,
   either,
@@ -47,7 +47,15 @@ const replicas = object({
 const waiting = object(
   {
     pins: count(),
-    reasons: list(object({ why: text(), pins: count() }), 'the most common reasons'),
+    reasons: list(
+      object({
+        why: text(),
+        pins: count(),
+        cause: optional(cause),
+        copies: optional(count('the fewest copies of any of them')),
+      }),
+      'the most common reasons',
+    ),
     unreached: list(text<PeerId>(), 'members that did not reply; the count may be incomplete'),
   },
   'under-replicated pins in the cluster that cannot currently get more replicas; members only',
@@ -101,6 +109,12 @@ export const peerStatus = object({
   partitionsToHandOver: optional(count()),
   replicas: optional(replicas),
   waiting: optional(waiting),
+  lost: optional(
+    list(
+      object({ name: text('a folder, or the label or CID of a pin'), ...lostFields }),
+      'content with files that cannot be had',
+    ),
+  ),
   bytesSent: optional(count()),
   bytesReceived: optional(count()),
   workers: optional(list(worker)),

@@ -14,12 +14,18 @@ const place = object({
 })
 export type PlaceInfo = TypeOf<typeof place>
 
-export const lostFiles = object({
+export const cause = word(
+  ['members', 'away', 'room', 'failing'],
+  'the kind of `why`. members: every member that can hold it does; away: members are away; room: members are full; failing: a holder cannot fetch or prove it',
+)
+
+export const lostFields = {
   files: count('current files that cannot be read completely from any machine that is here'),
   versions: count('earlier versions of which the same is true'),
   paths: list(text(), 'the first of these files'),
   away: list(text<PeerId>(), 'machines that are away and may still have them'),
-})
+}
+const lostFiles = object(lostFields)
 export type LostFiles = TypeOf<typeof lostFiles>
 
 export const replication = object({
@@ -33,6 +39,7 @@ export const replication = object({
   holders: list(text<PeerId>(), 'machines that are here and have proven every block'),
   groups: count('number of block groups'),
   why: optional(text()),
+  cause: optional(cause),
   lost: optional(lostFiles),
 })
 export type Replication = TypeOf<typeof replication>
@@ -43,20 +50,23 @@ export const pin = object({
   by: optional(text<PeerId>('the peer that created the pin')),
   since: optional(text('creation time, ISO 8601')),
   copies: count('requested replicas'),
-  held: count('confirmed replicas'),
-  holders: list(text<PeerId>(), 'members that hold a complete replica'),
+  held: count('confirmed replicas of every block'),
+  holders: list(text<PeerId>(), 'members that hold a complete replica or, if it is spread, a confirmed part of one'),
   open: optional(count('for a shared folder: machines that have it open and are not among the holders')),
   state: word(
     ['held', 'copying', 'waiting', 'incomplete'],
     'copying: replication in progress; waiting: blocked, see `why`; incomplete: a local pin with missing blocks',
   ),
   why: optional(text()),
+  cause: optional(cause),
   size: nullable(count(), 'total bytes of its distinct blocks; null for a local pin'),
   places: list(place, 'assigned and current holders'),
   bytesToGo: count('bytes that members still have to fetch'),
   bytesPerSecond: number('current replication rate'),
   expires: optional(text('ISO 8601; absent if the pin does not expire')),
   note: optional(text('explanation if the request cannot be fully met yet')),
+  groups: optional(count('number of block groups; absent if the pin is held whole')),
+  lost: optional(lostFiles),
 })
 export type PinInfo = TypeOf<typeof pin>
 

@@ -16,8 +16,8 @@ import { DriverWorker } from '../pins/driver.ts'
 import { type Answer, answers, type Request, requests } from '../pins/messages.ts'
 import { Peers } from '../pins/peers.ts'
 import { encodePin, pinKey, withWish } from '../pins/pin.ts'
+import type { PinRecord, PinRecords } from '../pins/ports.ts'
 import { Presence } from '../pins/presence.ts'
-import type { PinRecord, PinRecords } from '../pins/types.ts'
 import { viewOf } from '../placement/ring.ts'
 import { memoryTable } from '../store/memory.ts'
 import { answerParent } from './role.ts'
@@ -130,7 +130,8 @@ class World {
       local: async (request) => answerTo(request),
     })
     const presence = new Presence({ membership, table: memoryTable(), clock }, { graceMs: 0 })
-    const deps = { membership, records: this.#records(), peers, presence, time, clock, log }
+    const upgrades = { isOutdated: () => false, outdatedCount: 0, pending: () => [] }
+    const deps = { membership, records: this.#records(), peers, presence, upgrades, time, clock, log }
     this.#driver = new DriverOfAll(deps, { copies })
     return this.#driver
   }
@@ -188,6 +189,7 @@ class World {
       remove: async () => {},
       list: async () => ({ entries: [], unreached: [] }),
       follow: () => () => {},
+      watch: () => () => {},
     }
   }
 }
@@ -198,10 +200,10 @@ function recordOf(key: string, value?: Uint8Array): PinRecord {
 
 function answerTo(request: Request): Answer {
   const head = { nowMs: clock.nowMs(), usedBytes: 0 }
-  if (request.kind !== 'hold') return { ...head, kind: 'noted' }
+  if (request.kind !== 'hold') return { ...head, kind: 'noted', level: undefined, freeBytes: undefined }
   return {
     ...head,
     kind: 'progress',
-    progress: request.pins.map(() => ({ state: 'held', doneBytes: pinBytes, why: undefined })),
+    progress: request.pins.map(() => ({ state: 'held', doneBytes: pinBytes, why: undefined, root: undefined })),
   }
 }

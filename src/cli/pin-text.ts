@@ -6,7 +6,8 @@ import type { PinInfo, PlaceInfo, PreviewInfo } from '../api/pins.ts'
 import { limits } from '../core/limits.ts'
 import { formatSize, formatTime } from '../core/units.ts'
 import { NodeError } from '../home/errors.ts'
-import { onAllOf } from '../pins/driver-report.ts'
+import { lostText } from '../operations/safety.ts'
+import { causeOf } from '../pins/shortage.ts'
 import { type Output, oneLine, visible } from './output.ts'
 import { expiresFlag } from './typed-flags.ts'
 
@@ -45,7 +46,7 @@ export function copiesText({ held, copies }: { held: number; copies: number }): 
 export function pinLine(pin: PinInfo, nowMs: number): string {
   const { copies, why, state, open = 0 } = pin
   // Where every machine has it there is nothing to be done, and nothing to be said.
-  const all = state === 'waiting' && why !== undefined ? (onAllOf(why) ?? 0) : 0
+  const all = state === 'waiting' && (pin.cause ?? causeOf(pin).cause) === 'members' ? pin.held + open : 0
   const isEverywhere = all > 1
   const held = isEverywhere ? all - open : pin.held
   const machines =
@@ -104,6 +105,7 @@ export function pinPage(pin: PinInfo, nowMs: number): string {
     `  ${[copiesText(pin), ...(size === null ? [] : [formatSize(size)]), state].join(', ')}`,
   ]
   if (why) lines.push(`  ${why}`)
+  if (pin.lost) lines.push(`  ${lostText(pin.lost)}`)
   lines.push(...places.map((place) => `  ${placeLine(place, size)}`))
   if (places.length === 0) lines.push(...holders.map((peer) => `  held by ${peer}`))
   if (bytesToGo > 0) {

@@ -526,10 +526,6 @@ export const limits = {
   pinWishIdCharactersMax: 32,
   /** After so much of a folder has been added it is counted how much there is: it takes long, and somebody waits. */
   addedBeforeCounting: { pieces: 500, bytes: 64 << 20 },
-  /** Pieces of files of which it is known where `get` has written them: those of 256 GiB. */
-  writtenPiecesMax: 262_144,
-  /** Files with such pieces that are looked for each time: they may be gone. */
-  writtenFilesLooked: 64,
   /** Files named that `get --delete` leaves alone. */
   foreignFilesTold: 100,
   /** Folders whose notes are written together: each commit costs a sync. */
@@ -551,6 +547,8 @@ export const limits = {
   auditsFailedMax: 3,
   /** Pins with too few copies that a driver looks at to list the commonest reasons, and how many reasons it lists. */
   pinsSampledForReasons: 2_000,
+  /** Pins without a reachable copy whose lost files `status` looks for. */
+  pinsNamedDown: 8,
   reasonsListed: 5,
   /** Members, in ring order, that are considered first as holders of a pin: nearly always they are enough, and all 500 cost time. */
   pinCandidatesFirst: 16,
@@ -638,8 +636,8 @@ export const limits = {
   folderNodeBytes: 8 * KiB,
   /** Parts that a directory's names are split into at each level. */
   folderNodeParts: 16,
-  /** A directory with fewer names is described anew with each change: they fit into one block, whatever their length. */
-  folderRebuiltMost: 800,
+  /** From this many items on, a folder's map takes the form in which an edit costs the same at any size. */
+  folderUpgradedItems: 500,
   /** Directories of a folder in each other: a path with more of them is longer than any system takes. */
   folderLevelsMax: 2_048,
   /** Bytes of a folder's map that are kept decoded. */
@@ -666,10 +664,6 @@ export const limits = {
   folderFetchesInFlight: 64,
   /** Changes that are listed when nobody says how many. */
   folderVersionsShown: 1_000,
-  /** Of large directories the last changes are remembered, so many of each, */
-  folderRecentKept: 2_000,
-  /** of so many of each folder. */
-  folderRecentDirectories: 16,
   /** Changes and conflicts of a folder that its status shows. */
   folderChangesShown: 10,
   folderConflictsShown: 1_000,

@@ -6,12 +6,12 @@ import type { Clock } from '../base/clock.ts'
 import { type Block, codecs } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerInfo } from '../core/peer.ts'
-import type { BlockReader, BlockStore, DagOptions, Fetcher, FetchSession, Lease } from '../core/ports.ts'
+import type { BlockReader, BlockStore, DagOptions, Fetcher, FetchSession, Lease, Using } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { Lanes } from '../files/lanes.ts'
 
 export interface BringingDeps {
-  store: BlockStore
+  store: BlockStore & { readonly readable?: BlockStore }
   fetcher: Fetcher
   sources: () => PeerInfo[]
   clock: Clock
@@ -34,17 +34,23 @@ export class Bringing implements BlockReader {
 
   /** One block, from the store or from others. Throws what fetching throws. */
   async get(cid: CID, options: Abortable = {}): Promise<Block> {
-    const { store } = this.#deps
-    return store.has(cid) ? await store.get(cid, options) : await this.#use(cid, (session) => session.get(cid, options))
+    return (await this.#here(cid, options)) ?? (await this.#use(cid, (session) => session.get(cid, options)))
   }
 
-  async use(cid: CID, work: (block: Block) => Promise<void>, options: Abortable = {}): Promise<void> {
-    const { store } = this.#deps
-    if (store.has(cid)) return await work(await store.get(cid, options))
+  async use(cid: CID, work: (block: Block) => Promise<void>, options: Using = {}): Promise<void> {
+    const here = await this.#here(cid, options)
+    if (here) return await work(here)
     await this.#use(cid, async (session) => {
       if (session.use) await session.use(cid, work, options)
       else await work(await session.get(cid, options))
     })
+  }
+
+  /** Undefined also for a block that has rotted, or whose file has changed. */
+  async #here(cid: CID, { signal }: Abortable): Promise<Block | undefined> {
+    const { readable = this.#deps.store } = this.#deps.store
+    if (!readable.has(cid)) return undefined
+    return await readable.get(cid, { signal }).catch(() => void signal?.throwIfAborted())
   }
 
   /** All blocks of it are in the store when it resolves. Throws what fetching throws. */
@@ -62,7 +68,9 @@ export class Bringing implements BlockReader {
   async bringAll(all: readonly CID[], options: DagOptions = {}): Promise<void> {
     const cids = all.filter((cid) => this.mayLack(cid))
     if (cids.length > 0)
-      await this.#use(cids[0]!, (session) => session.bringAll(cids, { ...options, copiesReferences: true }))
+      await this.#use(cids[0]!, (session) =>
+        session.bringAll(cids, { ...options, copiesReferences: options.isKept !== false }),
+      )
   }
 
   /** The same, but what can be had comes whatever cannot. Throws after it has tried all. */

@@ -12,7 +12,7 @@ import { keptState, type StateDeps } from './state.ts'
 export interface EndedDeps {
   records: FolderRecords
   store: StateDeps['store']
-  pins: Pick<Pins, 'restore'>
+  pins: Pick<Pins, 'restore' | 'pool'>
   clock: Clock
 }
 
@@ -29,7 +29,7 @@ export class EndedFolders {
     const states = new Set<string>()
     for (const id of ids) {
       const told = (await records.heads(id, options)).map(({ root }) => root)
-      for (const state of [keptState(store.pins, id), ...told, ...(await records.pinned(id, options))])
+      for (const state of [keptState(store.pins, id), ...told, ...(await records.kept([id], options))])
         if (state) states.add(state.toString())
     }
     const atMs = Math.max(0, Math.round(clock.nowMs()))
@@ -54,6 +54,7 @@ export class EndedFolders {
     // Whoever opens it takes these in, also where it never was.
     await records.setPinned(ids[0]!, states, options)
     for (const state of states) await pins.restore(CID.parse(state), options)
+    for (const id of ids) await pins.pool.restore(id, options)
     await records.forgetEnded(ended, options)
   }
 }

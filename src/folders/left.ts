@@ -12,11 +12,13 @@ import { limits } from '../core/limits.ts'
 import type { Fetcher, Membership, Table, TableOperation } from '../core/ports.ts'
 import { count, flag, message, row, type TypeOf, text } from '../core/shapes.ts'
 import { times } from '../core/times.ts'
+import { isReplicated, isSubject } from '../pins/groups/summary.ts'
 import type { Pins } from '../pins/types.ts'
 import { closedIndex } from './disk/baseline.ts'
 import { invalid } from './errors.ts'
 import { includes } from './map/join.ts'
 import type { FolderRecords } from './records.ts'
+import { compactionKey } from './replication/upkeep.ts'
 import { dropState, keptState, readState, type StateDeps } from './state.ts'
 
 const left = row('left folder', {
@@ -41,7 +43,7 @@ export interface LeftDeps {
   records: FolderRecords
   fetcher: Fetcher
   membership: Membership
-  pins: Pick<Pins, 'unpin' | 'awayMs'>
+  pins: Pick<Pins, 'unpin' | 'awayMs' | 'pool'>
   clock: Clock
   log: Log
 }
@@ -95,7 +97,8 @@ export class LeftFolders implements Worker {
       const pinned = await records.pinned(id, options)
       for (const cid of pinned) await pins.unpin(CID.parse(cid), options)
       if (pinned.length > 0) await records.setPinned(id, [], options)
-    }
+      await pins.pool.remove(id, options)
+    } else await this.#turns.run(async () => table.get(prefix + id) && (await pins.pool.resign(id, options)))
     if (clock.nowMs() - atMs < times.trashMs) return
     const ended = hasEnded ? (await records.ended(options)).find(({ ids }) => ids.includes(id)) : undefined
     if (ended && clock.nowMs() - ended.atMs < times.trashMs) return
@@ -104,23 +107,35 @@ export class LeftFolders implements Worker {
     await this.#turns.run(async () => {
       // Opened again meanwhile.
       if (table.get(prefix + id) === undefined) return
+      await pins.pool.forget(id)
       await dropState(store.pins, id)
       if (hasEnded) await closedIndex(table, id).clear()
-      await table.write([notLeft(id)])
+      await table.write([notLeft(id), { delete: compactionKey(id) }])
     })
   }
 
-  /** True if another machine has the folder open, and all that this one knows of it. */
+  /** True if all that this machine knows of the folder is in groups with their copies, or at another that has it open. */
   async #isElsewhere(id: string, name: string, options: Abortable): Promise<boolean> {
     const { store, records, fetcher, membership, pins } = this.#deps
     const kept = keptState(store.pins, id)
     if (!kept) return true
+    using set = pins.pool.open(id)
+    await set.refresh(options)
+    const states = await set.states(options)
+    const isGrouped = states.length > 0 && states.every(isReplicated)
+    if (isGrouped && set.covered?.equals(kept)) return true
     const own = await readState(store, kept, options)
     const { ids = [id] } = (await records.get(name, options)) ?? {}
     const heads = (await Promise.all(ids.map((id) => records.heads(id, options)))).flat()
     for (const { peer, root, isWhole } of heads) {
       const member = membership.member(peer)
-      if (peer === membership.self || !member || !isWhole || pins.awayMs(peer) > 0) continue
+      if (
+        peer === membership.self ||
+        !member ||
+        !(isWhole || (isGrouped && isSubject(states, root))) ||
+        pins.awayMs(peer) > 0
+      )
+        continue
       await using session = fetcher.session(root, undefined, { ...options, hints: [member] })
       const its = await readState(session, root, options).catch(() => undefined)
       if (its && includes(its, own)) return true

@@ -8,6 +8,8 @@ import type { PeerId } from '../core/peer.ts'
 import { cid, count, flag, list, map, maybe, message, sentence, type TypeOf, text, word } from '../core/shapes.ts'
 import { times } from '../core/times.ts'
 import { lastDateMs } from '../core/units.ts'
+import { prefixOfSet } from '../pins/groups/record.ts'
+import { pinOf } from '../pins/pin.ts'
 import { requireName } from '../records/names.ts'
 import type { Found, Records } from '../records/types.ts'
 import { invalid } from './errors.ts'
@@ -215,10 +217,17 @@ export class FolderRecords {
     return [...new Set(cids)].filter(isCid)
   }
 
-  /** The same under all its ids, the oldest first. */
+  /** The states that members keep under all its ids, pinned or in groups; the oldest first. */
   async kept(ids: Iterable<string>, options: Abortable = {}): Promise<CID[]> {
-    const all = await Promise.all(Array.from(ids, (id) => this.pinned(id, options)))
-    return all.flat().map((text) => CID.parse(text))
+    const statesOf = async (id: string) => [...(await this.pinned(id, options)), ...(await this.#grouped(id, options))]
+    const all = await Promise.all(Array.from(ids, statesOf))
+    return Array.from(new Set(all.flat()), (text) => CID.parse(text))
+  }
+
+  async #grouped(id: string, { signal }: Abortable): Promise<string[]> {
+    const pins = await Array.fromAsync(this.#all(prefixOfSet(id), signal), pinOf)
+    const kept = pins.filter((pin) => pin?.wishes.length).sort((a, b) => (a?.label?.atMs ?? 0) - (b?.label?.atMs ?? 0))
+    return kept.flatMap((pin) => pin?.group?.subject ?? []).filter(isCid)
   }
 
   async setPinned(id: string, cids: readonly string[], options: Abortable = {}): Promise<void> {

@@ -1,48 +1,171 @@
-// Replication of one folder: the workers that keep its copies, and what is known of them.
-// It is the only part of a folder that talks to the pins.
+// Replication of one folder: the workers that put its blocks into groups, and what is proven about their copies.
+// It is the only part of an open folder that talks to the pins. replication/legacy.ts serves members of release e252ece.
 import type { Replication } from '../api/pins.ts'
 import type { Abortable } from '../base/abort.ts'
-import type { Worker } from '../base/worker.ts'
-import { Completing, Copying, type KeepingDeps } from './keeping.ts'
+import { sleep } from '../base/clock.ts'
+import { sentenceOf } from '../base/errors.ts'
+import { Scope } from '../base/scope.ts'
+import type { StepResult, Worker } from '../base/worker.ts'
+import { times } from '../core/times.ts'
+import type { LiveSet } from '../pins/groups/live-set.ts'
+import { type GroupState, holdersOf, isSubject, summarize } from '../pins/groups/summary.ts'
+import { copiesOf } from '../pins/pin.ts'
+import { FoldersError } from './errors.ts'
 import { includes } from './map/join.ts'
 import type { State } from './map/types.ts'
-import type { OpenFolder, OpenFolderDeps } from './open-folder.ts'
 import type { Head } from './records.ts'
+import { Grouping } from './replication/grouping.ts'
+import { Copying, completeState, hasWholeCopies, legacyStatus } from './replication/legacy.ts'
+import { LostFileFinder } from './replication/lost-files.ts'
+import type { ReplicationDeps as Deps, ReplicatedFolder } from './replication/types.ts'
 import { readState } from './state.ts'
+import { VersionExpiry } from './version-expiry.ts'
 
-export type ReplicationDeps = KeepingDeps
+export type ReplicationDeps = Deps
 
-export class FolderReplication implements Disposable {
+export class FolderReplication implements AsyncDisposable {
   /** They must not run while the folder is paused. */
   readonly workers: readonly Worker[]
-  readonly #deps: OpenFolderDeps
-  readonly #folder: OpenFolder
+  readonly #deps: ReplicationDeps
+  readonly #folder: ReplicatedFolder
+  readonly #set: LiveSet
+  readonly #grouping: Grouping
+  readonly #lostFiles: LostFileFinder
+  readonly #scope = new Scope()
+  /** Monotonic time since when holding has waited for the disk. */
+  #yieldingSinceMs: number | undefined
+  /** Many set-aside files ask in a row. */
+  #lastProof: { key: string; atMs: number; isProven: Promise<boolean> } | undefined
 
-  constructor(folder: OpenFolder, deps: OpenFolderDeps) {
+  constructor(folder: ReplicatedFolder, deps: ReplicationDeps) {
+    const { pool } = deps.pins
+    const { id, isView } = folder.options
     this.#deps = deps
     this.#folder = folder
-    this.workers = [new Completing(folder, deps), new Copying(folder, deps)]
+    this.#set = this.#scope.use(pool.open(id))
+    this.#grouping = new Grouping(folder, deps, this.#set)
+    this.#lostFiles = new LostFileFinder(folder.state, this.#set)
+    if (!isView) this.#scope.use(pool.gate(id, (signal) => this.#mayFetch(signal)))
+    folder.state.mayUpgrade = () => pool.upgrades.pending().length === 0
+    this.workers = [this.#grouping, new VersionExpiry(folder, deps), this.#legacyWorker()]
   }
 
   /** What this machine tells the others about its copy. */
-  head(): Pick<Head, 'isWhole'> {
-    return { isWhole: this.#folder.state.isWhole }
+  head(): Pick<Head, 'isWhole' | 'keeps'> {
+    const { isWhole, keeps } = this.#folder.state.roots
+    return { isWhole: isWhole && this.#isLegacy, keeps }
   }
 
   /** True if other machines have proven copies of all that a state has seen, so that this one may drop its own. */
   async isSafe(state: State): Promise<boolean> {
-    let count = 1
-    for (const { root, isWhole } of this.#folder.others) {
-      if (!isWhole) continue
-      const its = await readState(this.#deps.store, root).catch(() => undefined)
-      if (its && includes(its, state)) count++
-    }
-    return count >= Math.max(2, this.#deps.copies())
+    const { store, clock } = this.#deps
+    if (this.#isLegacy && (await hasWholeCopies(this.#folder, this.#deps, state))) return true
+    const { covered } = this.#set
+    const checked = covered && (await readState(store, covered).catch(() => undefined))
+    if (!checked || !includes(checked, state)) return false
+    const [key, atMs] = [covered.toString(), clock.monotonicMs()]
+    if (this.#lastProof?.key !== key || atMs - this.#lastProof.atMs >= times.folderEchoMs)
+      this.#lastProof = { key, atMs, isProven: this.#isProvenElsewhere().catch(() => false) }
+    return await this.#lastProof.isProven
   }
 
-  [Symbol.dispose](): void {}
+  async status(options: Abortable = {}): Promise<Replication> {
+    const { state, ids, options: opened } = this.#folder
+    const wanted = this.#deps.copies()
+    if (!state.cid) return { state: 'safe', wanted, copies: 0, copiesWithAway: 0, holders: [], groups: 0 }
+    for (const id of ids) this.#set.follow(id)
+    if (!this.#grouping.isLoaded) await this.#set.refresh(options)
+    const legacy = this.#isLegacy ? await legacyStatus(this.#folder, this.#deps, options) : undefined
+    if (legacy && !this.#grouping.isActive) return legacy
+    const { cid } = state
+    const wasCovered = this.#set.covered?.equals(cid) === true
+    const states = await this.#set.states(options)
+    const isWorking = !opened.isView && !opened.isPaused
+    const isCovered = (wasCovered && !this.#set.mayHaveShrunk) || (!isWorking && isSubject(states, cid))
+    const grouped = await this.#statusOf(states, isCovered, options)
+    return legacy && legacy.copiesWithAway > grouped.copiesWithAway ? legacy : grouped
+  }
 
-  async status(_options: Abortable = {}): Promise<Replication> {
-    return { state: 'unknown', wanted: this.#deps.copies(), copies: 0, copiesWithAway: 0, holders: [], groups: 0 }
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#scope.close()
+  }
+
+  async #statusOf(states: readonly GroupState[], isCovered: boolean, options: Abortable): Promise<Replication> {
+    const summary = summarize(states, this.#deps.copies())
+    const { lost, isOutdated } = await this.#lostFiles.find(states, options)
+    const unproven = { ...summary, copies: 0, copiesWithAway: 0, holders: [], ...(lost && { lost }) }
+    if (lost?.files) return { ...unproven, state: 'unavailable' }
+    if (isCovered && !isOutdated) return { ...summary, ...(lost && { lost }) }
+    const why = this.#folder.options.isPaused
+      ? 'it is paused here, and its last changes have no copies'
+      : this.#grouping.failure
+    if (why !== undefined) return { ...unproven, state: 'waiting', why, cause: 'failing' }
+    return { ...unproven, state: summary.state === 'safe' ? 'copying' : summary.state }
+  }
+
+  async #isProvenElsewhere(): Promise<boolean> {
+    const { self } = this.#deps.membership
+    const { readable } = this.#set.deps
+    const isHolder = this.#folder.state.roots.keeps === 'all'
+    const states = (await this.#set.states({})).filter(({ pin }) => pin?.group.blocks !== 0)
+    const isHeld = (state: GroupState): boolean => {
+      const needed = Math.min(state.pin ? copiesOf(state.pin) : 0, state.report?.possible ?? 0) - Number(isHolder)
+      return holdersOf(state).filter((peer) => peer !== self).length >= Math.max(1, needed)
+    }
+    const missing = [...this.#set.missing.values()].flat()
+    const hasOnlyCopy = missing.some(({ cid }) => readable.has(cid) && !this.#set.groupOf(cid))
+    return (
+      states.length > 0 && states.every(isHeld) && this.#grouping.isLoaded && !this.#set.mayHaveShrunk && !hasOnlyCopy
+    )
+  }
+
+  /** The files that people wait for go first. They are most of what is missing, and are not fetched twice. */
+  async #mayFetch(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#deps
+    const { disk, options } = this.#folder
+    if (options.isPaused) throw new FoldersError('FOLDER_PAUSED', `the folder '${options.name}' is paused there`)
+    while (disk.isFetching) {
+      this.#yieldingSinceMs ??= clock.monotonicMs()
+      if (clock.monotonicMs() - this.#yieldingSinceMs >= times.folderDiskFirstMs) return
+      await sleep(clock, times.folderDiskLookMs, signal)
+    }
+    this.#yieldingSinceMs = undefined
+  }
+
+  /** A member that has only just joined is not known to be upgraded, but changes nothing until it is known not to be. */
+  get #isLegacy(): boolean {
+    const { upgrades } = this.#deps.pins.pool
+    const isNeeded = !this.#grouping.isActive || upgrades.pending().some((peer) => upgrades.isOutdated(peer))
+    return isNeeded && this.#folder.state.roots.keeps === 'all'
+  }
+
+  #legacyWorker(): Worker {
+    const { state, options } = this.#folder
+    const { clock } = this.#deps
+    const copying = new Copying(this.#folder, this.#deps)
+    let pinAtMs = Number.NEGATIVE_INFINITY
+    let failure: string | undefined
+    const step = async (signal: AbortSignal): Promise<StepResult> => {
+      if (!this.#isLegacy) {
+        // It would keep what is purged from now on.
+        if (state.roots.whole) await state.between(() => state.roots.keepWhole(undefined))
+        return { next: 'later', delayMs: times.folderEchoMs }
+      }
+      if (!state.roots.isWhole) await this.#mayFetch(signal)
+      failure = await completeState(state, this.#deps, { signal }).then(() => undefined, sentenceOf)
+      signal.throwIfAborted()
+      if (clock.monotonicMs() >= pinAtMs) {
+        const result = await copying.step(signal)
+        pinAtMs = clock.monotonicMs() + (result.next === 'later' ? result.delayMs : 0)
+      }
+      return { next: 'later', delayMs: times.folderAgainMs }
+    }
+    const status = (): string =>
+      !this.#isLegacy
+        ? 'not needed: all members are upgraded'
+        : failure
+          ? `not all versions are here: ${failure}`
+          : copying.status()
+    return { name: `whole copies of folder ${options.name}`, status, step, onWork: (wake) => void state.onChange(wake) }
   }
 }

@@ -12,26 +12,27 @@ import { Block, codecs } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerInfo } from '../core/peer.ts'
 import type { BlockReader, BlockStore, BlockWriter, DagOptions, Fetcher } from '../core/ports.ts'
-import { Seen } from '../files/read/dag.ts'
 import type { GcRoots } from '../store/gc-roots.ts'
 import { Bringing } from './bringing.ts'
 import { type Cost, type CostStore, costOf } from './cost.ts'
 import { FoldersError, nothingThen } from './errors.ts'
-import { contentsSince } from './map/contents.ts'
 import { wantedAfterEdits } from './map/differences.ts'
 import { type Author, editState } from './map/edits.ts'
 import { decodeState, encodeState } from './map/encoding.ts'
 import { fetchMap } from './map/fetch.ts'
-import { emptyState, forgetVersions, joinStates } from './map/join.ts'
+import { emptyState, forgetVersions, joinStates, upgradeState } from './map/join.ts'
 import { Nodes } from './map/nodes.ts'
 import { type Put, putState } from './map/put.ts'
 import { purgeState, type RestoreOptions, restoreState } from './map/restore.ts'
 import type { Directory, State } from './map/types.ts'
+import type { OpenFolderOptions } from './open-options.ts'
+import { StateRoots } from './state-roots.ts'
 import { Told, unusedWriter, withoutFuture } from './told.ts'
-import type { Changes, Edit, FolderState, Wanted } from './types.ts'
+import type { Changes, ChangesOptions, Edit, FolderState, Item, Wanted } from './types.ts'
 
 export interface StateDeps {
-  store: BlockStore & CostStore & { readonly pins: Pick<GcRoots, 'keep' | 'kept'> }
+  store: BlockStore &
+    CostStore & { readonly pins: Pick<GcRoots, 'keep' | 'kept' | 'names'>; readonly readable?: BlockStore }
   fetcher: Fetcher
   /** Machines that may have what is not here. */
   sources: () => PeerInfo[]
@@ -41,7 +42,7 @@ export interface StateDeps {
   log: Log
 }
 
-export interface StateOptions {
+export interface StateOptions extends Partial<Pick<OpenFolderOptions, 'path' | 'only' | 'lean'>> {
   /** Of the folder; random. */
   id: string
   /** Names what is known of this machine's disk. */
@@ -53,12 +54,16 @@ export interface StateOptions {
 export class SharedState implements FolderState {
   readonly #deps: StateDeps
   readonly #id: string
-  readonly #writer: string
   readonly #author: () => string
   readonly #turns = new Turns()
   readonly #listeners: Listeners<void>
   readonly #bringing: Bringing
   readonly nodes: Nodes
+  readonly roots: StateRoots
+  /** Grows with each state that was made here, and not only received. */
+  authored = 0
+  /** True while every member can read the newer form of the map. */
+  mayUpgrade: () => boolean = () => false
   readonly told = new Told()
   #state: State
   #cid: CID | undefined
@@ -78,16 +83,12 @@ export class SharedState implements FolderState {
   readonly #breaks: Breaks
   #isClosed = false
 
-  private constructor(
-    deps: StateDeps,
-    { id, writer, author = () => writer }: StateOptions,
-    cid: CID | undefined,
-    state: State,
-  ) {
+  private constructor(deps: StateDeps, options: StateOptions, cid: CID | undefined, state: State) {
+    const { id, writer, author = () => writer } = options
     this.#deps = deps
+    this.roots = new StateRoots(deps.store.pins, options)
     this.#listeners = new Listeners(deps.log, 'a folder')
     this.#id = id
-    this.#writer = writer
     this.#author = author
     this.#cid = cid
     this.#state = state
@@ -98,7 +99,9 @@ export class SharedState implements FolderState {
     this.#breaks = new Breaks(deps.clock)
     this.nodes = new Nodes({
       reader: { get: (cid, options) => this.#reader.get(cid, options) },
+      local: deps.store,
       writer: {
+        flush: () => this.#blocks!.flush({ signal: this.#signal }),
         put: async (block) => {
           await this.#breaks.due({ signal: this.#signal })
           await this.#blocks!.put(block)
@@ -132,18 +135,18 @@ export class SharedState implements FolderState {
   }
 
   get done(): string | undefined {
-    return this.#deps.store.pins.kept(doneName(this.#writer))?.toString()
+    return this.roots.done?.toString()
   }
 
-  changes(options: Abortable & { isAll?: boolean } = {}): Changes {
+  changes(options: ChangesOptions = {}): Changes {
     this.#target = this.#cid
     const isAll = this.#isUnsure || this.#edited.size >= limits.folderSuspectsMost || options.isAll === true
     return { root: this.root, isAll, wanted: this.#wanted(this.#state, { ...options, isAll }) }
   }
 
-  async *#wanted({ top }: State, { isAll, signal }: Abortable & { isAll: boolean }): AsyncGenerator<Wanted> {
-    const done = isAll ? undefined : this.#deps.store.pins.kept(doneName(this.#writer))
-    const pair = { before: done && (await this.#topOf(done)), now: top, edited: isAll ? [] : [...this.#edited] }
+  async *#wanted({ top }: State, { isAll, enters, signal }: ChangesOptions): AsyncGenerator<Wanted> {
+    const done = isAll ? undefined : this.roots.done
+    const pair = { before: done && (await this.#topOf(done)), now: top, edited: isAll ? [] : [...this.#edited], enters }
     for await (const wanted of wantedAfterEdits(this.nodes, pair)) {
       await this.#breaks.due({ signal })
       // It may be there, and all the rest not.
@@ -163,11 +166,9 @@ export class SharedState implements FolderState {
 
   async written(root: string): Promise<void> {
     await this.#turns.run(async () => {
-      const { pins } = this.#deps.store
-      const known = [this.#cid, pins.kept(nextName(this.#writer))].find((cid) => cid?.toString() === root)
+      const known = [this.#cid, this.roots.next].find((cid) => cid?.toString() === root)
       if (!known) return
-      // An older state that is kept would keep what has been purged since.
-      await pins.keep(doneName(this.#writer), known, { drops: nextName(this.#writer) })
+      await this.roots.keepDone(known)
       this.#isUnsure = false
       // What was edited meanwhile is in a later state.
       if (known === this.#cid) this.#edited.clear()
@@ -176,9 +177,9 @@ export class SharedState implements FolderState {
 
   edit(edits: readonly Edit[], options: Abortable = {}): Promise<(string | undefined)[]> {
     return this.#change(options, async (deps) => {
-      const { state, tags } = await editState(deps, this.#state, edits, this.#writing())
+      const { state, tags } = await editState(deps, await this.#upgraded(deps, edits.length), edits, this.#writing())
       for (const { path } of edits) this.#noteEdited(path)
-      return { state, result: tags }
+      return { state, result: tags, items: edits.map(({ now }) => now) }
     })
   }
 
@@ -197,8 +198,23 @@ export class SharedState implements FolderState {
   /** Somebody changes the folder without a disk; what was there becomes a version. Content as for `edit`. */
   put(puts: readonly Put[], options: Abortable = {}): Promise<void> {
     return this.#change(options, async (deps) => {
-      return { state: await putState(deps, this.#state, puts, this.#writing('r')), result: undefined }
+      const state = await putState(deps, await this.#upgraded(deps, puts.length), puts, this.#writing('r'))
+      return { state, result: undefined, items: puts.map(({ item }) => item) }
     })
+  }
+
+  /** Brings a state of an earlier release, or of other options, up to date: its form and what its roots keep. */
+  adapt(options: Abortable = {}): Promise<void> {
+    return this.#change(options, async (deps) => {
+      await this.roots.adapt()
+      return { state: await this.#upgraded(deps, 0), result: undefined }
+    })
+  }
+
+  /** Small folders gain nothing from the newer form, and stay readable for a member of an earlier release that joins later. */
+  async #upgraded(deps: Parameters<typeof upgradeState>[0], added: number): Promise<State> {
+    const isLarge = (this.#state.top?.items ?? 0) + added >= limits.folderUpgradedItems
+    return isLarge && this.#state.form === 1 && this.mayUpgrade() ? await upgradeState(deps, this.#state) : this.#state
   }
 
   /** Gives the top directory of the folder as it was at a time to whoever wants to read it. Nothing is kept of it. */
@@ -246,7 +262,7 @@ export class SharedState implements FolderState {
     const other = withoutFuture(await readState(this.#bringing, root, { signal }), this.#deps.clock.nowMs())
     // Before its turn: edits of the disk do not wait for others.
     await fetchMap({ reader: this.#bringing, store: this.#deps.store, nodes: this.nodes }, other.top, { signal })
-    await this.#change({ signal, reader: this.#bringing }, async (deps) => ({
+    await this.#change({ signal, joined: root }, async (deps) => ({
       state: await joinStates(deps, this.#state, other),
       result: undefined,
     }))
@@ -257,38 +273,14 @@ export class SharedState implements FolderState {
     return costOf({ nodes: this.nodes, store: this.#deps.store }, this.#state.top, options)
   }
 
-  /** True if all content of the present state is here, that of all versions too. */
-  get isWhole(): boolean {
-    return !this.#cid || this.#deps.store.pins.kept(wholeName(this.#id))?.equals(this.#cid) === true
+  /** Fetches those of the contents that can be had. Throws what fetching throws, after it has tried all. */
+  bringMost(cids: readonly CID[], options: Abortable = {}): Promise<void> {
+    return this.#bringing.bringMost(cids, options)
   }
 
-  /** Fetches what is missing of the present state, that of versions too. Throws what fetching throws, after it has tried all. */
-  async complete({ signal }: Abortable = {}): Promise<void> {
-    const { store } = this.#deps
-    const [cid, { top }] = [this.#cid, this.#state]
-    if (!cid || this.isWhole) return
-    const whole = store.pins.kept(wholeName(this.#id))
-    const seen = new Seen()
-    let missing: CID[] = []
-    let failure: unknown
-    const bringAll = async () => {
-      await this.#bringing.bringMost(missing, { signal }).catch((error: unknown) => {
-        signal?.throwIfAborted()
-        failure ??= error
-      })
-      missing = []
-    }
-    for await (const content of contentsSince(this.nodes, whole && (await this.#topOf(whole)), top)) {
-      await this.#breaks.due({ signal })
-      if (this.#bringing.mayLack(content) && seen.add(content)) missing.push(content)
-      if (missing.length >= limits.folderFetchedTogether) await bringAll()
-    }
-    await bringAll()
-    if (failure) throw failure
-    await this.#turns.run(async () => {
-      // A later state may have let go of some of it.
-      if (this.#cid === cid) await store.pins.keep(wholeName(this.#id), cid)
-    })
+  /** Runs work between two changes. */
+  between<T>(work: () => Promise<T>): Promise<T> {
+    return this.#turns.run(work)
   }
 
   bring(cid: CID, options: Abortable = {}): Promise<void> {
@@ -311,9 +303,7 @@ export class SharedState implements FolderState {
 
   /** The disk is no longer a part of it. The state stays. */
   async leaveDisk(): Promise<void> {
-    await this.#turns.run(async () => {
-      for (const name of [doneName, nextName]) await this.#deps.store.pins.keep(name(this.#writer), undefined)
-    })
+    await this.#turns.run(() => this.roots.leaveDisk())
   }
 
   async close(): Promise<void> {
@@ -324,8 +314,11 @@ export class SharedState implements FolderState {
   }
 
   #change<T>(
-    { signal, reader = this.#deps.store }: Abortable & { reader?: BlockReader },
-    work: (deps: { nodes: Nodes; writer: BlockWriter }) => Promise<{ state: State; result: T }>,
+    { signal, joined }: Abortable & { joined?: CID },
+    work: (deps: {
+      nodes: Nodes
+      writer: BlockWriter
+    }) => Promise<{ state: State; result: T; items?: (Item | undefined)[] }>,
   ): Promise<T> {
     return this.#turns.run(async () => {
       signal?.throwIfAborted()
@@ -335,12 +328,12 @@ export class SharedState implements FolderState {
       const { store } = this.#deps
       using lease = store.lease(`folder ${this.#id}`)
       await using writer = store.writer(lease)
-      this.#reader = reader
+      this.#reader = joined ? this.#bringing : store
       this.#blocks = writer
       this.#signal = signal
       try {
-        const { state, result } = await work({ nodes: this.nodes, writer })
-        if (state !== this.#state) await this.#keep(state, writer, reader === this.#deps.store)
+        const { state, result, items = [] } = await work({ nodes: this.nodes, writer })
+        if (state !== this.#state) await this.#keep(state, writer, { joined, items })
         return result
       } finally {
         this.nodes.forgetWritten()
@@ -351,21 +344,25 @@ export class SharedState implements FolderState {
     })
   }
 
-  /** `isOwn`: its content is here as far as that of the last state was. */
-  async #keep(state: State, writer: BlockWriter, isOwn: boolean): Promise<void> {
+  /** `joined`: the other machine's state from which it was made. `items`: what was written here. */
+  async #keep(
+    state: State,
+    writer: BlockWriter,
+    { joined, items }: { joined: CID | undefined; items: (Item | undefined)[] },
+  ): Promise<void> {
     const block = Block.of(codecs.dagCbor, encodeState(state))
     if (this.#cid?.equals(block.cid)) return
     // With what others have told it may be more than can be read again, and the folder could never be opened any more.
     decodeState(block.bytes)
     await writer.put(block)
+    const written = this.roots.listOf(items)
+    if (written) await writer.put(written)
     await writer.flush()
     this.nodes.flushed()
-    const { pins } = this.#deps.store
     // The disk will say that it has come to the last state.
-    if (this.#cid && this.#target === this.#cid) await pins.keep(nextName(this.#writer), this.#cid)
-    const isWhole = isOwn && this.isWhole
-    await pins.keep(rootName(this.#id), block.cid)
-    if (isWhole) await pins.keep(wholeName(this.#id), block.cid)
+    const next = this.#target === this.#cid ? this.#cid : undefined
+    await this.roots.keepState(block.cid, { next, written: written?.cid, isOwn: !joined })
+    if (!joined?.equals(block.cid)) this.authored++
     this.#state = state
     this.#cid = block.cid
     this.told.include(block.cid)
@@ -377,20 +374,12 @@ export async function readState(reader: BlockReader, cid: CID, options: Abortabl
   return decodeState((await reader.get(cid, options)).bytes)
 }
 
-type Keeping = StateDeps['store']['pins']
-
 /** The last state of a folder that is or was open here. */
-export function keptState(pins: Keeping, id: string): CID | undefined {
-  return pins.kept(rootName(id))
+export function keptState(pins: StateDeps['store']['pins'], id: string): CID | undefined {
+  return new StateRoots(pins, { id, writer: '' }).state
 }
 
 /** All of it may be collected: it must not be open. */
-export async function dropState(pins: Keeping, id: string): Promise<void> {
-  for (const name of [wholeName, rootName]) await pins.keep(name(id), undefined)
+export async function dropState(pins: StateDeps['store']['pins'], id: string): Promise<void> {
+  await new StateRoots(pins, { id, writer: '' }).drop()
 }
-
-const wholeName = (id: string) => `folder-whole/${id}`
-const rootName = (id: string) => `folder/${id}`
-// A folder that is opened anew, perhaps elsewhere, has nothing on its disk yet: it is another writer.
-const nextName = (writer: string) => `folder-next/${writer}`
-const doneName = (writer: string) => `folder-done/${writer}`

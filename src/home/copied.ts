@@ -10,9 +10,11 @@ import type { Random } from '../base/random.ts'
 import { hasBirthTime } from '../files/system/birth-time.ts'
 import { fileSystemAt } from '../files/system/mounts.ts'
 import { renewAuthors } from '../folders/open-rows.ts'
+import { disownGroups } from '../pins/groups/local-groups.ts'
 import { renewStore } from '../records/dots.ts'
 import type { Store } from '../store/open.ts'
 import type { Home } from './home.ts'
+import { clusterTables } from './tables.ts'
 
 const placeRow = 'place'
 
@@ -37,6 +39,7 @@ export async function noticeCopy({ home, store, random, log }: CopyDeps): Promis
   if (noted) {
     log.warn('this home seems to be a copy, or restored from one: its records are counted anew')
     await renewStore(store.table('records'))
+    await disownGroups(store.table(clusterTables.pins))
     await renewAuthors(store.table('folders'), random)
   }
   // Last, or a crash in between would hide it.

@@ -6,7 +6,7 @@ import { open, rm, stat } from 'node:fs/promises'
 import { codeOf } from '../base/errors.ts'
 import type { Random } from '../base/random.ts'
 import { limits } from '../core/limits.ts'
-import type { Roots } from '../pins/types.ts'
+import type { Roots } from '../pins/ports.ts'
 import { diskSpace } from '../store/disk-space.ts'
 import type { Home } from './home.ts'
 

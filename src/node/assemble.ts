@@ -7,11 +7,12 @@ import { Scope } from '../base/scope.ts'
 import type { WorkerLoop } from '../base/worker.ts'
 import { runWorkers } from '../base/worker.ts'
 import { membersOnly } from '../core/members-only.ts'
-import type { BlockStore, Dht, FindProviders, HeldBytes, LinksOf, Losses, Table } from '../core/ports.ts'
+import type { BlockStore, Dht, FindProviders, LinksOf, Table } from '../core/ports.ts'
 import { type Exchange, openExchange } from '../exchange/exchange.ts'
 import type { Members } from '../members/members.ts'
 import { openPins } from '../pins/pins.ts'
-import type { Pins, PinsDeps, Roots } from '../pins/types.ts'
+import type { PinsDeps, Roots } from '../pins/ports.ts'
+import type { Pins } from '../pins/types.ts'
 import { Names } from '../records/names.ts'
 import type { Records } from '../records/types.ts'
 import { type Announcer, openAnnouncer } from '../routing/announcer.ts'
@@ -19,11 +20,13 @@ import { providerSearch } from '../routing/find.ts'
 import type { HubIndex } from '../routing/hub-index.ts'
 import { Ipns } from '../routing/ipns.ts'
 import { type ClusterComponents, type ClusterOptions, type ClusterPorts, openCluster } from './cluster.ts'
-import { announced } from './roots.ts'
+import { announced, providing } from './roots.ts'
 
 export interface Ports extends ClusterPorts {
   dht: Dht
-  store: BlockStore & Losses & HeldBytes
+  store: PinsDeps['store']
+  /** Free bytes on the store's disk. */
+  diskFreeBytes?: () => Promise<number>
   /** What is served and read, if that is more than what the store keeps. */
   readable?: BlockStore
   /** What the store keeps. */
@@ -93,9 +96,11 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
   const ways = { self: network.self, network, store, dht, holders, askConnected, clock, log }
   const findHere = providerSearch(ways)
   const findProviders = providerSearch({ ...ways, hubs: ports.hubs })
+  const running = () =>
+    mayAsk() ? members.members().filter(({ state, liveness }) => state !== 'left' && liveness !== 'dead') : []
   const exchange = scope.use(
     await openExchange(
-      { network: trusted, store: ports.readable ?? store, linksOf, findProviders, clock, log },
+      { network: trusted, store: ports.readable ?? store, linksOf, findProviders, members: running, clock, log },
       settings,
     ),
   )
@@ -110,7 +115,7 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
   const ipns = new Ipns({ dht, table: tables.ipns, signer: ports.signer, clock, log })
   const roots = announced(ports.roots, announcer)
   const kept = { ...ports, membership: members, records, roots, fetcher: exchange, table: tables.pins }
-  const deps = { ...kept, openCalls: cluster.openCalls }
+  const deps = { ...kept, openCalls: cluster.openCalls, provide: providing(ports.roots, announcer) }
   const pins = scope.use(await openPins(ports.spoil?.(deps) ?? deps, settings))
   const loops = [
     ...runWorkers(scope, ports, [announcer.worker, announcer.newRoots, ipns, ...pins.workers]),

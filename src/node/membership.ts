@@ -48,7 +48,7 @@ export async function memberInfos(
     liveness: member.liveness,
     zone: member.zone,
     capacity: member.capacity,
-    used: await usedBytes(components, member, clock, options),
+    ...(await spaceOf(components, member, clock, options)),
     share: ring.share(member.peer),
     latencyMs: member.latencyMs,
     addresses: member.addresses,
@@ -58,19 +58,26 @@ export async function memberInfos(
 }
 
 /** Null if it does not say. Who is not alive is not asked. */
-async function usedBytes(
+async function spaceOf(
   { members, pins }: Cluster,
   { peer, state, liveness }: Member,
   clock: Clock,
   options: Abortable,
-): Promise<number | null> {
-  if (state === 'left' || (liveness !== 'alive' && peer !== members.self)) return null
-  const ask = (signal: AbortSignal) => pins.usedBytes(peer, { signal })
+): Promise<Pick<MemberInfo, 'used' | 'free'>> {
+  if (state === 'left' || (liveness !== 'alive' && peer !== members.self)) return { used: null }
+  const ask = (signal: AbortSignal) => pins.space(peer, { signal })
   try {
-    return await withDeadline(clock, times.usedBytesMs, `asking ${peer}`, ask, options)
+    const { usedBytes: used, freeBytes: free } = await withDeadline(
+      clock,
+      times.usedBytesMs,
+      `asking ${peer}`,
+      ask,
+      options,
+    )
+    return { used, ...(free !== undefined && { free }) }
   } catch {
     options.signal?.throwIfAborted()
-    return null
+    return { used: null }
   }
 }
 

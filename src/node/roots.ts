@@ -5,7 +5,7 @@ import { eachOf } from '../base/parallel.ts'
 import type { Worker } from '../base/worker.ts'
 import { codecs } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
-import type { Roots } from '../pins/types.ts'
+import type { Roots } from '../pins/ports.ts'
 import type { Announcer } from '../routing/announcer.ts'
 import type { GcRoots } from '../store/gc-roots.ts'
 
@@ -37,6 +37,14 @@ export function announced(roots: Roots, announcer: Pick<Announcer, 'announce' | 
       if (!needed) await announcer.withdraw(cid)
       return true
     },
+  }
+}
+
+/** Announces a root of which groups are held, or withdraws it unless it is also pinned here. */
+export function providing(roots: Pick<Roots, 'has'>, announcer: Pick<Announcer, 'announce' | 'withdraw'>) {
+  return async (root: CID, isProvided: boolean): Promise<void> => {
+    if (isProvided) await announcer.announce(root)
+    else if (!roots.has(root)) await announcer.withdraw(root)
   }
 }
 

@@ -165,7 +165,7 @@ export async function rootOf(content: Content, ref: Ref, signal: AbortSignal): P
 
 /** Adds a path of this machine, or a stream. All of it is durable when it resolves. `except` is never taken. */
 export async function addContent(
-  store: BlockStore,
+  store: Pick<BlockStore, 'writer'>,
   lease: Lease,
   source: string | AsyncIterable<Uint8Array>,
   options: AddOptions & { profile: string; except: string },

@@ -1,7 +1,6 @@
 // A peer in this process. It holds the store, and the online part while there is one; each method is a short script over
 // the components. Content operations hold a lease, so that gc never takes what they are working on.
 
-import { basename } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import type { Joined, MemberInfo, PeerConnection, Rotated, RotateOptions } from '../api/cluster.ts'
 import type {
@@ -41,7 +40,8 @@ import { Belonging } from '../node/belonging.ts'
 import type { MachineNames } from '../node/machines.ts'
 import { forgetMember, memberInfos, requireMember } from '../node/membership.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
-import { addContent, importContent, rootOf, writeContent } from './content.ts'
+import { add } from './adding.ts'
+import { importContent, rootOf, writeContent } from './content.ts'
 import { attributesOfRef, peerFolders } from './folders/folders.ts'
 import { invitation } from './invited.ts'
 import { Links } from './links/links.ts'
@@ -51,18 +51,7 @@ import { peerNames } from './names.ts'
 import { Operations } from './operations.ts'
 import { Overview } from './overview/overview.ts'
 import { PageLinks } from './page-links.ts'
-import {
-  calledBy,
-  copiesAdded,
-  listPins,
-  type PinningDeps,
-  type PinWish,
-  pinContent,
-  pinStatus,
-  requireWish,
-  waitForCopies,
-  wishes,
-} from './pins.ts'
+import { calledBy, listPins, type PinningDeps, pinContent, pinStatus, requireWish, waitForCopies } from './pins.ts'
 import { previewChange } from './preview.ts'
 import { Reading } from './reading.ts'
 import { type RoutingIndex, routingIndex } from './routing-index.ts'
@@ -101,7 +90,6 @@ export class LocalPeer implements Peer {
     this.folders = peerFolders({
       ...deps,
       operations: this.#operations,
-      profile: () => this.#config.profile,
       needFolders: () => this.#needFolders(),
       collectSoon: () => this.#online?.collectSoon(),
     })
@@ -148,22 +136,14 @@ export class LocalPeer implements Peer {
   }
 
   add(source: string | AsyncIterable<Uint8Array>, options: AddOptions = {}): Promise<Added> {
-    const { onlyHash = false, onProgress } = options
-    const pin = !onlyHash && (options.pin ?? true)
-    return this.#operations.run(options, async (signal) => {
-      const { store, home } = this.#deps
-      if (!pin && wishes(options)) throw new NodeError('REQUEST_INVALID', 'what is not pinned has no copies and no end')
-      requireWish(this.#pinning, options)
+    return this.#operations.run(options, (signal) => {
+      const collect = () => this.#collect({ ...options, signal })
       const profile = options.profile ?? this.#config.profile
-      const common = { ...options, profile, signal, except: home.path }
-      using lease = store.lease('add')
-      const { cid, dagBytes, added } = await addContent(store, lease, source, common)
-      const wish = { ...options, label: options.label ?? (typeof source === 'string' ? basename(source) : undefined) }
-      const kept = pin ? await pinContent(this.#pinning, cid, wish, { dagBytes, signal }) : undefined
-      // Nothing is leased while others are waited for, or a collection could free little all that time.
-      lease[Symbol.dispose]()
-      const settled = await this.#waitForCopies(cid, options, { signal, onProgress })
-      return { cid: cid.toString(), ...added, ...copiesAdded(settled ?? kept) }
+      return add({ ...this.#deps, pinning: this.#pinning, config: this.#config, collect }, source, {
+        ...options,
+        profile,
+        signal,
+      })
     })
   }
 
@@ -214,7 +194,7 @@ export class LocalPeer implements Peer {
         const label = calledBy(ref)
         return { cid, info: await pinContent(this.#pinning, cid, { ...options, label }, { signal }) }
       })
-      return (await this.#waitForCopies(cid, options, kept)) ?? info
+      return (await waitForCopies(this.#pinning, cid, options, kept)) ?? info
     })
   }
 
@@ -376,12 +356,6 @@ export class LocalPeer implements Peer {
     return { store, clock, components: this.#online?.components, copies: this.#config.copies }
   }
 
-  async #waitForCopies(cid: CID, wish: PinWish, options: LongOptions): Promise<PinInfo | undefined> {
-    const settled = await waitForCopies(this.#pinning, cid, wish, options)
-    if (wish.offload) await this.#collect(options)
-    return settled
-  }
-
   async #collect(options: LongOptions): Promise<Collected> {
     const { home, store } = this.#deps
     const { blocks, bytes, kept, incomplete } = await withReserve(home, () => store.gc(options))
@@ -393,7 +367,7 @@ export class LocalPeer implements Peer {
     const { store, home, clock } = this.#deps
     const offline = { version, home: home.path, running: false, store: store.stats() }
     if (!this.#online) return offline
-    const facts = { uptimeMs: clock.monotonicMs() - this.#startedMs, copies: this.#config.copies }
+    const facts = { uptimeMs: clock.monotonicMs() - this.#startedMs }
     const { network } = this.#config
     return { ...offline, ...(await statusOf(this.#online, facts, options)), network, gateway: this.page.gateway }
   }

@@ -21,12 +21,15 @@ import type { Components } from '../node/assemble.ts'
 import { requireMember } from '../node/membership.ts'
 import { rootsOf } from '../node/roots.ts'
 import { PinsError } from '../pins/errors.ts'
-import type { Pins, Roots } from '../pins/types.ts'
+import { upgradeText } from '../pins/groups/upgrades.ts'
+import type { Roots } from '../pins/ports.ts'
+import type { PinOptions, Pins } from '../pins/types.ts'
 import type { Store } from '../store/open.ts'
+import { lostFilesOfPin } from './lost.ts'
 
 export interface PinningDeps {
   store: Pick<Store, 'get' | 'has' | 'sizeOf' | 'pins'>
-  components: Pick<Components, 'members' | 'pins' | 'roots'> | undefined
+  components: Pick<Components, 'members' | 'pins' | 'roots' | 'exchange'> | undefined
   clock: Clock
   /** Copies of a pin that says nothing else. */
   copies: number
@@ -74,8 +77,9 @@ export async function pinContent(
   pinning: PinningDeps,
   cid: CID,
   wish: PinWish,
-  { dagBytes, signal }: Abortable & { dagBytes?: number },
+  { dagBytes, ...options }: Abortable & { dagBytes?: number } & Pick<PinOptions, 'blocks' | 'streamed'>,
 ): Promise<PinInfo> {
+  const { signal } = options
   const pins = clusterPins(pinning)
   if (!pins) {
     await rootsIn(pinning).add(cid)
@@ -87,10 +91,23 @@ export async function pinContent(
   const { copies, expiresMs, offload } = wish
   const label = wish.label === undefined ? undefined : labelOf(wish.label)
   const given = { copies, sizeBytes, expiresMs, offload, ...(label !== undefined && { label }) }
-  const pinned = await pins.pin(cid, { ...given, signal })
+  const pinned = await pins.pin(cid, { ...given, ...options })
   // Who waits for copies hears later why there are none.
   const status = (isWaiting(wish) ? undefined : await pins.outlook(cid, { signal })) ?? pinned
   return { ...status, ...noteOf(pinning, wish, status) }
+}
+
+/** The pins of a member, if enough others can take content while it is still being added. */
+export async function streamingPins(
+  pinning: PinningDeps,
+  { copies, signal }: PinWish & Abortable,
+): Promise<Pins | undefined> {
+  const pins = clusterPins(pinning)
+  const others = pinning.components?.members.members().filter(({ peer, state, capacity, liveness }) => {
+    return peer !== pinning.components?.members.self && state === 'joined' && capacity > 0 && liveness !== 'dead'
+  })
+  if (!pins || (others?.length ?? 0) < (copies ?? usualCopies(pinning))) return undefined
+  return (await pins.pool.upgrades.check({ signal })).length === 0 ? pins : undefined
 }
 
 /** What lists call the content of a REF: its last name, and nothing where that is a CID. */
@@ -158,8 +175,10 @@ async function handOver(
   }
 }
 
-function heldByOthers({ components }: PinningDeps, { places }: PinInfo): number {
-  return places.filter(({ peerId, state }) => state === 'held' && peerId !== components?.members.self).length
+function heldByOthers({ components }: PinningDeps, { places, held, groups }: PinInfo): number {
+  const isSelf = ({ peerId }: { peerId: PeerId }) => peerId === components?.members.self
+  if (groups !== undefined) return places.some((place) => isSelf(place) && place.state === 'held') ? 0 : held
+  return places.filter((place) => place.state === 'held' && !isSelf(place)).length
 }
 
 /** Throws NOT_PINNED. */
@@ -191,7 +210,8 @@ export async function restorePin(pinning: PinningDeps, cid: CID, options: Aborta
 export async function pinStatus(pinning: PinningDeps, cid: CID, options: Abortable): Promise<PinInfo> {
   const pins = clusterPins(pinning)
   const status = await pins?.status(cid, options)
-  if (status) return status
+  const lost = status?.held === 0 ? await lostFilesOfPin(pinning.components!, status, options) : undefined
+  if (status) return { ...status, ...(lost && { lost }) }
   if (!rootsIn(pinning).has(cid) || (await pins?.isRemoved(cid, options))) throw notPinned(cid)
   return localInfo(pinning, cid)
 }
@@ -275,10 +295,13 @@ function noteOf(pinning: PinningDeps, { copies, offload }: PinWish, status: PinI
   const { self, trouble } = pinning.components?.members ?? {}
   if (trouble) return { note: `${held === 1 ? 'only this machine keeps it: ' : ''}${sentenceOfTrouble(trouble)}` }
   const most = largestRoom(pinning)
-  if (sizeBytes > most)
+  if (sizeBytes > most && status.groups === undefined) {
+    const pending = clusterPins(pinning)?.pool.upgrades.pending() ?? []
+    const mend = pending.length > 0 ? upgradeText('spreading it', pending) : "raise 'capacity' on some machines"
     return {
-      note: `only this machine keeps it: it has ${formatSize(sizeBytes)}, and no member gives more than ${formatSize(most)}; add it in parts, or raise 'capacity' on some machines`,
+      note: `only this machine keeps it: it has ${formatSize(sizeBytes)}, and no member gives more than ${formatSize(most)}; ${mend}`,
     }
+  }
   const possible = holdersPossible(pinning, offload ? self : undefined)
   const isHindered = places.some(({ state }) => state === 'full' || state === 'away' || state === 'failing')
   if (why !== undefined && isHindered && held < Math.min(status.copies, possible))

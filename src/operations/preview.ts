@@ -7,7 +7,7 @@ import { NodeError } from '../home/errors.ts'
 import type { Components } from '../node/assemble.ts'
 import type { MachineNames } from '../node/machines.ts'
 import { memberNamed } from '../node/membership.ts'
-import type { Change } from '../pins/types.ts'
+import type { Change } from '../pins/ports.ts'
 
 type Cluster = Pick<Components, 'members' | 'pins'>
 

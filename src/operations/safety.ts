@@ -2,15 +2,9 @@
 // none. `potluck status` and the page say the same.
 
 import type { CheckResult } from '../api/peer.ts'
-import type { PinInfo } from '../api/pins.ts'
-import type { Abortable } from '../base/abort.ts'
-import type { PeerId } from '../core/peer.ts'
-import { times } from '../core/times.ts'
-import type { OpenFolder } from '../folders/open-folder.ts'
-import type { Head } from '../folders/records.ts'
+import type { LostFiles, Replication } from '../api/pins.ts'
 import type { DiskStatus } from '../folders/types.ts'
-import { heldAnyway, onAllOf } from '../pins/driver-report.ts'
-import type { Pins, PinsSummary, Shortage } from '../pins/types.ts'
+import type { PinsSummary, Shortage } from '../pins/ports.ts'
 
 export interface SafetyFacts {
   /** Only of a member. */
@@ -19,67 +13,59 @@ export interface SafetyFacts {
   waiting: Shortage | undefined
   /** Those that are open here. */
   folders: readonly FolderCopies[]
+  /** Pins, and folders that are not open here, with files that cannot be had. */
+  lost?: readonly (LostFiles & { name: string })[]
   /** Machines that can keep copies, this one included. */
   machines: number
 }
 
 export interface FolderCopies {
   name: string
-  /** Machines that have all that is in it now; one that sleeps has what it had. */
+  /** Proven copies of its least-replicated block; a machine that sleeps has what it had proven. */
   copies: number
-  /** `awaited`: what is new is here alone, until a machine is back that has the folder open. `alone`: nobody is expected to have it. */
-  is: 'safe' | 'copying' | 'awaited' | 'alone'
+  /**
+   * `awaited`: what is new has one copy, until a machine is back that has the folder open. `alone`: nobody is expected to make a second.
+   * `blocked`: members are full, failing or silent. `lost`: some files cannot be had.
+   */
+  is: 'safe' | 'copying' | 'awaited' | 'alone' | 'blocked' | 'lost'
+  why?: string | undefined
+  lost?: LostFiles | undefined
+  /** This machine keeps no copy that counts: the folder is lean or partial here, or has no directory. */
+  isSparse?: boolean
   /** What does not get from this disk into the folder has no copies at all. */
   disk?: Pick<DiskStatus, 'state' | 'failure' | 'problems' | 'pending' | 'localChanges'>
 }
 
-export interface Asked extends Abortable {
-  self: PeerId
-  /** Whoever has so many copies is not asked for more. */
-  wanted: number
-  /** Members that are here and can keep copies. */
-  keepers: readonly PeerId[]
+/** Pure. `isExpected`: a machine that has the folder open is away, and not for long yet. */
+export function copiesOfFolder(
+  name: string,
+  replication: Replication,
+  { isExpected }: { isExpected: boolean },
+): FolderCopies {
+  const { state, cause, why, lost, copiesWithAway: copies } = replication
+  if (state === 'unavailable') return { name, copies, is: 'lost', lost }
+  if (state === 'safe' || state === 'copying') return { name, copies, is: state }
+  if (state === 'unknown' || cause === 'room' || cause === 'failing') return { name, copies, is: 'blocked', why }
+  return { name, copies, is: copies > 1 ? 'safe' : isExpected ? 'awaited' : 'alone' }
 }
 
-/** Of a folder that is open here. */
-export async function copiesOfFolder(
-  { options: { name }, state, others }: Pick<OpenFolder, 'options' | 'state' | 'others'>,
-  pins: Pick<Pins, 'status' | 'awayMs'>,
-  { self, wanted, keepers, signal }: Asked,
-): Promise<FolderCopies> {
-  const { cid } = state
-  // Who is away for days may be lost.
-  const expected = others.filter(({ peer }) => pins.awayMs(peer) < times.folderAwayMs)
-  const hasAll = ({ isWhole, root }: Head) => isWhole && cid?.equals(root) === true
-  const having = new Set([...(state.isWhole ? [self] : []), ...expected.filter(hasAll).map(({ peer }) => peer)])
-  if (!cid || having.size >= wanted) return { name, copies: Math.max(having.size, wanted), is: 'safe' }
-  const pin = await pins.status(cid, { signal }).catch(() => undefined)
-  signal?.throwIfAborted()
-  // Whoever kept a copy for the others before it opened the folder is a holder for a while longer, and still one machine.
-  for (const peer of pin?.holders ?? []) having.add(peer)
-  const copies = Math.max(having.size, pin ? withSleeping(pin, having) : 0)
-  const late = expected.filter((head) => !hasAll(head))
-  // What is new is given to whoever is here within half a minute.
-  const isGiven = !pin && keepers.some((peer) => peer !== self && !others.some((head) => head.peer === peer))
-  const isMoving =
-    !state.isWhole || isGiven || pin?.state === 'copying' || late.some(({ peer }) => pins.awayMs(peer) === 0)
-  if (copies >= wanted) return { name, copies, is: 'safe' }
-  if (isMoving) return { name, copies, is: 'copying' }
-  if (copies > 1) return { name, copies, is: 'safe' }
-  if (late.length > 0) return { name, copies, is: 'awaited' }
-  // One that was shared a moment ago has not asked for its copies yet.
-  return { name, copies, is: pin ? 'alone' : 'copying' }
-}
-
-/** Copies of a pin, those on machines that sleep included. */
-function withSleeping({ why = '', places }: PinInfo, having: ReadonlySet<PeerId>): number {
-  // Where all that are here have it nobody sleeps.
-  if (onAllOf(why) !== undefined) return 0
-  const away = places.filter(({ state }) => state === 'away').map(({ peerId }) => peerId)
-  return Math.min(heldAnyway(why) ?? 0, having.union(new Set(away)).size)
+/** `3 files cannot be read from any machine that is here: a, b, c`. */
+export function lostText({ files, paths }: Pick<LostFiles, 'files' | 'paths'>): string {
+  const named = paths.slice(0, 5).map((path) => JSON.stringify(path))
+  const more = files > named.length ? ` and ${files - named.length} more` : ''
+  return `${files === 1 ? '1 file' : `${files} files`} cannot be read from any machine that is here: ${named.join(', ')}${more}`
 }
 
 export function safetyOf(facts: SafetyFacts): CheckResult {
+  const [lost] = [
+    ...facts.folders.flatMap(({ name, lost }) => (lost ? [{ ...lost, name }] : [])),
+    ...(facts.lost ?? []),
+  ]
+  if (lost) {
+    const mend =
+      lost.away.length > 0 ? `start ${lost.away.join(', ')}, which may have them` : 'add them again from a backup'
+    return ill('copies', `in ${lost.name} ${lostText(lost)}`, `${mend}; everything else can be read`)
+  }
   const failing = facts.folders.find(({ disk }) => disk?.failure !== undefined)
   if (failing)
     return ill(
@@ -111,7 +97,22 @@ function safetyOfShared(facts: SafetyFacts): CheckResult {
   const alone = (what: string, mend: string): CheckResult => {
     return { check: 'copies', ok: false, message: `${what} on this machine alone, and lost if its disk fails`, mend }
   }
-  if (machines < 2) return alone(which, "'potluck invite' lets another machine join, which gets a copy by itself")
+  const single = folders.find(({ is, isSparse }) => isSparse && (is === 'alone' || is === 'awaited'))
+  if (single)
+    return ill(
+      'copies',
+      `the folder ${single.name} has ${single.copies === 0 ? 'no proven copy' : 'only one proven copy'}: the files on this machine do not count, because an edit destroys them`,
+      "start the machines that are away, or let another one join with 'potluck invite'",
+    )
+  if (machines < 2 && folders.some(({ copies }) => copies < 2))
+    return alone(which, "'potluck invite' lets another machine join, which gets a copy by itself")
+  const blocked = folders.find(({ is }) => is === 'blocked')
+  if (blocked)
+    return ill(
+      'copies',
+      `the folder ${blocked.name} has fewer copies than wanted, and no more are made for now (${blocked.why})`,
+      "'potluck members' shows who is away or full",
+    )
   if (!check.ok) return check
   const named = (is: FolderCopies['is']) => {
     const [one, ...more] = folders.filter((folder) => folder.is === is)
@@ -128,7 +129,8 @@ function safetyOfShared(facts: SafetyFacts): CheckResult {
     return { ...check, copying: true, message }
   }
   if (replicas && replicas.underReplicated > 0 && waiting?.pins === 0) return { ...check, copying: true }
-  const least = Math.min(...folders.map(({ copies }) => copies))
+  // An empty folder has no blocks to copy.
+  const least = Math.min(...folders.map(({ copies }) => copies || machines))
   return { ...check, message: `${which} safe on ${least} ${least === 1 ? 'machine' : 'machines'}` }
 }
 
@@ -137,7 +139,10 @@ function copiesCheck({ replicas, waiting }: SafetyFacts): CheckResult {
   const { driven, underReplicated } = replicas
   if (waiting.pins > 0) {
     const explained = waiting.reasons.reduce((sum, { pins }) => sum + pins, 0)
-    const copies = waiting.reasons.map(({ why, pins }) => ({ pins, held: heldAnyway(why) ?? 0 }))
+    const copies = waiting.reasons.map(({ cause, copies = 0, pins }) => ({
+      pins,
+      held: cause === 'members' || (cause === 'away' && copies > 1) ? copies : 0,
+    }))
     if (explained < waiting.pins || copies.some(({ held }) => held === 0))
       return ill('copies', waitingText(waiting), "'potluck pin ls' shows which, and 'potluck members' who is away")
     const alone = copies.reduce((sum, { pins, held }) => sum + (held === 1 ? pins : 0), 0)
@@ -147,7 +152,7 @@ function copiesCheck({ replicas, waiting }: SafetyFacts): CheckResult {
         `${counted(alone)} on one machine alone, and lost if its disk fails`,
         "'potluck invite' lets another machine join, which gets a copy by itself",
       )
-    const isAwaited = waiting.reasons.some(({ why }) => onAllOf(why) === undefined)
+    const isAwaited = waiting.reasons.some(({ cause }) => cause === 'away')
     return well(
       'copies',
       isAwaited

@@ -3,16 +3,19 @@
 import type { PeerConnection } from '../api/cluster.ts'
 import type { CheckResult, Status } from '../api/peer.ts'
 import type { Abortable } from '../base/abort.ts'
+import { times } from '../core/times.ts'
+import type { OpenFolder } from '../folders/open-folder.ts'
 import type { Config } from '../home/config.ts'
 import { sentenceOfTrouble } from '../members/problems.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { diskSpace } from '../store/disk-space.ts'
 import { diagnose, membersCheck, type OnlineFacts, outdatedSecret } from './doctor.ts'
-import { copiesOfFolder, type SafetyFacts, safetyOf } from './safety.ts'
+import { lostContent } from './lost.ts'
+import { copiesOfFolder, type FolderCopies, type SafetyFacts, safetyOf } from './safety.ts'
 
 export async function statusOf(
   { host, components, machines, loops, folders }: Online,
-  { uptimeMs, copies }: { uptimeMs: number; copies: number },
+  { uptimeMs }: { uptimeMs: number },
   options: Abortable,
 ): Promise<Omit<Status, 'version' | 'home' | 'store'>> {
   const { bytesSent, bytesReceived } = components.exchange.status()
@@ -20,8 +23,12 @@ export async function statusOf(
   const members = components.members.members().filter(({ state }) => state !== 'left')
   const connected = host.network.connected()
   const ownTrouble = components.members.trouble
-  const safety = await safetyFacts({ components, folders }, copies, options)
+  const safety = await safetyFacts({ components, folders }, options)
   const { replicas, waiting } = safety
+  const lost = [
+    ...safety.folders.flatMap(({ name, lost }) => (lost ? [{ name, ...lost }] : [])),
+    ...(safety.lost ?? []),
+  ]
   return {
     running: true,
     peerId: host.network.self,
@@ -47,6 +54,7 @@ export async function statusOf(
     hints,
     partitionsToHandOver,
     ...(replicas && { replicas: { ...replicas, bytesToHandOver: components.pins.bytesToHandOver() }, waiting }),
+    ...(lost.length > 0 && { lost }),
     bytesSent,
     bytesReceived,
     workers: loops.map((loop) => loop.status()),
@@ -56,24 +64,28 @@ export async function statusOf(
 
 /** What is known of the copies of everything, and of folders that are open here. */
 async function safetyFacts(
-  { components: { members, pins }, folders }: Pick<Online, 'components' | 'folders'>,
-  copies: number,
+  { components, folders }: Pick<Online, 'components' | 'folders'>,
   options: Abortable,
 ): Promise<SafetyFacts> {
+  const { members, pins } = components
   if (members.standing !== 'member') return { replicas: undefined, waiting: undefined, folders: [], machines: 0 }
   const able = members.members().filter(({ state, capacity }) => state === 'joined' && capacity > 0)
   const machines = able.length
-  const keepers = able.filter(({ liveness }) => liveness === 'alive').map(({ peer }) => peer)
-  const asked = { ...options, self: members.self, wanted: Math.min(copies, machines), keepers }
   const open = folders?.all() ?? []
-  return {
-    replicas: pins.summary(),
-    waiting: await pins.waiting(options),
-    folders: await Promise.all(
-      open.map(async (folder) => ({ ...(await copiesOfFolder(folder, pins, asked)), disk: folder.disk.status() })),
-    ),
-    machines,
+  const copiesOf = async ({
+    options: { name },
+    replication,
+    others,
+    disk,
+    state,
+  }: OpenFolder): Promise<FolderCopies> => {
+    const isExpected = others.some(({ peer }) => pins.awayMs(peer) > 0 && pins.awayMs(peer) < times.folderAwayMs)
+    const copies = copiesOfFolder(name, await replication.status(options), { isExpected })
+    return { ...copies, isSparse: state.roots.keeps !== 'all', disk: disk.status() }
   }
+  const { down, ...waiting } = await pins.waiting({ ...options, except: open.flatMap(({ ids }) => ids) })
+  const lost = down ? await lostContent({ components, folders }, down, options) : []
+  return { replicas: pins.summary(), waiting, lost, folders: await Promise.all(open.map(copiesOf)), machines }
 }
 
 /** Whoever the others do not count on has to be told so: nothing else here looks ill. */
@@ -90,7 +102,7 @@ function cutOff({ members }: Online['components'], refusing: readonly string[]):
 /** What `doctor` says. */
 export async function* checkup(
   { home, store }: Pick<OnlineDeps, 'home' | 'store'>,
-  { capacity, copies }: Config,
+  { capacity }: Config,
   online: Online | undefined,
   options: Abortable,
 ): AsyncGenerator<CheckResult> {
@@ -101,16 +113,16 @@ export async function* checkup(
     disk,
     storeBytes,
     capacity,
-    online: online && (await factsOf(online, copies, options)),
+    online: online && (await factsOf(online, options)),
   })
 }
 
-async function factsOf(all: Online, copies: number, options: Abortable): Promise<OnlineFacts> {
+async function factsOf(all: Online, options: Abortable): Promise<OnlineFacts> {
   const { host, components, loops, rotten, hubs } = all
   const { unreached, refusing, clocksAheadMs, connections } = host.status()
   const { members } = components
   return {
-    ...(await safetyFacts(all, copies, options)),
+    ...(await safetyFacts(all, options)),
     reach: host.reach(),
     clocksAheadMs,
     members: members.members(),

@@ -14,10 +14,12 @@ import type { BlockReader, Fetcher, LinksOf, Membership } from '../core/ports.ts
 import { times } from '../core/times.ts'
 import type { DrivenPin } from './driven-pin.ts'
 import type { DriverWorker } from './driver.ts'
+import { groupTimes } from './groups/limits.ts'
+import { chunksOf } from './groups/manifest.ts'
 import type { Holdings } from './holdings.ts'
 import type { Peers } from './peers.ts'
 import type { Presence } from './presence.ts'
-import { anySample, askForProof, proofOf, type Verdict } from './proof.ts'
+import { anySample, askForProof, pickOf, proofOf, type Verdict } from './proof.ts'
 
 export interface AuditDeps {
   membership: Membership
@@ -37,6 +39,8 @@ interface Audited {
   peer: PeerId
   verdict: Verdict
   block: CID
+  /** Of the pin when the block was chosen. */
+  root: string
 }
 
 export class AuditWorker implements Worker {
@@ -46,11 +50,17 @@ export class AuditWorker implements Worker {
   readonly #unanswered = new Map<PeerId, number>()
   /** Monotonic time of the next round over all pins. */
   #nextRoundMs = Number.NEGATIVE_INFINITY
+  /** Monotonic time of the next look at all pins. */
+  #nextLookMs = Number.NEGATIVE_INFINITY
   #passed = 0
   #failed = 0
 
   constructor(deps: AuditDeps) {
     this.#deps = deps
+  }
+
+  onWork(wake: () => void): void {
+    this.#deps.driver.onUnproven = wake
   }
 
   status(): string {
@@ -60,6 +70,10 @@ export class AuditWorker implements Worker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock, random } = this.#deps
     const nowMs = clock.monotonicMs()
+    const unproven = this.#deps.driver.takeUnproven()
+    await this.#auditAll(unproven, { isFirst: true, signal })
+    if (unproven.length > 0 && nowMs < this.#nextLookMs && !unproven.some(isInDoubt))
+      return { next: 'later', delayMs: this.#nextLookMs - nowMs }
     const driven = [...this.#deps.driver.driven()]
     const inDoubt = driven.filter(isInDoubt)
     const claimed = inDoubt.filter((one) => this.#claimants(one).length > 0)
@@ -68,25 +82,28 @@ export class AuditWorker implements Worker {
       this.#nextRoundMs = nowMs + times.auditEveryMs * (0.75 + 0.5 * random.unit())
       for (const one of this.#round(driven)) chosen.add(one)
     }
+    await this.#auditAll([...chosen], { isFirst: false, signal })
+    const untilRoundMs = Math.max(0, this.#nextRoundMs - clock.monotonicMs())
+    const delayMs = inDoubt.length > 0 ? Math.min(times.auditRetryMs, untilRoundMs) : untilRoundMs
+    this.#nextLookMs = clock.monotonicMs() + delayMs
+    return { next: 'later', delayMs }
+  }
+
+  async #auditAll(open: readonly DrivenPin[], how: { isFirst: boolean; signal: AbortSignal }): Promise<void> {
+    if (open.length === 0) return
     const audited: Audited[] = []
-    const open = [...chosen]
-    while (open.length > 0) {
-      const some = open.splice(0, limits.pinsAudited)
-      audited.push(...(await Promise.all(some.map((one) => this.#audit(one, signal)))).flat())
-    }
+    for (const some of chunksOf(open, limits.pinsAudited))
+      audited.push(...(await Promise.all(some.map((one) => this.#audit(one, how)))).flat())
     this.#countSilence(audited)
     for (const one of audited) this.#judge(one)
-    const untilRoundMs = Math.max(0, this.#nextRoundMs - clock.monotonicMs())
-    return {
-      next: 'later',
-      delayMs: inDoubt.length > 0 ? Math.min(times.auditRetryMs, untilRoundMs) : untilRoundMs,
-    }
   }
 
   /** Those whose turn it is. What is not here must be fetched to ask for it, and so comes no more often than it has to. */
   #round(driven: readonly DrivenPin[]): DrivenPin[] {
-    const { holdings } = this.#deps
-    const held = driven.filter((one) => this.#claimants(one).length > 0)
+    const { holdings, clock } = this.#deps
+    const isRested = ({ pin, auditedAtMs }: DrivenPin) =>
+      !pin.group || clock.monotonicMs() - auditedAtMs >= groupTimes.auditMs
+    const held = driven.filter((one) => isRested(one) && this.#claimants(one).length > 0)
     const isHere = ({ key }: DrivenPin) => holdings.get(key)?.isHeld || holdings.ownPin(key) !== undefined
     const [here, elsewhere] = [held.filter(isHere), held.filter((one) => !isHere(one))]
     const share = ({ length }: readonly DrivenPin[]) => Math.ceil((length * times.auditEveryMs) / times.proofEveryMs)
@@ -102,17 +119,23 @@ export class AuditWorker implements Worker {
     return [...answers].flatMap(([peer, { state }]) => (state === 'held' && presence.seesPeer(peer) ? [peer] : []))
   }
 
-  async #audit(driven: DrivenPin, signal: AbortSignal): Promise<Audited[]> {
-    driven.auditedAtMs = this.#deps.clock.monotonicMs()
-    const { pin } = driven
-    const sample = await anySample(this.#deps, CID.parse(pin.cid), this.#sources(pin), signal)
+  /** `isFirst`: only those that have not proven this revision of a group yet. After an append they prove its newest block. */
+  async #audit(driven: DrivenPin, { isFirst, signal }: { isFirst: boolean; signal: AbortSignal }): Promise<Audited[]> {
+    const { pin, answers } = driven
+    const asked = this.#claimants(driven).filter((peer) => !isFirst || answers.get(peer)?.awaitsProof)
+    if (asked.length === 0) return []
+    const isAppend = isFirst && asked.every((peer) => answers.get(peer)?.hadEarlier)
+    if (!isAppend) driven.auditedAtMs = this.#deps.clock.monotonicMs()
+    const pick = pickOf(pin, isAppend ? undefined : this.#deps.random)
+    const sample = await anySample(this.#deps, CID.parse(pin.cid), this.#sources(pin), signal, pick)
     const ask = async (peer: PeerId) => ({
       driven,
       peer,
+      root: pin.cid,
       block: sample.cid,
       verdict: await askForProof(this.#deps, peer, [sample], signal),
     })
-    return await Promise.all(this.#claimants(driven).map(ask))
+    return await Promise.all((pin.group ? asked : this.#claimants(driven)).map(ask))
   }
 
   /** Others that may have it, and are here. */
@@ -132,16 +155,16 @@ export class AuditWorker implements Worker {
     for (const peer of this.#unanswered.keys()) if (!presence.seesPeer(peer)) this.#unanswered.delete(peer)
   }
 
-  #judge({ driven, peer, verdict, block }: Audited): void {
+  #judge({ driven, peer, verdict, block, root }: Audited): void {
     const { driver, clock, log } = this.#deps
     const answer = driven.answers.get(peer)
     const isMute = verdict === 'silent' && (this.#unanswered.get(peer) ?? 0) >= limits.auditsFailedMax
     // It may have said meanwhile that it does not hold it any more.
-    if (answer?.state !== 'held') return
+    if (answer?.state !== 'held' || (driven.pin.group && driven.pin.cid !== root)) return
     if (verdict === 'proven') {
       this.#passed++
       const didCount = driver.confirms(driven, peer)
-      Object.assign(answer, { provenAtMs: clock.monotonicMs(), failedAudits: 0 })
+      Object.assign(answer, { provenAtMs: clock.monotonicMs(), failedAudits: 0, awaitsProof: false })
       if (!didCount) driver.recheck(driven.key)
     } else if (verdict === 'failed' || isMute) {
       this.#failed++

@@ -18,6 +18,10 @@ export interface HolderAnswer extends HolderProgress {
   provenAtMs: number
   /** Audits in a row that it did not pass. */
   failedAudits: number
+  /** It says that it holds a revision of a group, and has not been audited for that one yet. */
+  awaitsProof?: boolean
+  /** It has proven an earlier revision. */
+  hadEarlier?: boolean
 }
 
 export interface DrivenPin {
@@ -29,6 +33,8 @@ export interface DrivenPin {
   isSplit: boolean
   /** Monotonic time of the last time that all is as it should be was seen. */
   settledAtMs: number | undefined
+  /** Monotonic time since when the record has lacked a holder that has confirmed it. */
+  unrecordedAtMs?: number | undefined
   /** Monotonic time when its holders were last asked for proof. */
   auditedAtMs: number
   readonly answers: Map<PeerId, HolderAnswer>
@@ -54,8 +60,12 @@ export function countOn(driven: DrivenPin, peer: PeerId): void {
   if (driven.released.has(peer)) driven.released = new Set([...driven.released].filter((other) => other !== peer))
 }
 
-export function noteAnswer(driven: DrivenPin, peer: PeerId, progress: HolderProgress, nowMs: number): void {
+export function noteAnswer(driven: DrivenPin, peer: PeerId, given: HolderProgress, nowMs: number): void {
+  const { group, cid, proven } = driven.pin
   const before = driven.answers.get(peer)
+  const isOutdated = group !== undefined && given.state === 'held' && given.root !== cid
+  const progress: HolderProgress = isOutdated ? { ...given, state: 'fetching' } : given
+  const isUnaudited = before?.state === 'held' ? before.awaitsProof : before !== undefined || !proven?.includes(peer)
   // Whoever says that it has more than there is has all there is.
   const doneBytes = Math.min(progress.doneBytes, driven.pin.sizeBytes)
   const bytes = before ? doneBytes - before.doneBytes : 0
@@ -69,7 +79,21 @@ export function noteAnswer(driven: DrivenPin, peer: PeerId, progress: HolderProg
     provenAtMs: before?.state === 'held' ? before.provenAtMs : nowMs,
     // Who says that it has to fetch it claims nothing; what it says then is proven anew.
     failedAudits: progress.state === 'held' ? (before?.failedAudits ?? 0) : 0,
+    ...(group && {
+      awaitsProof: progress.state === 'held' && isUnaudited === true,
+      hadEarlier: before?.hadEarlier === true,
+    }),
   })
+}
+
+/** The group has another manifest: what members said about the last one counts no longer, and they are asked again. */
+export function noteRevision({ answers }: DrivenPin, nowMs: number): void {
+  for (const answer of answers.values()) {
+    if (answer.state === 'full') continue
+    const hadEarlier = answer.state === 'held' ? !answer.awaitsProof || answer.hadEarlier : answer.hadEarlier
+    if (answer.state === 'held') Object.assign(answer, { state: 'fetching', advancedAtMs: nowMs })
+    Object.assign(answer, { atMs: Number.NEGATIVE_INFINITY, awaitsProof: false, hadEarlier })
+  }
 }
 
 /** This peer has slept: what others could neither prove nor tell it meanwhile is not held against them. */
@@ -83,7 +107,7 @@ export function excuse({ answers }: DrivenPin, sleptMs: number): void {
 /** True for a member that says it holds everything, and has proven it lately: a word without proof counts as long as one. */
 export function isConfirmed({ answers }: DrivenPin, peer: PeerId, nowMs: number): boolean {
   const last = answers.get(peer)
-  return last?.state === 'held' && last.failedAudits === 0 && !isUnproven(last, nowMs)
+  return last?.state === 'held' && last.failedAudits === 0 && !last.awaitsProof && !isUnproven(last, nowMs)
 }
 
 /** True for one that says it holds everything, and has given no proof of it for too long. */

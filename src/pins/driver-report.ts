@@ -6,12 +6,12 @@ import type { Log } from '../base/log.ts'
 import { partitionOf } from '../core/keyspace.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
+import { times } from '../core/times.ts'
 import { formatSize, formatTime } from '../core/units.ts'
 import type { DrivenPin } from './driven-pin.ts'
 import type { DriverWorker } from './driver.ts'
-import { progressOf } from './holder.ts'
-import type { HeldPin } from './holdings.ts'
-import type { DriverReport, ReportedHolder } from './messages.ts'
+import { type HeldPin, progressOf } from './held-pin.ts'
+import type { Cause, DriverReport, ReportedHolder } from './messages.ts'
 import type { Peers } from './peers.ts'
 import { copiesOf, encodePin, type Pin } from './pin.ts'
 import type { Plan } from './plan.ts'
@@ -76,7 +76,7 @@ export async function tellDriver(
   driver: DriverWorker,
   held: HeldPin,
 ): Promise<void> {
-  const peer = driver.driverOf(partitionOf(held.key))
+  const peer = driver.driverOf(partitionOf(held.key), held.key)
   if (peer === undefined) return
   try {
     await peers.ask(peer, { kind: 'report', progress: [{ key: held.key, ...progressOf(held) }] }, 'noted')
@@ -92,20 +92,37 @@ export function reportOn(
 ): DriverReport | undefined {
   const driven = driver.get(key)
   if (!driven || !driver.drives(driven)) return undefined
+  const pin = encodePin(driven.pin)
+  // Its groups are reported one by one, and whoever drops a copy checks them.
+  if (driven.pin.set) return { ...nothingKnown, pin, enough: true }
   const plan = driver.plan(driven)
   const peers = new Set([...driven.pin.holders, ...plan.target, ...driven.answers.keys()])
   const holders = [...peers]
     .map((peer) => holderOf(driven, peer, { driver, presence }))
     .filter((holder) => holder !== undefined)
   const rates = [...driven.answers.values()].map(({ bytesPerSecond }) => bytesPerSecond)
+  const copiesWithAway = countKept(driven, holders, { driver, presence })
+  const obstacle = whyNot(driven, plan, { holders, kept: copiesWithAway }, { driver, presence })
   return {
-    pin: encodePin(driven.pin),
+    pin,
     // Who is about to be named would let go of what it is counted for.
     enough: plan.isHeld && plan.toAdd.length === 0,
     holders,
     bytesPerSecond: rates.reduce((sum, rate) => sum + rate, 0),
-    why: whyNot(driven, plan, holders, { driver, presence }),
+    why: obstacle?.why,
+    cause: obstacle?.cause,
+    possible: driver.possibleFor(driven.pin),
+    copiesWithAway,
   }
+}
+
+const nothingKnown = {
+  holders: [],
+  bytesPerSecond: 0,
+  why: undefined,
+  cause: undefined,
+  possible: undefined,
+  copiesWithAway: undefined,
 }
 
 function holderOf(
@@ -125,6 +142,7 @@ function holderOf(
   const { doneBytes, why } = answer
   if (answer.failedAudits > 0)
     return { peer, state: 'failing', doneBytes, why: 'it says that it holds everything, and could not prove it' }
+  if (answer.awaitsProof) return { peer, state: 'fetching', doneBytes, why }
   // Whoever holds it and is not named is about to let go.
   if (answer.state === 'held' && !isNamed) return undefined
   if (answer.state === 'held' && !driver.confirms(driven, peer))
@@ -145,52 +163,55 @@ function awayText(peer: PeerId, presence: Presence): string {
     : `it does not answer; it is replaced if it stays away for ${formatTime(Math.ceil(leftMs / 60_000) * 60_000)} more`
 }
 
-/** Why there are fewer copies than wanted, in a sentence; undefined when nothing is in the way. */
+/** Why there are fewer copies than wanted; undefined when nothing is in the way. */
 function whyNot(
-  driven: DrivenPin,
+  { pin }: DrivenPin,
   plan: Plan,
-  holders: ReportedHolder[],
+  { holders, kept }: { holders: ReportedHolder[]; kept: number },
   { driver, presence }: Pick<ReportDeps, 'driver' | 'presence'>,
-): string | undefined {
-  const { pin } = driven
+): { cause: Cause; why: string } | undefined {
   const copies = copiesOf(pin)
   const held = holders.filter(({ state }) => state === 'held').length
   if (held >= copies) return undefined
   const possible = driver.possibleFor(pin)
-  const isTooLarge = pin.sizeBytes > driver.largestRoom
+  const isTooLarge = pin.sizeBytes > driver.largestRoom && !pin.group?.placement.preferred.length
+  const onAll = { cause: 'members', why: onAllText(pin, possible) } as const
   // Whoever is not here could not help.
-  if (held >= possible && !isTooLarge && holders.length === held) return onAllText(pin, possible)
-  const kept = countKept(driven, holders, { driver, presence })
+  if (held >= possible && !isTooLarge && holders.length === held) return onAll
   const keptText = kept >= 2 ? `; ${kept} machines have it, counting those that are away` : ''
+  const away = (why: string) => ({ cause: 'away', why: why + keptText }) as const
   if (!presence.seesMost) {
     const { joined, seen } = presence.counted
-    return `only ${seen} of ${joined} machines ${seen === 1 ? 'is' : 'are'} here, and others get copies only while more than half are${keptText}`
+    return away(
+      `only ${seen} of ${joined} machines ${seen === 1 ? 'is' : 'are'} here, and others get copies only while more than half are`,
+    )
   }
   // For one that is being replaced nobody waits.
   const isWaitedFor = ({ peer, state }: ReportedHolder) =>
     state === 'failing' || (state === 'away' && !presence.isGone(peer))
   const reason = holders.find(isWaitedFor)
-  if (reason?.state === 'away') return `${reason.peer} is away; another gets a copy if it stays away${keptText}`
-  if (reason) return `${reason.peer}: ${reason.why}`
+  if (reason?.state === 'away') return away(`${reason.peer} is away; another gets a copy if it stays away`)
+  if (reason) return { cause: 'failing', why: `${reason.peer}: ${reason.why}` }
   // Members that had no room may be asked again; until then that is what the pin waits for.
   const isMoving = holders.some(({ state }) => state === 'fetching' || state === 'asked')
-  if (plan.target.length >= copies && isMoving) return undefined
+  if (plan.target.length >= Math.min(copies, pin.group ? possible : copies) && isMoving) return undefined
   const full = holders.filter(({ state }) => state === 'full').length
-  if (isTooLarge)
-    return `it has ${formatSize(pin.sizeBytes)}, and no member gives more than ${formatSize(driver.largestRoom)}; add it in parts, or raise 'capacity' on some machines`
-  if (full > 0)
-    return `${full} ${full === 1 ? 'member has' : 'members have'} no room for it; raise 'capacity' on some machines, add one, or unpin what is not needed`
-  if (possible >= copies) {
-    const seen = plan.target.filter((peer) => presence.seesPeer(peer)).length
-    const missing = `only ${seen} ${seen === 1 ? 'answers' : 'answer'} now${keptText}`
-    return seen < copies
-      ? `${wantedText(copies)}, and of the ${possible} members that can hold it ${missing}`
-      : undefined
+  if (isTooLarge) {
+    const why = `it has ${formatSize(pin.sizeBytes)}, and no member gives more than ${formatSize(driver.largestRoom)}; ${driver.spreadAdvice}`
+    return { cause: 'room', why }
   }
-  return onAllText(pin, possible)
+  if (full > 0) {
+    const why = `${full} ${full === 1 ? 'member has' : 'members have'} no room for it; raise 'capacity' on some machines, add one, or unpin what is not needed`
+    return { cause: 'room', why }
+  }
+  const seen = plan.target.filter((peer) => presence.seesPeer(peer)).length
+  if (seen >= Math.min(copies, possible)) return possible >= copies ? undefined : onAll
+  return away(
+    `${wantedText(copies)}, and of the ${possible} members that can hold it only ${seen} ${seen === 1 ? 'answers' : 'answer'} now`,
+  )
 }
 
-/** Machines that have it, those included that sleep and had it; none while nobody is here who has. */
+/** Machines that have it, those included that sleep and had proven it; none while nobody is here who has. */
 function countKept(
   driven: DrivenPin,
   holders: ReportedHolder[],
@@ -198,8 +219,12 @@ function countKept(
 ): number {
   const held = holders.filter(({ state }) => state === 'held').length
   const open = driven.pin.series?.others.filter((peer) => presence.seesPeer(peer)) ?? []
-  const asleep = holders.filter(({ peer, state }) => state === 'away' && !presence.isGone(peer))
-  const hadIt = asleep.filter(({ peer }) => !driven.answers.has(peer) || driver.confirms(driven, peer))
+  // A laptop with a folder is still a copy after a long weekend, although another member has one by then if it can.
+  const isExpected = (peer: PeerId) =>
+    !presence.isGone(peer) ||
+    (driven.pin.group?.placement.preferred.includes(peer) && presence.awayMs(peer) < times.folderAwayMs)
+  const asleep = holders.filter(({ peer, state }) => state === 'away' && isExpected(peer))
+  const hadIt = asleep.filter(({ peer }) => driven.pin.proven?.includes(peer) || driver.confirms(driven, peer))
   const here = held + open.length
   return here === 0 ? 0 : here + hadIt.length
 }
@@ -211,16 +236,4 @@ function onAllText(pin: Pin, possible: number): string {
   const having = pin.series?.others.length ?? 0
   const most = possible + having
   return `${wantedText(copiesOf(pin) + having)}, and ${most} ${most === 1 ? 'member' : 'members'} can hold it; others follow when more join`
-}
-
-/** How many copies there are of a pin that lacks some for a reason that mends itself, or is none; undefined for other reasons. */
-export function heldAnyway(why: string): number | undefined {
-  const count = /; (\d+) machines have it, counting/.exec(why)?.[1]
-  return count === undefined ? onAllOf(why) : Number(count)
-}
-
-/** How many members can hold a pin that lacks copies for no other reason than that there are no more; undefined for other reasons. */
-export function onAllOf(why: string): number | undefined {
-  const count = /and (\d+) members? can hold it; others follow/.exec(why)?.[1]
-  return count === undefined ? undefined : Number(count)
 }

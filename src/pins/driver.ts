@@ -8,37 +8,40 @@ import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
-import type { Member, RingMember } from '../core/member.ts'
+import type { Member } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { ringOf } from '../placement/ring.ts'
-import type { Candidate } from './choose.ts'
 import type { ClusterTime } from './cluster-time.ts'
 import {
   countOn,
   type DrivenPin,
   excuse,
   isConfirmed,
-  isUnfit,
   isWorthAsking,
   newDriven,
   noteAnswer,
+  noteRevision,
 } from './driven-pin.ts'
+import { isGroupKey } from './groups/record.ts'
+import { type Upgrades, upgradeText } from './groups/upgrades.ts'
 import type { HolderProgress } from './messages.ts'
 import type { Peers } from './peers.ts'
-import { copiesOf, encodePin, firstEndOf, isTrash, offloadersOf, type Pin, pinOf, placeOf } from './pin.ts'
-import { type Plan, planOnRing, type Standing } from './plan.ts'
+import { copiesOf, encodePin, firstEndOf, isTrash, type Pin, pinOf } from './pin.ts'
+import type { Plan } from './plan.ts'
+import type { PinRecord, PinRecords, PinsSettings } from './ports.ts'
 import type { Presence } from './presence.ts'
 import { addTo, carryOut, type Outcome, type Round, releaseAll } from './round.ts'
+import { planFor, possibleHolders, provenHolders } from './situation.ts'
 import { afterEnds } from './trash.ts'
-import type { PinRecord, PinRecords, PinsSettings } from './types.ts'
 
 export interface DriverDeps {
   membership: Membership
   records: PinRecords
   peers: Peers
   presence: Presence
+  upgrades: Pick<Upgrades, 'isOutdated' | 'outdatedCount' | 'pending'>
   time: ClusterTime
   clock: Clock
   log: Log
@@ -65,6 +68,8 @@ export class DriverWorker implements Worker {
   #here = new Map<PeerId, number>()
   #epoch = ''
   #didSee = false
+  readonly #unproven = new Set<string>()
+  onUnproven: () => void = () => {}
   wake: () => void = () => {}
 
   constructor(deps: DriverDeps, { copies, trashMs = 0 }: Pick<PinsSettings, 'copies' | 'trashMs'>) {
@@ -94,6 +99,7 @@ export class DriverWorker implements Worker {
     const isSplit = siblings.length > 1
     // Who was told before that it need not hold it is told again when it ends, and may be asked again before.
     if (known && known.pin.wishes.length + pin.wishes.length > 0) known.released = new Set()
+    if (pin.group && known && known.pin.cid !== pin.cid) noteRevision(known, this.#deps.clock.monotonicMs())
     if (known) Object.assign(known, { pin, context, isSplit, settledAtMs: undefined })
     else this.#pins.set(key, newDriven(key, { pin, context, isSplit }))
     this.#nextEndMs = Math.min(this.#nextEndMs, firstEndOf(pin))
@@ -110,13 +116,16 @@ export class DriverWorker implements Worker {
     for (const driven of this.#pins.values()) if (this.drives(driven)) yield driven
   }
 
-  drives({ partition }: DrivenPin): boolean {
-    return this.driverOf(partition) === this.#deps.membership.self
+  drives({ partition, key }: DrivenPin): boolean {
+    return this.driverOf(partition, key) === this.#deps.membership.self
   }
 
-  /** The first owner that is alive; undefined when none is. */
-  driverOf(partition: number): PeerId | undefined {
-    return this.ownersOf(partition).find((peer) => this.#deps.presence.seesPeer(peer))
+  /** The first owner that is alive, and for a group not of an earlier release; undefined when none is. */
+  driverOf(partition: number, key: string): PeerId | undefined {
+    const { presence, upgrades } = this.#deps
+    return this.ownersOf(partition).find(
+      (peer) => presence.seesPeer(peer) && !(isGroupKey(key) && upgrades.isOutdated(peer)),
+    )
   }
 
   ownersOf(partition: number): readonly PeerId[] {
@@ -141,6 +150,7 @@ export class DriverWorker implements Worker {
 
   /** True if it has fewer copies than wanted, or something about it is still to be done. */
   isShort(driven: DrivenPin): boolean {
+    if (driven.pin.set) return false
     const held = [...driven.answers.keys()].filter((peer) => this.confirms(driven, peer)).length
     return (!isTrash(driven.pin) && held < copiesOf(driven.pin)) || this.#unsettled.has(driven.key)
   }
@@ -152,25 +162,25 @@ export class DriverWorker implements Worker {
 
   /** `isOptimistic`: as if whoever could not take it some time ago could now. */
   plan(driven: DrivenPin, { isOptimistic = false } = {}): Plan {
-    const { key, pin } = driven
-    const { membership, presence } = this.#deps
-    const ring = ringOf(membership.view())
-    return planOnRing({
-      candidates: (most) => ring.owners(placeOf(key, pin), most).map((peer) => this.#candidate(peer)),
-      gaveAway: offloadersOf(pin),
-      named: pin.holders,
-      copies: copiesOf(pin),
-      standing: (peer) => this.#standing(driven, peer, isOptimistic),
-      sees: presence.seesMost,
-    })
+    return planFor(this.#deps, driven, isOptimistic)
   }
 
   /** Members in the ring that are large enough for a pin, and may hold it; without those that said they are full. */
-  possibleFor(pin: Pin, full: ReadonlySet<PeerId> = new Set()): number {
-    const offloaders = offloadersOf(pin)
-    const mayHold = ({ peer, capacity }: RingMember) =>
-      capacity > 0 && capacity >= pin.sizeBytes && !offloaders.has(peer) && !full.has(peer)
-    return this.#deps.membership.view().members.filter(mayHold).length
+  possibleFor(pin: Pin, full?: ReadonlySet<PeerId>): number {
+    return possibleHolders(this.#deps, pin, full)
+  }
+
+  /** Groups with a holder that waits for its first audit, since the last call. */
+  takeUnproven(): DrivenPin[] {
+    const keys = [...this.#unproven]
+    this.#unproven.clear()
+    return keys.flatMap((key) => this.#pins.get(key) ?? [])
+  }
+
+  /** For content that is larger than any member. */
+  get spreadAdvice(): string {
+    const pending = this.#deps.upgrades.pending()
+    return pending.length > 0 ? upgradeText('spreading it', pending) : "raise 'capacity' on some machines"
   }
 
   /** The most that any member gives. */
@@ -270,7 +280,8 @@ export class DriverWorker implements Worker {
       else if (isTrash(before)) {
         this.#unsettled.delete(key)
         releaseAll(round, driven, this.#deps.presence)
-      } else this.#decideKept(driven, round)
+      } else if (before.set) this.#unsettled.delete(key)
+      else this.#decideKept(driven, round)
     }
     return round
   }
@@ -282,7 +293,6 @@ export class DriverWorker implements Worker {
     const copies = copiesOf(pin)
     // Nearly always there are enough, and whoever could hold it besides need not be counted.
     const isSettled = plan.isHeld && (plan.target.length >= copies || plan.target.length >= this.possibleFor(pin))
-    const { released } = driven
     const toAdd = this.#toAdd(driven, plan)
     if (isSettled && toAdd.length === 0 && plan.toRemove.length === 0) this.#unsettled.delete(key)
     else this.#unsettled.add(key)
@@ -294,6 +304,11 @@ export class DriverWorker implements Worker {
       const isNew = !pin.holders.includes(peer)
       if (!presence.seesPeer(peer)) continue
       const answer = driven.answers.get(peer)
+      if (answer?.awaitsProof && answer.failedAudits === 0) {
+        this.#unproven.add(key)
+        this.onUnproven()
+        continue
+      }
       if (answer && nowMs - answer.atMs < times.pinsUnsettledMs / 2) continue
       if (this.confirms(driven, peer) && !isNew && !(isStale && isSettled)) continue
       const from = [...confirmed, ...pin.wishes.map(({ by }) => by)].slice(0, limits.pinSourcesMax)
@@ -302,22 +317,35 @@ export class DriverWorker implements Worker {
       countOn(driven, peer)
       addTo(asks, peer, { driven, request: { key, pin: encodePin(pin), others, from, again } })
     }
-    // Named are those that were asked before and said that they have room; who was told since that it need not is asked anew.
-    const accepted = plan.toAdd.filter((peer) => {
-      const answer = driven.answers.get(peer)
-      if (released.has(peer)) return false
-      return answer?.state === 'held' || answer?.state === 'fetching'
-    })
-    if (accepted.length > 0 || plan.toRemove.length > 0 || driven.isSplit) {
-      const stay = pin.holders.filter((peer) => !plan.toRemove.includes(peer))
-      writes.push({ driven, pin: { ...pin, holders: [...new Set([...stay, ...accepted])].sort() } })
-    }
+    const next = this.#nextRecord(driven, plan)
+    if (next) writes.push({ driven, pin: next })
     if (!plan.isHeld) return
     for (const [peer, { state }] of driven.answers) {
       const isNeeded = pin.holders.includes(peer) || plan.target.includes(peer) || toAdd.includes(peer)
       if (isNeeded || state === 'full' || driven.released.has(peer) || !presence.seesPeer(peer)) continue
       addTo(releases, peer, driven)
     }
+  }
+
+  /** The record with the holders and proofs that are known now; undefined if it need not be written yet. */
+  #nextRecord(driven: DrivenPin, plan: Plan): Pin | undefined {
+    const { pin, released } = driven
+    const nowMs = this.#deps.clock.monotonicMs()
+    // Named are those that were asked before and said that they have room; who was told since that it need not is asked anew.
+    const accepted = plan.toAdd.filter((peer) => {
+      const answer = driven.answers.get(peer)
+      if (released.has(peer)) return false
+      return answer?.state === 'held' || answer?.state === 'fetching'
+    })
+    const holders = [...new Set([...pin.holders.filter((peer) => !plan.toRemove.includes(peer)), ...accepted])].sort()
+    const proven = provenHolders(this.#deps, driven, holders)
+    const isSame = proven.join() === (pin.proven ?? []).join()
+    driven.unrecordedAtMs = isSame ? undefined : (driven.unrecordedAtMs ?? nowMs)
+    // Proofs that arrive together are recorded together; one that no longer holds is removed at once.
+    const isRefuted = pin.proven?.some((peer) => !proven.includes(peer))
+    const isDue = !isSame && (plan.isHeld || isRefuted || nowMs - driven.unrecordedAtMs! >= times.pinsUnsettledMs)
+    const isChanged = accepted.length > 0 || plan.toRemove.length > 0 || driven.isSplit
+    return isChanged || isDue ? { ...pin, holders, proven } : undefined
   }
 
   /** Nobody wishes for it any more: everybody who may have it is told, and then it is nobody's. */
@@ -343,34 +371,12 @@ export class DriverWorker implements Worker {
     return [...plan.toAdd, ...this.plan(driven, { isOptimistic: true }).toAdd]
   }
 
-  #standing(driven: DrivenPin, peer: PeerId, isOptimistic: boolean): Standing {
-    const { presence, clock } = this.#deps
-    const answer = driven.answers.get(peer)
-    const others = driven.pin.holders.some((other) => other !== peer && this.confirms(driven, other))
-    const isNamed = driven.pin.holders.includes(peer)
-    return {
-      holds: this.confirms(driven, peer) && presence.seesPeer(peer),
-      gone: presence.isGone(peer),
-      left: presence.hasLeft(peer),
-      full: answer?.state === 'full' && !isOptimistic,
-      unfit:
-        (answer !== undefined && isUnfit(answer, clock.monotonicMs(), { isOptimistic, others })) ||
-        presence.isUnresponsive(peer, { hasCopy: isNamed }) ||
-        // Who may have a copy is waited for for long; for a new one others are there.
-        (!isNamed && presence.isAwayForLong(peer)),
-    }
-  }
-
-  #candidate(peer: PeerId): Candidate {
-    return { peer, zone: this.#deps.membership.member(peer)?.zone ?? '' }
-  }
-
   // Whoever comes back may have lost what it had: its word from before does not count.
   #noticeMembers(): void {
     const { membership, presence } = this.#deps
     const here = new Map<PeerId, number>()
     for (const member of membership.members()) if (presence.isHere(member)) here.set(member.peer, member.incarnation)
-    const { epoch } = membership.view()
+    const epoch = `${membership.view().epoch} ${this.#deps.upgrades.outdatedCount}`
     const back = [...here].flatMap(([peer, incarnation]) => (this.#here.get(peer) === incarnation ? [] : [peer]))
     const isChanged = epoch !== this.#epoch || back.length > 0 || here.size !== this.#here.size
     this.#here = here

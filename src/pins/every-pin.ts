@@ -5,10 +5,11 @@ import type { Abortable } from '../base/abort.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
+import { groupPrefix } from './groups/record.ts'
 import { copiesOf, isTrash, isWanted, offloadersOf, type Pin, pinOf, pinPrefix, placeOf } from './pin.ts'
+import type { Change, PinRecords, Preview } from './ports.ts'
 import { changedMembers, previewOf } from './preview.ts'
 import { infoOf } from './status.ts'
-import type { Change, PinRecords, Preview } from './types.ts'
 
 interface EveryPinDeps {
   records: PinRecords
@@ -34,15 +35,24 @@ function newest(pins: Pin[]): Pin[] {
 export async function previewAll(deps: EveryPinDeps, change: Change, options: Abortable): Promise<Preview> {
   const previewed = []
   const unreached = new Set<PeerId>()
-  for await (const page of pagesOf(deps, options)) {
-    for (const peer of page.unreached) unreached.add(peer)
-    for (const [key, pin] of page.pins) {
-      if (!isWanted(pin)) continue
-      const { sizeBytes, holders } = pin
-      const except = offloadersOf(pin)
-      previewed.push({ partition: placeOf(key, pin), sizeBytes, copies: copiesOf(pin), holders, except })
+  for (const prefix of [pinPrefix, groupPrefix])
+    for await (const page of pagesOf(deps, options, prefix)) {
+      for (const peer of page.unreached) unreached.add(peer)
+      for (const [key, pin] of page.pins) {
+        if (!isWanted(pin) || pin.set) continue
+        const { sizeBytes, holders } = pin
+        const except = offloadersOf(pin)
+        previewed.push({
+          partition: placeOf(key, pin),
+          sizeBytes,
+          copies: copiesOf(pin),
+          holders,
+          except,
+          key,
+          group: pin.group,
+        })
+      }
     }
-  }
   const members = changedMembers(deps.membership.view().members, change)
   return { ...previewOf(previewed, members), unreached: [...unreached] }
 }
@@ -50,9 +60,10 @@ export async function previewAll(deps: EveryPinDeps, change: Change, options: Ab
 async function* pagesOf(
   { records }: EveryPinDeps,
   { signal }: Abortable,
+  prefix: string = pinPrefix,
 ): AsyncGenerator<{ pins: [key: string, pin: Pin][]; unreached: PeerId[] }> {
-  for (let after: string | undefined = pinPrefix; after !== undefined; ) {
-    const page: Awaited<ReturnType<PinRecords['list']>> = await records.list(pinPrefix, { after, signal })
+  for (let after: string | undefined = prefix; after !== undefined; ) {
+    const page: Awaited<ReturnType<PinRecords['list']>> = await records.list(prefix, { after, signal })
     const pins = page.entries.flatMap((entry): [string, Pin][] => {
       const pin = pinOf(entry)
       return pin ? [[entry.key, pin]] : []

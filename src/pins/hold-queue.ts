@@ -3,7 +3,7 @@
 // vain, or was pinned by somebody who is away, waits in a queue of its own, in which each has its turn. While there is something
 // else to fetch, that queue gets half of the places at most.
 import type { PeerId } from '../core/peer.ts'
-import type { HeldPin } from './holdings.ts'
+import type { HeldPin } from './held-pin.ts'
 
 export class HoldQueue {
   /** Contents that are fetched at a time. */

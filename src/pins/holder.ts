@@ -1,28 +1,29 @@
-// HoldRequest: this peer fetches what it shall hold, the most endangered first and a few at a time, and says how far it is. What
+// Holding: this peer fetches what it shall hold, the most endangered first and a few at a time, and says how far it is. What
 // it need not hold any more it drops only when the record no longer names it and whoever drives the pin has said that enough
 // others hold it. Everything goes on where it stopped after a restart. Whether there is room for a pin shows when it is
 // fetched, since much of it may be here already; one for which there is none is given up, and the driver names another.
-import type { CID } from 'multiformats/cid'
-import { linkedController } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import { codeOf, sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import { Lru } from '../base/lru.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
-import type { PeerId, PeerInfo } from '../core/peer.ts'
-import type { BlockStore, Fetcher, HeldBytes, Lease, Membership } from '../core/ports.ts'
+import type { PeerId } from '../core/peer.ts'
+import type { BlockStore, Fetcher, HeldBytes, Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { formatSize } from '../core/units.ts'
-import { PinsError } from './errors.ts'
+import { fetchWhole, noRoom, sourcesOf } from './fetch-whole.ts'
+import { fetchGroup } from './groups/fetch-group.ts'
+import { setOfKey } from './groups/record.ts'
+import type { HeldPin } from './held-pin.ts'
+import { progressOf } from './held-pin.ts'
 import { HoldQueue } from './hold-queue.ts'
-import type { HeldPin, Holdings } from './holdings.ts'
+import type { Holdings } from './holdings.ts'
 import type { HolderProgress, HoldRequest } from './messages.ts'
 import { decodePinOf, isTrash, type Pin } from './pin.ts'
-import { anyBlock, type ProofDeps } from './proof.ts'
-import type { Reservation, Room } from './room.ts'
-import { oldestTrash } from './trash.ts'
-import type { PinRecords, PinsDeps } from './types.ts'
+import type { PinRecords, PinsDeps } from './ports.ts'
+import type { ProofDeps } from './proof.ts'
+import type { Room } from './room.ts'
 
 export interface HolderDeps extends Pick<ProofDeps, 'linksOf' | 'random'> {
   membership: Membership
@@ -38,6 +39,9 @@ export interface HolderDeps extends Pick<ProofDeps, 'linksOf' | 'random'> {
   report: (held: HeldPin) => void
 }
 
+/** Resolves when the groups of a set may be fetched. What it throws is reported as the reason why they are not. */
+export type Gate = (signal: AbortSignal) => Promise<void>
+
 export class HolderWorker implements Worker {
   readonly name = 'holding copies'
   readonly #deps: HolderDeps
@@ -51,6 +55,7 @@ export class HolderWorker implements Worker {
   readonly #running = new Set<Promise<void>>()
   /** Pins for which there was no room, and what was said; nobody need look again until something has changed. */
   readonly #refused = new Lru<string, { changes: number; why: string }>(limits.holdRefusalsMax)
+  readonly #gates = new Map<string, Gate>()
   #cancelRecheck: (() => void) | undefined
   #isNoted = false
   #isClosed = false
@@ -82,7 +87,12 @@ export class HolderWorker implements Worker {
       return await this.#takeOn(holding)
     } catch (error) {
       // Of this pin alone: what is said of others in the same message stands.
-      return { state: codeOf(error) === 'STORE_FULL' ? 'full' : 'failing', doneBytes: 0, why: sentenceOf(error) }
+      return {
+        state: codeOf(error) === 'STORE_FULL' ? 'full' : 'failing',
+        doneBytes: 0,
+        why: sentenceOf(error),
+        root: undefined,
+      }
     }
   }
 
@@ -90,12 +100,15 @@ export class HolderWorker implements Worker {
     const { holdings, clock, log, room } = this.#deps
     const pin = decodePinOf(key, bytes)
     const isNew = holdings.get(key) === undefined
-    if (isNew && isTrash(pin)) return { state: 'full', doneBytes: 0, why: 'it has been removed' }
-    const refusal = isNew ? this.#refused.get(key) : undefined
-    if (refusal?.changes === room.changes) return { state: 'full', doneBytes: 0, why: refusal.why }
-    if (pin.sizeBytes > room.capacity && !holdings.get(key)?.wasHeld)
-      return { state: 'full', doneBytes: 0, why: noRoom(pin.sizeBytes, room) }
-    const isSure = !isNew || room.verdict(holdings.openBytes + pin.sizeBytes) === 'fits'
+    const full = (why: string): HolderProgress => ({ state: 'full', doneBytes: 0, why, root: undefined })
+    if (isNew && isTrash(pin)) return full('it has been removed')
+    const isPreferred = pin.group?.placement.preferred.includes(this.#deps.membership.self) === true
+    const refusal = isNew && !isPreferred ? this.#refused.get(key) : undefined
+    if (refusal?.changes === room.changes) return full(refusal.why)
+    if (pin.sizeBytes > room.capacity && !isPreferred && !holdings.get(key)?.wasHeld)
+      return full(noRoom(pin.sizeBytes, room))
+    const isSure = !isNew || isPreferred || room.verdict(holdings.openBytes + pin.sizeBytes) === 'fits'
+    const rewrites = holdings.get(key)?.pin.group?.rewrites ?? 0
     const held = await holdings.take(key, pin)
     // Whoever drives it may name another until it is known how much of it is here.
     if (!isSure) Object.assign(held, { isFull: true, why: refusal?.why ?? 'it looks how much of it is here already' })
@@ -103,9 +116,27 @@ export class HolderWorker implements Worker {
     await holdings.heard(held, pin).catch((error: unknown) => log.debug(`${key} was not noted: ${sentenceOf(error)}`))
     Object.assign(held, { others, from, askedAtMs: clock.monotonicMs() })
     // It may be asked to several times before it has been audited anew.
-    if (again && clock.monotonicMs() - held.readAtMs > times.rereadLeastMs) await this.#setIncomplete(held)
+    if (again && clock.monotonicMs() - held.readAtMs > times.rereadLeastMs) {
+      await this.#setIncomplete(held)
+      holdings.unverify(held)
+    } else if (again && pin.group) this.recheck(held)
+    // The running fetch may be waiting for a block that the group no longer needs.
+    if (pin.group && pin.group.rewrites > rewrites)
+      this.#fetching.get(held)?.abort(new Error('the group was rewritten'))
     if (!held.isHeld) this.wake()
     return progressOf(held)
+  }
+
+  /** Applies until it is disposed of. Running fetches of the set start again. */
+  gate(set: string, gate: Gate): Disposable {
+    this.#gates.set(set, gate)
+    for (const held of this.#deps.holdings.groups()) {
+      if (setOfKey(held.key) !== set) continue
+      Object.assign(held, { retryAtMs: 0, failures: 0 })
+      this.#fetching.get(held)?.abort(new Error('its folder was opened again'))
+    }
+    this.wake()
+    return { [Symbol.dispose]: () => void (this.#gates.get(set) === gate && this.#gates.delete(set)) }
   }
 
   /** Everything held is looked through, and what is missing fetched. */
@@ -135,7 +166,7 @@ export class HolderWorker implements Worker {
   }
 
   recheck(held: HeldPin): void {
-    if (held.isHeld) this.#toRecheck.add(held)
+    if (held.isHeld || held.verified) this.#toRecheck.add(held)
     this.wake()
   }
 
@@ -163,7 +194,7 @@ export class HolderWorker implements Worker {
     this.#toRecheck.delete(held)
     this.#fetching.get(held)?.abort(new Error('it is not needed here any more'))
     await this.#deps.holdings.release(held)
-    if (held.wasHeld) this.#deps.room.letGo()
+    if (held.wasHeld || held.pin.group) this.#deps.room.letGo()
   }
 
   async step(_signal: AbortSignal): Promise<StepResult> {
@@ -211,8 +242,12 @@ export class HolderWorker implements Worker {
   #start(held: HeldPin): void {
     const stop = new AbortController()
     this.#fetching.set(held, stop)
+    const isDoubted = this.#toRecheck.has(held)
     const running = this.#fetch(held, stop.signal)
-      .catch((error: unknown) => this.#failed(held, error, stop.signal))
+      .catch((error: unknown) => {
+        if (isDoubted && held.verified && this.#deps.holdings.get(held.key) === held) this.#toRecheck.add(held)
+        return this.#failed(held, error, stop.signal)
+      })
       .finally(() => {
         this.#fetching.delete(held)
         this.#running.delete(running)
@@ -222,104 +257,16 @@ export class HolderWorker implements Worker {
   }
 
   async #fetch(held: HeldPin, signal: AbortSignal): Promise<void> {
-    const { store, fetcher, holdings, room } = this.#deps
-    this.#toRecheck.delete(held)
-    using lease = store.lease(`hold ${held.cid}`, { isHeld: true })
-    using reservation = await this.#reserve(held, lease, signal)
-    if (!reservation) return
-    const { controller: tooLarge, detach } = linkedController(signal)
-    const onProgress = ({ phase, done }: { phase: string; done: number }) => {
-      // Somebody is asked for a block, and so it is not here.
-      void this.#setIncomplete(held)
-      if (phase !== 'fetching') return
-      held.doneBytes = Math.min(done, held.sizeBytes)
-      const { bytes } = session.report()
-      // Whoever pinned it may have lied.
-      if (bytes > held.sizeBytes) tooLarge.abort(moreThanSaid(held))
-      else if (!reservation.came(bytes) && !held.wasHeld)
-        tooLarge.abort(new PinsError('NO_ROOM', noRoom(held.sizeBytes, room)))
+    const isDoubted = this.#toRecheck.delete(held)
+    const deps = {
+      ...this.#deps,
+      hints: () => sourcesOf(this.#deps.membership, held),
+      drop: (other: HeldPin) => this.drop(other),
+      onIncomplete: () => this.#setIncomplete(held),
     }
-    const options = { hints: this.#sources(held), background: true, signal, onProgress }
-    await using session = fetcher.session(held.cid, lease, options)
-    try {
-      // Where much has rotted any block shows it; to read everything of all that is held would take too long.
-      if (held.isHeld)
-        await anyBlock(this.#deps, { cid: held.cid }, (cid) => session.get(cid, { signal: tooLarge.signal }))
-      await session.fetchDag(held.cid, { signal: tooLarge.signal })
-      // What came now was checked as it came. What was here before may have rotted, or gone with a file, since it was written.
-      if (!held.isHeld) {
-        if (session.report().bytes < held.sizeBytes)
-          await session.fetchDag(held.cid, { signal: tooLarge.signal, rereads: true })
-        held.readAtMs = this.#deps.clock.monotonicMs()
-      }
-      tooLarge.signal.throwIfAborted()
-    } finally {
-      detach()
-    }
-    await holdings.complete(held)
-    if (held.isHeld) reservation.keep()
-    this.#deps.report(held)
-  }
-
-  /** Room for what of it is not here yet; undefined if it may come, and is waited for. Throws NO_ROOM. */
-  async #reserve(held: HeldPin, lease: Lease, signal: AbortSignal): Promise<Reservation | undefined> {
-    const { room, clock, report } = this.#deps
-    // What was here before comes back, however full it is here: others may have lost theirs too.
-    if (held.wasHeld) return room.reserve(0, lease)
-    let needBytes = held.sizeBytes
-    if (room.verdict(needBytes) !== 'fits') needBytes -= await this.#hereOf(held, lease, signal)
-    let verdict = room.verdict(needBytes)
-    if (verdict === 'full' && (await this.#emptyTrash(needBytes, signal))) verdict = 'later'
-    const nowMs = clock.monotonicMs()
-    held.waits = verdict === 'later' ? held.waits + 1 : 0
-    // By looks, not by the clock: while this peer sleeps nothing comes, and nothing is collected.
-    if (verdict === 'full' || held.waits * times.roomRetryMs > times.roomWaitMs)
-      throw new PinsError('NO_ROOM', noRoom(needBytes, room))
-    if (verdict === 'later') {
-      held.retryAtMs = nowMs + times.roomRetryMs
-      return undefined
-    }
-    if (held.isFull) {
-      Object.assign(held, { isFull: false, why: undefined })
-      report(held)
-    }
-    return room.reserve(needBytes, lease)
-  }
-
-  /** What is in the trash goes when there is no room for something else. True if some went. */
-  async #emptyTrash(needBytes: number, signal: AbortSignal): Promise<boolean> {
-    const { room } = this.#deps
-    const trash = needBytes > room.capacity ? [] : await oldestTrash(this.#deps, needBytes, { signal })
-    for (const held of trash) await this.drop(held)
-    if (trash.length > 0) room.collect()
-    return trash.length > 0
-  }
-
-  /** Bytes of it that are held here already, since they are in other pins too. Only its nodes are fetched for that. */
-  async #hereOf(held: HeldPin, lease: Lease, signal: AbortSignal): Promise<number> {
-    const { store, fetcher, measure } = this.#deps
-    // Of what is not taken on after all nothing shall count.
-    using looking = store.lease(`look at ${held.cid}`)
-    const options = { hints: this.#sources(held), background: true, signal }
-    await using session = fetcher.session(held.cid, looking, options)
-    await using writer = store.writer(lease)
-    let newBytes = 0
-    const reader = {
-      get: async (cid: CID) => {
-        const block = await session.get(cid, { signal })
-        if (store.heldSizeOf(cid) === 0) newBytes += block.bytes.byteLength
-        return block
-      },
-      sizeOf: (cid: CID) => {
-        const sizeBytes = store.heldSizeOf(cid)
-        // A collection may be about to take it, and it would have to come again.
-        if (sizeBytes > 0) writer.touch(cid)
-        return sizeBytes
-      },
-    }
-    const bytes = await measure(held.cid, { reader, signal })
-    await writer.flush({ signal })
-    return bytes - newBytes
+    if (!held.pin.group) return await fetchWhole(deps, held, signal)
+    await this.#gates.get(setOfKey(held.key))?.(signal)
+    await fetchGroup(deps, held, { isDoubted, signal })
   }
 
   /** What came for it alone goes, and whoever asks for it again hears the same until something has changed. */
@@ -336,9 +283,11 @@ export class HolderWorker implements Worker {
   async #failed(held: HeldPin, error: unknown, signal: AbortSignal): Promise<void> {
     if (signal.aborted) return
     const { clock, log, holdings, report, room } = this.#deps
-    if (codeOf(error) === 'NO_ROOM') return await this.#giveUp(held, sentenceOf(error))
+    // A group that has outgrown this member keeps what it has of it.
+    if (codeOf(error) === 'NO_ROOM' && !(held.pin.group && held.wasHeld))
+      return await this.#giveUp(held, sentenceOf(error))
     held.why = sentenceOf(error)
-    held.isFull = codeOf(error) === 'STORE_FULL'
+    held.isFull = codeOf(error) === 'STORE_FULL' || codeOf(error) === 'NO_ROOM'
     log.debug(`${held.cid} is not held yet: ${held.why}`)
     const isTooLarge = codeOf(error) === 'PIN_INVALID'
     // Or it would come bit by bit.
@@ -350,40 +299,6 @@ export class HolderWorker implements Worker {
     await holdings.incomplete(held).catch(() => {})
     report(held)
   }
-
-  /** Where to fetch from, the nearest first. When these did not have all, others follow by turns: a block may be in other pins too. */
-  #sources({ auditor, from, pin, failures }: HeldPin): PeerInfo[] {
-    const { membership } = this.#deps
-    const peers = new Set<PeerId>([
-      ...(auditor ? [auditor] : []),
-      ...from,
-      ...pin.holders,
-      ...pin.wishes.map(({ by }) => by),
-    ])
-    const known = [...peers].flatMap((peer) => membership.member(peer) ?? [])
-    known.sort((a, b) => (a.latencyMs ?? Number.POSITIVE_INFINITY) - (b.latencyMs ?? Number.POSITIVE_INFINITY))
-    const others = failures > 0 ? membership.members().filter(({ peer }) => !peers.has(peer)) : []
-    const at = (failures * limits.fetchPeersMax) % Math.max(1, others.length)
-    return [...known, ...others.slice(at), ...others.slice(0, at)]
-      .filter(({ peer, liveness, state }) => peer !== membership.self && liveness !== 'dead' && state !== 'left')
-      .map(({ peer, addresses }) => ({ peer, addresses }))
-  }
-}
-
-function noRoom(needBytes: number, { usedBytes, comingBytes, capacity }: Room): string {
-  const leftBytes = Math.max(0, capacity - usedBytes - comingBytes)
-  return `it needs ${formatSize(needBytes)} more here, and of the ${formatSize(capacity)} that this member gives ${formatSize(leftBytes)} are free`
-}
-
-function moreThanSaid({ sizeBytes }: HeldPin): PinsError {
-  const why = `it is larger than the ${formatSize(sizeBytes)} that its pin says; unpin it, and pin it again`
-  return new PinsError('PIN_INVALID', why)
-}
-
-export function progressOf({ isHeld, sizeBytes, doneBytes, why, isFull }: HeldPin): HolderProgress {
-  if (isHeld) return { state: 'held', doneBytes: sizeBytes, why: undefined }
-  if (why === undefined) return { state: 'fetching', doneBytes, why }
-  return { state: isFull ? 'full' : 'failing', doneBytes, why }
 }
 
 /**

@@ -8,39 +8,10 @@ import { equals } from 'uint8arrays/equals'
 import { TurnsByKey } from '../base/turns.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Table, TableOperation } from '../core/ports.ts'
-import { cidOfKey, decodePin, encodePin, type Pin } from './pin.ts'
-import type { Roots } from './types.ts'
-
-/** One pin that this peer holds or is about to. */
-export interface HeldPin {
-  readonly key: string
-  readonly cid: CID
-  /** As it was last heard of. */
-  pin: Pin
-  isHeld: boolean
-  /** It has been held: what is left of it may be all there is. */
-  wasHeld: boolean
-  /** Of all its blocks; does not change once it is held. */
-  sizeBytes: number
-  /** Not kept over a restart. */
-  others: number
-  from: readonly PeerId[]
-  /** Asked for proof that this peer could not give, and so has it. */
-  auditor: PeerId | undefined
-  doneBytes: number
-  why: string | undefined
-  /** `why` is that there is no room for it. */
-  isFull: boolean
-  /** How often in a row it has found no room yet. */
-  waits: number
-  failures: number
-  /** Monotonic time before which it is not tried again. */
-  retryAtMs: number
-  /** Monotonic time when every byte of it had been read, or had come. */
-  readAtMs: number
-  /** Monotonic time when anybody last said that it shall be held; undefined since the start. */
-  askedAtMs: number | undefined
-}
+import { type GroupSet, groupPrefix, isGroupKey } from './groups/record.ts'
+import { type HeldPin, newHeld } from './held-pin.ts'
+import { cidOfKey, decodePin, encodePin, mergePins, type Pin } from './pin.ts'
+import type { NamedRoots, Roots } from './ports.ts'
 
 /** A wish on its way to the records, and what was here before it. */
 export interface PendingWish {
@@ -57,10 +28,23 @@ const recheckRow = 'doubted'
 /** The code point after the slash. */
 const after = (prefix: string) => `${prefix.slice(0, -1)}0`
 
+/** A group's key names the root of its last complete revision, and with this suffix that of a partly fetched one. */
+const partialSuffix = '/partial'
+
+interface HoldingsDeps {
+  table: Table
+  roots: Roots
+  named: NamedRoots
+  self: PeerId
+}
+
 export class Holdings {
+  readonly #named: NamedRoots
+  readonly #self: PeerId
   readonly #table: Table
   readonly #roots: Roots
   readonly #held = new Map<string, HeldPin>()
+  readonly #groups = new Set<HeldPin>()
   readonly #own = new Map<string, Pin>()
   /** By id, wishes that the last process was writing when it ended: whether the records have them is not known. */
   readonly #interrupted = new Map<string, PendingWish>()
@@ -71,9 +55,11 @@ export class Holdings {
   /** Sums over the pins, each by itself: whole here, to be fetched yet, and of these what was whole before. */
   readonly #bytes = { held: 0, open: 0, broken: 0 }
 
-  private constructor(deps: { table: Table; roots: Roots }) {
+  private constructor(deps: HoldingsDeps) {
     this.#table = deps.table
     this.#roots = deps.roots
+    this.#named = deps.named
+    this.#self = deps.self
     for (const [row, bytes] of this.#table.range({ from: heldPrefix, to: after(heldPrefix) })) {
       const key = row.slice(heldPrefix.length)
       const [pin, isHeld, wasHeld] = decode(bytes) as [Uint8Array, boolean, boolean | undefined]
@@ -81,7 +67,9 @@ export class Holdings {
       // Older releases did not write it. A root without a copy of our own has been held.
       held.wasHeld = wasHeld ?? (this.#roots.has(held.cid) && this.#table.get(ownPrefix + key) === undefined)
       // A root that is gone was about to be let go when the process ended.
-      this.#take(held, isHeld && this.#roots.has(held.cid))
+      const isRooted = held.pin.group ? this.#named.kept(key)?.equals(held.cid) === true : this.#roots.has(held.cid)
+      if (held.pin.group && isHeld && isRooted) held.verified = held.cid
+      this.#take(held, isHeld && isRooted)
     }
     for (const [row, bytes] of this.#table.range({ from: ownPrefix, to: after(ownPrefix) }))
       this.#own.set(row.slice(ownPrefix.length), decodePin(bytes))
@@ -93,11 +81,14 @@ export class Holdings {
   }
 
   /** Reads what the table has. What was about to be kept, or let go, when the process ended is not kept. */
-  static async open(deps: { table: Table; roots: Roots }): Promise<Holdings> {
+  static async open(deps: HoldingsDeps): Promise<Holdings> {
     const holdings = new Holdings(deps)
     const gone = [...holdings.#own.keys()].filter((key) => !deps.roots.has(cidOfKey(key)))
     for (const key of gone) holdings.#own.delete(key)
     await deps.table.write(gone.map((key) => ({ delete: ownPrefix + key })))
+    // Left over from a cluster that this peer has left.
+    for (const name of deps.named.names(groupPrefix))
+      if (!holdings.#held.has(name.replace(partialSuffix, ''))) await deps.named.keep(name, undefined)
     for (const pending of [...holdings.#interrupted.values()])
       if (!holdings.ownPin(pending.key)) await holdings.wishWritten(pending)
     return holdings
@@ -126,6 +117,10 @@ export class Holdings {
     return this.#held.values()
   }
 
+  groups(): Iterable<HeldPin> {
+    return this.#groups
+  }
+
   get(key: string): HeldPin | undefined {
     return this.#held.get(key)
   }
@@ -135,7 +130,7 @@ export class Holdings {
     const known = this.#held.get(key)
     if (known) {
       // Somebody may know better how large it is. What is held whole is as large as it is.
-      if (!known.isHeld) this.#change(known, { sizeBytes: Math.max(known.sizeBytes, pin.sizeBytes) })
+      if (!known.isHeld && !pin.group) this.#change(known, { sizeBytes: Math.max(known.sizeBytes, pin.sizeBytes) })
       return known
     }
     const held = newHeld(key, pin)
@@ -149,10 +144,29 @@ export class Holdings {
     return held
   }
 
-  /** Every block is durable here. */
-  async complete(held: HeldPin): Promise<void> {
-    await this.keepRoot(held.key, held.cid)
-    if (this.#held.get(held.key) !== held) return await this.#letGoOf(held.key, held.cid)
+  /** The roots that keep what this peer has of it. */
+  rootsOf({ key, cid, pin, wasHeld }: HeldPin): CID[] {
+    if (!pin.group) return wasHeld ? [cid] : []
+    return [key, key + partialSuffix].flatMap((name) => this.#named.kept(name) ?? [])
+  }
+
+  /** Keeps what has come of a group that cannot be completed now: some of it may exist nowhere else. */
+  keepPartial(held: HeldPin, root: CID): Promise<void> {
+    return this.#rootTurns.run(held.key, async () => {
+      const name = held.key + partialSuffix
+      if (this.#held.get(held.key) === held && !this.#named.kept(name)?.equals(root)) await this.#named.keep(name, root)
+    })
+  }
+
+  /** Every block below `root` is durable here. A group may have a newer manifest by now. */
+  async complete(held: HeldPin, root = held.cid): Promise<void> {
+    const { key } = held
+    if (held.pin.group)
+      await this.#rootTurns.run(key, () => this.#named.keep(key, root, { drops: key + partialSuffix }))
+    else await this.keepRoot(key, root)
+    if (this.#held.get(key) !== held) return await this.#letGoOf(key, root)
+    if (held.pin.group) this.#change(held, { verified: root, wasHeld: true })
+    if (!root.equals(held.cid)) return
     this.#set(held, true)
     Object.assign(held, { doneBytes: held.sizeBytes, why: undefined, failures: 0 })
     await this.#write(held)
@@ -166,6 +180,11 @@ export class Holdings {
     await this.#write(held)
   }
 
+  /** Every block of a group is to be read again. */
+  unverify(held: HeldPin): void {
+    if (this.#held.get(held.key) === held) this.#change(held, { verified: undefined })
+  }
+
   /** True if what is held was being looked through when the last process ended. */
   get isRechecking(): boolean {
     return this.#table.get(recheckRow) !== undefined
@@ -177,10 +196,23 @@ export class Holdings {
   }
 
   /** What was heard of a pin last is what is told if its record is ever lost. */
-  async heard(held: HeldPin, pin: Pin): Promise<void> {
-    const isNew = !equals(encodePin(pin), encodePin(held.pin))
-    held.pin = pin
-    if (isNew) await this.#write(held)
+  async heard(held: HeldPin, told: Pin): Promise<void> {
+    const pin = told.group ? { ...mergePins(held.pin, told), holders: told.holders } : told
+    const isNew = !equals(encodePin({ ...pin, proven: undefined }), encodePin({ ...held.pin, proven: undefined }))
+    const isRevised = pin.group !== undefined && pin.cid !== held.pin.cid
+    this.#change(held, { pin, isPreferred: this.#isPreferred(pin) })
+    if (isRevised) {
+      const { sizeBytes } = pin
+      this.#change(held, {
+        cid: CID.parse(pin.cid),
+        sizeBytes,
+        isHeld: false,
+        doneBytes: Math.min(held.doneBytes, sizeBytes),
+      })
+      Object.assign(held, { failures: 0, retryAtMs: 0, why: held.isFull ? held.why : undefined })
+    }
+    // Until the new revision is complete, the row describes the last one.
+    if (isNew && (held.isHeld || !held.verified)) await this.#write(held)
   }
 
   /** Drops it: nothing of it need stay, unless somebody pinned it here. */
@@ -229,6 +261,12 @@ export class Holdings {
       else if (this.#own.get(key) === pin) this.#own.delete(key)
       throw error
     }
+  }
+
+  /** The pin of an own copy is held as groups now. */
+  async noteSet(key: string, set: GroupSet): Promise<void> {
+    const own = this.#own.get(key)
+    if (own && own.set?.id !== set.id) await this.addOwn(key, { ...own, set })
   }
 
   /** Wishes of a pin that were being written when the last process ended. */
@@ -300,12 +338,20 @@ export class Holdings {
 
   #letGoOf(key: string, cid: CID): Promise<void> {
     return this.#rootTurns.run(key, async () => {
-      if (!this.#held.has(key) && !this.#own.has(key)) await this.#roots.remove(cid)
+      if (this.#held.has(key) || this.#own.has(key)) return
+      if (isGroupKey(key)) await this.#named.keep(key, undefined, { drops: key + partialSuffix })
+      else await this.#roots.remove(cid)
     })
   }
 
+  #isPreferred({ group }: Pin): boolean {
+    return group?.placement.preferred.includes(this.#self) === true
+  }
+
   #take(held: HeldPin, isHeld: boolean): void {
+    held.isPreferred = this.#isPreferred(held.pin)
     this.#held.set(held.key, held)
+    if (held.pin.group) this.#groups.add(held)
     this.#count(held, 1)
     this.#set(held, isHeld)
   }
@@ -314,6 +360,7 @@ export class Holdings {
     this.#set(held, false)
     this.#count(held, -1)
     this.#held.delete(held.key)
+    this.#groups.delete(held)
   }
 
   #set(held: HeldPin, isHeld: boolean): void {
@@ -326,7 +373,9 @@ export class Holdings {
     this.#count(held, 1)
   }
 
-  #count({ isHeld, wasHeld, sizeBytes }: HeldPin, by: 1 | -1): void {
+  #count({ isHeld: isComplete, verified, isPreferred, wasHeld, sizeBytes }: HeldPin, by: 1 | -1): void {
+    if (isPreferred) return
+    const isHeld = isComplete || verified !== undefined
     this.#bytes[isHeld ? 'held' : 'open'] += by * sizeBytes
     if (wasHeld && !isHeld) this.#bytes.broken += by * sizeBytes
   }
@@ -335,27 +384,5 @@ export class Holdings {
   async #write({ key, pin, sizeBytes, isHeld, wasHeld }: HeldPin): Promise<void> {
     const value = encode([encodePin({ ...pin, sizeBytes }), isHeld, wasHeld])
     await this.#table.write([{ put: heldPrefix + key, value }])
-  }
-}
-
-function newHeld(key: string, pin: Pin): HeldPin {
-  return {
-    key,
-    cid: CID.parse(pin.cid),
-    pin,
-    isHeld: false,
-    wasHeld: false,
-    sizeBytes: pin.sizeBytes,
-    others: 0,
-    from: [],
-    auditor: undefined,
-    doneBytes: 0,
-    why: undefined,
-    isFull: false,
-    waits: 0,
-    failures: 0,
-    retryAtMs: 0,
-    readAtMs: Number.NEGATIVE_INFINITY,
-    askedAtMs: undefined,
   }
 }

@@ -19,6 +19,7 @@ import {
   word,
 } from '../core/shapes.ts'
 import { PinsError } from './errors.ts'
+import { groupLimits } from './groups/limits.ts'
 
 const why = maybe(sentence('reason', 512))
 const key = text('key', limits.recordKeyBytesMax)
@@ -47,7 +48,13 @@ const rounded = (what: string): Shape<number> => ({
 })
 
 /** How far a member is with one pin, as it says itself. */
-const progress = { state: word('state', ['held', 'fetching', 'full', 'failing']), doneBytes: size, why }
+const progress = {
+  state: word('state', ['held', 'fetching', 'full', 'failing']),
+  doneBytes: size,
+  why,
+  /** Of a group: the manifest that this is about. */
+  root: maybe(text('CID', limits.cidCharactersMax)),
+}
 const progressOfPin = row('progress', progress)
 export type HolderProgress = TypeOf<typeof progressOfPin>
 
@@ -73,6 +80,10 @@ const holder = row('holder', {
 /** A member that shall hold a pin, or holds it, as the pin's driver sees it. */
 export type ReportedHolder = TypeOf<typeof holder>
 
+/** Why a pin has too few copies. `members`: every member that can hold it does. `away`: it waits for members that are away. */
+const cause = word('cause', ['members', 'away', 'room', 'failing'])
+export type Cause = TypeOf<typeof cause>
+
 const driverReport = row('status', {
   pin,
   /** As many members as shall have confirmed it, and the record names them. */
@@ -80,6 +91,12 @@ const driverReport = row('status', {
   holders: list('list of holders', holder, limits.membersMax),
   bytesPerSecond: rounded('rate'),
   why,
+  // Earlier releases do not send the rest.
+  cause: maybe(cause),
+  /** Members that could hold it. */
+  possible: maybe(count('number of members')),
+  /** Proven copies, including those on members that are away and not replaced yet. */
+  copiesWithAway: maybe(count('number of copies')),
 })
 /** What a driver knows of a pin. */
 export type DriverReport = TypeOf<typeof driverReport>
@@ -98,12 +115,28 @@ const request = rows('request', 'kind', {
   /** Answered with the bytes that the other holds and is about to hold. */
   used: {},
   /** Answered with what the other drives that has too few copies and gets no more. Refused by older members. */
-  waiting: {},
+  waiting: { /** Sets to leave out. */ except: maybe(list('list of sets', key, limits.membersMax)) },
+  /** Answered with which of them the other can serve, without reading them. Refused by older members. */
+  has: { blocks: list('list of blocks', cid, groupLimits.blocksProbed) },
 })
 export type Request = TypeOf<typeof request>
 
 const head = { nowMs: rounded('time'), usedBytes: size }
 const perPin = <T>(shape: Shape<T>) => list('list of answers', shape, limits.pinsPerMessage)
+
+const reason = row('reason', {
+  why: sentence('reason', 512),
+  pins: count('number'),
+  // Earlier releases do not send the rest.
+  cause: maybe(cause),
+  /** The fewest copies of any of these pins, including proven ones on members that are away. */
+  copies: maybe(count('number of copies')),
+  /** Sets with such groups. `pins` does not include them, since several members drive the groups of one set. */
+  sets: maybe(keys),
+  /** Keys of some pins and groups of which no member that is here has a complete copy. */
+  down: maybe(keys),
+})
+export type Reason = TypeOf<typeof reason>
 
 const answer = rows('answer', 'kind', {
   progress: { ...head, progress: perPin(progressOfPin) },
@@ -114,14 +147,18 @@ const answer = rows('answer', 'kind', {
   /** Pins that have too few copies and get no more now, and how many wait for each of the commonest reasons. */
   waiting: {
     ...head,
-    reasons: list(
-      'list of reasons',
-      row('reason', { why: sentence('reason', 512), pins: count('number') }),
-      limits.reasonsListed,
-    ),
+    reasons: list('list of reasons', reason, limits.reasonsListed),
     pins: count('number of pins'),
   },
-  noted: head,
+  /** One byte for each block: 1 if it is there. */
+  has: { ...head, present: bytes('list of answers', groupLimits.blocksProbed) },
+  noted: {
+    ...head,
+    // Only in the answer to `used`, and not from earlier releases.
+    level: maybe(count('level')),
+    /** The smaller of the unused capacity and the free disk space. */
+    freeBytes: maybe(size),
+  },
 })
 export type Answer = TypeOf<typeof answer>
 

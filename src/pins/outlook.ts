@@ -1,5 +1,5 @@
-// What people hear of copies that are not made: at once, after they have pinned something, and later for all pins of the
-// cluster. Members that may have no room for a new pin are given a moment to say so; where there is plenty nobody waits.
+// What people hear of copies that are not made, right after they have pinned something. Members that may have no room for a
+// new pin are given a moment to say so; where there is plenty nobody waits.
 import type { PinInfo } from '../api/pins.ts'
 import { type Abortable, withDeadline } from '../base/abort.ts'
 import { type Clock, sleep } from '../base/clock.ts'
@@ -11,10 +11,8 @@ import { times } from '../core/times.ts'
 import { ringOf } from '../placement/ring.ts'
 import { chooseHolders } from './choose.ts'
 import type { DrivenPin } from './driven-pin.ts'
-import { type ReportDeps, reportOn } from './driver-report.ts'
-import type { Answer } from './messages.ts'
+import type { ReportDeps } from './driver-report.ts'
 import { copiesOf, offloadersOf, type Pin } from './pin.ts'
-import type { Shortage } from './types.ts'
 
 export interface OutlookDeps extends ReportDeps {
   membership: Membership
@@ -78,50 +76,4 @@ export async function lookAhead(
     if (isOver || clock.monotonicMs() >= untilMs) return status
     await sleep(clock, times.noRoomAnswerMs / 10, signal)
   }
-}
-
-/** Pins that this peer drives, that have too few copies and get no more now; the commonest reasons first. */
-export function waitingHere(
-  deps: Pick<ReportDeps, 'driver' | 'presence'>,
-): Pick<Answer & { kind: 'waiting' }, 'pins' | 'reasons'> {
-  const reasons = new Map<string, number>()
-  let [pins, looked] = [0, 0]
-  for (const driven of deps.driver.driven()) {
-    if (driven.pin.wishes.length === 0 || !deps.driver.isShort(driven)) continue
-    if (looked++ >= limits.pinsSampledForReasons) break
-    const why = reportOn(deps, driven.key)?.why
-    if (why === undefined) continue
-    pins++
-    reasons.set(why, (reasons.get(why) ?? 0) + 1)
-  }
-  return { pins, reasons: commonest(reasons) }
-}
-
-/** The same for the whole cluster: each member is asked for what it drives. */
-export async function waitingAnywhere(
-  { membership, presence, peers, clock, log }: OutlookDeps,
-  { signal }: Abortable,
-): Promise<Shortage> {
-  const shortage: Shortage = { pins: 0, reasons: [], unreached: [] }
-  const reasons = new Map<string, number>()
-  const ask = async (peer: Shortage['unreached'][number]) => {
-    const question = (signal: AbortSignal) => peers.ask(peer, { kind: 'waiting' }, 'waiting', { signal })
-    try {
-      const waiting = await withDeadline(clock, times.waitingAskedMs, 'asking for its pins', question, { signal })
-      shortage.pins += waiting.pins
-      for (const { why, pins } of waiting.reasons) reasons.set(why, (reasons.get(why) ?? 0) + pins)
-    } catch (error) {
-      signal?.throwIfAborted()
-      log.debug(`${peer} did not say which of its pins wait: ${sentenceOf(error)}`)
-      shortage.unreached.push(peer)
-    }
-  }
-  const there = membership.members().filter((member) => member.state !== 'left' && presence.isHere(member))
-  await Promise.all(there.map(({ peer }) => ask(peer)))
-  return { ...shortage, reasons: commonest(reasons) }
-}
-
-function commonest(reasons: ReadonlyMap<string, number>): Shortage['reasons'] {
-  const all = [...reasons].map(([why, pins]) => ({ why, pins }))
-  return all.sort((a, b) => b.pins - a.pins).slice(0, limits.reasonsListed)
 }

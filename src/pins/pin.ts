@@ -9,7 +9,8 @@ import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import { count, flag, list, maybe, message, peerId, row, type Shape, type TypeOf, text } from '../core/shapes.ts'
 import { PinsError } from './errors.ts'
-import type { PinRecord, Series } from './types.ts'
+import { compareRevisions, type Group, group, groupSet, isGroupKey, laterSet, mergeGroups } from './groups/record.ts'
+import type { PinRecord, Series } from './ports.ts'
 
 /** A pin is read again and again, and the same members and contents are in very many. */
 const peers = new Lru<PeerId, PeerId>(limits.membersMax)
@@ -94,15 +95,27 @@ const pinRow = row('pin', {
   holders: list('list of holders', peer, limits.membersMax),
   series: maybe(series),
   label: maybe(label),
+  /** Holders that have confirmed this very content, sorted. Only they count as copies while they are away. */
+  proven: maybe(list('list of holders', peer, limits.membersMax)),
+  /** Present if the record is a group; `cid` is then its current manifest. */
+  group: maybe(group),
+  /** Present if the content is held as groups and not whole. */
+  set: maybe(groupSet),
 })
 type PinRow = TypeOf<typeof pinRow>
-export type Pin = Omit<PinRow, 'series' | 'label'> & Partial<Pick<PinRow, 'series' | 'label'>>
+type Later = 'series' | 'label' | 'proven' | 'group' | 'set'
+export type Pin = Omit<PinRow, Later> & Partial<Pick<PinRow, Later>>
+export type GroupPin = Pin & { readonly group: Group }
+
+export function isGroup(pin: Pin | undefined): pin is GroupPin {
+  return pin?.group !== undefined
+}
 
 const version = 1
 const invalid = (what: string) => new PinsError('PIN_INVALID', `a peer or the disk gave ${what} for a pin`)
 const versionedPin: Shape<Pin> = {
-  // Members of the last release pass over a series and a label.
-  pack: ({ series, label, ...pin }) => [version, ...(pinRow.pack({ ...pin, series, label }) as unknown[])],
+  // Earlier releases ignore the later fields.
+  pack: (pin) => [version, ...(pinRow.pack(pin as PinRow) as unknown[])],
   read(values, refuse) {
     const [found, ...rest] = Array.isArray(values) ? values : []
     if (found !== version) throw refuse('a pin of another version')
@@ -137,6 +150,8 @@ export function cidOfKey(key: string): CID {
  */
 export function decodePinOf(key: string, bytes: Uint8Array): Pin {
   const pin = decodePin(bytes)
+  if (isGroupKey(key) !== isGroup(pin)) throw invalid('the wrong kind of record')
+  if (isGroup(pin)) return pin
   if (pinPrefix + pin.cid !== key && pinKey(CID.parse(pin.cid)) !== key) throw invalid('another content')
   return pin
 }
@@ -164,13 +179,27 @@ export function mergePins(a: Pin, b: Pin): Pin {
   const byEnd = [...a.wishes, ...b.wishes].sort((one, other) => (one.expiresMs ?? 0) - (other.expiresMs ?? 0))
   const wishes = uniqueById(byEnd).filter(({ id }) => !isEnded.has(id))
   return {
-    cid: [a.cid, b.cid].sort()[0]!,
-    sizeBytes: Math.max(a.sizeBytes, b.sizeBytes),
+    ...mergeContents(a, b),
+    set: laterSet(a.set, b.set),
     wishes,
     ended,
     holders: [...new Set([...a.holders, ...b.holders])].sort(),
     series: mergeSeries(a.series, b.series),
     label: mergeLabels(a.label, b.label),
+  }
+}
+
+function mergeContents(a: Pin, b: Pin): Pick<Pin, 'cid' | 'sizeBytes' | 'proven' | 'group'> {
+  const proven = a.proven && b.proven ? a.proven.filter((peer) => b.proven!.includes(peer)) : (a.proven ?? b.proven)
+  if (!isGroup(a) || !isGroup(b))
+    return { cid: [a.cid, b.cid].sort()[0]!, sizeBytes: Math.max(a.sizeBytes, b.sizeBytes), proven, group: undefined }
+  const order = compareRevisions(a, b)
+  const later = order >= 0 ? a : b
+  return {
+    cid: later.cid,
+    sizeBytes: later.sizeBytes,
+    proven: order === 0 ? proven : later.proven,
+    group: mergeGroups(a, b),
   }
 }
 
@@ -258,14 +287,14 @@ function standing(pin: Pick<Pin, 'wishes'>): readonly Wish[] {
 }
 
 /** Copies that are wanted: what the most demanding wish says. */
-export function copiesOf(pin: Pick<Pin, 'wishes'>): number {
-  return standing(pin).reduce((most, { copies }) => Math.max(most, copies), 0)
+export function copiesOf(pin: Pick<Pin, 'wishes' | 'group'>): number {
+  return pin.group?.placement.copies || standing(pin).reduce((most, { copies }) => Math.max(most, copies), 0)
 }
 
 /** Members that shall not hold it. */
-export function offloadersOf(pin: Pick<Pin, 'wishes' | 'series'>): ReadonlySet<PeerId> {
+export function offloadersOf(pin: Pick<Pin, 'wishes' | 'series' | 'group'>): ReadonlySet<PeerId> {
   const own = standing(pin).flatMap(({ by, offload }) => (offload ? [by] : []))
-  return new Set([...own, ...(pin.series?.others ?? [])])
+  return new Set([...own, ...(pin.series?.others ?? []), ...(pin.group?.placement.excluded ?? [])])
 }
 
 /** When the last wish ends; undefined if never. */

@@ -3,184 +3,67 @@
 // only one that others open.
 
 import { CID } from 'multiformats/cid'
-import { toString as bytesToString } from 'uint8arrays/to-string'
 import type { PinInfo } from '../api/pins.ts'
 import type { Abortable } from '../base/abort.ts'
-import { type Clock, sleep } from '../base/clock.ts'
-import { codeOf, sentenceOf } from '../base/errors.ts'
-import type { Log } from '../base/log.ts'
-import type { Random } from '../base/random.ts'
+import { sleep } from '../base/clock.ts'
 import { Scope } from '../base/scope.ts'
 import type { Worker } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId, PeerInfo } from '../core/peer.ts'
-import type { Calls, Membership } from '../core/ports.ts'
 import type { Reporting } from '../core/progress.ts'
 import { times } from '../core/times.ts'
-import { AuditWorker } from './audit.ts'
-import { ClusterTime } from './cluster-time.ts'
-import { DriverWorker } from './driver.ts'
-import { askDrivers, tellDriver } from './driver-report.ts'
+import { addPin } from './adding.ts'
+import { askDrivers } from './driver-report.ts'
 import { PinsError } from './errors.ts'
 import { pinsCalled, previewAll } from './every-pin.ts'
-import { HolderWorker } from './holder.ts'
-import { type HeldPin, Holdings } from './holdings.ts'
-import { isPlenty, isWaitingWorthIt, lookAhead, waitingAnywhere } from './outlook.ts'
-import { Peers } from './peers.ts'
-import {
-  decodePinOf,
-  encodePin,
-  isTrash,
-  isWanted,
-  mergePins,
-  type Pin,
-  pinKey,
-  pinOf,
-  pinPrefix,
-  placeOf,
-  withLabel,
-  withWish,
-} from './pin.ts'
-import { Presence } from './presence.ts'
-import { ReconcileWorker } from './reconcile.ts'
+import { type Losses, lossesOf } from './groups/availability.ts'
+import type { Pool } from './groups/pool.ts'
+import { groupPrefix, isGroupKey, isOfPin, pinSetPrefix, setOfKey } from './groups/record.ts'
+import type { GroupState } from './groups/summary.ts'
+import type { DriverReport } from './messages.ts'
+import { isPlenty, isWaitingWorthIt, lookAhead } from './outlook.ts'
+import { openParts, type Parts } from './parts.ts'
+import { decodePinOf, isTrash, isWanted, mergePins, type Pin, pinKey, pinOf, pinPrefix, placeOf } from './pin.ts'
+import type { Change, PinsDeps, PinsSettings, PinsSummary, Preview, Shortage } from './ports.ts'
 import { restore, unpin } from './removing.ts'
-import { Room } from './room.ts'
-import { act, answerCalls, type ServeDeps } from './serve.ts'
+import { waitingAnywhere } from './shortage.ts'
 import { infoOf } from './status.ts'
-import type {
-  Change,
-  PinOptions,
-  PinRecord,
-  PinRecords,
-  Pins,
-  PinsDeps,
-  PinsSettings,
-  PinsSummary,
-  Preview,
-  Shortage,
-} from './types.ts'
-
-const protocol = '/potluck/replicas/1.0.0'
-const wishIdBytes = 12
+import type { PinOptions, Pins } from './types.ts'
 
 /** Opens this peer's part in keeping pins. Its workers run only when something runs them. */
 export async function openPins(deps: PinsDeps, options: PinsSettings): Promise<Pins> {
   await using opening = new Scope()
-  const { membership, records, store, clock, table } = deps
-  const { self } = membership
-  const time = new ClusterTime(clock)
-  const presence = new Presence({ membership, table, clock }, options)
-  const holdings = await Holdings.open({ table, roots: deps.roots })
-  const room = new Room({ store, holdings, collect: () => deps.onLetGo() }, options)
-  opening.defer(store.countHeld(() => room.count()))
-  let calls: Calls | undefined
-  const peers: Peers = new Peers({
-    self,
-    calls: () => calls!,
-    time,
-    local: (request, from) => act(serving, request, from),
+  let pins: OpenPins | undefined
+  const parts = await openParts(deps, options, {
+    scope: opening,
+    register: (cid, signal) => pins!.register(cid, { signal }),
   })
-  const common = { ...deps, time, presence, holdings, room, peers }
-  const driver: DriverWorker = new DriverWorker(common, options)
-  const report = (held: HeldPin) => void tellDriver(common, driver, held)
-  const holder = new HolderWorker({ ...common, report }, options)
-  const reconciler: ReconcileWorker = new ReconcileWorker({
-    ...common,
-    driver,
-    holder,
-    register: (cid, signal) => pins.register(cid, { signal }),
-    onLetGo: () => deps.onLetGo(),
-  })
-  const serving: ServeDeps = { membership, store, clock, presence, room, driver, holder, reconciler }
-  const parts: Parts = { ...common, driver, holder, reconciler, options }
-  calls = opening.use(await deps.openCalls({ protocol, answer: answerCalls(serving) }))
-  opening.defer(() => holder.close())
-  if (holdings.isRechecking) holder.recheckAll()
-  opening.defer(store.onLost(() => holder.recheckAllSoon()))
-  opening.defer(records.follow(pinPrefix, (record) => driver.follow(record)))
-  opening.defer(
-    membership.onChange(() => {
-      driver.wake()
-      if (membership.member(self)?.state === 'leaving') reconciler.wake()
-    }),
-  )
-  const audit = new AuditWorker({ ...common, driver })
-  const pins = new OpenPins(parts, [driver, holder, reconciler, audit], opening.move())
+  pins = new OpenPins(parts, opening.move())
   return pins
 }
 
-interface Parts {
-  membership: Membership
-  records: PinRecords
-  measure: PinsDeps['measure']
-  clock: Clock
-  random: Random
-  log: Log
-  presence: Presence
-  time: ClusterTime
-  holdings: Holdings
-  room: Room
-  peers: Peers
-  driver: DriverWorker
-  holder: HolderWorker
-  reconciler: ReconcileWorker
-  options: PinsSettings
+interface Looked {
+  pin: Pin
+  info: PinInfo
+  /** Of its groups, if it has any. */
+  states?: GroupState[]
 }
 
 class OpenPins implements Pins {
+  readonly pool: Pool
   readonly workers: Worker[]
   readonly #parts: Parts
   readonly #scope: Scope
 
-  constructor(parts: Parts, workers: Worker[], scope: Scope) {
+  constructor(parts: Parts, scope: Scope) {
     this.#parts = parts
-    this.workers = workers
+    this.workers = parts.workers
+    this.pool = parts.pool
     this.#scope = scope
   }
 
   async pin(cid: CID, options: PinOptions): Promise<PinInfo> {
-    const { copies = this.#parts.driver.copies, sizeBytes, expiresMs, offload = false, series, signal } = options
-    if (!Number.isInteger(copies) || copies < 1 || copies > limits.copiesMax)
-      throw new PinsError('COPIES_INVALID', `a pin may have 1 to ${limits.copiesMax} copies, not ${copies}`)
-    const key = pinKey(cid)
-    const { holdings, membership, random } = this.#parts
-    const id = bytesToString(random.bytes(wishIdBytes), 'base64url')
-    const endsMs = expiresMs === undefined ? undefined : Math.max(0, Math.round(this.#parts.time.atMs(expiresMs)))
-    const by = membership.self
-    const wish = { id, by, copies, expiresMs: endsMs, offload }
-    const label = { name: options.label, by, atMs: Math.max(0, Math.round(this.#parts.time.nowMs())) }
-    const wished = (pin: Pin | undefined) => withLabel(withWish(pin, cid, sizeBytes, wish, series), label)
-    const pending = { key, id, before: holdings.ownPin(key), hadRoot: holdings.hasRoot(key, cid) }
-    // First here: should the process end before it is known that the record was written, that is found out later. The row comes
-    // before its root, or the root would be taken for an import, which wishes for something else.
-    await holdings.addOwn(key, wished(pending.before), pending)
-    try {
-      await holdings.keepRoot(key, cid)
-      const record = await this.#recordFor(key, signal)
-      const known = pinOf(record)
-      // Somebody has unpinned it meanwhile, this wish included, and let go of the copy here.
-      if (known?.ended.some((wish) => wish.id === id)) return await this.pin(cid, options)
-      const pin = wished(known)
-      await this.#parts.records.put(key, encodePin(pin), { context: record.context, signal })
-      await holdings.wishWritten(pending).catch((error: unknown) => this.#parts.log.debug(sentenceOf(error)))
-      return await this.#statusAfter(pin, signal)
-    } catch (error) {
-      // Who is told that it failed does not expect it to come true later, after somebody has unpinned the same.
-      await holdings.withdraw(pending).catch((failure: unknown) => {
-        this.#parts.log.warn(`that ${cid} is not pinned could not be noted: ${sentenceOf(failure)}`)
-      })
-      throw error
-    }
-  }
-
-  // Who can reach nobody writes beside what others have; it is merged when they meet.
-  async #recordFor(key: string, signal: AbortSignal | undefined): Promise<PinRecord> {
-    try {
-      return await this.#parts.records.get(key, { signal })
-    } catch (error) {
-      if (codeOf(error) !== 'QUORUM_UNAVAILABLE') throw error
-      return { key, siblings: [], context: 'none' }
-    }
+    return await this.#statusAfter(await addPin(this.#parts, cid, options), options.signal)
   }
 
   /** Writes a record for a root that is kept here already. */
@@ -202,9 +85,11 @@ class OpenPins implements Pins {
   }
 
   async letGo(cid: CID, { signal }: Abortable = {}): Promise<boolean> {
-    const { holdings, reconciler } = this.#parts
+    const { holdings, reconciler, local } = this.#parts
     const key = pinKey(cid)
     const kept = holdings.ownPin(key)
+    // Groups that were written here keep their blocks too.
+    await local.releaseProven(local.keys(groupPrefix + pinSetPrefix), { signal })
     if (!kept) return true
     if (!holdings.get(key) && !(await reconciler.isSafeToDrop(key, { signal }))) return false
     // Pinned anew meanwhile, it stays for that.
@@ -217,24 +102,47 @@ class OpenPins implements Pins {
     return (await this.#look(cid, options))?.info
   }
 
-  async #look(cid: CID, { signal }: Abortable): Promise<{ pin: Pin; info: PinInfo } | undefined> {
+  async #look(cid: CID, { signal }: Abortable): Promise<Looked | undefined> {
+    const { records, pinSets } = this.#parts
     const key = pinKey(cid)
     const report = (await askDrivers(this.#parts, [key], { signal })).get(key)
-    const pin = report ? decodePinOf(key, report.pin) : pinOf(await this.#parts.records.get(key, { signal }))
-    return pin && isWanted(pin) ? { pin, info: infoOf(this.#parts, pin, report) } : undefined
+    const record = report ? undefined : await records.get(key, { signal })
+    // All owners of the record may be among the machines that were lost.
+    const pin = report
+      ? decodePinOf(key, report.pin)
+      : record?.siblings.length
+        ? pinOf(record)
+        : pinSets.fromGroups(cid)
+    return pin && isWanted(pin) ? await this.#describe(pin, report, signal) : undefined
+  }
+
+  async #describe(pin: Pin, report: DriverReport | undefined, signal: AbortSignal | undefined): Promise<Looked> {
+    if (!pin.set || !isWanted(pin)) return { pin, info: infoOf(this.#parts, pin, report) }
+    const states = await this.#parts.pinSets.states(pin.set, { signal })
+    return { pin, states, info: this.#parts.pinSets.info(pin, states) }
+  }
+
+  async losses(cid: CID, options: Abortable = {}): Promise<Losses | undefined> {
+    const { groups } = this.#parts
+    const { pin, info, states } = (await this.#look(cid, options)) ?? {}
+    if (states) return await lossesOf(this.#parts, states, options)
+    if (!pin || info?.held !== 0 || (info.state === 'copying' && !pin.proven?.length)) return undefined
+    const away = [...new Set([...pin.holders, ...pin.wishes.map(({ by }) => by)])].filter((peer) => groups.isAway(peer))
+    return { away, absent: async (blocks) => (await groups.probe(blocks, options)).absent }
   }
 
   async outlook(cid: CID, { signal }: Abortable = {}): Promise<PinInfo | undefined> {
     const parts = this.#parts
     const key = pinKey(cid)
     const pin = parts.holdings.ownPin(key)
+    if (pin?.set) return await this.status(cid, { signal })
     if (!pin || (await isPlenty(parts, { pin, partition: placeOf(key, pin) }, { signal }))) return undefined
     const look = () => this.status(cid, { signal })
     return isWaitingWorthIt(parts, pin) ? await lookAhead(parts, look, { signal }) : await look()
   }
 
-  waiting(options: Abortable = {}): Promise<Shortage> {
-    return waitingAnywhere(this.#parts, options)
+  waiting(options: Parameters<Pins['waiting']>[0] = {}): Promise<Shortage> {
+    return waitingAnywhere({ ...this.#parts, list: () => this.list(options) }, options)
   }
 
   async *list({
@@ -254,7 +162,7 @@ class OpenPins implements Pins {
       for (const entry of entries) {
         const known = told.get(entry.key)
         const pin = known ? decodePinOf(entry.key, known.pin) : pinOf(entry)
-        if (pin && (removed ? isTrash(pin) : isWanted(pin))) yield infoOf(this.#parts, pin, known)
+        if (pin && (removed ? isTrash(pin) : isWanted(pin))) yield (await this.#describe(pin, known, signal)).info
       }
       if (next === undefined) break
       after = next
@@ -281,7 +189,7 @@ class OpenPins implements Pins {
       const looked = await this.#look(cid, { signal })
       if (!looked) throw new PinsError('NOT_KEPT', `${cid} is not pinned any more`)
       const { pin, info } = looked
-      const possible = this.#possible(pin, info)
+      const possible = this.#possible(looked)
       if (possible >= count) possibleAtMs = clock.monotonicMs()
       // Who seems to have no room may find that much of it is there already.
       else if (clock.monotonicMs() - possibleAtMs >= times.roomLookMs) throw tooFewMembers(info, { count, possible })
@@ -289,7 +197,7 @@ class OpenPins implements Pins {
       if (held >= count) return info
       const total = pin.sizeBytes * count
       const most = info.places.map(({ bytes }) => bytes).sort((a, b) => b - a)
-      const done = most.slice(0, count).reduce((sum, bytes) => sum + bytes, 0)
+      const done = most.slice(0, pin.set ? most.length : count).reduce((sum, bytes) => sum + bytes, 0)
       const note = `${held} of ${count} copies${why ? `; ${why}` : ''}`
       onProgress?.({ phase: 'copying', done: Math.min(done, total), total, unit: 'bytes', note })
       await sleep(clock, bytesPerSecond > 0 ? times.pinWaitMs : times.pinWaitMs / 2, signal)
@@ -297,9 +205,13 @@ class OpenPins implements Pins {
   }
 
   /** Members that could hold it, as far as is known: large enough, not full, and wished for. */
-  #possible(pin: Pin, { places }: PinInfo): number {
-    const full = new Set(places.flatMap(({ peerId, state }) => (state === 'full' ? [peerId] : [])))
-    return this.#parts.driver.possibleFor(pin, full)
+  #possible({ pin, info, states }: Looked): number {
+    const { driver } = this.#parts
+    if (!states)
+      return driver.possibleFor(pin, fullOf(info.places.map(({ peerId, state }) => ({ peer: peerId, state }))))
+    const possibleOf = ({ pin, report }: GroupState) =>
+      pin ? driver.possibleFor(pin, fullOf(report?.holders ?? [])) : limits.copiesMax
+    return states.reduce<number>((least, state) => Math.min(least, possibleOf(state)), limits.membersMax)
   }
 
   called(label: string, options: Abortable = {}): Promise<PinInfo[]> {
@@ -307,15 +219,12 @@ class OpenPins implements Pins {
   }
 
   async *holders(cid: CID, { signal }: Abortable = {}): AsyncGenerator<PeerInfo> {
-    const { driver, records, membership } = this.#parts
+    const { driver, records, groups, pinSets } = this.#parts
     const key = pinKey(cid)
     const pin = driver.get(key)?.pin ?? pinOf(await records.get(key, { signal }))
     if (!pin) return
-    for (const peer of new Set([...pin.holders, ...pin.wishes.map(({ by }) => by)])) {
-      const member = membership.member(peer)
-      if (!member || peer === membership.self || !this.#parts.presence.isHere(member)) continue
-      yield { peer, addresses: member.addresses }
-    }
+    yield* groups.reachable([...pin.holders, ...pin.wishes.map(({ by }) => by)])
+    if (pin.set) yield* groups.reachable(await pinSets.holders(pin.set, { signal }))
   }
 
   preview(change: Change, options: Abortable = {}): Promise<Preview> {
@@ -327,7 +236,11 @@ class OpenPins implements Pins {
   }
 
   async usedBytes(peer: PeerId, options: Abortable = {}): Promise<number> {
-    return (await this.#parts.peers.ask(peer, { kind: 'used' }, 'noted', options)).usedBytes
+    return (await this.space(peer, options)).usedBytes
+  }
+
+  space(peer: PeerId, options: Abortable = {}): ReturnType<Pins['space']> {
+    return this.#parts.peers.ask(peer, { kind: 'used' }, 'noted', options)
   }
 
   change({ copies, capacity, graceMs, concurrency }: Parameters<Pins['change']>[0]): void {
@@ -339,8 +252,8 @@ class OpenPins implements Pins {
     holder.wake()
   }
 
-  async requireUpgraded(feature: string): Promise<void> {
-    if (this.#parts.membership.members().length === 0) throw new PinsError('UPGRADE_NEEDED', feature)
+  requireUpgraded(feature: string, options: Abortable = {}): Promise<void> {
+    return this.#parts.upgrades.require(feature, options)
   }
 
   mend(): void {
@@ -348,11 +261,13 @@ class OpenPins implements Pins {
   }
 
   bytesToHandOver(): number {
-    return this.#isLeaving ? this.#parts.reconciler.unsafe().sizeBytes : 0
+    const { reconciler, local } = this.#parts
+    if (!this.#isLeaving) return 0
+    return local.unproven().reduce((sum, { pin }) => sum + pin.sizeBytes, reconciler.unsafe().sizeBytes)
   }
 
   drained(): boolean {
-    return this.#parts.reconciler.unsafe().keys.length === 0
+    return this.#parts.reconciler.unsafe().keys.length === 0 && this.#parts.local.unproven().length === 0
   }
 
   proveDrained({ signal }: Abortable = {}): Promise<boolean> {
@@ -361,14 +276,17 @@ class OpenPins implements Pins {
 
   summary(): PinsSummary {
     const { holdings, room, driver } = this.#parts
-    let [driven, underReplicated] = [0, 0]
+    // The groups of one pin or folder count as one. Folders report their own copies.
+    const nameOf = (key: string) => (isGroupKey(key) ? setOfKey(key) : key)
+    const [driven, short] = [new Set<string>(), new Set<string>()]
     for (const one of driver.driven()) {
-      if (!isWanted(one.pin)) continue
-      driven++
-      if (driver.isShort(one)) underReplicated++
+      if (!isWanted(one.pin) || one.pin.set || (one.pin.group && !isOfPin(one.key))) continue
+      driven.add(nameOf(one.key))
+      if (driver.isShort(one)) short.add(nameOf(one.key))
     }
     const { usedBytes: heldBytes, comingBytes: reservedBytes, capacity } = room
-    return { pins: holdings.size, heldBytes, reservedBytes, capacity, driven, underReplicated }
+    const pins = new Set(Array.from(holdings.all(), ({ key }) => nameOf(key))).size
+    return { pins, heldBytes, reservedBytes, capacity, driven: driven.size, underReplicated: short.size }
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -382,6 +300,11 @@ class OpenPins implements Pins {
 
   // Of what is new nobody has been asked yet. The wish stands by now, whatever comes of asking.
   async #statusAfter(pin: Pin, signal: AbortSignal | undefined): Promise<PinInfo> {
+    if (pin.set)
+      return (
+        (await this.#describe(pin, undefined, signal).catch(() => undefined))?.info ??
+        infoOf(this.#parts, pin, undefined)
+      )
     if (pin.holders.length === 0) return { ...infoOf(this.#parts, pin, undefined), why: undefined }
     const key = pinKey(CID.parse(pin.cid))
     try {
@@ -391,6 +314,10 @@ class OpenPins implements Pins {
       return infoOf(this.#parts, pin, undefined)
     }
   }
+}
+
+function fullOf(holders: readonly { peer: PeerId; state: string }[]): Set<PeerId> {
+  return new Set(holders.flatMap(({ peer, state }) => (state === 'full' ? [peer] : [])))
 }
 
 function tooFewMembers({ cid, why }: PinInfo, { count, possible }: { count: number; possible: number }): PinsError {

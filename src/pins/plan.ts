@@ -27,6 +27,8 @@ export interface Situation {
   copies: number
   /** Members that may hold anything, in the ring's order for this pin. Those that shall not hold this one are left out. */
   walk: readonly Candidate[]
+  /** Members of the walk that keep the content anyway: they hold it even if enough others do, and even in a minority. */
+  preferred?: readonly PeerId[]
   standing: (peer: PeerId) => Standing
   /** True while the driver sees more than half of the members. */
   sees: boolean
@@ -43,17 +45,17 @@ export interface Plan {
   isHeld: boolean
 }
 
-export function planPin({ named, copies, walk, standing, sees }: Situation): Plan {
-  const target = chooseHolders(
-    walk.filter(({ peer }) => canHold(standing(peer))),
-    copies,
-  )
+export function planPin({ named, copies, walk, preferred = [], standing, sees }: Situation): Plan {
+  const able = walk.filter(({ peer }) => canHold(standing(peer)))
+  const chosen = chooseHolders(able, copies)
+  const target = [...chosen, ...preferred.filter((peer) => !chosen.includes(peer) && canHold(standing(peer)))]
   const isHeld = target.length > 0 && target.every((peer) => standing(peer).holds)
-  if (!sees) return { target, toAdd: [], toRemove: [], isHeld }
+  const unnamed = target.filter((peer) => !named.includes(peer))
+  if (!sees) return { target, toAdd: unnamed.filter((peer) => preferred.includes(peer)), toRemove: [], isHeld }
   const extra = named.filter((peer) => !target.includes(peer))
   return {
     target,
-    toAdd: target.filter((peer) => !named.includes(peer)),
+    toAdd: unnamed,
     // Who is away stays named until others have it: it may have the last copy. Nobody to hold it is no reason to remove either.
     toRemove: extra.filter((peer) => standing(peer).full || (target.length > 0 && (isHeld || standing(peer).left))),
     isHeld,

@@ -5,7 +5,9 @@ import type { RingMember } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import { ringOf, viewOf } from '../placement/ring.ts'
 import { chooseHolders } from './choose.ts'
-import type { Change, Preview } from './types.ts'
+import { walkOfGroup } from './groups/placement.ts'
+import { type Group, setOfKey } from './groups/record.ts'
+import type { Change, Preview } from './ports.ts'
 
 /** A pin, as far as it matters here. */
 export interface PreviewedPin {
@@ -15,6 +17,9 @@ export interface PreviewedPin {
   holders: readonly PeerId[]
   /** Members that shall not hold it. */
   except: ReadonlySet<PeerId>
+  /** Only of a group. The groups of one pin or folder count as one pin. */
+  group?: Group | undefined
+  key?: string
 }
 
 /** The members after a change. One that is not in the ring changes nothing. */
@@ -28,20 +33,25 @@ export function previewOf(pins: Iterable<PreviewedPin>, members: readonly RingMe
   const view = viewOf(members)
   const ring = ringOf(view)
   const memberOf = new Map(members.map((member) => [member.peer, member]))
-  const preview = { pins: 0, bytes: 0, byPeer: {} as Record<PeerId, number>, short: 0 }
-  for (const { partition, sizeBytes, copies, holders, except } of pins) {
-    const walk = ring
-      .owners(partition, members.length)
-      .flatMap((peer) => memberOf.get(peer) ?? [])
-      .filter(({ peer, capacity }) => !except.has(peer) && capacity >= sizeBytes)
-    const target = chooseHolders(walk, copies)
+  const preview = { bytes: 0, byPeer: {} as Record<PeerId, number> }
+  const [moved, short] = [new Set<unknown>(), new Set<unknown>()]
+  for (const pin of pins) {
+    const { partition, sizeBytes, copies, holders, except, group, key = '' } = pin
+    const walk = () =>
+      ring
+        .owners(partition, members.length)
+        .flatMap((peer) => memberOf.get(peer) ?? [])
+        .filter(({ peer, capacity }) => !except.has(peer) && capacity >= sizeBytes)
+    const order = group ? walkOfGroup(view, { key, group, copies, except }) : { walk: walk(), copies }
+    const target = chooseHolders(order.walk, order.copies)
     const taking = target.filter((peer) => !holders.includes(peer))
-    if (target.length < copies) preview.short++
-    if (taking.length > 0) preview.pins++
+    const counted = group ? setOfKey(key) : pin
+    if (target.length < copies) short.add(counted)
+    if (taking.length > 0) moved.add(counted)
     for (const peer of taking) {
       preview.bytes += sizeBytes
       preview.byPeer[peer] = (preview.byPeer[peer] ?? 0) + sizeBytes
     }
   }
-  return preview
+  return { pins: moved.size, ...preview, short: short.size }
 }

@@ -2,7 +2,7 @@
 // again and again, and so does whoever is about to let go of its own copy: the word of others may be an hour old, and their disks
 // may have lost everything since. Who has lost much is found out; a single block that has rotted may not be.
 
-import type { CID } from 'multiformats/cid'
+import { CID } from 'multiformats/cid'
 import { equals } from 'uint8arrays/equals'
 import { type Abortable, withDeadline } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
@@ -14,7 +14,9 @@ import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { BlockReader, Fetcher, LinksOf, Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import { sampleManifest } from './groups/manifest.ts'
 import type { Peers } from './peers.ts'
+import type { Pin } from './pin.ts'
 
 export interface ProofDeps {
   membership: Pick<Membership, 'member'>
@@ -36,6 +38,14 @@ export interface Sample {
 /** `unchecked`: it answered, and nobody could say whether that was right. */
 export type Verdict = 'proven' | 'failed' | 'unchecked' | 'silent'
 
+/** Chooses the block to ask for, where a random walk from the root would not do. */
+export type PickBlock = (read: (cid: CID) => Promise<Block>) => Promise<Block>
+
+/** For a group: one of the blocks that its holders must have. Without `random`, the newest. */
+export function pickOf({ cid, group }: Pick<Pin, 'cid' | 'group'>, random: Random | undefined): PickBlock | undefined {
+  return group && ((read) => sampleManifest(read, CID.parse(cid), random))
+}
+
 const nonceBytes = 32
 
 /** SHA-256 of nonce and bytes. */
@@ -51,7 +61,7 @@ export async function allProve(
   deps: ProofDeps,
   root: CID,
   members: readonly PeerId[],
-  { whole = false, signal }: Abortable & { whole?: boolean },
+  { whole = false, pick, signal }: Abortable & { whole?: boolean; pick?: PickBlock | undefined },
 ): Promise<boolean> {
   if (members.length === 0) return false
   const eachProves = async (samples: readonly Sample[]) => {
@@ -60,6 +70,7 @@ export async function allProve(
     if (failed.length > 0) deps.log.warn(`${root} stays here: ${failed.join(', ')} could not prove to have it`)
     return verdicts.every((verdict) => verdict === 'proven')
   }
+  if (pick) return await eachProves([await anySample(deps, root, members, signal, pick)])
   for await (const blocks of blocksHere(deps, root, signal)) {
     if (blocks.length === 0 && !whole) return await eachProves([await anySample(deps, root, members, signal)])
     if (!(await eachProves(blocks))) return false
@@ -99,12 +110,17 @@ export async function anySample(
   root: CID,
   members: Iterable<PeerId>,
   signal: AbortSignal | undefined,
+  pick?: PickBlock,
 ): Promise<Sample> {
   const hints = [...members].flatMap((peer) => membership.member(peer) ?? [])
   const sought = { cid: root }
   const walk = async (each: AbortSignal): Promise<Block> => {
     await using session = fetcher.session(root, undefined, { hints, signal: each })
-    return await anyBlock({ linksOf, random }, sought, (cid) => session.get(cid, { signal: each }))
+    const read = (cid: CID) => {
+      sought.cid = cid
+      return session.get(cid, { signal: each })
+    }
+    return await (pick ? pick(read) : anyBlock({ linksOf, random }, sought, read))
   }
   try {
     return await withDeadline(clock, times.auditBlockMs, `getting a block of ${root}`, walk, { signal })

@@ -14,12 +14,27 @@ import type { PeerId } from '../core/peer.ts'
 import type { Membership, Table } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { askDrivers, type ReportDeps } from './driver-report.ts'
+import { compareRevisions, type GroupSet } from './groups/record.ts'
+import type { HeldPin } from './held-pin.ts'
 import { type HolderWorker, mayDrop } from './holder.ts'
-import type { HeldPin, Holdings } from './holdings.ts'
+import type { Holdings } from './holdings.ts'
 import type { DriverReport } from './messages.ts'
-import { cidOfKey, decodePinOf, encodePin, isTrash, mergePins, type Pin, pinKey, pinOf, turnsOf } from './pin.ts'
-import { allProve, type ProofDeps } from './proof.ts'
-import type { PinRecords } from './types.ts'
+import {
+  cidOfKey,
+  copiesOf,
+  decodePin,
+  decodePinOf,
+  encodePin,
+  isGroup,
+  isTrash,
+  mergePins,
+  type Pin,
+  pinKey,
+  pinOf,
+  turnsOf,
+} from './pin.ts'
+import type { PinRecords } from './ports.ts'
+import { allProve, type ProofDeps, pickOf } from './proof.ts'
 
 export interface ReconcileDeps extends ReportDeps, ProofDeps {
   membership: Membership
@@ -31,6 +46,8 @@ export interface ReconcileDeps extends ReportDeps, ProofDeps {
   log: Log
   /** Writes a record for a root that this peer keeps. */
   register: (root: HeldPin['cid'], signal: AbortSignal) => Promise<void>
+  /** True if the holders of every group of a pin prove their copies now. */
+  isSetProven: (set: GroupSet, options: Abortable) => Promise<boolean>
   /** Something has been let go of. */
   onLetGo: () => void
   table: Table
@@ -135,8 +152,10 @@ export class ReconcileWorker implements Worker {
 
   async #isProven(pin: Pin, told: DriverReport | undefined, signal: AbortSignal | undefined): Promise<boolean> {
     if (pin.wishes.length === 0) return true
+    if (pin.set) return await this.#deps.isSetProven(pin.set, { signal })
+    if (!told?.enough || (pin.group && decodePin(told.pin).cid !== pin.cid)) return false
     const others = pin.holders.filter((peer) => peer !== this.#deps.membership.self)
-    return told?.enough === true && (await allProve(this.#deps, CID.parse(pin.cid), others, { signal }))
+    return await allProve(this.#deps, CID.parse(pin.cid), others, { pick: pickOf(pin, this.#deps.random), signal })
   }
 
   /**
@@ -194,7 +213,7 @@ export class ReconcileWorker implements Worker {
     if (others.some(({ state }) => state !== 'failing' && state !== 'full')) return false
     const stay = others.filter(({ peer }) => membership.member(peer)?.state === 'joined')
     const trying = stay.flatMap(({ peer, state }) => (state === 'failing' ? [peer] : []))
-    return await allProve(this.#deps, cidOfKey(key), trying, { whole: true, signal })
+    return await allProve(this.#deps, held?.cid ?? cidOfKey(key), trying, { whole: true, signal })
   }
 
   async #notePresence(): Promise<void> {
@@ -262,7 +281,7 @@ export class ReconcileWorker implements Worker {
     const says = told && decodePinOf(key, told.pin)
     if (says && held) await holdings.heard(held, says)
     const isNamed = says?.wishes.length && says.holders.includes(self)
-    const isNeeded = !held || (isNamed && !isHalfTrash(held, says))
+    const isNeeded = !held || (isNamed && !isHalfTrash(held, says) && !isAhead(held.pin, says))
     if (says && isNeeded && (!kept || isWished(kept, says, self))) return
     // Others may know better than whoever answered. What only stand-ins and few owners say may be old.
     const record = await records.get(key, { ownersOnly: true, signal })
@@ -273,8 +292,11 @@ export class ReconcileWorker implements Worker {
     // A value of another version may wish for it in a way that this program does not know.
     if (!pin && record.siblings.some(({ value }) => value)) return
     // A wish that was written and that nobody has ended is lost: whoever had it has gone, and took it along.
-    if (kept && pin && !isWished(kept, pin, self) && isWished(kept, mergePins(pin, kept), self)) {
-      const wished = { ...mergePins(pin, kept), holders: pin.holders }
+    // The same goes for a revision of a group.
+    const isWishLost = kept && pin && !isWished(kept, pin, self) && isWished(kept, mergePins(pin, kept), self)
+    const ahead = isWishLost ? kept : held && isAhead(held.pin, pin) ? held.pin : undefined
+    if (pin && ahead) {
+      const wished = { ...mergePins(pin, ahead), holders: pin.holders }
       await records.put(key, encodePin(wished), { context: record.context, signal })
       return
     }
@@ -282,7 +304,7 @@ export class ReconcileWorker implements Worker {
     // Who was asked meanwhile to hold it has said yes, and is counted on.
     const isFree = held !== undefined && held.askedAtMs === askedAtMs
     const isHalf = held !== undefined && isHalfTrash(held, pin)
-    const isUnneeded = isFree && (!pin || isHalf || mayDrop(self, pin, told?.enough ?? false))
+    const isUnneeded = isFree && (!pin || isHalf || mayDrop(self, pin, told?.enough === true && !isOutgrown(held, pin)))
     // Others may be whole a little later: whoever told this peer to let go does not tell it again.
     if (isFree && pin && !isUnneeded && !pin.holders.includes(self)) this.#unproven.set(key, askedAtMs)
     if (!isUnwished && !isUnneeded) return
@@ -326,8 +348,17 @@ export class ReconcileWorker implements Worker {
     // A wish that failed, and that a full disk would not let go of then.
     if (!held && pin.wishes.length === 0) return await holdings.removeOwn(key)
     log.warn(`the record of ${pin.cid} was lost; it is written again`)
-    await records.put(key, encodePin({ ...pin, holders: [] }), { context: 'none', signal })
+    await records.put(key, encodePin({ ...pin, holders: [], proven: undefined }), { context: 'none', signal })
   }
+}
+
+function isAhead(ours: Pin, theirs: Pin | undefined): boolean {
+  return isGroup(ours) && isGroup(theirs) && compareRevisions(ours, theirs) > 0
+}
+
+/** True for an earlier revision of a group that has too few holders, and has grown beyond the room here. */
+function isOutgrown({ isFull, verified }: HeldPin, pin: Pin): boolean {
+  return isFull && verified !== undefined && pin.holders.length < copiesOf(pin)
 }
 
 /** True for a whole copy of what somebody wants kept. */

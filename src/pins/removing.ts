@@ -4,17 +4,19 @@ import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import type { ClusterTime } from './cluster-time.ts'
 import { PinsError } from './errors.ts'
+import type { PinSets } from './groups/pin-sets.ts'
 import type { Holdings } from './holdings.ts'
 import { encodePin, isTrash, isWanted, mergePins, type Pin, pinKey, pinOf } from './pin.ts'
+import type { PinRecord, PinRecords, PinsSettings } from './ports.ts'
 import type { ReconcileWorker } from './reconcile.ts'
 import { removed, restored } from './trash.ts'
-import type { PinRecord, PinRecords, PinsSettings } from './types.ts'
 
 export interface RemovingDeps {
   records: PinRecords
   time: ClusterTime
   reconciler: ReconcileWorker
   holdings: Holdings
+  pinSets: Pick<PinSets, 'align'>
   options: PinsSettings
 }
 
@@ -36,6 +38,7 @@ export async function unpin(
   if (known.wishes.length > 0) {
     const after = removed(known, time.nowMs(), trashMs)
     await records.put(key, encodePin(after), { context: record.context, signal })
+    await alignGroups(deps, after, signal)
   }
   // Who pinned it anew meanwhile here keeps it: that wish has not been ended.
   if (trashMs === 0 && holdings.ownPin(key) === kept) await holdings.removeOwn(key)
@@ -49,7 +52,13 @@ export async function restore(deps: RemovingDeps, cid: CID, { signal }: Abortabl
   if (!pin || isWanted(pin) || !isTrash(pin)) return false
   const after = restored(pin, deps.time.nowMs())
   await deps.records.put(record.key, encodePin(after), { context: record.context, signal })
+  await alignGroups(deps, after, signal)
   return true
+}
+
+/** If this fails, the pin's driver does it. */
+async function alignGroups({ pinSets }: RemovingDeps, pin: Pin, signal: AbortSignal | undefined): Promise<void> {
+  if (pin.set) await pinSets.align(pin, pin.set, { signal }).catch(() => signal?.throwIfAborted())
 }
 
 /** Throws PINS_UNREACHED. */

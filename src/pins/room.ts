@@ -10,7 +10,9 @@ import type { Holdings } from './holdings.ts'
 
 export interface RoomDeps {
   store: HeldBytes
-  holdings: Pick<Holdings, 'all' | 'heldBytes' | 'brokenBytes' | 'isRechecking'>
+  holdings: Pick<Holdings, 'all' | 'heldBytes' | 'brokenBytes' | 'isRechecking' | 'rootsOf'>
+  /** Of the disk that has the store; absent where it has no limit. */
+  diskFreeBytes?: (() => Promise<number>) | undefined
   /** Has the store collected soon. */
   collect: () => void
 }
@@ -124,6 +126,16 @@ export class Room {
     return Math.min(sum, Math.max(0, this.capacity - this.usedBytes))
   }
 
+  /** The smaller of the unused capacity and the free disk space. */
+  async freeBytes(): Promise<number> {
+    const { comingBytes } = this
+    return Math.max(0, Math.min(this.capacity - this.usedBytes, await this.diskFreeBytes()) - comingBytes)
+  }
+
+  async diskFreeBytes(): Promise<number> {
+    return (await this.#deps.diskFreeBytes?.().catch(() => undefined)) ?? Number.POSITIVE_INFINITY
+  }
+
   verdict(needBytes: number): Verdict {
     const { capacity, usedBytes } = this
     // In full: some of what has come may not be counted yet.
@@ -175,7 +187,9 @@ export class Room {
     const letGo = this.#letGo
     // What is on its way counts by its lease, and what its owner keeps here may have been refused.
     const held = new Set<string>()
-    for (const { cid, wasHeld } of this.#deps.holdings.all()) if (wasHeld) held.add(nameOf(cid))
+    const { holdings } = this.#deps
+    for (const one of holdings.all())
+      if (!one.isPreferred) for (const root of holdings.rootsOf(one)) held.add(nameOf(root))
     return {
       isHeld: (root) => held.has(nameOf(root)),
       done: () => {

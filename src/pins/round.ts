@@ -10,8 +10,8 @@ import { type DrivenPin, isStuck, isWorthAsking, noteAnswer } from './driven-pin
 import type { HoldRequest } from './messages.ts'
 import type { Peers } from './peers.ts'
 import { encodePin, type Pin } from './pin.ts'
+import type { PinRecords } from './ports.ts'
 import type { Presence } from './presence.ts'
-import type { PinRecords } from './types.ts'
 
 /** What is to be done. */
 export interface Round {

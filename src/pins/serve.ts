@@ -3,18 +3,19 @@
 import type { Clock } from '../base/clock.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
-import type { AnswerCall, BlockReader, Membership } from '../core/ports.ts'
+import type { AnswerCall, BlockReader, BlockStore, Membership } from '../core/ports.ts'
 import { answerAudit } from './audit.ts'
 import type { DriverWorker } from './driver.ts'
 import { reportOn } from './driver-report.ts'
 import { PinsError } from './errors.ts'
+import { poolLevel } from './groups/upgrades.ts'
 import type { HolderWorker } from './holder.ts'
 import { type Answer, answers, type Request, requests } from './messages.ts'
-import { waitingHere } from './outlook.ts'
 import { pinKey } from './pin.ts'
 import type { Presence } from './presence.ts'
 import type { ReconcileWorker } from './reconcile.ts'
 import type { Room } from './room.ts'
+import { waitingHere } from './shortage.ts'
 
 /** About what one place takes in a message. */
 const bytesOfPlace = 256
@@ -22,6 +23,8 @@ const bytesOfPlace = 256
 export interface ServeDeps {
   membership: Membership
   store: BlockReader
+  /** The store, and blocks that are only in the user's files. */
+  readable: Pick<BlockStore, 'has'>
   clock: Clock
   presence: Presence
   room: Room
@@ -42,6 +45,7 @@ export function answerCalls(deps: ServeDeps): AnswerCall {
 export async function act(deps: ServeDeps, request: Request, from: PeerId): Promise<Answer> {
   const { clock, room, driver, holder, reconciler, store } = deps
   const head = () => ({ nowMs: clock.nowMs(), usedBytes: room.usedBytes + room.comingBytes })
+  const noted = () => ({ ...head(), kind: 'noted', level: undefined, freeBytes: undefined }) as const
   switch (request.kind) {
     case 'hold': {
       // Together, so that they are made durable together.
@@ -50,10 +54,10 @@ export async function act(deps: ServeDeps, request: Request, from: PeerId): Prom
     }
     case 'release':
       reconciler.release(request.keys)
-      return { ...head(), kind: 'noted' }
+      return noted()
     case 'report':
       driver.reported(from, request.progress)
-      return { ...head(), kind: 'noted' }
+      return noted()
     case 'tell': {
       // What does not fit counts as not known, and is asked for again, alone or elsewhere.
       let roomBytes = limits.pinBytesPerMessage
@@ -74,8 +78,14 @@ export async function act(deps: ServeDeps, request: Request, from: PeerId): Prom
       return { ...head(), kind: 'hashes', hashes }
     }
     case 'used':
-      return { ...head(), kind: 'noted' }
+      return { ...noted(), level: poolLevel, freeBytes: await room.freeBytes() }
+    case 'has':
+      return {
+        ...head(),
+        kind: 'has',
+        present: Uint8Array.from(request.blocks, (cid) => Number(deps.readable.has(cid))),
+      }
     case 'waiting':
-      return { ...head(), kind: 'waiting', ...waitingHere(deps) }
+      return { ...head(), kind: 'waiting', ...waitingHere(deps, request.except) }
   }
 }

@@ -32,6 +32,7 @@ export function infoOf(
     ...(pin.series && { open: pin.series.others.length }),
     state: holders.length >= copies ? 'held' : isMoving || !report ? 'copying' : 'waiting',
     ...(why !== undefined && { why }),
+    ...(report?.cause && { cause: report.cause }),
     size: pin.sizeBytes,
     places,
     bytesToGo: Math.max(0, Math.max(0, copies - holders.length) * pin.sizeBytes - fetched),

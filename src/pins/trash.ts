@@ -2,9 +2,10 @@
 // under an id that tells how often it has been removed and restored. So members that know of no trash keep it just as long, and
 // merging needs nothing new.
 import type { Abortable } from '../base/abort.ts'
-import type { HeldPin, Holdings } from './holdings.ts'
+import type { HeldPin } from './held-pin.ts'
+import type { Holdings } from './holdings.ts'
 import { endOf, isRemoved, isTrash, isWanted, type Pin, pinOf, turnsOf, type Wish, withoutWishes } from './pin.ts'
-import type { PinRecords } from './types.ts'
+import type { PinRecords } from './ports.ts'
 
 /** The pin after these of its wishes have gone to the trash, where they stay until `untilMs`. */
 function toTrash(pin: Pin, isOver: (wish: Wish) => boolean, nowMs: number, untilMs: number): Pin {

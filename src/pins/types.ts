@@ -3,117 +3,24 @@
 import type { CID } from 'multiformats/cid'
 import type { PinInfo } from '../api/pins.ts'
 import type { Abortable } from '../base/abort.ts'
-import type { Clock } from '../base/clock.ts'
-import type { Log } from '../base/log.ts'
-import type { Random } from '../base/random.ts'
 import type { Worker } from '../base/worker.ts'
 import type { PeerId, PeerInfo } from '../core/peer.ts'
-import type {
-  AnswerCall,
-  BlockReader,
-  BlockStore,
-  Calls,
-  Fetcher,
-  HeldBytes,
-  LinksOf,
-  Losses,
-  Membership,
-  Table,
-} from '../core/ports.ts'
 import type { Reporting } from '../core/progress.ts'
+import type { Losses as LostBlocks } from './groups/availability.ts'
+import type { Pool } from './groups/pool.ts'
+import type { SetBuilder } from './groups/set-builder.ts'
 
-/** A record as pins see it: the values that were written at the same time, and the version that they make. */
-export interface PinRecord {
-  key: string
-  /** A value that is undefined is a removal. */
-  siblings: readonly { value: Uint8Array | undefined }[]
-  context: string
-}
-
-/** The records of the cluster, as pins need them. */
-export interface PinRecords {
-  /** `ownersOnly`: only owners count, and `stale` says that they were too few. */
-  get(
-    key: string,
-    options?: Abortable & { ownersOnly?: boolean },
-  ): Promise<PinRecord & { stale?: boolean; acks: number; wanted: number }>
-  /** Succeeds with one durable copy. */
-  put(
-    key: string,
-    value: Uint8Array,
-    options: Abortable & { context: string },
-  ): Promise<{ acks: number; wanted: number }>
-  /** Like `put`, and leaves nothing. */
-  remove(key: string, options: Abortable & { context: string }): Promise<unknown>
-  list(
-    prefix: string,
-    options?: Abortable & { after?: string },
-  ): Promise<{ entries: PinRecord[]; next?: string | undefined; unreached: PeerId[] }>
-  /** Calls back with everything that this peer keeps below the prefix, then with every change of it; no siblings: it is others' now. */
-  follow(prefix: string, listener: (record: PinRecord) => void): () => void
-}
-
-/** The roots that this peer's store must not collect. */
-export interface Roots {
-  has(cid: CID): boolean
-  /** All that are kept, in no order. */
-  list(): Iterable<CID>
-  /** Durable when it resolves; the blocks must be held by a lease until then. */
-  add(cid: CID): Promise<void>
-  /** False if it was not there. Durable when it resolves. */
-  remove(cid: CID): Promise<boolean>
-}
-
-export type Measured = BlockReader & Pick<BlockStore, 'sizeOf'>
-
-export interface PinsDeps {
-  membership: Membership
-  records: PinRecords
-  store: BlockStore & Losses & HeldBytes
-  roots: Roots
-  fetcher: Fetcher
-  linksOf: LinksOf
-  /**
-   * Bytes of all blocks of a DAG, each once. Throws if one of them cannot be read. `reader`: who reads its nodes, and says how
-   * much its leaves count; default: the store.
-   */
-  measure(cid: CID, options?: Abortable & { reader?: Measured }): Promise<number>
-  openCalls(options: { protocol: string; answer: AnswerCall }): Promise<Calls>
-  /** What this peer holds, and promises to hold. */
-  table: Table
-  /** Something here is not needed any more, and may be collected. */
-  onLetGo(): void
-  clock: Clock
-  random: Random
-  log: Log
-}
-
-export interface PinsSettings {
-  /** Owners of each record, of whom one drives a pin; and copies of a pin that says nothing else. */
-  copies: number
-  /** Bytes that this peer holds for the cluster. */
-  capacity: number
-  /** A holder that is away for longer is replaced. */
-  graceMs: number
-  /** Contents being fetched at a time, to hold them. */
-  concurrency: number
-  /** What is removed, or ends by itself, can be restored for so long; default: not at all. */
-  trashMs?: number | undefined
-}
-
-/** For pins that follow each other, such as the states of a folder. */
-export interface Series {
-  /** Pins of one series are held by the same members, so that only what is new moves. */
-  readonly name: string
-  /** Members that have the content anyway, and are not asked to hold it. */
-  readonly others: readonly PeerId[]
-}
+import type { Change, PinsSettings, PinsSummary, Preview, Series, Shortage } from './ports.ts'
 
 export interface PinOptions extends Abortable {
   /** Copies wanted; default: the options' `copies`. */
   copies?: number | undefined
   /** Bytes of all its blocks, each counted once. */
   sizeBytes: number
+  /** Their number, if it is known. */
+  blocks?: number | undefined
+  /** Its groups, if they were published while it was added. Its blocks need not be here then, and none are kept. */
+  streamed?: SetBuilder | undefined
   /** Wall time when the wish ends, as this peer's clock says it; if the others' say otherwise, they are believed. */
   expiresMs?: number | undefined
   /** No copy shall stay here: this peer is not one of the holders. */
@@ -121,43 +28,6 @@ export interface PinOptions extends Abortable {
   series?: Series | undefined
   /** What people call it. */
   label?: string | undefined
-}
-
-/** A change of members, to be thought through. */
-export type Change =
-  | { kind: 'leave'; peer: PeerId }
-  | { kind: 'forget'; peer: PeerId }
-  | { kind: 'zone'; peer: PeerId; zone: string }
-
-export interface Preview {
-  /** Pins that get a new holder, and the bytes that will be copied: less, where some of their blocks are there already. */
-  pins: number
-  bytes: number
-  /** Bytes by the member that takes them. */
-  byPeer: Record<PeerId, number>
-  /** Pins that will have fewer copies than wanted, since nobody is left to hold them. */
-  short: number
-  /** Members that did not say which pins they know: there may be more. */
-  unreached: PeerId[]
-}
-
-/** Pins of the cluster with fewer copies than wanted that get no more now, and why: the commonest reasons. */
-export interface Shortage {
-  pins: number
-  reasons: { why: string; pins: number }[]
-  /** Members that did not say: there may be more. */
-  unreached: PeerId[]
-}
-
-export interface PinsSummary {
-  /** Pins that this peer holds, or is about to; bytes that are here for them, each block once, and bytes on their way. */
-  pins: number
-  heldBytes: number
-  reservedBytes: number
-  capacity: number
-  /** Pins that this peer drives, and how many of these have fewer copies than wanted. */
-  driven: number
-  underReplicated: number
 }
 
 export interface Pins extends AsyncDisposable {
@@ -188,8 +58,8 @@ export interface Pins extends AsyncDisposable {
    * undefined, at once, if all that are asked first have plenty.
    */
   outlook(cid: CID, options?: Abortable): Promise<PinInfo | undefined>
-  /** What waits for copies, anywhere in the cluster. Takes no longer than a moment. */
-  waiting(options?: Abortable): Promise<Shortage>
+  /** What waits for copies, anywhere in the cluster. Takes no longer than a moment. `except`: IDs of folders to leave out. */
+  waiting(options?: Abortable & { except?: readonly string[] }): Promise<Shortage>
   /** All pins of the cluster, or all that is in its trash, in the order of their CIDs. Throws PINS_UNREACHED at the end if some may be missing. */
   list(options?: Abortable & { removed?: boolean | undefined }): AsyncIterable<PinInfo>
   /** Resolves when `count` members hold it. Throws COPIES_UNAVAILABLE when so many never can, NOT_KEPT when it is unpinned. */
@@ -204,6 +74,12 @@ export interface Pins extends AsyncDisposable {
   awayMs(peer: PeerId): number
   /** Bytes that a member holds and is about to hold, as it says. */
   usedBytes(peer: PeerId, options?: Abortable): Promise<number>
+  /** The same, with what it has left: the smaller of its unused capacity and free disk space. Earlier releases do not say that. */
+  space(peer: PeerId, options?: Abortable): Promise<{ usedBytes: number; freeBytes: number | undefined }>
+  /** Which blocks of a pin no member that is here has; undefined if it has a copy of each, or is no pin. */
+  losses(cid: CID, options?: Abortable): Promise<LostBlocks | undefined>
+  /** Groups, for folders and for content that is added as a stream. */
+  readonly pool: Pool
   /** Throws UPGRADE_NEEDED, naming the feature and the members that run a release without groups. */
   requireUpgraded(feature: string, options?: Abortable): Promise<void>
   /** Other settings from now on. */

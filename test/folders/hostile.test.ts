@@ -127,7 +127,7 @@ test('nobody can count so much for others that they cannot write any more', asyn
   await edit('b')
   // Who told it knows nothing of these.
   await hear({ vector: new Map([['anna~1', most]]), forgottenMs: 1 })
-  assert.deepEqual((await paths()).sort(), ['a', 'b'])
+  assert.deepEqual((await paths()).sort(), ['a', 'b', 'note'])
 })
 
 test('files of any size are counted', async () => {
@@ -185,6 +185,7 @@ test('no machine tells what another one has, and garbage keeps no copies from be
     why: undefined,
     trouble: undefined,
     isWhole: true,
+    keeps: 'all',
   }
   await records.tell('id', head)
   assert.deepEqual(await records.heads('id'), [{ ...head, readsRetention: true }])

@@ -2,12 +2,11 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { sleep } from '../../src/base/clock.ts'
 import { Block, codecs } from '../../src/core/block.ts'
 import type { PeerId } from '../../src/core/peer.ts'
 import { times } from '../../src/core/times.ts'
 import type { MeasuredDag } from '../../src/files/read/dag.ts'
-import { Completing, Copying, type KeepingDeps } from '../../src/folders/keeping.ts'
+import { Copying, type KeepingDeps } from '../../src/folders/replication/legacy.ts'
 import { VirtualClock } from '../twins/clock.ts'
 
 const cidOf = (text: string) => Block.of(codecs.raw, Buffer.from(text)).cid
@@ -46,7 +45,7 @@ function scene(open: { peer: string; root: string }[] = []) {
   }
   const folder = {
     get state() {
-      return { cid: cidOf(settings.state), isWhole: true, state: { top: undefined }, nodes: undefined }
+      return { cid: cidOf(settings.state), roots: { isWhole: true }, state: { top: undefined }, nodes: undefined }
     },
     options: { name: 'photos', id: 'photos', mode: 'both', keepMs: 1 },
     get others() {
@@ -144,22 +143,3 @@ for (const kept of [
     assert.ok(roots.has(`${cidOf('99')}`))
     assert.ok(kept.held > 0 || roots.has(`${cidOf('0')}`))
   })
-
-test('versions wait while the disk fetches files, but not for ever', async () => {
-  const clock = new VirtualClock()
-  let completed = 0
-  const state = { isWhole: false, onChange() {}, forget: async () => {}, complete: async () => void completed++ }
-  const disk = { isFetching: true }
-  const completing = new Completing(
-    { state, disk, others: [], options: {}, retention: { enforcedMs: () => Infinity } } as never,
-    { clock },
-  )
-  await completing.step(signal)
-  assert.equal(completed, 0)
-  await clock.until(sleep(clock, times.folderDiskFirstMs))
-  await completing.step(signal)
-  assert.equal(completed, 1)
-  disk.isFetching = false
-  await completing.step(signal)
-  assert.equal(completed, 2)
-})

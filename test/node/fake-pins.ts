@@ -5,7 +5,8 @@ import type { PinInfo, PlaceInfo } from '../../src/api/pins.ts'
 import type { Abortable } from '../../src/base/abort.ts'
 import type { PeerId } from '../../src/core/peer.ts'
 import type { Reporting } from '../../src/core/progress.ts'
-import type { Change, PinOptions, Pins } from '../../src/pins/types.ts'
+import type { Change } from '../../src/pins/ports.ts'
+import type { PinOptions, Pins } from '../../src/pins/types.ts'
 
 export class FakePins implements Pins {
   readonly pins = new Map<string, PinInfo>()
@@ -24,7 +25,7 @@ export class FakePins implements Pins {
   proofs: boolean[] = []
   pinsHeld = 0
 
-  async pin(cid: CID, { signal: _, ...options }: PinOptions): Promise<PinInfo> {
+  async pin(cid: CID, { signal: _, blocks: _blocks, ...options }: PinOptions): Promise<PinInfo> {
     this.asked.push({ what: 'pin', ...options })
     const status = pinStatus(cid, { copies: options.copies ?? 3, size: options.sizeBytes })
     if (options.label !== undefined) status.label = options.label
@@ -38,6 +39,14 @@ export class FakePins implements Pins {
   }
 
   change(): void {}
+
+  readonly pool = { upgrades: { pending: () => [], check: async () => ['a member of an earlier release'] } }
+
+  async losses() {}
+
+  async space(peer: PeerId) {
+    return { usedBytes: await this.used(peer), freeBytes: undefined }
+  }
 
   async called(label: string): Promise<PinInfo[]> {
     return [...this.pins.values()].filter((pin) => pin.label === label)

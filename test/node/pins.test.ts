@@ -19,7 +19,7 @@ import {
   waitForCopies,
 } from '../../src/operations/pins.ts'
 import { PinsError } from '../../src/pins/errors.ts'
-import type { Roots } from '../../src/pins/types.ts'
+import type { Roots } from '../../src/pins/ports.ts'
 import { VirtualClock } from '../twins/clock.ts'
 import { MemoryBlocks } from '../twins/memory-blocks.ts'
 import { FakePins, place, pinStatus as statusOf } from './fake-pins.ts'

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { Block, codecs } from '../../src/core/block.ts'
 import type { PeerId } from '../../src/core/peer.ts'
 import { times } from '../../src/core/times.ts'
+import { legacyStatus } from '../../src/folders/replication/legacy.ts'
 import { copiesOfFolder, type FolderCopies, type SafetyFacts, safetyOf } from '../../src/operations/safety.ts'
 
 const foldersOf = (is: FolderCopies['is'], copies: number, ...names: string[]) =>
@@ -56,21 +57,21 @@ interface Kept {
   holders: string[]
   state: string
   away?: string[]
-  why?: string
 }
 
+/** In a cluster with a member of release e252ece, where heads and the pin of the state are the evidence. */
 async function copiesWith(others: Other[], kept?: Kept, keepers: string[] = [], isWhole = true) {
   const heads = others.map(({ root = now, isWhole = true }, index) => ({ peer: `${index}` as PeerId, root, isWhole }))
-  const folder = { options: { name: 'photos' }, state: { cid: now, isWhole }, others: heads }
+  const folder = { state: { cid: now, roots: { isWhole } }, others: heads }
   const places = kept?.away?.map((peerId) => ({ peerId, state: 'away' })) ?? []
-  const pins = {
-    status: async () => kept && { ...kept, places },
-    awayMs: (peer: PeerId) => others[Number(peer)]?.awayMs ?? 0,
-  }
-  const { copies, is } = await copiesOfFolder(folder as never, pins as never, {
-    self: 'self' as PeerId,
-    wanted: 3,
-    keepers: ['self', ...keepers] as PeerId[],
+  const awayMs = (peer: PeerId) => others[Number(peer)]?.awayMs ?? 0
+  const pins = { status: async () => kept && { ...kept, held: kept.holders.length, places }, awayMs }
+  const member = (liveness: string) => (peer: string) => ({ peer, state: 'joined', capacity: 1, liveness })
+  const members = [...['self', ...keepers].map(member('alive')), ...['x', 'y'].map(member('dead'))]
+  const deps = { pins, membership: { self: 'self', members: () => members }, copies: () => 3 }
+  const isExpected = heads.some(({ peer }) => awayMs(peer) > 0 && awayMs(peer) < times.folderAwayMs)
+  const { copies, is } = copiesOfFolder('photos', await legacyStatus(folder as never, deps as never, {}), {
+    isExpected,
   })
   return `${copies} ${is}`
 }
@@ -87,12 +88,7 @@ test('a laptop that sleeps has what it had, until it may be lost', async () => {
 })
 
 test('members that keep a folder and sleep have what they had', async () => {
-  const why = 'only 1 of 3 machines is here; 3 machines have it, counting those that are away'
-  assert.equal(await copiesWith([], { holders: [], state: 'waiting', away: ['1', '2'], why }), '3 safe')
-  assert.equal(
-    await copiesWith([], { holders: [], state: 'waiting', away: ['1', '2'], why: 'they have nothing' }),
-    '1 alone',
-  )
+  assert.equal(await copiesWith([], { holders: [], state: 'waiting', away: ['1', '2'] }), '3 safe')
 })
 
 test('what is new is being copied while somebody is here to keep it', async () => {

@@ -1,10 +1,10 @@
-// What a driver tells of a pin: how each holder is, and in one sentence why there are fewer copies than wanted. `doctor` and `pin ls`
-// read the counts out of two of these sentences, so that they are tested together.
+// What a driver tells of a pin: how each holder is, and why there are fewer copies than wanted: in a sentence for people, and
+// as a cause and a count for `doctor` and `pin ls`.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { PeerId } from '../../src/core/peer.ts'
 import { newDriven, noteAnswer } from '../../src/pins/driven-pin.ts'
-import { heldAnyway, onAllOf, type ReportDeps, reportOn } from '../../src/pins/driver-report.ts'
+import { type ReportDeps, reportOn } from '../../src/pins/driver-report.ts'
 import type { HolderProgress } from '../../src/pins/messages.ts'
 import type { Pin } from '../../src/pins/pin.ts'
 import { dagOf } from '../exchange/dags.ts'
@@ -22,6 +22,8 @@ interface Scene {
   /** Of members that are away: after how long they are replaced. */
   away?: Map<PeerId, number | undefined>
   unproven?: PeerId[]
+  /** By the record; default: those that are named and have not answered. */
+  proven?: PeerId[]
   /** Members that could hold it. */
   possible?: number
   target?: PeerId[]
@@ -40,6 +42,7 @@ function reported(scene: Scene) {
     wishes: [wish],
     ended: [],
     holders: named,
+    proven: scene.proven ?? named.filter((peer) => !answers.some(([other]) => other === peer)),
     ...(open && { series: { name: 'f', others: open } }),
   }
   const driven = newDriven('pin/one', { pin, context: 'one', isSplit: false })
@@ -54,6 +57,7 @@ function reported(scene: Scene) {
       driven.answers.get(peer)?.state === 'held' && !unproven.includes(peer),
     possibleFor: () => possible,
     largestRoom,
+    spreadAdvice: 'upgrade',
   }
   const presence = {
     seesPeer: (peer: PeerId) => !away.has(peer),
@@ -67,6 +71,7 @@ function reported(scene: Scene) {
 }
 
 const why = (scene: Scene) => reported(scene)?.why
+const counted = (scene: Scene) => `${reported(scene)?.cause} ${reported(scene)?.copiesWithAway}`
 const states = (scene: Scene) => reported(scene)?.holders.map(({ peer, state }) => `${peer} ${state}`)
 
 test('of a pin that is held by all that shall there is nothing to say, and of one that another drives nothing is known', () => {
@@ -125,30 +130,30 @@ test('one that sleeps has what it had, and it says for how long it is waited for
     text,
     'ben is away; another gets a copy if it stays away; 2 machines have it, counting those that are away',
   )
-  assert.equal(heldAnyway(text), 2)
-  assert.equal(onAllOf(text), undefined)
+  assert.equal(counted(scene(90_000)), 'away 2')
+  assert.equal(counted({ ...scene(90_000), proven: [anna] }), 'away 1', 'being named is no proof')
   const away = (leftMs: number | undefined) => reported(scene(leftMs))?.holders[1]?.why
   assert.equal(away(90_000), 'it does not answer; it is replaced if it stays away for 2 min more')
   assert.equal(away(0), 'it has been away for too long, and is being replaced')
   assert.equal(away(undefined), 'it does not answer')
   const three = { ...scene(90_000), copies: 3, named: [anna, ben, cleo] }
-  const two = why({
+  const two = counted({
     ...three,
     answers: [
       [anna, 'held'],
       [cleo, 'held'],
     ],
   })!
-  assert.equal(heldAnyway(two), 3)
+  assert.equal(two, 'away 3')
   // Machines that have a shared folder open have it too, if they are here.
   const folder = { ...scene(90_000), copies: 1, named: [ben], answers: [], open: [anna, cleo] }
-  assert.equal(heldAnyway(why(folder)!), 3)
-  assert.equal(heldAnyway(why({ ...folder, away: new Map([ben, cleo].map((peer) => [peer, 90_000])) })!), 2)
+  assert.equal(counted(folder), 'away 3')
+  assert.equal(counted({ ...folder, away: new Map([ben, cleo].map((peer) => [peer, 90_000])) }), 'away 2')
 })
 
 test('one that went away before it had everything has no copy, and neither has anybody if none is here', () => {
   const away = new Map([[ben, 90_000]])
-  const left = why({
+  const left = counted({
     named: [anna, ben],
     answers: [
       [anna, 'held'],
@@ -156,13 +161,13 @@ test('one that went away before it had everything has no copy, and neither has a
     ],
     away,
   })!
-  assert.equal(heldAnyway(left), undefined)
-  assert.equal(heldAnyway(why({ named: [ben, cleo], away: new Map([...away, [cleo, 90_000]]) })!), undefined)
+  assert.equal(left, 'away 1')
+  assert.equal(counted({ named: [ben, cleo], away: new Map([...away, [cleo, 90_000]]) }), 'away 0')
 })
 
 test('a folder that two machines have open, and nobody else could keep, lacks nothing while one of them sleeps', () => {
   const scene: Scene = { copies: 1, open: [anna, ben], possible: 0, away: new Map([[ben, 90_000]]), seesMost: false }
-  assert.equal(heldAnyway(why(scene)!), 2)
+  assert.equal(reported(scene)?.cause, 'members')
 })
 
 test('a copy that is on its way needs no reason', () => {
@@ -179,20 +184,15 @@ test('a copy that is on its way needs no reason', () => {
   assert.equal(why({ named: [anna], target: [anna, ben], answers: [[anna, 'held']] }), undefined)
 })
 
-test('when there are no more members, that is the reason, and how many there are can be read from it', () => {
-  const text = why({
-    copies: 3,
-    named: [anna, ben],
-    answers: [
-      [anna, 'held'],
-      [ben, 'held'],
-    ],
-    possible: 2,
-  })!
-  assert.equal(text, '3 copies are wanted, and 2 members can hold it; others follow when more join')
-  assert.deepEqual([onAllOf(text), heldAnyway(text)], [2, 2])
-  const alone = why({ named: [anna], answers: [[anna, 'held']], possible: 1 })!
-  assert.deepEqual([onAllOf(alone), heldAnyway(alone)], [1, 1])
+test('when there are no more members, that is the reason', () => {
+  const answers: Scene['answers'] = [
+    [anna, 'held'],
+    [ben, 'held'],
+  ]
+  const two: Scene = { copies: 3, named: [anna, ben], answers, possible: 2 }
+  assert.equal(why(two), '3 copies are wanted, and 2 members can hold it; others follow when more join')
+  assert.equal(counted(two), 'members 2')
+  assert.equal(counted({ named: [anna], answers: [[anna, 'held']], possible: 1 }), 'members 1')
 })
 
 test('too little room, on all or on one, is said with what helps', () => {
@@ -204,17 +204,18 @@ test('too little room, on all or on one, is said with what helps', () => {
     ],
   }
   assert.match(why(scene)!, /^1 member has no room for it; raise 'capacity'/)
-  assert.match(
-    why({ ...scene, largestRoom: 50 })!,
-    /^it has 100 B, and no member gives more than 50 B; add it in parts/,
-  )
-  for (const text of [why(scene)!, why({ ...scene, largestRoom: 50 })!]) assert.equal(heldAnyway(text), undefined)
+  assert.match(why({ ...scene, largestRoom: 50 })!, /^it has 100 B, and no member gives more than 50 B; upgrade/)
+  for (const one of [scene, { ...scene, largestRoom: 50 }]) assert.equal(counted(one), 'room 1')
 })
 
 test('who sees too few machines says that before all else', () => {
-  const text = (leftMs: number) =>
-    why({ named: [anna, ben], answers: [[anna, 'held']], away: new Map([[ben, leftMs]]), seesMost: false })!
-  assert.equal(text(0), 'only 2 of 5 machines are here, and others get copies only while more than half are')
-  assert.equal(heldAnyway(text(0)), undefined)
-  assert.equal(heldAnyway(text(90_000)), 2)
+  const scene = (leftMs: number): Scene => ({
+    named: [anna, ben],
+    answers: [[anna, 'held']],
+    away: new Map([[ben, leftMs]]),
+    seesMost: false,
+  })
+  assert.equal(why(scene(0)), 'only 2 of 5 machines are here, and others get copies only while more than half are')
+  assert.equal(counted(scene(0)), 'away 1')
+  assert.equal(counted(scene(90_000)), 'away 2')
 })

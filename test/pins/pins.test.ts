@@ -959,7 +959,7 @@ test('content that is larger than what any member gives is said to be so', async
   const dag = world.dag()
   await world.pin('A', dag)
   await world.rest()
-  assert.match((await world.status(dag))?.why ?? '', /no member gives more than 2.0 KiB; add it in parts/)
+  assert.match((await world.status(dag))?.why ?? '', /no member gives more than 2.0 KiB; raise 'capacity'/)
 })
 
 test('what nobody can give any more does not keep the rest from being copied', async () => {

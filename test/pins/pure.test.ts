@@ -242,14 +242,25 @@ test('messages come through as they are; garbage is refused, and never does anyt
   const all: Request[] = [
     { kind: 'hold', pins: [{ key: 'pin/x', pin, others: 2, from: ['B' as PeerId], again: true }] },
     { kind: 'release', keys: ['pin/x', 'pin/y'] },
-    { kind: 'report', progress: [{ key: 'pin/x', state: 'failing', doneBytes: 7, why: 'no' }] },
+    { kind: 'report', progress: [{ key: 'pin/x', state: 'failing', doneBytes: 7, why: 'no', root: cid }] },
+    { kind: 'has', blocks: [block] },
+    { kind: 'waiting', except: ['a folder'] },
     { kind: 'tell', keys: [] },
     { kind: 'audit', blocks: [block], nonce: Uint8Array.of(1, 2) },
     { kind: 'used' },
   ]
   for (const request of all) assert.deepEqual(requests.decode(requests.encode(request)), request)
   const holder = { peer: 'A' as PeerId, state: 'away' as const, doneBytes: 1, why: undefined }
-  const report = { pin, enough: false, holders: [holder], bytesPerSecond: 3, why: 'so' }
+  const report = {
+    pin,
+    enough: false,
+    holders: [holder],
+    bytesPerSecond: 3,
+    why: 'so',
+    cause: 'away' as const,
+    possible: 3,
+    copiesWithAway: 2,
+  }
   const head = { nowMs: 1, usedBytes: 2 }
   for (const answer of [
     { ...head, kind: 'progress' as const, progress: [{ state: 'held' as const, doneBytes: 1, why: undefined }] },
@@ -323,7 +334,7 @@ test('what was about to be kept when the process ended is not kept, and no pin o
     add: async (cid: CID) => void roots.add(String(cid)),
     remove: async (cid: CID) => roots.delete(String(cid)),
   }
-  const open = () => Holdings.open({ table, roots: port })
+  const open = () => Holdings.open({ table, roots: port, named: { names: () => [] } })
   const pin: Pin = { cid, sizeBytes: 5, wishes: [], ended: [], holders: [] }
   await (await open()).addOwn(pinKey(block), pin)
   assert.deepEqual((await open()).ownKeys(), [])
@@ -339,7 +350,7 @@ test('what is held is as large as it was when it came, whatever is said of its s
     new MemoryTable(),
     { has: () => true, list: () => [], add: async () => {}, remove: async () => true },
   ]
-  const open = () => Holdings.open({ table, roots })
+  const open = () => Holdings.open({ table, roots, named: { names: () => [] } })
   const pin: Pin = { cid, sizeBytes: 5, wishes: [], ended: [], holders: [] }
   const holdings = await open()
   const held = await holdings.take(pinKey(block), pin)
@@ -353,7 +364,7 @@ test('a doubt about what is held outlives the process', async () => {
     new MemoryTable(),
     { has: () => true, list: () => [], add: async () => {}, remove: async () => true },
   ]
-  const open = () => Holdings.open({ table, roots })
+  const open = () => Holdings.open({ table, roots, named: { names: () => [] } })
   assert.equal((await open()).isRechecking, false)
   await (await open()).noteRecheck(true)
   assert.equal((await open()).isRechecking, true)

@@ -175,6 +175,7 @@ function driverOf({ zones, clock, answer, isFollowed = false }: DriverOptions) {
     records: { put },
     clock,
     time: { isHeard: true, nowMs: () => 0 },
+    upgrades: { outdatedCount: 0, isOutdated: () => false },
     log: silentLog,
   }
   const driver = new DriverWorker(parts as unknown as DriverDeps, { copies: 3 })

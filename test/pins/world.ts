@@ -20,7 +20,8 @@ import { linksOf } from '../../src/files/unixfs/links.ts'
 import { answers, type Request, requests } from '../../src/pins/messages.ts'
 import { decodePin, pinKey, pinOf } from '../../src/pins/pin.ts'
 import { openPins } from '../../src/pins/pins.ts'
-import type { PinOptions, PinRecord, PinRecords, Pins, PinsSettings } from '../../src/pins/types.ts'
+import type { PinRecord, PinRecords, PinsSettings } from '../../src/pins/ports.ts'
+import type { PinOptions, Pins } from '../../src/pins/types.ts'
 import { ringOf, viewOf } from '../../src/placement/ring.ts'
 import { openMemoryStore } from '../../src/store/memory.ts'
 import { MemoryDisk } from '../../src/store/memory-disk.ts'
@@ -396,6 +397,11 @@ export class SharedRecords {
         entries.sort((a, b) => (a.key < b.key ? -1 : 1))
         const page = entries.slice(0, 3)
         return { entries: page, next: entries.length > 3 ? page.at(-1)!.key : undefined, unreached: this.unreached }
+      },
+      watch: (prefix, listener) => {
+        const follower = { prefix, listener }
+        this.#followers.add(follower)
+        return () => this.#followers.delete(follower)
       },
       follow: (prefix, listener) => {
         const follower = { prefix, listener }

@@ -44,7 +44,9 @@ export const registerMembers: Register = (parent) => {
 }
 
 /** `attic, here, zone cellar, keeps 1.2 GiB for others, gives 100 GB`. */
-function line({ peerId, self, state, liveness, zone, capacity, used, trouble }: MemberInfo): string {
+function line({ peerId, self, state, liveness, zone, capacity, used, free, trouble }: MemberInfo): string {
+  const isDiskSmaller = free !== undefined && used !== null && free < capacity - used
+  const limit = isDiskSmaller ? [`but its disk has ${formatSize(free)} free`] : []
   const seen = { alive: 'here', suspect: 'does not answer', dead: 'away' }[liveness]
   const kept = used === null ? [] : [`keeps ${formatSize(used)} for others`]
   const parts = [
@@ -52,7 +54,7 @@ function line({ peerId, self, state, liveness, zone, capacity, used, trouble }: 
     self ? 'this machine' : seen,
     ...(state === 'leaving' ? ['leaving'] : []),
     `zone ${zone}`,
-    ...(capacity === 0 ? ['keeps nothing for others'] : [...kept, `gives ${givenSize(capacity)}`]),
+    ...(capacity === 0 ? ['keeps nothing for others'] : [...kept, `gives ${givenSize(capacity)}`, ...limit]),
   ]
   return (state === 'left' ? `${peerId}, has left` : parts.join(', ')) + (trouble ? `\n  ${trouble}` : '')
 }

@@ -146,7 +146,7 @@ class FoldersModel extends Model<FolderProgram, Operation> {
   async #isSettled(): Promise<boolean> {
     if (!this.faults.isIdle || !this.agree()) return false
     const folders = this.members().map(({ run }) => run!.program!.folder)
-    const isDone = folders.every((folder) => folder?.state.done === folder?.state.root && folder?.state.isWhole)
+    const isDone = folders.every((folder) => folder?.state.done === folder?.state.root)
     return isDone && (await this.#different()).length === 0 && (await this.#lost({ collects: false })).length === 0
   }
 

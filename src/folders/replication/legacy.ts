@@ -1,38 +1,38 @@
-// Keeping a folder's content safe: each machine that has it open fetches what it lacks of all versions, and while fewer machines than
-// there shall be copies have all of it, the first of them has members keep the rest of the copies. They hold one state after
-// another, of which only what is new moves.
+// The adapter for clusters with a member of release e252ece, which knows no groups. Each machine with the folder open fetches
+// all versions and says so in its head; while too few have, the first of them pins whole states on other members. None of this
+// runs once every member is upgraded: `releaseStatePins` then ends those pins, after the folder's groups are proven.
 
 import { CID } from 'multiformats/cid'
-import type { PinInfo } from '../api/pins.ts'
-import type { Abortable } from '../base/abort.ts'
-import type { Clock } from '../base/clock.ts'
-import { sentenceOf } from '../base/errors.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
-import type { PeerId } from '../core/peer.ts'
-import type { Membership } from '../core/ports.ts'
-import { times } from '../core/times.ts'
-import type { MeasuredDag } from '../files/read/dag.ts'
-import type { Pins } from '../pins/types.ts'
-import type { FolderRecords, Head } from './records.ts'
-import type { Retention } from './retention.ts'
-import type { SharedState } from './state.ts'
-import type { FolderDisk, FolderMode } from './types.ts'
+import type { PinInfo, Replication } from '../../api/pins.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { Breaks } from '../../base/breaks.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { StepResult, Worker } from '../../base/worker.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Membership } from '../../core/ports.ts'
+import { times } from '../../core/times.ts'
+import type { MeasuredDag } from '../../files/read/dag.ts'
+import { Seen } from '../../files/read/dag.ts'
+import { causeOf } from '../../pins/shortage.ts'
+import type { Pins } from '../../pins/types.ts'
+import { contentsSince } from '../map/contents.ts'
+import { includes } from '../map/join.ts'
+import type { State } from '../map/types.ts'
+import type { FolderRecords, Head } from '../records.ts'
+import { readState, type SharedState, type StateDeps } from '../state.ts'
+import type { FolderMode } from '../types.ts'
 
 /** A folder that is open here. */
 interface KeptFolder {
   readonly state: SharedState
-  readonly disk?: Pick<FolderDisk, 'isFetching'>
   readonly options: { name: string; id: string; mode: FolderMode; keepMs: number }
   /** What the other machines that have it open said last. */
   readonly others: readonly Head[]
 }
 
-interface VersionedFolder extends KeptFolder {
-  readonly retention: Pick<Retention, 'enforcedMs'>
-  refresh(signal: AbortSignal): Promise<void>
-}
-
 export interface KeepingDeps {
+  store: StateDeps['store']
   membership: Membership
   records: FolderRecords
   pins: Pick<Pins, 'pin' | 'unpin' | 'status' | 'awayMs'>
@@ -43,77 +43,110 @@ export interface KeepingDeps {
   clock: Clock
 }
 
-/** Fetches what this machine lacks, and forgets versions that are too old. */
-export class Completing implements Worker {
-  readonly name: string
-  readonly #folder: VersionedFolder
-  readonly #clock: Clock
-  #failure: string | undefined
-  #waitingSinceMs: number | undefined
-  #wake = () => {}
-
-  constructor(folder: VersionedFolder, { clock }: Pick<KeepingDeps, 'clock'>) {
-    this.name = `versions of folder ${folder.options.name}`
-    this.#folder = folder
-    this.#clock = clock
-    folder.state.onChange(() => this.#wake())
+/** Fetches what is missing of the present state, that of versions too. Throws what fetching throws, after it has tried all. */
+export async function completeState(
+  state: SharedState,
+  { store, clock }: Pick<KeepingDeps, 'store' | 'clock'>,
+  { signal }: Abortable = {},
+): Promise<void> {
+  const {
+    cid,
+    roots,
+    state: { top },
+  } = state
+  if (!cid || roots.isWhole) return
+  const before = roots.whole && (await readState(store, roots.whole)).top
+  const [seen, breaks] = [new Seen(), new Breaks(clock)]
+  let missing: CID[] = []
+  let failure: unknown
+  const bringAll = async (): Promise<void> => {
+    await state.bringMost(missing, { signal }).catch((error: unknown) => {
+      signal?.throwIfAborted()
+      failure ??= error
+    })
+    missing = []
   }
-
-  onWork(wake: () => void): void {
-    this.#wake = wake
+  for await (const content of contentsSince(state.nodes, before, top)) {
+    await breaks.due({ signal })
+    if (seen.add(content)) missing.push(content)
+    if (missing.length >= limits.folderFetchedTogether) await bringAll()
   }
-
-  status(): string {
-    return this.#failure ?? (this.#folder.state.isWhole ? 'all versions are here' : 'fetching versions')
-  }
-
-  async step(signal: AbortSignal): Promise<StepResult> {
-    const { state } = this.#folder
-    if (this.#waitsForDisk()) return { next: 'later', delayMs: times.folderDiskLookMs }
-    // Deletion spreads to all machines, and the period may have been extended while this one was away.
-    if (this.#expiredBeforeMs() !== undefined) {
-      await this.#folder.refresh(signal)
-      const beforeMs = this.#expiredBeforeMs()
-      if (beforeMs !== undefined) await state.forget(beforeMs, { signal })
-    }
-    try {
-      await state.complete({ signal })
-      this.#failure = undefined
-    } catch (error) {
-      signal.throwIfAborted()
-      this.#failure = `not all versions are here: ${sentenceOf(error)}`
-    }
-    return { next: 'later', delayMs: state.isWhole ? times.folderHeadsEveryMs : times.folderAgainMs }
-  }
-
-  /** Undefined if no versions are due for deletion. */
-  #expiredBeforeMs(): number | undefined {
-    const { state, others, retention } = this.#folder
-    const nowMs = this.#clock.nowMs()
-    const beforeMs = forgettable(nowMs, retention.enforcedMs(nowMs), others)
-    return beforeMs !== undefined && state.state.top && beforeMs > state.state.forgottenMs ? beforeMs : undefined
-  }
-
-  /** The files that people wait for go first, and are most of what is missing: what is fetched here the disk would have to read back. */
-  #waitsForDisk(): boolean {
-    const { state, disk } = this.#folder
-    const nowMs = this.#clock.monotonicMs()
-    this.#waitingSinceMs ??= nowMs
-    if (!state.isWhole && disk?.isFetching && nowMs - this.#waitingSinceMs < times.folderDiskFirstMs) return true
-    this.#waitingSinceMs = undefined
-    return false
-  }
+  await bringAll()
+  if (failure) throw failure
+  // A later state may have let go of some of it.
+  await state.between(async () => (state.cid === cid ? await roots.keepWhole(cid) : undefined))
 }
 
-/**
- * Versions that ended before this may be forgotten: whole days, so that it is done once a day. Undefined while another machine's
- * clock says that it is much earlier: one that is years ahead must not take anything away. Pure.
- */
-export function forgettable(nowMs: number, keepMs: number, others: readonly { atMs: number }[]): number | undefined {
-  const isAlone = others.length === 0
-  if (!isAlone && !others.some(({ atMs }) => atMs >= nowMs - times.folderForgetEveryMs)) return undefined
-  const beforeMs = Math.floor((nowMs - keepMs) / times.folderForgetEveryMs) * times.folderForgetEveryMs
-  return beforeMs > 0 ? beforeMs : undefined
+/** True if, with this machine, as many as there shall be copies say that they have all that a state has seen. */
+export async function hasWholeCopies(
+  { others }: KeptFolder,
+  { store, copies }: KeepingDeps,
+  state: State,
+): Promise<boolean> {
+  let count = 1
+  for (const { root, isWhole } of others) {
+    const its = isWhole ? await readState(store, root).catch(() => undefined) : undefined
+    if (its && includes(its, state)) count++
+  }
+  return count >= Math.max(2, copies())
+}
+
+/** The copies of a folder by what heads and the pin of its state say. */
+export async function legacyStatus(
+  { state, others }: KeptFolder,
+  deps: KeepingDeps,
+  { signal }: Abortable,
+): Promise<Replication> {
+  const { membership, pins } = deps
+  const { self } = membership
+  const { cid, roots } = state
+  const able = membership.members().filter(({ state, capacity }) => state === 'joined' && capacity > 0)
+  const needed = Math.max(Math.min(2, deps.copies()), Math.min(deps.copies(), able.length))
+  // Who is away for days may be lost.
+  const expected = others.filter(({ peer }) => pins.awayMs(peer) < times.folderAwayMs)
+  const hasAll = ({ isWhole, root }: Head): boolean => isWhole && cid?.equals(root) === true
+  const having = new Set([...(roots.isWhole ? [self] : []), ...expected.filter(hasAll).map(({ peer }) => peer)])
+  const pin = cid && having.size < needed ? await pins.status(cid, { signal }).catch(() => undefined) : undefined
+  signal?.throwIfAborted()
+  for (const peer of pin?.holders ?? []) having.add(peer)
+  const asleep = pin && causeOf(pin).cause === 'away' ? pin.places.filter(({ state }) => state === 'away') : []
+  const holders = [...having].filter((peer) => pins.awayMs(peer) === 0).sort()
+  const copiesWithAway = having.union(new Set(asleep.map(({ peerId }) => peerId))).size
+  const counts = { wanted: deps.copies(), copies: holders.length, copiesWithAway, holders, groups: 0 }
+  if (holders.length >= needed) return { ...counts, state: 'safe' }
+  const late = expected.filter((head) => !hasAll(head))
+  // What is new is given to whoever is here within half a minute.
+  const isFree = ({ peer, liveness }: (typeof able)[number]): boolean =>
+    liveness === 'alive' && peer !== self && !others.some((head) => head.peer === peer)
+  const isGiven = !pin && having.size < needed && (able.some(isFree) || (others.length === 0 && able.length > 1))
+  if (!roots.isWhole || isGiven || pin?.state === 'copying' || late.some(({ peer }) => pins.awayMs(peer) === 0))
+    return { ...counts, state: 'copying' }
+  const cause = expected.some(({ peer }) => pins.awayMs(peer) > 0)
+    ? 'away'
+    : pin
+      ? (pin.cause ?? causeOf(pin).cause)
+      : 'members'
+  return { ...counts, state: 'waiting', ...(cause && { cause }), ...(pin?.why !== undefined && { why: pin.why }) }
+}
+
+/** Ends the pins of states that this machine's state includes. The caller has checked that the groups are proven. */
+export async function releaseStatePins(
+  { state }: KeptFolder,
+  { records, pins }: KeepingDeps,
+  id: string,
+  options: Abortable,
+): Promise<void> {
+  const pinned = await records.pinned(id, options)
+  const left: string[] = []
+  for (const text of pinned) {
+    const root = CID.parse(text)
+    const its =
+      (await pins.status(root, options)) &&
+      (await readState(state.reader, root, options).catch(() => 'unknown' as const))
+    if (its === 'unknown' || (its && !includes(state.state, its))) left.push(text)
+    else if (its) await pins.unpin(root, { ...options, isFinal: true })
+  }
+  if (left.length < pinned.length) await records.setPinned(id, left, options)
 }
 
 /** The last state that was measured, and what all of one took when it was last looked at. */
@@ -152,7 +185,7 @@ export class Copying implements Worker {
     const { cid } = state
     const areReliable = this.#areReliable()
     // A folder that was shared a moment ago gets its copies soon.
-    if (!cid || !state.isWhole) return { next: 'later', delayMs: times.folderAgainMs }
+    if (!cid || !state.roots.isWhole) return { next: 'later', delayMs: times.folderAgainMs }
     const machines = this.#machines(cid)
     if (!this.#isFirst(machines)) return later
     const pinned = await records.pinned(options.id, { signal })

@@ -1,0 +1,248 @@
+// Keeps a folder's groups in step with its state on this machine: after each change, all blocks of the new state are looked
+// up in the groups, and this machine appends those that it wrote. It also keeps its own role in their placement up to date.
+import type { CID } from 'multiformats/cid'
+import { sentenceOf } from '../../base/errors.ts'
+import type { StepResult, Worker } from '../../base/worker.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { type Cover, coverState } from '../../pins/groups/coverage.ts'
+import { groupLimits, groupTimes } from '../../pins/groups/limits.ts'
+import type { LiveSet } from '../../pins/groups/live-set.ts'
+import { declareMissing } from '../../pins/groups/maintenance.ts'
+import type { Entry } from '../../pins/groups/manifest.ts'
+import { type Role, roleChange, withPlacement } from '../../pins/groups/pool.ts'
+import { type Placement, sortedPeers } from '../../pins/groups/record.ts'
+import { isReplicated } from '../../pins/groups/summary.ts'
+import type { GroupPin } from '../../pins/pin.ts'
+import { encodeState } from '../map/encoding.ts'
+import type { State } from '../map/types.ts'
+import type { Keeps } from '../records.ts'
+import type { ReplicatedFolder, ReplicationDeps } from './types.ts'
+import { Upkeep } from './upkeep.ts'
+
+const roles: Record<Keeps, Role> = { all: 'preferred', files: 'excluded', nothing: 'ordinary' }
+
+export class Grouping implements Worker {
+  readonly name: string
+  readonly #folder: ReplicatedFolder
+  readonly #deps: ReplicationDeps
+  readonly #set: LiveSet
+  readonly #upkeep: Upkeep
+  /** The value of `state.authored` when the state was last covered. */
+  #authored = 0
+  /** Monotonic times since when the state has not been covered, and since when no other machine has appended. */
+  #uncovered: { sinceMs: number; quietMs: number } | undefined
+  #appendedAtMs = Number.NEGATIVE_INFINITY
+  #refreshedAtMs = Number.NEGATIVE_INFINITY
+  #releaseAtMs = Number.NEGATIVE_INFINITY
+  #isAdapted = false
+  /** Newly appended blocks that are only in the user's files. */
+  #recent: { key: string; entry: Entry }[] = []
+  #wake = (): void => {}
+  /** Why the last step failed. */
+  failure: string | undefined
+
+  constructor(folder: ReplicatedFolder, deps: ReplicationDeps, set: LiveSet) {
+    this.name = `groups of folder ${folder.options.name}`
+    this.#folder = folder
+    this.#deps = deps
+    this.#set = set
+    this.#upkeep = new Upkeep(folder, deps, set)
+    folder.state.onChange(() => this.#wake())
+    set.onChange = () => {
+      if (this.#uncovered) this.#uncovered.quietMs = deps.clock.monotonicMs()
+      this.#wake()
+    }
+  }
+
+  /** False while members of an earlier release could not drive or hold the first groups. */
+  get isActive(): boolean {
+    const isUpgraded = this.#deps.pins.pool.upgrades.pending().length === 0
+    return isUpgraded || this.#set.records.size > 0 || this.#folder.state.roots.keeps !== 'all'
+  }
+
+  /** True once all records have been read. */
+  get isLoaded(): boolean {
+    return Number.isFinite(this.#refreshedAtMs)
+  }
+
+  onWork(wake: () => void): void {
+    this.#wake = wake
+  }
+
+  status(): string {
+    if (!this.isActive) return 'waits until all members are upgraded'
+    return (
+      this.failure ??
+      (this.#uncovered ? 'new blocks are being grouped' : `all blocks are in ${this.#set.records.size} groups`)
+    )
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    try {
+      const delayMs = this.#folder.isKnown ? await this.#work(signal) : groupTimes.appendEveryMs
+      this.failure = undefined
+      return { next: 'later', delayMs }
+    } catch (error) {
+      this.failure = sentenceOf(error)
+      throw error
+    }
+  }
+
+  /** Returns when to go on. */
+  async #work(signal: AbortSignal): Promise<number> {
+    const { state, ids } = this.#folder
+    const { clock } = this.#deps
+    for (const id of ids) this.#set.follow(id)
+    if (!this.isLoaded) await this.#folder.refresh(signal)
+    if (clock.monotonicMs() - this.#refreshedAtMs >= groupTimes.alignMs) await this.#refresh(signal)
+    if (!this.isActive) return groupTimes.appendEveryMs
+    if (!this.#isAdapted) await state.adapt({ signal })
+    this.#isAdapted = true
+    await this.#set.sync({ signal })
+    await this.#align(signal)
+    await this.#dropDestroyed(signal)
+    const isRecovering = await this.#upkeep.recover(signal)
+    const written = state.roots.written()
+    const coverMs = await this.#cover({ isAuthor: written.length > 0, isRecovering }, signal)
+    if (coverMs === undefined) await this.#release(written, signal)
+    const upkeepMs = await this.#upkeep.step({ isKeeper: this.#rank() === 0, signal })
+    const releaseMs = written.length > 0 ? groupTimes.appendEveryMs : upkeepMs
+    return Math.min(coverMs ?? releaseMs, upkeepMs, this.#set.isCurrent ? upkeepMs : groupTimes.adoptMs)
+  }
+
+  async #refresh(signal: AbortSignal): Promise<void> {
+    await this.#set.refresh({ signal })
+    this.#refreshedAtMs = this.#deps.clock.monotonicMs()
+  }
+
+  /** Undefined if the state is covered now; otherwise when to try again. */
+  async #cover(
+    { isAuthor, isRecovering }: { isAuthor: boolean; isRecovering: boolean },
+    signal: AbortSignal,
+  ): Promise<number | undefined> {
+    const { clock } = this.#deps
+    const { cid, state, authored } = this.#folder.state
+    const before = this.#set.covered
+    if (!cid || before?.equals(cid)) {
+      this.#uncovered = undefined
+      return undefined
+    }
+    const nowMs = clock.monotonicMs()
+    this.#uncovered ??= { sinceMs: nowMs, quietMs: nowMs }
+    const patienceMs = groupTimes.adoptMs * (1 + this.#rank())
+    const adoptAtMs = Math.min(
+      this.#uncovered.quietMs + patienceMs,
+      this.#uncovered.sinceMs + groupTimes.adoptMostMs + patienceMs,
+    )
+    const isOwn = authored > this.#authored
+    const isAlone = this.#folder.others.length === 0
+    const role = isRecovering || nowMs >= adoptAtMs ? 'adopt' : isOwn || isAuthor || isAlone ? 'author' : 'check'
+    const pauseMs = this.#appendedAtMs + groupTimes.appendEveryMs - nowMs
+    if (role !== 'check' && pauseMs > 0) return pauseMs
+    if (role === 'adopt') {
+      await this.#refresh(signal)
+      await this.#set.sync({ signal })
+    }
+    if (role !== 'check') this.#appendedAtMs = nowMs
+    if (await coverState(this.#set, cid, this.#coverOf(cid, state, role, signal))) {
+      this.#uncovered = undefined
+      this.#authored = authored
+      this.#releaseAtMs = Number.NEGATIVE_INFINITY
+      await this.#upkeep.covered({ before, state, isOwn, signal })
+      return undefined
+    }
+    if (role !== 'adopt') return Math.max(1, adoptAtMs - clock.monotonicMs())
+    // What could not be adopted now is tried again less and less often.
+    const waitMs = Math.min(groupTimes.adoptMostMs, (clock.monotonicMs() - this.#uncovered.sinceMs) / 2)
+    this.#uncovered.quietMs = clock.monotonicMs() + waitMs - patienceMs
+    return Math.max(groupTimes.appendEveryMs, waitMs)
+  }
+
+  #coverOf(cid: CID, state: State, role: Cover['role'], signal: AbortSignal): Cover {
+    const { options, others, state: shared } = this.#folder
+    return {
+      role,
+      signal,
+      label: options.name,
+      basis: encodeState({ ...state, top: undefined }),
+      sources: others.map(({ peer }) => peer),
+      fetch: (blocks) => shared.bringAll(blocks, { linksOf: () => [], signal }),
+      isLatest: () => shared.cid === cid,
+      placement: (holding) => this.#placement(holding, signal),
+      onReferenced: (key, entries) => {
+        this.#recent = [...this.#recent, ...entries.map((entry) => ({ key, entry }))].slice(-groupLimits.recentMax)
+      },
+    }
+  }
+
+  async #placement(holding: ReadonlySet<PeerId>, signal: AbortSignal): Promise<Placement> {
+    const { options, others, state } = this.#folder
+    const { membership, pins, copies } = this.#deps
+    const machines = [{ peer: membership.self, keeps: state.roots.keeps }, ...others]
+    const withRole = (role: Role): PeerId[] =>
+      sortedPeers(machines.flatMap(({ peer, keeps = 'all' }) => (roles[keeps] === role ? [peer] : [])))
+    const [preferred, excluded] = [withRole('preferred'), withRole('excluded')]
+    const setBytes = state.state.top?.bytes ?? 0
+    const exempt = new Set([...holding, ...preferred, ...excluded, ...(await this.#upkeep.legacyHolders(signal))])
+    const crowded = await pins.pool.groups.crowded(setBytes, exempt, { signal })
+    return { stamp: 0, series: options.id, setBytes, crowded, preferred, excluded, copies: copies() }
+  }
+
+  /** Each machine sets its own role. The first also sets the number of copies, and the size that decides about metadata. */
+  async #align(signal: AbortSignal): Promise<void> {
+    const { membership, pins, copies } = this.#deps
+    const { roots, state } = this.#folder.state
+    const isKeeper = this.#rank() === 0
+    const setBytes = state.top?.bytes ?? 0
+    const change = (pin: GroupPin): GroupPin => {
+      const { kind, placement } = pin.group
+      const hasGrown = kind === 'index' && setBytes > 1.25 * placement.setBytes + pins.pool.groups.bytesMax
+      const role = roleChange(placement, membership.self, roles[roots.keeps])
+      return withPlacement(pin, { ...role, ...(isKeeper && { copies: copies(), ...(hasGrown && { setBytes }) }) })
+    }
+    for (const [key, known] of [...this.#set.records]) {
+      if (change(known) === known) continue
+      const pin = await pins.pool.groups.update(key, (now) => change((now as GroupPin | undefined) ?? known), {
+        signal,
+      })
+      if (pin) this.#set.note(key, pin as GroupPin)
+    }
+  }
+
+  /** An edit destroys the bytes of a lean file. If no holder has fetched them by then, all would wait for them in vain. */
+  async #dropDestroyed(signal: AbortSignal): Promise<void> {
+    const { local, readable } = this.#set.deps
+    const { gone = [], here = [] } = Object.groupBy(
+      this.#recent.filter(({ key }) => local.get(key)?.isPending),
+      ({ entry }) => (readable.has(entry.cid) ? 'here' : 'gone'),
+    )
+    for (const [key, some] of Map.groupBy(gone, ({ key }) => key))
+      await declareMissing(this.#set, key, { suspects: some.map(({ entry }) => entry), signal })
+    this.#recent = here
+  }
+
+  /** Own writes are in groups now. Pending groups keep them; any other group that they rely on must have its copies. */
+  async #release(written: readonly string[], signal: AbortSignal): Promise<void> {
+    const { local, groups } = this.#set.deps
+    const { clock } = this.#deps
+    if (written.length === 0 || clock.monotonicMs() < this.#releaseAtMs || !this.#set.isCurrent) return
+    const relied = new Map(
+      [...this.#set.records].filter(([key, pin]) => !local.get(key)?.isPending && pin.group.blocks > 0),
+    )
+    const states = await groups.states(relied, { signal })
+    const isKept = states.every((state) => isReplicated(state) && state.pin?.cid === local.get(state.key)?.pin.cid)
+    if (isKept && !this.#upkeep.hasMissingHere()) await this.#folder.state.roots.release(written)
+    else this.#releaseAtMs = clock.monotonicMs() + groupTimes.adoptMs
+  }
+
+  /** This machine's place among those that are here and work on the folder; machines with all of it come first. */
+  #rank(): number {
+    const { membership, pins } = this.#deps
+    const order = (peer: PeerId, keeps: Keeps = 'all'): string => `${Number(keeps !== 'all')} ${peer}`
+    const own = order(membership.self, this.#folder.state.roots.keeps)
+    const working = this.#folder.others.filter(
+      ({ peer, keeps, trouble }) => keeps && !trouble && pins.awayMs(peer) === 0,
+    )
+    return working.filter(({ peer, keeps }) => order(peer, keeps) < own).length
+  }
+}

@@ -1,0 +1,28 @@
+// What the replication of a folder needs of the folder and of the peer.
+// Types only; they are structural, so that the folder can own its replication without an import cycle.
+import type { Log } from '../../base/log.ts'
+import type { Table } from '../../core/ports.ts'
+import type { Pins } from '../../pins/types.ts'
+import type { OpenFolderOptions } from '../open-options.ts'
+import type { Head } from '../records.ts'
+import type { Retention } from '../retention.ts'
+import type { SharedState } from '../state.ts'
+import type { FolderDisk } from '../types.ts'
+import type { KeepingDeps } from './legacy.ts'
+
+export interface ReplicatedFolder {
+  readonly state: SharedState
+  readonly disk: Pick<FolderDisk, 'isFetching'>
+  readonly options: OpenFolderOptions
+  readonly others: readonly Head[]
+  readonly ids: readonly string[]
+  readonly isKnown: boolean | undefined
+  readonly retention: Pick<Retention, 'enforcedMs'>
+  refresh(signal: AbortSignal): Promise<void>
+}
+
+export interface ReplicationDeps extends KeepingDeps {
+  pins: KeepingDeps['pins'] & Pick<Pins, 'pool'>
+  table: Table
+  log: Log
+}

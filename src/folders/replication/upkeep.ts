@@ -1,0 +1,270 @@
+// The occasional work on a folder's groups: bringing back missing blocks, freeing groups that are stuck, compacting them,
+// and ending the pins of an earlier release. It decides when each is due and safe; src/pins/groups/maintenance.ts does it.
+import { CID } from 'multiformats/cid'
+import type { PeerId } from '../../core/peer.ts'
+import { count, flag, message, row, type TypeOf } from '../../core/shapes.ts'
+import { times } from '../../core/times.ts'
+import { groupLimits, groupTimes } from '../../pins/groups/limits.ts'
+import type { LiveSet } from '../../pins/groups/live-set.ts'
+import { declareMissing, isSettled, isStuck, releaseRetired, retireUnused } from '../../pins/groups/maintenance.ts'
+import { basisOf, type Entry } from '../../pins/groups/manifest.ts'
+import { isReplicated } from '../../pins/groups/summary.ts'
+import { isTrash } from '../../pins/pin.ts'
+import { invalid } from '../errors.ts'
+import { contentsSince } from '../map/contents.ts'
+import { decodeState } from '../map/encoding.ts'
+import { includes } from '../map/join.ts'
+import type { State } from '../map/types.ts'
+import { readState } from '../state.ts'
+import { releaseStatePins } from './legacy.ts'
+import type { ReplicatedFolder, ReplicationDeps } from './types.ts'
+
+const compaction = row('compaction', {
+  /** Content has left the state since the last one; `isOwn`: by a change that was made here. */
+  isDue: flag,
+  isOwn: flag,
+  /** Of the last one: the size of the index groups after it, the blocks of the state, and its wall time. */
+  indexBytes: count('size'),
+  blocks: count('number of blocks'),
+  atMs: count('time'),
+})
+type Compaction = TypeOf<typeof compaction>
+const rows = message(compaction, { refuse: invalid })
+export const compactionKey = (id: string): string => `compaction/${id}`
+
+export class Upkeep {
+  readonly #folder: ReplicatedFolder
+  readonly #deps: ReplicationDeps
+  readonly #set: LiveSet
+  /** Monotonic times at which each kind of work is due. */
+  readonly #dueMs = { recover: 0, probe: 0, inspect: 0, compact: 0, legacy: 0 }
+  /** By key, the manifest with retired blocks that was seen, and the monotonic time since when. */
+  readonly #retired = new Map<string, { cid: string; sinceMs: number }>()
+  #legacyHolders: Promise<PeerId[]> | undefined
+
+  constructor(folder: ReplicatedFolder, deps: ReplicationDeps, set: LiveSet) {
+    this.#folder = folder
+    this.#deps = deps
+    this.#set = set
+  }
+
+  /** A new state is covered. Compaction is due if it lacks content that the one before had. */
+  async covered({
+    before,
+    state,
+    isOwn,
+    signal,
+  }: {
+    before: CID | undefined
+    state: State
+    isOwn: boolean
+    signal: AbortSignal
+  }): Promise<void> {
+    const last = this.#last()
+    if (last.isOwn || (last.isDue && !isOwn)) return
+    if (!before) {
+      // Nothing is garbage after the first grouping.
+      if (last.atMs === 0) await this.#save({ ...last, indexBytes: this.#indexBytes(), atMs: 1 })
+      else if (isOwn) await this.#save({ ...last, isDue: true, isOwn })
+      return
+    }
+    const hasDropped = async (): Promise<boolean> => {
+      const { top } = await readState(this.#deps.store, before, { signal })
+      for await (const _ of contentsSince(this.#folder.state.nodes, state.top, top)) return true
+      return false
+    }
+    if (await hasDropped().catch(() => true)) await this.#save({ ...last, isDue: true, isOwn })
+  }
+
+  /** True if a missing block has turned up. The whole state is then checked again. */
+  async recover(signal: AbortSignal): Promise<boolean> {
+    const { readable, groups } = this.#set.deps
+    const nowMs = this.#deps.clock.monotonicMs()
+    if (nowMs < this.#dueMs.recover || this.#set.missing.size === 0) return false
+    const { here = [], elsewhere = [] } = Object.groupBy(this.#missing(), ({ cid }) =>
+      readable.has(cid) ? 'here' : 'elsewhere',
+    )
+    let isFound = false
+    for (const { cid } of here) isFound ||= await readable.get(cid, { signal }).then(Boolean, () => false)
+    if (!isFound && nowMs >= this.#dueMs.probe) {
+      this.#dueMs.probe = nowMs + groupTimes.maintainMs + elsewhere.length * groupTimes.compactMsPerBlock
+      isFound =
+        (
+          await groups.probe(
+            elsewhere.map(({ cid }) => cid),
+            { signal },
+          )
+        ).absent.length < elsewhere.length
+    }
+    if (!isFound) return false
+    this.#dueMs.recover = nowMs + this.#pauseMs()
+    await this.#set.setCovered(undefined)
+    // It removes the entries of blocks that are live again, or no longer needed.
+    await this.#save({ ...this.#last(), isDue: true, isOwn: true })
+    return true
+  }
+
+  hasMissingHere(): boolean {
+    return this.#missing().some(({ cid }) => this.#set.deps.readable.has(cid))
+  }
+
+  /** Members that hold states of the folder as whole pins. Its first groups go to them, so that nothing has to move. */
+  legacyHolders(signal: AbortSignal): Promise<PeerId[]> {
+    const { records, pins } = this.#deps
+    const find = async (): Promise<PeerId[]> => {
+      const last = (await records.pinned(this.#folder.options.id, { signal })).slice(-2)
+      const statuses = await Promise.all(last.map((root) => pins.status(CID.parse(root), { signal })))
+      return statuses.flatMap((status) => status?.holders ?? [])
+    }
+    this.#legacyHolders ??= find().catch(() => [])
+    return this.#legacyHolders
+  }
+
+  /** Returns when there is more to do. */
+  async step({ isKeeper, signal }: { isKeeper: boolean; signal: AbortSignal }): Promise<number> {
+    const nowMs = this.#deps.clock.monotonicMs()
+    if (nowMs >= this.#dueMs.inspect) {
+      this.#dueMs.inspect = nowMs + groupTimes.maintainMs
+      await this.#inspect(isKeeper, signal)
+    }
+    const { cid } = this.#folder.state
+    if (!cid || !this.#set.covered?.equals(cid) || !this.#set.isCurrent) return groupTimes.maintainMs
+    if (isKeeper && nowMs >= this.#dueMs.legacy) await this.#endLegacy(signal)
+    if (nowMs >= this.#dueMs.compact && this.#isCompactionDue(isKeeper)) {
+      await this.#compact(cid, signal)
+      return groupTimes.retiredMs
+    }
+    return await this.#releaseRetired(isKeeper, signal)
+  }
+
+  async #inspect(isKeeper: boolean, signal: AbortSignal): Promise<void> {
+    const { groups, local } = this.#set.deps
+    const { records, pins } = this.#deps
+    const { name, id } = this.#folder.options
+    // The folder was removed and restored while this machine appended.
+    if ([...this.#set.records.values()].some(isTrash) && (await records.lacksId(name, id, { signal })) === false)
+      for (const id of this.#folder.ids) await pins.pool.restore(id, { signal })
+    const unproven = [...this.#set.records].filter(
+      ([key, { proven }]) => !proven?.length && (isKeeper || local.get(key)?.isMine),
+    )
+    for (const state of await groups.states(new Map(unproven), { signal })) {
+      if (state.report && state.pin) this.#set.note(state.key, state.pin)
+      // Its record was lost with the machines that had it.
+      if (!state.report && !state.isBehind && state.pin) await groups.publish(state.key, state.pin, { signal })
+      if (isStuck(state)) await declareMissing(this.#set, state.key, { signal })
+    }
+  }
+
+  async #endLegacy(signal: AbortSignal): Promise<void> {
+    const { pins, records, clock } = this.#deps
+    const { state, ids } = this.#folder
+    this.#dueMs.legacy = clock.monotonicMs() + groupTimes.adoptMs
+    if (pins.pool.upgrades.pending().length > 0) return
+    const pinned = await Promise.all(ids.map((id) => records.pinned(id, { signal })))
+    if (pinned.flat().length === 0) this.#dueMs.legacy += groupTimes.alignMs
+    else if (
+      (await this.#set.states({ signal })).every(isReplicated) &&
+      this.#missing().length === 0 &&
+      this.#set.covered?.equals(state.cid)
+    )
+      for (const id of ids) await releaseStatePins(this.#folder, this.#deps, id, { signal })
+  }
+
+  #isCompactionDue(isKeeper: boolean): boolean {
+    const { isDue, isOwn, indexBytes, atMs } = this.#last()
+    if (Math.abs(this.#deps.clock.nowMs() - atMs) < this.#pauseMs()) return false
+    return isOwn || (isKeeper && (isDue || this.#indexBytes() > 2 * indexBytes + groupLimits.indexGarbageBytes))
+  }
+
+  async #compact(root: CID, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#deps
+    const { state } = this.#folder.state
+    this.#dueMs.compact = clock.monotonicMs() + this.#pauseMs()
+    const mayDeduplicate = (await this.#set.states({ signal })).every(isReplicated)
+    let isSkipped = false
+    const isIncluded = (basis: Uint8Array): boolean => {
+      const result = isBasisOf(state, basis)
+      isSkipped ||= !result
+      return result
+    }
+    const blocks = await retireUnused(this.#set, root, { includes: isIncluded, mayDeduplicate, signal })
+    if (blocks === undefined) return
+    // A group that another machine has appended to meanwhile gets one more pass.
+    const isDue = isSkipped && this.#last().isOwn
+    await this.#save({
+      isDue,
+      isOwn: false,
+      indexBytes: this.#indexBytes(),
+      blocks,
+      atMs: Math.max(1, Math.round(clock.nowMs())),
+    })
+  }
+
+  async #releaseRetired(isKeeper: boolean, signal: AbortSignal): Promise<number> {
+    const nowMs = this.#deps.clock.monotonicMs()
+    for (const [key, seen] of this.#retired) if (this.#set.records.get(key)?.cid !== seen.cid) this.#retired.delete(key)
+    for (const [key, { cid, group }] of this.#set.records)
+      if (group.retired > 0 && !this.#retired.has(key)) this.#retired.set(key, { cid, sinceMs: nowMs })
+    if (this.#retired.size === 0) return groupTimes.maintainMs
+    const waitMs = groupTimes.retiredMs * (isKeeper ? 1 : 3)
+    const oldestMs = Math.min(...Array.from(this.#retired.values(), ({ sinceMs }) => sinceMs))
+    const due = [...this.#retired].filter(([, { sinceMs }]) => nowMs - sinceMs >= waitMs)
+    const againMs = Math.min(groupTimes.alignMs, Math.max(groupTimes.retiredMs, (nowMs - oldestMs) / 2))
+    if (due.length === 0 || !(await this.#hasHeardWriters(signal))) return Math.min(againMs, groupTimes.maintainMs)
+    const keys = due.flatMap(([key, { cid }]) => (this.#set.records.get(key)?.cid === cid ? [key] : []))
+    await releaseRetired(this.#set, keys, { signal })
+    return groupTimes.maintainMs
+  }
+
+  /**
+   * A writer that relied on a retired block saw its group before that was rewritten, and had appended to an index group by
+   * then. So the rewritten groups must be with their holders first, and the records read afterwards must hold no news.
+   */
+  async #hasHeardWriters(signal: AbortSignal): Promise<boolean> {
+    const { pins, clock, store } = this.#deps
+    const { others, state } = this.#folder
+    // A machine that keeps no content of its own may be cut off together with some holders.
+    const isAwaited = (peer: PeerId): boolean => pins.awayMs(peer) > 0 && pins.awayMs(peer) < times.folderAwayMs
+    if (others.some(({ peer, keeps = 'all' }) => keeps !== 'all' && isAwaited(peer))) return false
+    if (!isSettled(await this.#set.states({ signal }))) return false
+    await this.#set.refresh({ signal })
+    for (const { cid, label, group } of this.#set.records.values()) {
+      if (group.kind !== 'index' || clock.nowMs() - (label?.atMs ?? 0) > times.folderAwayMs) continue
+      const basis = await basisOf(store, CID.parse(cid), { signal }).catch(() => undefined)
+      if (!basis || !isBasisOf(state.state, basis)) return false
+    }
+    return this.#set.isCurrent && this.#set.covered?.equals(state.cid) === true
+  }
+
+  #missing(): Entry[] {
+    return [...this.#set.missing.values()].flat().filter(({ cid }) => !this.#set.groupOf(cid))
+  }
+
+  #indexBytes(): number {
+    return this.#set.records
+      .values()
+      .reduce((sum, { group, sizeBytes }) => sum + (group.kind === 'index' ? sizeBytes : 0), 0)
+  }
+
+  #pauseMs(): number {
+    return Math.max(groupTimes.maintainMs, this.#last().blocks * groupTimes.compactMsPerBlock)
+  }
+
+  #last(): Compaction {
+    const bytes = this.#deps.table.get(compactionKey(this.#folder.options.id))
+    return bytes ? rows.decode(bytes) : { isDue: false, isOwn: false, indexBytes: 0, blocks: 0, atMs: 0 }
+  }
+
+  async #save(next: Compaction): Promise<void> {
+    await this.#deps.table.write([{ put: compactionKey(this.#folder.options.id), value: rows.encode(next) }])
+  }
+}
+
+/** True if the state has seen all that the basis had. An empty basis belongs to a manifest that was lost. */
+function isBasisOf(state: State, basis: Uint8Array): boolean {
+  try {
+    return basis.length === 0 || includes(state, decodeState(basis))
+  } catch {
+    return false
+  }
+}

@@ -1,0 +1,119 @@
+// The roots with which a folder's state is protected from garbage collection. A machine with the whole folder keeps
+// everything below them. A lean, partial or directory-less one keeps only metadata, and its own writes until they are in groups.
+import type { CID } from 'multiformats/cid'
+import { Block, codecs } from '../core/block.ts'
+import { encodeCbor } from '../core/cbor.ts'
+import type { GcRoots } from '../store/gc-roots.ts'
+import type { OpenFolderOptions } from './open-options.ts'
+import type { Keeps } from './records.ts'
+import type { Item } from './types.ts'
+
+type Options = Pick<OpenFolderOptions, 'id' | 'writer'> & Partial<Pick<OpenFolderOptions, 'path' | 'only' | 'lean'>>
+
+export class StateRoots {
+  readonly keeps: Keeps
+  readonly #pins: Pick<GcRoots, 'keep' | 'kept' | 'names'>
+  readonly #names: Record<'state' | 'whole' | 'next' | 'done' | 'written', string>
+  readonly #scope: { metadataOnly: boolean }
+  #isAdapted = false
+
+  constructor(pins: Pick<GcRoots, 'keep' | 'kept' | 'names'>, options: Options) {
+    const { id, writer, only, lean } = options
+    this.#pins = pins
+    this.keeps = 'path' in options && options.path === undefined ? 'nothing' : only || lean ? 'files' : 'all'
+    this.#scope = { metadataOnly: this.keeps !== 'all' }
+    // A folder that is opened again, perhaps elsewhere, has nothing on its disk yet: it is another writer.
+    this.#names = {
+      state: `folder/${id}`,
+      whole: `folder-whole/${id}`,
+      written: `folder-written/${id}/`,
+      next: `folder-next/${writer}`,
+      done: `folder-done/${writer}`,
+    }
+  }
+
+  get state(): CID | undefined {
+    return this.#pins.kept(this.#names.state)
+  }
+
+  /** The last state that the disk had completely, and the one that it is being brought to. */
+  get done(): CID | undefined {
+    return this.#pins.kept(this.#names.done)
+  }
+
+  get next(): CID | undefined {
+    return this.#pins.kept(this.#names.next)
+  }
+
+  /** The last state whose content was all here. Kept only for members of earlier releases, which count on that. */
+  get whole(): CID | undefined {
+    return this.#pins.kept(this.#names.whole)
+  }
+
+  get isWhole(): boolean {
+    const { state } = this
+    return this.keeps === 'all' && (!state || this.whole?.equals(state) === true)
+  }
+
+  /** The names of the roots that keep this machine's own writes. */
+  written(): string[] {
+    return this.#pins.names(this.#names.written)
+  }
+
+  /** A block that links to written content, if that needs a root of its own. */
+  listOf(items: readonly (Item | undefined)[]): Block | undefined {
+    const contents =
+      this.keeps === 'all' ? [] : items.flatMap((item) => (item && item.type !== 'folder' ? [item.cid] : []))
+    return contents.length > 0 ? Block.of(codecs.dagCbor, encodeCbor(contents)) : undefined
+  }
+
+  /** `isOwn`: its content is here as far as that of the last state was. */
+  async keepState(
+    state: CID,
+    { next, written, isOwn }: { next: CID | undefined; written: CID | undefined; isOwn: boolean },
+  ): Promise<void> {
+    const isWhole = isOwn && this.isWhole
+    if (this.keeps !== 'all') await this.adapt()
+    if (written) await this.#pins.keep(this.#names.written + written, written)
+    if (next) await this.#pins.keep(this.#names.next, next, this.#scope)
+    await this.#pins.keep(this.#names.state, state, this.#scope)
+    if (isWhole) await this.keepWhole(state)
+  }
+
+  async keepWhole(state: CID | undefined): Promise<void> {
+    if (state || this.whole) await this.#pins.keep(this.#names.whole, state)
+  }
+
+  /** An older state that stayed would keep what has been purged since. */
+  async keepDone(state: CID): Promise<void> {
+    await this.#pins.keep(this.#names.done, state, { ...this.#scope, drops: this.#names.next })
+  }
+
+  /** The options may have changed. The content that is here may exist nowhere else, so it counts as written here. */
+  async adapt(): Promise<void> {
+    const { state } = this
+    if (this.#isAdapted) return
+    if (state && this.keeps !== 'all') {
+      await this.#pins.keep(this.#names.written + state, state)
+      await this.keepWhole(undefined)
+    }
+    for (const name of [this.#names.state, this.#names.next, this.#names.done]) {
+      const kept = this.#pins.kept(name)
+      if (kept) await this.#pins.keep(name, kept, this.#scope)
+    }
+    this.#isAdapted = true
+  }
+
+  async release(names: readonly string[]): Promise<void> {
+    await Promise.all(names.map((name) => this.#pins.keep(name, undefined)))
+  }
+
+  async leaveDisk(): Promise<void> {
+    await this.release([this.#names.done, this.#names.next])
+  }
+
+  async drop(): Promise<void> {
+    await this.release([...this.written(), this.#names.whole])
+    await this.release([this.#names.state])
+  }
+}

@@ -1,0 +1,106 @@
+// `add`: stores content, pins it, and waits for the copies that were asked for.
+// With `offload`, content that is larger than a group passes through this machine instead of being stored first.
+import { basename } from 'node:path'
+import type { CID } from 'multiformats/cid'
+import type { Added, AddOptions } from '../api/content.ts'
+import type { PinInfo } from '../api/pins.ts'
+import type { Clock } from '../base/clock.ts'
+import type { Progress } from '../core/progress.ts'
+import type { Config } from '../home/config.ts'
+import { NodeError } from '../home/errors.ts'
+import type { Home } from '../home/home.ts'
+import { groupLimits } from '../pins/groups/limits.ts'
+import type { Pins } from '../pins/types.ts'
+import { diskSpace } from '../store/disk-space.ts'
+import type { Store } from '../store/open.ts'
+import { addContent } from './content.ts'
+import { OffloadingWriter } from './offloading.ts'
+import {
+  copiesAdded,
+  type PinningDeps,
+  type PinWish,
+  pinContent,
+  requireWish,
+  streamingPins,
+  waitForCopies,
+  wishes,
+} from './pins.ts'
+
+export interface AddingDeps {
+  store: Store
+  home: Home
+  clock: Clock
+  config: Pick<Config, 'copies' | 'capacity'>
+  pinning: PinningDeps
+  collect: () => Promise<unknown>
+}
+
+type Source = string | AsyncIterable<Uint8Array>
+type Options = AddOptions & PinWish & { profile: string; except: string }
+
+interface Stored {
+  cid: CID
+  added: Omit<Added, 'cid'>
+  kept: PinInfo | undefined
+}
+
+export async function add(deps: AddingDeps, source: Source, given: AddOptions & { profile: string }): Promise<Added> {
+  const { pinning, home, collect } = deps
+  const { onlyHash = false, signal, onProgress } = given
+  const isPinned = !onlyHash && (given.pin ?? true)
+  if (!isPinned && wishes(given)) throw new NodeError('REQUEST_INVALID', 'what is not pinned has no copies and no end')
+  requireWish(pinning, given)
+  const options = {
+    ...given,
+    except: home.path,
+    label: given.label ?? (typeof source === 'string' ? basename(source) : undefined),
+  }
+  const pins = given.offload && !given.reference ? await streamingPins(pinning, options) : undefined
+  const { cid, added, kept } = pins
+    ? await stream(deps, pins, source, options)
+    : await store(deps, source, options, isPinned)
+  // Nothing is leased while others are waited for, or a collection could free little all that time.
+  const settled = await waitForCopies(pinning, cid, options, { signal, onProgress })
+  if (given.offload) await collect()
+  return { cid: cid.toString(), ...added, ...copiesAdded(settled ?? kept) }
+}
+
+async function store(
+  { store, pinning }: AddingDeps,
+  source: Source,
+  options: Options,
+  isPinned: boolean,
+): Promise<Stored> {
+  using lease = store.lease('add')
+  const { cid, dagBytes, added } = await addContent(store, lease, source, options)
+  const size = { dagBytes, blocks: added.blocks, signal: options.signal }
+  return { cid, added, kept: isPinned ? await pinContent(pinning, cid, options, size) : undefined }
+}
+
+async function stream(deps: AddingDeps, pins: Pins, source: Source, options: Options): Promise<Stored> {
+  const { pinning, home, config } = deps
+  const { copies = config.copies, signal } = options
+  const roomBytes = Math.min((await diskSpace(home.path)).freeBytes, config.capacity || Number.POSITIVE_INFINITY)
+  const groupBytes = Math.max(groupLimits.bytesMin, roomBytes / groupLimits.partsOfFreeSpace)
+  let totalBytes = 0
+  const onProgress = (progress: Progress): void => {
+    if (progress.unit === 'bytes') totalBytes = progress.total ?? totalBytes
+    options.onProgress?.(progress)
+  }
+  const builder = pins.pool.builder({ copies, offload: true, setBytes: () => totalBytes, groupBytes, signal })
+  const writer = new OffloadingWriter({ ...deps, builder })
+  try {
+    const { cid, dagBytes, added } = await addContent({ writer: () => writer }, writer.lease, source, {
+      ...options,
+      onProgress,
+    })
+    await writer.finish()
+    const streamed = writer.isStreaming ? builder : undefined
+    return { cid, added, kept: await pinContent(pinning, cid, options, { dagBytes, streamed, signal }) }
+  } catch (error) {
+    await builder.abandon()
+    throw error
+  } finally {
+    await writer.close()
+  }
+}

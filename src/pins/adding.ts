@@ -1,0 +1,90 @@
+// Pinning: adds a wish to a pin's record, and keeps the content here until the wish ends or the copy is given up.
+// Content that is larger than a group is divided into groups first.
+import type { CID } from 'multiformats/cid'
+import { toString as bytesToString } from 'uint8arrays/to-string'
+import { codeOf, sentenceOf } from '../base/errors.ts'
+import { limits } from '../core/limits.ts'
+import { PinsError } from './errors.ts'
+import type { SetBuilder } from './groups/set-builder.ts'
+import type { Parts } from './parts.ts'
+import { encodePin, type Pin, pinKey, pinOf, withLabel, withWish } from './pin.ts'
+import type { PinRecord } from './ports.ts'
+import type { PinOptions } from './types.ts'
+
+const wishIdBytes = 12
+
+/** See `Pins.pin`. Returns the record that was written. */
+export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promise<Pin> {
+  const { holdings, membership, random, records, time, log } = parts
+  const { copies = parts.driver.copies, sizeBytes, expiresMs, offload = false, series, streamed, signal } = options
+  if (!Number.isInteger(copies) || copies < 1 || copies > limits.copiesMax)
+    throw new PinsError('COPIES_INVALID', `a pin may have 1 to ${limits.copiesMax} copies, not ${copies}`)
+  const key = pinKey(cid)
+  const id = bytesToString(random.bytes(wishIdBytes), 'base64url')
+  const endsMs = expiresMs === undefined ? undefined : Math.max(0, Math.round(time.atMs(expiresMs)))
+  const by = membership.self
+  const wish = { id, by, copies, expiresMs: endsMs, offload }
+  const label = { name: options.label, by, atMs: Math.max(0, Math.round(time.nowMs())) }
+  const wished = (pin: Pin | undefined) => withLabel(withWish(pin, cid, sizeBytes, wish, series), label)
+  const pending = streamed ? undefined : { key, id, before: holdings.ownPin(key), hadRoot: holdings.hasRoot(key, cid) }
+  // First here: should the process end before it is known that the record was written, that is found out later. The row comes
+  // before its root, or the root would be taken for an import, which wishes for something else.
+  if (pending) await holdings.addOwn(key, wished(pending.before), pending)
+  let built: SetBuilder | undefined
+  try {
+    if (pending) await holdings.keepRoot(key, cid)
+    let record = await recordFor(parts, key, signal)
+    built = await groupsFor(parts, cid, pinOf(record), { ...options, copies, offload })
+    // Building them may have taken minutes.
+    if (built) record = await recordFor(parts, key, signal)
+    const known = pinOf(record)
+    // Somebody has unpinned it meanwhile, this wish included, and let go of the copy here.
+    if (known?.ended.some((wish) => wish.id === id)) {
+      await built?.abandon()
+      return await addPin(parts, cid, options)
+    }
+    const pin = { ...wished(known), ...(built && { set: { ...built.set, stamp: (known?.set?.stamp ?? -1) + 1 } }) }
+    await records.put(key, encodePin(pin), { context: record.context, signal })
+    const noted = (error: unknown) => log.debug(sentenceOf(error))
+    if (pending) await holdings.wishWritten(pending).catch(noted)
+    // If this fails, the pin's driver does it.
+    if (pin.set) await parts.pinSets.align(pin, pin.set, { signal }).catch(noted)
+    if (pin.set) await holdings.noteSet(key, pin.set).catch(noted)
+    return pin
+  } catch (error) {
+    if (built !== streamed) await built?.abandon()
+    // Who is told that it failed does not expect it to come true later, after somebody has unpinned the same.
+    if (pending)
+      await holdings.withdraw(pending).catch((failure: unknown) => {
+        log.warn(`that ${cid} is not pinned could not be noted: ${sentenceOf(failure)}`)
+      })
+    throw error
+  }
+}
+
+/** New groups for a pin; undefined if it is held whole, or the groups that it has will do. */
+async function groupsFor(
+  { pinSets }: Parts,
+  cid: CID,
+  known: Pin | undefined,
+  options: PinOptions & { copies: number; offload: boolean },
+): Promise<SetBuilder | undefined> {
+  const { sizeBytes, copies, offload, series, streamed, signal } = options
+  if (known?.set && (await pinSets.isUsable(known.set, { signal }))) {
+    await streamed?.abandon()
+    return undefined
+  }
+  if (streamed) return streamed
+  if (!known?.set && (series || !(await pinSets.isGrouped(options, { signal })))) return undefined
+  return await pinSets.build(cid, { sizeBytes, copies, offload, holders: known?.holders ?? [], signal })
+}
+
+// Who can reach nobody writes beside what others have; it is merged when they meet.
+async function recordFor({ records }: Parts, key: string, signal: AbortSignal | undefined): Promise<PinRecord> {
+  try {
+    return await records.get(key, { signal })
+  } catch (error) {
+    if (codeOf(error) !== 'QUORUM_UNAVAILABLE') throw error
+    return { key, siblings: [], context: 'none' }
+  }
+}

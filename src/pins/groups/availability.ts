@@ -1,0 +1,65 @@
+// Finds out which blocks of a set no member that is here can serve, so that a status can name the files that are gone.
+// It asks only about the blocks of groups without a proven holder, and about those already declared missing.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import type { Random } from '../../base/random.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { BlockIndex } from './block-index.ts'
+import type { Groups } from './groups.ts'
+import { type Contents, readManifest } from './manifest.ts'
+import { sortedPeers } from './record.ts'
+import { type GroupState, isDown } from './summary.ts'
+
+export interface Losses {
+  /** Those of the blocks that cannot be had. */
+  absent(blocks: readonly CID[]): Promise<CID[]>
+  /** Members that are away and may have them. */
+  away: PeerId[]
+}
+
+/** Undefined if every block can be had. */
+export async function lossesOf(
+  { groups, random }: { groups: Groups; random: Random },
+  states: readonly GroupState[],
+  options: Abortable,
+): Promise<Losses | undefined> {
+  const { down = [], healthy = [] } = Object.groupBy(states, (state) => (isDown(state) ? 'down' : 'healthy'))
+  const damaged = [...down, ...healthy.filter(({ pin }) => pin?.group.missing)]
+  const peers = damaged.flatMap(({ pin }) => (pin ? [...pin.holders, ...pin.wishes.map(({ by }) => by)] : []))
+  const away = sortedPeers(peers.filter((peer) => groups.isAway(peer)))
+  const contentsOf = async ({ pin }: GroupState): Promise<Contents | undefined> => {
+    const reading = pin && groups.withManifest(pin, (reader, root) => readManifest(reader, root, options), options)
+    const contents = await reading?.catch(() => undefined)
+    options.signal?.throwIfAborted()
+    return contents
+  }
+  const gone = new BlockIndex(random)
+  let areManifestsKnown = true
+  for (const state of damaged) {
+    const contents = await contentsOf(state)
+    areManifestsKnown &&= contents !== undefined
+    const suspects = [...(contents?.missing ?? []), ...(down.includes(state) ? (contents?.live ?? []) : [])]
+    for (const cid of (
+      await groups.probe(
+        suspects.map(({ cid }) => cid),
+        options,
+      )
+    ).absent)
+      gone.set(cid)
+  }
+  if (areManifestsKnown)
+    return gone.size === 0 ? undefined : { away, absent: async (blocks) => blocks.filter((cid) => gone.has(cid)) }
+  // A manifest was lost with its group: any block that no healthy group lists may have been in it.
+  const held = new BlockIndex(random)
+  for (const state of healthy) for (const { cid } of (await contentsOf(state))?.live ?? []) held.set(cid)
+  return {
+    away,
+    absent: async (blocks) =>
+      (
+        await groups.probe(
+          blocks.filter((cid) => !held.has(cid)),
+          options,
+        )
+      ).absent,
+  }
+}

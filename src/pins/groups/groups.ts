@@ -1,0 +1,221 @@
+// The groups of the cluster as any member reaches them: their records, their drivers' reports, their manifests, and which
+// members have a block. Pins (pin-sets.ts) and folders (live-set.ts) are built on this.
+import { CID } from 'multiformats/cid'
+import { equals } from 'uint8arrays/equals'
+import { type Abortable, withDeadline } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { codeOf } from '../../base/errors.ts'
+import { eachOf } from '../../base/parallel.ts'
+import type { Block } from '../../core/block.ts'
+import type { PeerId, PeerInfo } from '../../core/peer.ts'
+import type { BlockReader, BlockStore, Fetcher, Lease, Membership } from '../../core/ports.ts'
+import { askDrivers, type ReportDeps } from '../driver-report.ts'
+import { PinsError } from '../errors.ts'
+import { decodePinOf, encodePin, type GroupPin, isGroup, mergePins, type Pin, pinOf } from '../pin.ts'
+import type { PinRecord, PinRecords } from '../ports.ts'
+import { groupLimits, groupTimes } from './limits.ts'
+import { chunksOf, readManifest } from './manifest.ts'
+import { groupBytesOf } from './placement.ts'
+import { compareRevisions, prefixOfSet, sortedPeers } from './record.ts'
+import type { GroupState } from './summary.ts'
+
+export interface GroupsDeps extends ReportDeps {
+  membership: Membership
+  records: PinRecords
+  store: BlockStore
+  /** The store, and blocks that are only in the user's files. */
+  readable: BlockStore
+  fetcher: Fetcher
+  clock: Clock
+  /** Has this peer compare its copies of these groups with their records now. */
+  release: (keys: string[]) => void
+}
+
+export interface Probed {
+  /** Blocks that no member which answered has. */
+  absent: CID[]
+  /** False if a member that is here did not answer. */
+  isComplete: boolean
+}
+
+export class Groups {
+  readonly #deps: GroupsDeps
+
+  constructor(deps: GroupsDeps) {
+    this.#deps = deps
+  }
+
+  /** The size up to which a group is filled. */
+  get bytesMax(): number {
+    return groupBytesOf(this.#deps.membership.view())
+  }
+
+  /** All groups of a set whose records can be reached, ended ones included. */
+  async list(set: string, { signal }: Abortable = {}): Promise<Map<string, GroupPin>> {
+    const found = new Map<string, GroupPin>()
+    for (let after: string | undefined = prefixOfSet(set); after !== undefined; ) {
+      const page: Awaited<ReturnType<PinRecords['list']>> = await this.#deps.records.list(prefixOfSet(set), {
+        after,
+        signal,
+      })
+      for (const record of page.entries) {
+        const pin = pinOf(record)
+        if (isGroup(pin)) found.set(record.key, pin)
+      }
+      after = page.next
+    }
+    return found
+  }
+
+  watch(set: string, listener: (key: string, pin: GroupPin) => void): () => void {
+    return this.#deps.records.watch(prefixOfSet(set), (record) => {
+      const pin = pinOf(record)
+      if (isGroup(pin)) listener(record.key, pin)
+    })
+  }
+
+  /** Reads, changes and writes a record. Nothing is written if nothing changes. Returns the record as it is now. */
+  async update(
+    key: string,
+    change: (pin: Pin | undefined) => Pin | undefined,
+    { signal }: Abortable = {},
+  ): Promise<Pin | undefined> {
+    const { records } = this.#deps
+    const record = await records.get(key, { signal }).catch((error: unknown): PinRecord => {
+      // A peer that reaches nobody writes beside what others have; the values are merged when they meet.
+      if (codeOf(error) !== 'QUORUM_UNAVAILABLE') throw error
+      return { key, siblings: [], context: 'none' }
+    })
+    const before = pinOf(record)
+    const after = change(before)
+    if (!after || (before && equals(encodePin(before), encodePin(after)))) return before
+    await records.put(key, encodePin(after), { context: record.context, signal })
+    if (after.wishes.length === 0) this.#deps.release([key])
+    return after
+  }
+
+  /** Adds what this peer knows of a group to its record. */
+  async publish(key: string, ours: GroupPin, options: Abortable = {}): Promise<GroupPin> {
+    const merge = (pin: Pin | undefined): Pin => (pin ? { ...mergePins(pin, ours), holders: pin.holders } : ours)
+    return (await this.update(key, merge, options)) as GroupPin
+  }
+
+  /** Changes those of the groups that exist. */
+  async updateAll(keys: Iterable<string>, change: (pin: GroupPin) => Pin, options: Abortable = {}): Promise<void> {
+    await eachOf(keys, groupLimits.writesAtOnce, (key) =>
+      this.update(key, (pin) => (isGroup(pin) ? change(pin) : undefined), options),
+    )
+  }
+
+  /** Asks their drivers. A report on an earlier revision than the known one is not used. */
+  async states(known: ReadonlyMap<string, GroupPin | undefined>, options: Abortable = {}): Promise<GroupState[]> {
+    const reports = await askDrivers(this.#deps, known.keys(), options)
+    return Array.from(known, ([key, ours]): GroupState => {
+      const report = reports.get(key)
+      const theirs = report && (decodePinOf(key, report.pin) as GroupPin)
+      if (!theirs) return { key, pin: ours, report: undefined }
+      if (ours && compareRevisions(ours, theirs) > 0) return { key, pin: ours, report: undefined, isBehind: true }
+      return { key, pin: theirs, report }
+    })
+  }
+
+  /** Asks this peer, then the members in `first`, then all others that are here, until each block is found. */
+  async probe(
+    blocks: readonly CID[],
+    { first = [], signal }: Abortable & { first?: readonly PeerId[] } = {},
+  ): Promise<Probed> {
+    const { membership, presence, peers, readable, clock } = this.#deps
+    let absent = blocks.filter((cid) => !readable.has(cid))
+    let isComplete = true
+    const members = new Set([...first, ...membership.members().map(({ peer }) => peer)])
+    for (const peer of members) {
+      if (peer === membership.self || !presence.seesPeer(peer)) continue
+      const left: CID[] = []
+      for (const some of chunksOf(absent, groupLimits.blocksProbed)) {
+        const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'has', blocks: some }, 'has', { signal })
+        const answer = await withDeadline(clock, groupTimes.probeMs, `asking ${peer} for blocks`, ask, {
+          signal,
+        }).catch(() => undefined)
+        signal?.throwIfAborted()
+        if (!answer) isComplete = false
+        left.push(...some.filter((_, at) => answer?.present[at] !== 1))
+      }
+      absent = left
+    }
+    return { absent, isComplete: isComplete || absent.length === 0 }
+  }
+
+  /** Runs work that reads a group's manifest, from the store or from others. Undefined if nobody has its root. */
+  async withManifest<T>(
+    pin: GroupPin,
+    work: (reader: BlockReader, root: CID) => Promise<T>,
+    { lease, signal }: Abortable & { lease?: Lease } = {},
+  ): Promise<T | undefined> {
+    const root = CID.parse(pin.cid)
+    const first = [...pin.wishes.map(({ by }) => by), ...pin.holders]
+    // A fetch would search for half a minute.
+    if ((await this.probe([root], { first, signal })).absent.length > 0) return undefined
+    await using session = this.#deps.fetcher.session(root, lease, {
+      hints: this.reachable(first),
+      patienceMs: groupTimes.probeMs,
+      signal,
+    })
+    return await work(session, root)
+  }
+
+  /** True if every member that is here has answered, and together they lack some node of a group's manifest. */
+  async isManifestLost(pin: GroupPin, options: Abortable = {}): Promise<boolean> {
+    const root = CID.parse(pin.cid)
+    await using session = this.#deps.fetcher.session(root, undefined, {
+      ...options,
+      hints: this.reachable(pin.holders),
+    })
+    let isLost = false
+    const get = async (cid: CID): Promise<Block> => {
+      const { absent, isComplete } = await this.probe([cid], { ...options, first: pin.holders })
+      if (absent.length === 0) return await session.get(cid, options)
+      isLost ||= isComplete
+      throw new PinsError('NOT_KEPT', `no member has ${cid}`)
+    }
+    await readManifest({ get }, root, options).catch(() => options.signal?.throwIfAborted())
+    return isLost
+  }
+
+  /** Members that lack room for so many bytes, or all, apart from those that hold some of them already. */
+  async crowded(bytes: number | 'all', holding: ReadonlySet<PeerId>, { signal }: Abortable = {}): Promise<PeerId[]> {
+    const { membership, presence, peers, clock } = this.#deps
+    const others = membership.view().members.filter(({ peer }) => !holding.has(peer))
+    if (bytes === 'all') return others.map(({ peer }) => peer)
+    const asked = others.filter(({ peer, capacity }) => capacity >= bytes && presence.seesPeer(peer))
+    const lacksRoom = async ({ peer }: { peer: PeerId }): Promise<PeerId[]> => {
+      const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal })
+      const answer = await withDeadline(clock, groupTimes.roomMs, `asking ${peer} for its room`, ask, { signal }).catch(
+        () => undefined,
+      )
+      return (answer?.freeBytes ?? bytes) < bytes ? [peer] : []
+    }
+    const crowded = sortedPeers((await Promise.all(asked.map(lacksRoom))).flat())
+    signal?.throwIfAborted()
+    return crowded
+  }
+
+  /** Those of these members that are here, other than this peer. */
+  reachable(peers: Iterable<PeerId>): PeerInfo[] {
+    const { membership, presence } = this.#deps
+    return [...new Set(peers)].flatMap((peer) => {
+      const member = membership.member(peer)
+      return member && peer !== membership.self && presence.isHere(member)
+        ? [{ peer, addresses: member.addresses }]
+        : []
+    })
+  }
+
+  /** All members that are here, other than this peer. */
+  here(): PeerId[] {
+    return this.reachable(this.#deps.membership.members().map(({ peer }) => peer)).map(({ peer }) => peer)
+  }
+
+  isAway(peer: PeerId): boolean {
+    return !this.#deps.presence.seesPeer(peer) && !this.#deps.presence.hasLeft(peer)
+  }
+}

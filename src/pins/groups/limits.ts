@@ -1,0 +1,73 @@
+// The limits and times of block groups, each with its reason.
+// The sizes of a manifest's nodes are part of the stored format (docs/FORMATS.md).
+const MiB = 1024 * 1024
+const hourMs = 3_600_000
+
+export const groupLimits = {
+  /** Bounds what one failed audit rereads, and the memory for one manifest. */
+  blocksMax: 16_384,
+  bytesMax: 1024 * MiB,
+  /** A group holds at least the largest block. */
+  bytesMin: 2 * MiB,
+  /** A group is at most this fraction of a typical member, so that little space is left unusable. */
+  partsOfMember: 16,
+  /** Entries in a page, and pages in a shelf. An append rewrites one of each, about 3.5 KB with the root. */
+  fanOut: 32,
+  /** Pages that are fetched at a time. */
+  pagesAtOnce: 32,
+  /** Copies of the metadata of spread content: without it no file can be found, whoever still has its data. */
+  indexCopies: 8,
+  /** Blocks in one question about which of them a member has. */
+  blocksProbed: 4_096,
+  /** Ungrouped blocks that are looked for and fetched together. */
+  blocksAdopted: 256,
+  /** Lost files that a status names. */
+  pathsNamed: 100,
+  /** Groups of one pin: a petabyte. */
+  groupsMax: 1_048_576,
+  idCharactersMax: 96,
+  basisBytesMax: MiB,
+  /** Records that are written at a time. */
+  writesAtOnce: 16,
+  /** An offloading add has about three groups on disk at a time, each at most this fraction of the free space. */
+  partsOfFreeSpace: 8,
+  /** Released local copies that are worth a garbage collection. */
+  collectBytes: 32 * MiB,
+  /** Newly grouped blocks of a lean folder that are checked after each edit, which may have destroyed them. */
+  recentMax: 1_024,
+  /** Superseded metadata that is not worth a compaction. */
+  indexGarbageBytes: 8 * MiB,
+} as const
+
+export const groupTimes = {
+  /** Groups of an add that was interrupted expire after this time. A running add renews them. */
+  stagedMs: 24 * hourMs,
+  /** How often drivers are asked while a local copy waits for proofs, at first and at most. */
+  releaseFirstMs: 1_000,
+  releaseMostMs: 60_000,
+  /** How often groups are compared with their pin or folder, in case a change was missed. */
+  alignMs: 600_000,
+  /** How soon a holder of groups announces the root of their pin. */
+  provideMs: 5_000,
+  /** A group's holders are audited at most this often. Each revision is proven once in any case. */
+  auditMs: 900_000,
+  /** How soon members of unknown release are asked again, at first and at most. */
+  upgradesFirstMs: 1_000,
+  upgradesMostMs: 600_000,
+  /** How long a member may take to say which blocks it has. */
+  probeMs: 10_000,
+  /** The same for its free space; a member that is slower is assumed to have room. */
+  roomMs: 1_000,
+  /** A folder that changes continuously appends at most this often. */
+  appendEveryMs: 1_000,
+  /** How long a machine waits for the author of a change to group it, for each machine ahead of it. */
+  adoptMs: 5_000,
+  /** The same while the author keeps making progress. */
+  adoptMostMs: 120_000,
+  /** How often missing blocks, stuck groups and garbage are looked for. */
+  maintainMs: 20_000,
+  /** Between retiring blocks and releasing them, so that writers that still refer to them are heard. */
+  retiredMs: 2_000,
+  /** The pause between compactions for each block of a folder: about a thousand times what walking it takes. */
+  compactMsPerBlock: 20,
+} as const

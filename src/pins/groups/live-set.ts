@@ -1,0 +1,366 @@
+// The groups of a folder, as one machine knows them. The machine follows their records, keeps their manifests, and indexes
+// their blocks, so that it can tell which blocks of a new state are in no group yet and append those to its own groups.
+// coverage.ts decides what to append, and maintenance.ts what to rewrite.
+import { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { Breaks } from '../../base/breaks.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Lease, Table } from '../../core/ports.ts'
+import { type GroupPin, isWanted, mergePins } from '../pin.ts'
+import { BlockIndex } from './block-index.ts'
+import { groupLimits } from './limits.ts'
+import {
+  appendToManifest,
+  type Built,
+  buildManifest,
+  bytesOf,
+  type Contents,
+  compareManifests,
+  type Difference,
+  type Entry,
+  keyOfBlock,
+  readManifest,
+} from './manifest.ts'
+import { compareRevisions, type Kind, type Placement, prefixOfSet } from './record.ts'
+import type { SetBuilderDeps } from './set-builder.ts'
+import type { GroupState } from './summary.ts'
+import type { WalkDeps } from './walk.ts'
+
+export interface LiveSetDeps extends SetBuilderDeps, Omit<WalkDeps, 'readable'> {
+  readable: SetBuilderDeps['store']
+  table: Table
+  log: Log
+}
+
+export interface Append extends Abortable {
+  kind: Kind
+  /** Identifies the folder's state; see manifest.ts. */
+  basis: Uint8Array
+  /** The state, if this append completes its grouping. */
+  subject?: CID | undefined
+  /** For a new group. `holding`: members that have some of the folder already. */
+  placement: (holding: ReadonlySet<PeerId>) => Promise<Placement>
+  label: string
+}
+
+/** The same in all groups of folders, so that removing and restoring a folder works as for pins. */
+const wishId = 'folder'
+/** In the index: the block was live once, and is not any more. */
+const unlisted = 0
+
+export const coveredRow = (id: string): string => `covered/${id}`
+
+export class LiveSet implements Disposable {
+  readonly deps: LiveSetDeps
+  /** The newest known record of each group that has not ended. */
+  readonly records = new Map<string, GroupPin>()
+  /** Blocks in the section `missing`, by group. */
+  readonly missing = new Map<string, readonly Entry[]>()
+  readonly #id: string
+  readonly #stops = new Map<string, () => void>()
+  /** Groups whose record is newer than the manifest that is kept here, or has ended. */
+  readonly #stale = new Set<string>()
+  /** From a live block to the number of the first group, by key, that lists it. */
+  #index: BlockIndex | undefined
+  #keys: string[] = ['']
+  readonly #tails: Partial<Record<Kind, string>> = {}
+  /** Called when another machine has changed a manifest or a placement. */
+  onChange: () => void = () => {}
+
+  constructor(deps: LiveSetDeps, id: string) {
+    this.deps = deps
+    this.#id = id
+    this.follow(id)
+  }
+
+  /** A folder that was shared twice under one name has several sets. This machine writes only to its own. */
+  follow(id: string): void {
+    if (this.#stops.has(id)) return
+    const { groups, local } = this.deps
+    for (const key of local.keys(prefixOfSet(id))) this.records.set(key, local.get(key)!.pin)
+    this.#stops.set(
+      id,
+      groups.watch(id, (key, pin) => this.note(key, pin)),
+    )
+  }
+
+  [Symbol.dispose](): void {
+    for (const stop of this.#stops.values()) stop()
+  }
+
+  /** The last state whose blocks were all found in groups. */
+  get covered(): CID | undefined {
+    const bytes = this.deps.table.get(coveredRow(this.#id))
+    return bytes && CID.decode(new Uint8Array(bytes))
+  }
+
+  async setCovered(root: CID | undefined): Promise<void> {
+    if (!root && !this.covered) return
+    const row = coveredRow(this.#id)
+    await this.deps.table.write([root ? { put: row, value: root.bytes } : { delete: row }])
+  }
+
+  /** False while a known change of a manifest has not been read. */
+  get isCurrent(): boolean {
+    return this.#stale.size === 0
+  }
+
+  /** True while a change that may have removed blocks has not been read: `covered` may not hold any more. */
+  get mayHaveShrunk(): boolean {
+    return [...this.#stale].some((key) => this.deps.local.get(key) && (this.records.get(key)?.group.rewrites ?? 1) > 0)
+  }
+
+  note(key: string, told: GroupPin): void {
+    const known = this.records.get(key)
+    const pin = (known ? { ...mergePins(known, told), holders: told.holders } : told) as GroupPin
+    const isEnded = pin.wishes.length === 0
+    if (isEnded) this.records.delete(key)
+    else this.records.set(key, pin)
+    const local = this.deps.local.get(key)
+    const isStale = isEnded ? local !== undefined : !local || compareRevisions(pin, local.pin) > 0
+    const isNews =
+      (isStale && (isEnded || pin.cid !== known?.cid)) || pin.group.placement.stamp !== known?.group.placement.stamp
+    if (isStale) this.#stale.add(key)
+    if (isNews && (known || !isEnded)) this.onChange()
+  }
+
+  /** Reads all records again, since a notification can be lost. */
+  async refresh(options: Abortable): Promise<void> {
+    for (const id of this.#stops.keys())
+      for (const [key, pin] of await this.deps.groups.list(id, options)) this.note(key, pin)
+  }
+
+  async states(options: Abortable): Promise<GroupState[]> {
+    const states = await this.deps.groups.states(new Map(this.records), options)
+    for (const { key, pin, report } of states) if (report && pin) this.note(key, pin)
+    return states.filter(({ key }) => this.records.has(key))
+  }
+
+  /** The first group that lists a block as live. Needs `sync`. */
+  groupOf(cid: CID): string | undefined {
+    return this.#keys[this.#index?.get(cid) ?? unlisted] || undefined
+  }
+
+  /** Reads the manifests that have changed. One that nobody can give now stays as it was known. */
+  async sync({ signal }: Abortable): Promise<void> {
+    const { local, log } = this.deps
+    for (const key of [...this.#stale]) {
+      const pin = this.records.get(key)
+      this.#stale.delete(key)
+      if (!pin) {
+        await this.#invalidate()
+        await local.drop(key)
+        continue
+      }
+      const isRead = await this.#read(key, pin, signal).catch((error: unknown) => {
+        log.debug(`the manifest of ${key} cannot be had now: ${sentenceOf(error)}`)
+        return false
+      })
+      if (!isRead) this.#stale.add(key)
+      signal?.throwIfAborted()
+    }
+    if (!this.#index) await this.#buildIndex(signal)
+  }
+
+  /** A group's manifest as it is kept here. */
+  async contents(key: string, options: Abortable): Promise<(Contents & { basis: Uint8Array }) | undefined> {
+    const local = this.deps.local.get(key)
+    return local && (await readManifest(this.deps.store, CID.parse(local.pin.cid), options))
+  }
+
+  /** Appends as many of the entries as fit into one group, and returns how many. Live blocks must be here. */
+  async append(
+    section: 'live' | 'missing',
+    entries: readonly Entry[],
+    how: Append,
+  ): Promise<{ key: string; count: number }> {
+    const { groups, store, time, self, random } = this.deps
+    const { kind, basis, subject, label, signal } = how
+    const sizeOf = ({ sizeBytes }: Entry): number => (section === 'live' ? sizeBytes : 0)
+    const tail = this.#tail(kind, sizeOf(entries[0]!))
+    const before = tail ? this.records.get(tail)! : await this.#newGroup(how)
+    const key = tail ?? prefixOfSet(this.#id) + Buffer.from(random.bytes(9)).toString('base64url')
+    let [count, sizeBytes] = [0, before.sizeBytes]
+    while (count < Math.min(entries.length, groupLimits.blocksMax - before.group.blocks)) {
+      if (count > 0 && sizeBytes + sizeOf(entries[count]!) > groups.bytesMax) break
+      sizeBytes += sizeOf(entries[count++]!)
+    }
+    const taken = entries.slice(0, count)
+    const built = await appendToManifest(
+      store,
+      tail ? CID.parse(before.cid) : undefined,
+      { [section]: taken, basis },
+      { signal },
+    )
+    const group = {
+      ...before.group,
+      revision: before.group.revision + 1,
+      rewrites: 0,
+      blocks: before.group.blocks + count,
+      missing: before.group.missing + (section === 'missing' ? count : 0),
+      subject: subject?.toString() ?? before.group.subject,
+    }
+    const stamped = { name: label, by: self, atMs: Math.max(0, Math.round(time.nowMs())) }
+    const pin = { ...before, cid: built.root.toString(), sizeBytes, proven: [], label: stamped, group }
+    await this.#store(key, pin, built, { isAppend: true, signal })
+    this.#tails[kind] = key
+    this.#take(key, { live: [], retired: [], missing: [], [section]: taken })
+    await this.#publish(key, pin, signal)
+    return { key, count }
+  }
+
+  /** Replaces a group's manifest. `isChecked`: the caller knows that the covered state needs none of the removed blocks. */
+  async rewrite(
+    key: string,
+    contents: Contents & { basis: Uint8Array },
+    { of: before, isChecked = false, signal }: Abortable & { of: GroupPin; isChecked?: boolean },
+  ): Promise<void> {
+    const { store, local } = this.deps
+    const built = buildManifest(contents, contents.basis)
+    const { live, retired, missing } = contents
+    const counts = {
+      blocks: live.length + retired.length + missing.length,
+      missing: missing.length,
+      retired: retired.length,
+    }
+    const state = before.group.subject && keyOfBlock(CID.parse(before.group.subject))
+    const subject = state && live.some(({ cid }) => keyOfBlock(cid) === state) ? before.group.subject : undefined
+    const group = { ...before.group, ...counts, subject, rewrites: before.group.rewrites + 1 }
+    const pin = { ...before, cid: built.root.toString(), sizeBytes: bytesOf(live), proven: [], group }
+    const blocks = new Map(built.blocks.map((block) => [keyOfBlock(block.cid), block]))
+    const reader = { get: async (cid: CID) => blocks.get(keyOfBlock(cid)) ?? (await store.get(cid)) }
+    const known = local.get(key)
+    const difference = await compareManifests(reader, known && CID.parse(known.pin.cid), built.root, { signal })
+    await this.#apply(key, difference, isChecked, () => this.#store(key, pin, built, { isAppend: false, signal }))
+    await this.#publish(key, pin, signal)
+  }
+
+  async #read(key: string, pin: GroupPin, signal: AbortSignal | undefined): Promise<boolean> {
+    const { groups, local, store } = this.deps
+    const known = local.get(key)
+    if (known && compareRevisions(pin, known.pin) <= 0) return true
+    using lease = store.lease('manifest')
+    const read = (from: CID | undefined): Promise<Difference | undefined> =>
+      groups.withManifest(pin, (reader, root) => compareManifests(reader, from, root, { signal }), { lease, signal })
+    const from = known && CID.parse(known.pin.cid)
+    if (from && !store.has(from)) await this.#invalidate()
+    const difference = await read(from && store.has(from) ? from : undefined)
+    if (!difference) return false
+    // A later append than this machine's own comes from a copy of its home.
+    const isMine = known?.isMine === true && pin.group.revision === known.pin.group.revision
+    await this.#apply(key, difference, false, () => local.set(key, pin, { isMine }))
+    return true
+  }
+
+  /** The covered state is forgotten before a manifest without some of its blocks becomes durable. */
+  async #apply(
+    key: string,
+    { added, removed }: Difference,
+    isChecked: boolean,
+    save: () => Promise<void>,
+  ): Promise<void> {
+    const declared = new Set(added.missing.map(({ cid }) => keyOfBlock(cid)))
+    const isShrunk = removed.missing.length > 0 || removed.live.some(({ cid }) => !declared.has(keyOfBlock(cid)))
+    if (isShrunk && !isChecked) await this.setCovered(undefined)
+    await save()
+    if (isShrunk) this.#index = undefined
+    for (const { cid } of removed.live) if (this.groupOf(cid) === key) this.#index?.set(cid, unlisted)
+    this.#take(key, added)
+  }
+
+  async #invalidate(): Promise<void> {
+    await this.setCovered(undefined)
+    this.#index = undefined
+  }
+
+  #take(key: string, { live, missing }: Contents): void {
+    const index = this.#index
+    if (!index) return
+    const number = this.#keys.includes(key) ? this.#keys.indexOf(key) : this.#keys.push(key) - 1
+    for (const { cid } of live) {
+      const first = this.groupOf(cid)
+      if (first === undefined || key < first) index.set(cid, number)
+    }
+    if (missing.length > 0) this.missing.set(key, [...(this.missing.get(key) ?? []), ...missing])
+  }
+
+  async #buildIndex(signal: AbortSignal | undefined): Promise<void> {
+    const { local, random, clock } = this.deps
+    const breaks = new Breaks(clock)
+    this.#index = new BlockIndex(random)
+    this.#keys = ['']
+    this.missing.clear()
+    try {
+      for (const key of [...this.records.keys()]) {
+        await breaks.due({ signal })
+        const contents = await this.contents(key, { signal }).catch(() => undefined)
+        signal?.throwIfAborted()
+        if (contents) this.#take(key, contents)
+        else if (local.get(key)) await this.#forgetDamaged(key)
+      }
+    } catch (error) {
+      this.#index = undefined
+      throw error
+    }
+  }
+
+  /** The local copy of a manifest has rotted. It is fetched again, and until then the group's blocks count as ungrouped. */
+  async #forgetDamaged(key: string): Promise<void> {
+    const { groups, local, store } = this.deps
+    const { pin, isPending } = local.get(key)!
+    using lease = store.lease('manifest')
+    const contents = await groups
+      .withManifest(pin, (reader, root) => readManifest(reader, root), { lease })
+      .catch(() => undefined)
+    if (contents) return this.#take(key, contents)
+    await this.setCovered(undefined)
+    // A pending root still keeps blocks that may exist nowhere else.
+    if (isPending) return await local.set(key, pin, { isMine: false })
+    await local.drop(key)
+    this.#stale.add(key)
+  }
+
+  /** The group that was appended to last, or else one of this machine's that is at most half full. */
+  #tail(kind: Kind, sizeBytes: number): string | undefined {
+    const { local, groups } = this.deps
+    const hasRoom = (key: string | undefined, part: number): boolean => {
+      const [pin, known] = key ? [this.records.get(key), local.get(key)] : []
+      if (!pin || !known?.isMine || known.pin.cid !== pin.cid || pin.group.kind !== kind || !isWanted(pin)) return false
+      return pin.group.blocks < groupLimits.blocksMax * part && pin.sizeBytes + sizeBytes <= groups.bytesMax * part
+    }
+    return hasRoom(this.#tails[kind], 1) ? this.#tails[kind] : [...this.records.keys()].find((key) => hasRoom(key, 0.5))
+  }
+
+  async #newGroup({ kind, placement }: Append): Promise<GroupPin> {
+    const holding = new Set(
+      [...this.records.values()].flatMap(({ holders, group }) => (group.kind === 'data' ? holders : [])),
+    )
+    const counts = { revision: 0, rewrites: 0, blocks: 0, missing: 0, retired: 0 }
+    const group = { kind, ...counts, subject: undefined, set: undefined, placement: await placement(holding) }
+    const wish = { id: wishId, by: this.deps.self, copies: 1, expiresMs: undefined, offload: false }
+    return { cid: '', sizeBytes: 0, wishes: [wish], ended: [], holders: [], group }
+  }
+
+  async #store(
+    key: string,
+    pin: GroupPin,
+    { blocks }: Built,
+    { isAppend, signal }: Abortable & { isAppend: boolean },
+  ): Promise<void> {
+    const { store, local } = this.deps
+    using lease: Lease = store.lease('manifest')
+    await using writer = store.writer(lease)
+    for (const block of blocks) await writer.put(block, { signal })
+    await writer.flush({ signal })
+    // Pending also after a rewrite, so that it is published again if that fails now.
+    await local.set(key, pin, { isMine: isAppend || local.get(key)?.isMine === true, isPending: true })
+    const known = this.records.get(key)
+    this.records.set(key, known ? (mergePins(known, pin) as GroupPin) : pin)
+  }
+
+  async #publish(key: string, pin: GroupPin, signal: AbortSignal | undefined): Promise<void> {
+    this.note(key, await this.deps.groups.publish(key, pin, { signal }))
+  }
+}

@@ -1,0 +1,200 @@
+// The manifests that this peer keeps without being a holder: those of the folders that are open here, and those of groups
+// that it has written. While a group that it wrote is pending, the blocks that it lists are kept too. They are released
+// once others have proven their copies.
+import { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { backOffMs } from '../../base/backoff.ts'
+import type { Log } from '../../base/log.ts'
+import { TurnsByKey } from '../../base/turns.ts'
+import type { StepResult, Worker } from '../../base/worker.ts'
+import { limits } from '../../core/limits.ts'
+import type { BlockStore, Table } from '../../core/ports.ts'
+import { bytes, flag, message, row } from '../../core/shapes.ts'
+import { PinsError } from '../errors.ts'
+import { decodePinOf, encodePin, type GroupPin, isWanted } from '../pin.ts'
+import type { NamedRoots } from '../ports.ts'
+import type { Groups } from './groups.ts'
+import { groupLimits, groupTimes } from './limits.ts'
+import { readManifest } from './manifest.ts'
+import { isOfPin } from './record.ts'
+import { type GroupState, isReplicated } from './summary.ts'
+
+export interface LocalGroup {
+  pin: GroupPin
+  /** This machine created it, and so may append to it. */
+  isMine: boolean
+  isPending: boolean
+}
+
+export interface LocalGroupsDeps {
+  groups: Groups
+  table: Table
+  named: NamedRoots
+  readable: Pick<BlockStore, 'has'>
+  onLetGo: () => void
+  log: Log
+}
+
+/** Of the row, and of the named root. */
+const prefix = 'manifest/'
+const allRows = { from: prefix, to: 'manifest0' }
+const rows = message(row('group', { pin: bytes('pin', limits.recordValueBytesMax), isMine: flag, isPending: flag }), {
+  refuse: (what) => new PinsError('PIN_INVALID', `the disk gave ${what} for a group`),
+})
+
+export class LocalGroups implements Worker {
+  readonly name = 'waiting for proofs of new groups'
+  readonly #deps: LocalGroupsDeps
+  readonly #all = new Map<string, LocalGroup>()
+  readonly #pending = new Set<string>()
+  /** Pending groups of what has been removed: nobody will prove them. */
+  readonly #unwanted = new Set<string>()
+  readonly #turns = new TurnsByKey<string>()
+  #writtenBytes = 0
+  #attempts = 0
+  #wake = (): void => {}
+
+  private constructor(deps: LocalGroupsDeps) {
+    this.#deps = deps
+  }
+
+  static async open(deps: LocalGroupsDeps): Promise<LocalGroups> {
+    const local = new LocalGroups(deps)
+    for (const [name, value] of [...deps.table.range(allRows)]) {
+      const key = name.slice(prefix.length)
+      const { pin, ...flags } = rows.decode(value)
+      const group = { ...flags, pin: decodePinOf(key, pin) as GroupPin }
+      local.#remember(key, group)
+      if (deps.named.kept(name)?.toString() !== group.pin.cid) await local.#write(key, group)
+    }
+    for (const name of deps.named.names(prefix)) if (!deps.table.get(name)) await deps.named.keep(name, undefined)
+    return local
+  }
+
+  onWork(wake: () => void): void {
+    this.#wake = wake
+  }
+
+  wake(): void {
+    this.#attempts = 0
+    if (this.#pending.size > 0) this.#wake()
+  }
+
+  status(): string {
+    return `${this.#pending.size} groups that were written here are not proven elsewhere yet`
+  }
+
+  get(key: string): LocalGroup | undefined {
+    return this.#all.get(key)
+  }
+
+  keys(keyPrefix: string): string[] {
+    return [...this.#all.keys()].filter((key) => key.startsWith(keyPrefix))
+  }
+
+  /** Groups that may exist only here. A member that leaves waits for them. */
+  unproven(): LocalGroup[] {
+    return Array.from(this.#pending.difference(this.#unwanted), (key) => this.#all.get(key)!)
+  }
+
+  /** Durable when it resolves. The manifest's blocks must be leased until then. `isPending`: undefined leaves it as it is. */
+  async set(key: string, pin: GroupPin, flags: { isMine: boolean; isPending?: true }): Promise<void> {
+    await this.#turns.run(key, async () => {
+      const before = this.#all.get(key)
+      const group = { pin, isMine: flags.isMine, isPending: flags.isPending ?? before?.isPending ?? false }
+      await this.#write(key, group)
+      this.#remember(key, group)
+      if (flags.isPending) this.#writtenBytes += Math.max(0, pin.sizeBytes - (before?.pin.sizeBytes ?? 0))
+    })
+    if (flags.isPending) this.#attempts = 0
+    if (flags.isPending && this.#pending.size === 1) this.#wake()
+  }
+
+  drop(key: string): Promise<void> {
+    return this.#turns.run(key, () => this.#drop(key))
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    // A group that was written a moment ago has no proofs yet.
+    if (this.#attempts > 0) await this.releaseProven([...this.#pending], { signal })
+    const waits = { firstMs: groupTimes.releaseFirstMs, mostMs: groupTimes.releaseMostMs }
+    return { next: 'later', delayMs: this.#pending.size > 0 ? backOffMs(++this.#attempts, waits) : groupTimes.alignMs }
+  }
+
+  /** Asks the drivers of those of these groups that are pending, and releases what is proven. Returns the states of the rest. */
+  async releaseProven(keys: readonly string[], options: Abortable): Promise<GroupState[]> {
+    const { groups, onLetGo } = this.#deps
+    const asked = new Map(keys.filter((key) => this.#pending.has(key)).map((key) => [key, this.#all.get(key)!]))
+    const states = await groups.states(new Map(Array.from(asked, ([key, { pin }]) => [key, pin])), options)
+    for (const state of states) {
+      const { key, pin, report } = state
+      const local = asked.get(key)!
+      if (pin && !isWanted(pin)) this.#unwanted.add(key)
+      else this.#unwanted.delete(key)
+      // The process may have ended, or the network failed, between writing the group and publishing it.
+      if (!report) await groups.publish(key, local.pin, options)
+      else if (pin?.wishes.length === 0 || (await this.#isProven(state, options))) await this.#release(key, local)
+    }
+    if (this.#writtenBytes >= groupLimits.collectBytes && states.some(({ key }) => !this.#pending.has(key))) {
+      this.#writtenBytes = 0
+      onLetGo()
+    }
+    return states.filter(({ key }) => this.#pending.has(key))
+  }
+
+  /** Blocks that were declared missing while this machine was away are in nobody's proof. */
+  async #isProven(state: GroupState, options: Abortable): Promise<boolean> {
+    const { groups, readable } = this.#deps
+    if (!isReplicated(state)) return false
+    if (state.pin!.group.missing === 0) return true
+    const contents = await groups.withManifest(
+      state.pin!,
+      (reader, root) => readManifest(reader, root, options),
+      options,
+    )
+    return contents?.missing.every(({ cid }) => !readable.has(cid)) === true
+  }
+
+  #release(key: string, checked: LocalGroup): Promise<void> {
+    return this.#turns.run(key, async () => {
+      if (this.#all.get(key) !== checked) return
+      if (isOfPin(key)) return await this.#drop(key)
+      const group = { ...checked, isPending: false }
+      await this.#write(key, group)
+      this.#remember(key, group)
+    })
+  }
+
+  async #drop(key: string): Promise<void> {
+    if (!this.#all.has(key)) return
+    await Promise.all([
+      this.#deps.table.write([{ delete: prefix + key }]),
+      this.#deps.named.keep(prefix + key, undefined),
+    ])
+    for (const known of [this.#all, this.#pending, this.#unwanted]) known.delete(key)
+  }
+
+  // Started together, so that they share a commit. `open` repairs a root that a crash separated from its row.
+  async #write(key: string, { pin, isMine, isPending }: LocalGroup): Promise<void> {
+    const { table, named } = this.#deps
+    await Promise.all([
+      table.write([{ put: prefix + key, value: rows.encode({ pin: encodePin(pin), isMine, isPending }) }]),
+      named.keep(prefix + key, CID.parse(pin.cid), { metadataOnly: !isPending }),
+    ])
+  }
+
+  #remember(key: string, group: LocalGroup): void {
+    this.#all.set(key, group)
+    if (group.isPending) this.#pending.add(key)
+    else this.#pending.delete(key)
+  }
+}
+
+/** For a home that is a copy: its original may have appended to the same groups, so this one starts new ones. */
+export async function disownGroups(table: Table): Promise<void> {
+  const disowned = Array.from(table.range(allRows), ([put, value]) => ({
+    put,
+    value: rows.encode({ ...rows.decode(value), isMine: false }),
+  }))
+  await table.write(disowned)
+}

@@ -1,0 +1,207 @@
+// A group's manifest: the list of its blocks as a tree of three levels (root, shelves, pages). Every block is linked as a
+// raw CID, so a manifest keeps exactly what it lists. Appending rewrites only the last page and shelf, and two revisions
+// are compared without reading what they share. docs/FORMATS.md describes the format.
+import { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { textOf } from '../../base/bytes.ts'
+import type { Random } from '../../base/random.ts'
+import { Block, codecs } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import type { BlockReader } from '../../core/ports.ts'
+import { bytes, cid, count, flat, list, map, message, type Shape, type TypeOf } from '../../core/shapes.ts'
+import { PinsError } from '../errors.ts'
+import { groupLimits } from './limits.ts'
+
+export interface Entry {
+  readonly cid: CID
+  readonly sizeBytes: number
+}
+
+/**
+ * Holders must have the `live` blocks. They keep the others if they have them, but neither fetch nor prove them: `retired`
+ * blocks are about to be released, and `missing` blocks are needed but were not found on any machine.
+ */
+export type Section = 'live' | 'retired' | 'missing'
+export const sections: readonly Section[] = ['live', 'retired', 'missing']
+export type Contents = Record<Section, readonly Entry[]>
+
+const { fanOut, blocksMax } = groupLimits
+const format = 1
+
+const refuse = (what: string): PinsError => new PinsError('PIN_INVALID', `a group's manifest has ${what}`)
+const bounds = { bytesMax: limits.blockBytesMax, refuse }
+const linkOf = (codec: number): Shape<CID> => ({
+  pack: (value) => value,
+  read(value, refuse) {
+    const link = cid('link').read(value, refuse)
+    if (link.code !== codec) throw refuse('a link with the wrong codec')
+    return link
+  },
+})
+
+const shelfLinks = list('list of shelves', linkOf(codecs.dagCbor), blocksMax / fanOut / fanOut)
+const rootShape = map('root', {
+  format: count('format', format),
+  live: shelfLinks,
+  retired: shelfLinks,
+  missing: shelfLinks,
+  /** Opaque: identifies the state of the folder for which blocks were last appended. */
+  basis: bytes('basis', groupLimits.basisBytesMax),
+})
+type Root = TypeOf<typeof rootShape>
+const roots = message(rootShape, bounds)
+const shelves = message(list('list of pages', linkOf(codecs.dagCbor), fanOut), bounds)
+const pages = message(
+  flat('page', { cid: linkOf(codecs.raw), sizeBytes: count('size', limits.blockBytesMax) }, fanOut),
+  bounds,
+)
+
+const emptyRoot: Root = { format, live: [], retired: [], missing: [], basis: new Uint8Array() }
+export const noContents: Contents = { live: [], retired: [], missing: [] }
+
+/** A manifest and those of its blocks that have to be stored. */
+export interface Built {
+  root: CID
+  blocks: Block[]
+}
+
+export function entryOf(block: CID, sizeBytes: number): Entry {
+  return {
+    cid: block.code === codecs.raw && block.version === 1 ? block : CID.createV1(codecs.raw, block.multihash),
+    sizeBytes,
+  }
+}
+
+export function keyOfBlock({ multihash }: CID): string {
+  return textOf(multihash.bytes)
+}
+
+export function bytesOf(entries: readonly Entry[]): number {
+  return entries.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
+}
+
+export function buildManifest(contents: Contents, basis: Uint8Array = emptyRoot.basis): Built {
+  const blocks: Block[] = []
+  const [live = [], retired = [], missing = []] = sections.map((name) => buildShelves([], contents[name], blocks))
+  return { root: store(roots.encode({ format, live, retired, missing, basis }), blocks), blocks }
+}
+
+/** Gives the same manifest as building all of it again. */
+export async function appendToManifest(
+  reader: BlockReader,
+  before: CID | undefined,
+  { basis, ...added }: Partial<Contents> & { basis: Uint8Array },
+  options: Abortable = {},
+): Promise<Built> {
+  const root = { ...(await readRoot(reader, before, options)), basis }
+  const blocks: Block[] = []
+  for (const name of sections) {
+    const entries = added[name] ?? []
+    if (entries.length === 0) continue
+    const lastShelf = root[name].at(-1)
+    const shelf = lastShelf ? shelves.decode((await reader.get(lastShelf, options)).bytes) : []
+    const lastPage = shelf.at(-1)
+    const page = lastPage ? pages.decode((await reader.get(lastPage, options)).bytes) : []
+    root[name] = [...root[name].slice(0, -1), ...buildShelves(shelf.slice(0, -1), [...page, ...entries], blocks)]
+  }
+  return { root: store(roots.encode(root), blocks), blocks }
+}
+
+function buildShelves(firstPages: readonly CID[], entries: readonly Entry[], blocks: Block[]): CID[] {
+  const all = [...firstPages, ...chunksOf(entries, fanOut).map((page) => store(pages.encode(page), blocks))]
+  return chunksOf(all, fanOut).map((shelf) => store(shelves.encode(shelf), blocks))
+}
+
+function store(encoded: Uint8Array, blocks: Block[]): CID {
+  const block = Block.of(codecs.dagCbor, encoded)
+  blocks.push(block)
+  return block.cid
+}
+
+export function chunksOf<T>(items: readonly T[], length: number): T[][] {
+  return Array.from({ length: Math.ceil(items.length / length) }, (_, at) =>
+    items.slice(at * length, (at + 1) * length),
+  )
+}
+
+export interface Difference {
+  added: Contents
+  removed: Contents
+  basis: Uint8Array
+}
+
+/** Reads only the nodes that one revision has and the other lacks. Throws PIN_INVALID, and what the reader throws. */
+export async function compareManifests(
+  reader: BlockReader,
+  before: CID | undefined,
+  after: CID,
+  options: Abortable = {},
+): Promise<Difference> {
+  const [old, now] = [await readRoot(reader, before, options), await readRoot(reader, after, options)]
+  const difference = { added: { ...noContents }, removed: { ...noContents }, basis: now.basis }
+  const expand = async <T>(links: readonly CID[], decode: (bytes: Uint8Array) => readonly T[]): Promise<T[]> => {
+    const items: T[] = []
+    for (const some of chunksOf(links, groupLimits.pagesAtOnce))
+      for (const block of await Promise.all(some.map((link) => reader.get(link, options))))
+        items.push(...decode(block.bytes))
+    return items
+  }
+  for (const name of sections) {
+    const [oldShelves, newShelves] = withoutShared(old[name], now[name], (link) => link)
+    const [oldPages, newPages] = withoutShared(
+      await expand(oldShelves, shelves.decode),
+      await expand(newShelves, shelves.decode),
+      (link) => link,
+    )
+    const [removed, added] = withoutShared(
+      await expand(oldPages, pages.decode),
+      await expand(newPages, pages.decode),
+      (entry) => entry.cid,
+    )
+    difference.removed[name] = removed
+    difference.added[name] = added
+  }
+  return difference
+}
+
+function withoutShared<T>(a: readonly T[], b: readonly T[], cidOf: (item: T) => CID): [readonly T[], readonly T[]] {
+  if (a.length === 0 || b.length === 0) return [a, b]
+  const without = (items: readonly T[], others: readonly T[]): T[] => {
+    const keys = new Set(others.map((item) => keyOfBlock(cidOf(item))))
+    return items.filter((item) => !keys.has(keyOfBlock(cidOf(item))))
+  }
+  return [without(a, b), without(b, a)]
+}
+
+/** Throws as `compareManifests` does. */
+export async function readManifest(
+  reader: BlockReader,
+  root: CID,
+  options: Abortable = {},
+): Promise<Contents & { basis: Uint8Array }> {
+  const { added, basis } = await compareManifests(reader, undefined, root, options)
+  return { ...added, basis }
+}
+
+export async function basisOf(reader: BlockReader, root: CID, options: Abortable = {}): Promise<Uint8Array> {
+  return (await readRoot(reader, root, options)).basis
+}
+
+/** A live block at random, or the last one without `random`; the root if there is none. */
+export async function sampleManifest(
+  read: (cid: CID) => Promise<Block>,
+  root: CID,
+  random: Random | undefined,
+): Promise<Block> {
+  const pick = <T>(items: readonly T[]): T | undefined =>
+    items.at(random ? Math.floor(random.unit() * items.length) : -1)
+  const top = await read(root)
+  const shelf = pick(roots.decode(top.bytes).live)
+  const page = shelf && pick(shelves.decode((await read(shelf)).bytes))
+  const entry = page && pick(pages.decode((await read(page)).bytes))
+  return entry ? await read(entry.cid) : top
+}
+
+async function readRoot(reader: BlockReader, root: CID | undefined, options: Abortable): Promise<Root> {
+  return root ? roots.decode((await reader.get(root, options)).bytes) : emptyRoot
+}

@@ -1,0 +1,333 @@
+// Pins that are held as groups. The pin's record remains what users add, remove and restore; its wishes are copied to the
+// groups by whoever changes them, and again by the drivers in case that was interrupted. Large pins that are still held
+// whole are converted where they are, and their whole copies are released once the groups are proven.
+import { CID } from 'multiformats/cid'
+import type { PinInfo } from '../../api/pins.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import type { StepResult, Worker } from '../../base/worker.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Membership } from '../../core/ports.ts'
+import type { DriverWorker } from '../driver.ts'
+import { PinsError } from '../errors.ts'
+import type { Holdings } from '../holdings.ts'
+import {
+  copiesOf,
+  type GroupPin,
+  isGroup,
+  isWanted,
+  mergePins,
+  offloadersOf,
+  type Pin,
+  pinKey,
+  pinOf,
+  pinPrefix,
+  withoutWishes,
+} from '../pin.ts'
+import type { PinRecords, PinsDeps } from '../ports.ts'
+import type { Presence } from '../presence.ts'
+import { allProve, type ProofDeps, pickOf } from '../proof.ts'
+import { infoOf } from '../status.ts'
+import { groupLimits, groupTimes } from './limits.ts'
+import { type GroupSet, keysOfSet, setOfKey } from './record.ts'
+import { SetBuilder, type SetBuilderDeps, type SetOptions, stagedWishId } from './set-builder.ts'
+import { type GroupState, holdersOf, isReplicated, placesOf, summarize } from './summary.ts'
+import type { Upgrades } from './upgrades.ts'
+import { type WalkDeps, walkBlocks } from './walk.ts'
+
+export interface PinSetsDeps extends Omit<SetBuilderDeps, 'store'>, Omit<ProofDeps, 'store' | 'membership'>, WalkDeps {
+  store: SetBuilderDeps['store']
+  membership: Membership
+  records: PinRecords
+  driver: DriverWorker
+  holdings: Holdings
+  presence: Presence
+  upgrades: Upgrades
+  provide?: PinsDeps['provide']
+}
+
+export class PinSets implements Worker {
+  readonly name = 'pins that are held as groups'
+  readonly #deps: PinSetsDeps
+  /** Keys of driven pins whose groups are to be looked at. */
+  readonly #due = new Set<string>()
+  /** Roots that are announced because groups of them are held here. */
+  #provided = new Set<string>()
+  #sweptAtMs: number
+  #wake = (): void => {}
+
+  constructor(deps: PinSetsDeps) {
+    this.#deps = deps
+    this.#sweptAtMs = deps.clock.monotonicMs() - groupTimes.alignMs + groupTimes.maintainMs
+  }
+
+  onWork(wake: () => void): void {
+    this.#wake = wake
+  }
+
+  status(): string {
+    return `holds groups of ${this.#provided.size} pins`
+  }
+
+  /** A pin's record has changed. */
+  changed(key: string): void {
+    if (!this.#deps.driver.get(key)?.pin.set) return
+    this.#due.add(key)
+    this.#wake()
+  }
+
+  /** Looks at all pins soon, because the members have changed. */
+  sweepSoon(): void {
+    this.#sweptAtMs = Math.min(
+      this.#sweptAtMs,
+      this.#deps.clock.monotonicMs() - groupTimes.alignMs + groupTimes.maintainMs,
+    )
+  }
+
+  /** True if content of this size is held as groups now. */
+  async isGrouped(
+    { sizeBytes, blocks = 0 }: { sizeBytes: number; blocks?: number | undefined },
+    options: Abortable,
+  ): Promise<boolean> {
+    const { groups, upgrades } = this.#deps
+    return (
+      (sizeBytes > groups.bytesMax || blocks > groupLimits.blocksMax) && (await upgrades.check(options)).length === 0
+    )
+  }
+
+  builder(options: SetOptions): SetBuilder {
+    return new SetBuilder(this.#deps, options)
+  }
+
+  /** Groups a DAG whose blocks are all here and kept. Throws NOT_KEPT if one is not. */
+  async build(
+    root: CID,
+    { sizeBytes, ...options }: Omit<SetOptions, 'setBytes'> & { sizeBytes: number },
+  ): Promise<SetBuilder> {
+    const { store } = this.#deps
+    const builder = this.builder({
+      ...options,
+      series: pinKey(root).slice(pinPrefix.length),
+      setBytes: () => sizeBytes,
+    })
+    try {
+      await walkBlocks(
+        this.#deps,
+        root,
+        (cid, kind) => {
+          if (builder.has(cid)) return undefined
+          const blockBytes = store.sizeOf(cid)
+          if (kind === 'unreadable' || blockBytes === undefined)
+            throw new PinsError('NOT_KEPT', `block ${cid} of ${root} is not here`)
+          if (!builder.fits(kind, blockBytes)) return builder.seal(kind).then(() => builder.add(cid, kind, blockBytes))
+          builder.add(cid, kind, blockBytes)
+          return undefined
+        },
+        options,
+      )
+      await builder.seal('data')
+      await builder.seal('index')
+      return builder
+    } catch (error) {
+      await builder.abandon()
+      throw error
+    }
+  }
+
+  states(set: GroupSet, options: Abortable): Promise<GroupState[]> {
+    const known = keysOfSet(set).map((key) => [key, this.#deps.local.get(key)?.pin] as const)
+    return this.#deps.groups.states(new Map(known), options)
+  }
+
+  /** True if every group is still wanted by somebody, and has a copy or is getting its first. */
+  async isUsable(set: GroupSet, options: Abortable): Promise<boolean> {
+    const isAlive = (state: GroupState): boolean =>
+      Boolean(state.pin?.wishes.length) &&
+      (holdersOf(state).length > 0 || this.#deps.local.get(state.key) !== undefined)
+    return (await this.states(set, options)).every(isAlive)
+  }
+
+  /** Copies a pin's wishes to the groups of a set. */
+  async align(pin: Pin, set: GroupSet, options: Abortable): Promise<void> {
+    const { groups, local, time } = this.#deps
+    const keys = keysOfSet(set)
+    await groups.updateAll(keys, (group) => withWishesOf(group, { ...pin, set }, time.nowMs()), options)
+    if (pin.wishes.length === 0) for (const key of keys) await local.drop(key)
+  }
+
+  /** True if the holders of every group prove their copies now. */
+  async isProven(set: GroupSet, options: Abortable): Promise<boolean> {
+    const { membership, random } = this.#deps
+    const states = await this.states(set, options)
+    if (!states.every((state) => state.report?.enough && holdersOf(state).length > 0)) return false
+    for (const state of states) {
+      const others = holdersOf(state).filter((peer) => peer !== membership.self)
+      const proving = { ...options, pick: pickOf(state.pin!, random) }
+      if (others.length > 0 && !(await allProve(this.#deps, CID.parse(state.pin!.cid), others, proving))) return false
+    }
+    return true
+  }
+
+  /** The record of a pin as its groups here say it, for when the record itself cannot be read. */
+  fromGroups(cid: CID): Pin | undefined {
+    const key = pinKey(cid)
+    for (const { pin } of this.#deps.holdings.groups())
+      if (isGroup(pin) && pin.group.set && pin.group.subject && pinKey(CID.parse(pin.group.subject)) === key)
+        return parentOf(pin)
+    return undefined
+  }
+
+  /** Members that hold groups of it, those with its metadata first. */
+  async holders(set: GroupSet, options: Abortable): Promise<PeerId[]> {
+    const pins = [...(await this.#deps.groups.list(set.id, options)).values()]
+    const { index = [], data = [] } = Object.groupBy(pins, ({ group }) => group.kind)
+    return [...new Set([...index, ...data].flatMap(({ holders }) => holders))]
+  }
+
+  info(pin: Pin, states: readonly GroupState[]): PinInfo {
+    const { membership } = this.#deps
+    const copies = copiesOf(pin)
+    const replication = summarize(states, copies)
+    const places = placesOf(states).map((place) => ({ ...place, zone: membership.member(place.peerId)?.zone ?? '' }))
+    const sum = (count: (state: GroupState) => number): number =>
+      states.reduce((total, state) => total + count(state), 0)
+    const fetched = ({ report }: GroupState): number =>
+      report?.holders.reduce((total, { state, doneBytes }) => total + (state === 'fetching' ? doneBytes : 0), 0) ?? 0
+    const lacking = (state: GroupState): number =>
+      Math.max(0, copies - holdersOf(state).length) * (state.pin?.sizeBytes ?? 0)
+    const isMoving = replication.state === 'copying' || replication.state === 'unknown'
+    // Where every member holds it, each group's report gives the same reason.
+    const { why, cause } =
+      replication.state === 'safe' ? (states.find(({ report }) => report?.why)?.report ?? {}) : replication
+    const { why: _, ...info } = infoOf(this.#deps, { ...pin, holders: [] }, undefined)
+    return {
+      ...info,
+      held: replication.copies,
+      holders: [...new Set(states.flatMap(holdersOf))].sort(),
+      state: replication.copies >= copies ? 'held' : isMoving ? 'copying' : 'waiting',
+      ...(why !== undefined && { why }),
+      ...(cause && { cause }),
+      places,
+      bytesToGo: sum((state) => Math.max(0, lacking(state) - fetched(state))),
+      bytesPerSecond: sum(({ report }) => report?.bytesPerSecond ?? 0),
+      groups: states.length,
+    }
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { clock, driver, log } = this.#deps
+    const attempt = (what: string, work: Promise<unknown>): Promise<unknown> =>
+      work.catch((error: unknown) => {
+        signal.throwIfAborted()
+        log.debug(`${what}: ${sentenceOf(error)}`)
+        this.sweepSoon()
+      })
+    const isSweep = clock.monotonicMs() - this.#sweptAtMs >= groupTimes.alignMs
+    if (isSweep) {
+      this.#sweptAtMs = clock.monotonicMs()
+      const sets = new Map<string, GroupPin>()
+      for (const { key, pin } of driver.driven()) {
+        if (pin.set) this.#due.add(key)
+        else if (isGroup(pin) && pin.group.set && pin.wishes.length > 0) sets.set(setOfKey(key), pin)
+      }
+      for (const [id, pin] of sets) await attempt(`${id} was not compared with its pin`, this.#checkParent(pin, signal))
+      for (const key of this.#convertible())
+        await attempt(`${key} was not divided into groups`, this.#convert(key, signal))
+    }
+    for (const key of [...this.#due]) await attempt(`the groups of ${key} were not updated`, this.#drive(key, signal))
+    await this.#provide(isSweep)
+    return { next: 'later', delayMs: groupTimes.provideMs }
+  }
+
+  async #drive(key: string, signal: AbortSignal): Promise<void> {
+    const { driver, groups } = this.#deps
+    this.#due.delete(key)
+    const driven = driver.get(key)
+    if (!driven?.pin.set || !driver.drives(driven)) return
+    const { pin } = driven
+    const states = await this.states(pin.set!, { signal })
+    const isAligned = ({ pin: group }: GroupState): boolean => group?.group.set !== undefined && hasWishesOf(group, pin)
+    if (!states.every(isAligned)) await this.align(pin, pin.set!, { signal })
+    if (pin.holders.length === 0 || !isWanted(pin)) return
+    if (!states.every((state) => isReplicated(state) && state.report?.enough)) return void this.#due.add(key)
+    await groups.update(key, (now) => now && { ...now, holders: [], proven: [] }, { signal })
+  }
+
+  /** The pin's record may be lost, may have been rewritten by an earlier release, or may name a newer set. */
+  async #checkParent(group: GroupPin, signal: AbortSignal): Promise<void> {
+    const { records, groups, time } = this.#deps
+    const set = group.group.set!
+    const key = pinKey(CID.parse(group.group.subject!))
+    const record = await records.get(key, { ownersOnly: true, signal })
+    const pin = pinOf(record)
+    if (record.stale || (!pin && (record.siblings.length > 0 || record.acks < record.wanted))) return
+    if (!pin) return void (await groups.update(key, (now) => now ?? parentOf(group), { signal }))
+    if (pin.set?.id === set.id) return
+    if (!pin.set || !(await this.states(pin.set, { signal })).every(isReplicated))
+      return await this.align(pin, set, { signal })
+    await groups.updateAll(keysOfSet(set), (one) => withoutWishes(one, () => true, time.nowMs()), { signal })
+  }
+
+  /** Large pins that are whole here, where this peer is the first that has them. */
+  #convertible(): string[] {
+    const { holdings, groups, presence, self } = this.#deps
+    const isLarge = (pin: Pin | undefined): boolean =>
+      pin !== undefined && !pin.group && !pin.set && !pin.series && isWanted(pin) && pin.sizeBytes > groups.bytesMax
+    const isFirst = ({ holders }: Pin): boolean => (holders.find((peer) => presence.seesPeer(peer)) ?? self) === self
+    const held = [...holdings.all()].filter(({ pin, isHeld }) => isHeld && isLarge(pin) && isFirst(pin))
+    return [
+      ...new Set([...held.map(({ key }) => key), ...holdings.ownKeys().filter((key) => isLarge(holdings.ownPin(key)))]),
+    ]
+  }
+
+  async #convert(key: string, signal: AbortSignal): Promise<void> {
+    const { records, groups, holdings, self } = this.#deps
+    const pin = pinOf(await records.get(key, { signal }))
+    if (pin?.set) await holdings.noteSet(key, pin.set)
+    if (!pin || pin.set || !isWanted(pin) || !(await this.isGrouped(pin, { signal }))) return
+    // A holder is better placed to do it than the machine that added it.
+    if (!holdings.get(key)?.isHeld && pin.proven?.some((peer) => !groups.isAway(peer))) return
+    const { sizeBytes, holders } = pin
+    const how = { sizeBytes, holders, copies: copiesOf(pin), offload: offloadersOf(pin).has(self), signal }
+    const { set } = await this.build(CID.parse(pin.cid), how)
+    const now = await groups.update(key, (now) => now && mergePins(now, { ...now, set }), { signal })
+    if (now) await this.align(now, set, { signal })
+  }
+
+  /** Holders of groups announce the pin's root, as holders of whole pins do. */
+  async #provide(isAgain: boolean): Promise<void> {
+    const { holdings, provide } = this.#deps
+    const before = this.#provided
+    this.#provided = new Set()
+    for (const { pin, wasHeld } of holdings.groups())
+      if (wasHeld && pin.group?.set) this.#provided.add(pin.group.subject!)
+    for (const root of before.difference(this.#provided)) await provide?.(CID.parse(root), false)
+    for (const root of isAgain ? this.#provided : this.#provided.difference(before))
+      await provide?.(CID.parse(root), true)
+  }
+}
+
+/** Pure. The staged wish ends, since the pin's own wishes keep the group from now on. */
+export function withWishesOf(group: GroupPin, { cid, wishes, ended, label, set }: Pin, nowMs: number): Pin {
+  const merged = mergePins(group, { ...group, wishes, ended, label, group: { ...group.group, subject: cid, set } })
+  return withoutWishes(merged, ({ id }) => id.startsWith(stagedWishId), nowMs)
+}
+
+function hasWishesOf(group: Pin, pin: Pin): boolean {
+  const idsOf = ({ wishes }: Pin): string => wishes.map(({ id }) => id).join()
+  return idsOf(mergePins(group, { ...group, wishes: pin.wishes, ended: pin.ended })) === idsOf(group)
+}
+
+function parentOf({ wishes, ended, label, group }: GroupPin): Pin {
+  const sizeBytes = group.placement.setBytes
+  return {
+    cid: group.subject!,
+    sizeBytes,
+    wishes: wishes.slice(0, limits.pinWishesMax),
+    ended,
+    holders: [],
+    label,
+    set: group.set,
+  }
+}

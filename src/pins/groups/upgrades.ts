@@ -1,0 +1,132 @@
+// Which members run a release that knows groups. A member that is here says so when asked; for one that is away, the
+// record that it wrote at its first start does. A member of which neither is known counts as not upgraded.
+import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
+import { backOffMs } from '../../base/backoff.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { StepResult, Worker } from '../../base/worker.ts'
+import type { Member } from '../../core/member.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Membership, Table } from '../../core/ports.ts'
+import { PinsError } from '../errors.ts'
+import type { Peers } from '../peers.ts'
+import type { PinRecords } from '../ports.ts'
+import type { Presence } from '../presence.ts'
+import { groupTimes } from './limits.ts'
+
+/** What this release understands; later releases raise it. */
+export const poolLevel = 1
+/** Of a member's record, and of the local row that remembers it. */
+const prefix = 'level/'
+
+export interface UpgradesDeps {
+  membership: Membership
+  presence: Presence
+  peers: Peers
+  records: PinRecords
+  table: Table
+  clock: Clock
+}
+
+export class Upgrades implements Worker {
+  readonly name = 'releases of members'
+  readonly #deps: UpgradesDeps
+  /** Members that answered as earlier releases do, with their incarnation then. */
+  readonly #outdated = new Map<PeerId, number>()
+  #attempts = 0
+  #wake = (): void => {}
+
+  constructor(deps: UpgradesDeps) {
+    this.#deps = deps
+  }
+
+  onWork(wake: () => void): void {
+    this.#wake = wake
+  }
+
+  onMembersChanged(): void {
+    if (this.pending().length === 0) return
+    this.#attempts = 0
+    this.#wake()
+  }
+
+  status(): string {
+    const pending = this.pending()
+    return pending.length === 0 ? 'all members support groups' : `not known to be upgraded: ${pending.join(', ')}`
+  }
+
+  /** True only if it has answered as an earlier release does. */
+  isOutdated(peer: PeerId): boolean {
+    return this.#outdated.has(peer)
+  }
+
+  get outdatedCount(): number {
+    return this.#outdated.size
+  }
+
+  /** Members that are not known to be upgraded. */
+  pending(): PeerId[] {
+    return this.#pendingMembers().map(({ peer }) => peer)
+  }
+
+  /** The same after asking those that have not answered since their last start. */
+  async check({ signal }: Abortable = {}): Promise<PeerId[]> {
+    const unknown = this.#pendingMembers().filter(({ peer, incarnation }) => this.#outdated.get(peer) !== incarnation)
+    await Promise.all(unknown.map((member) => this.#ask(member, signal)))
+    return this.pending()
+  }
+
+  /** Throws UPGRADE_NEEDED. */
+  async require(feature: string, options: Abortable = {}): Promise<void> {
+    const pending = await this.check(options)
+    if (pending.length > 0) throw new PinsError('UPGRADE_NEEDED', upgradeText(feature, pending))
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { records, membership, table } = this.#deps
+    await Promise.all(this.#pendingMembers().map((member) => this.#ask(member, signal)))
+    const key = prefix + membership.self
+    if (!table.get(key) && membership.member(membership.self)) {
+      const { siblings, context } = await abortable(records.get(key, { signal }), signal)
+      const level = Uint8Array.of(poolLevel)
+      if (!siblings.some(isLevel)) await records.put(key, level, { context, signal })
+      await table.write([{ put: key, value: level }])
+    }
+    const waits = { firstMs: groupTimes.upgradesFirstMs, mostMs: groupTimes.upgradesMostMs }
+    return { next: 'later', delayMs: this.pending().length > 0 ? backOffMs(++this.#attempts, waits) : waits.mostMs }
+  }
+
+  #pendingMembers(): Member[] {
+    const { membership, table } = this.#deps
+    return membership
+      .members()
+      .filter(({ peer, state }) => state !== 'left' && peer !== membership.self && !table.get(prefix + peer))
+  }
+
+  async #ask({ peer, incarnation }: Member, signal: AbortSignal | undefined): Promise<void> {
+    const { peers, presence, records, table, clock } = this.#deps
+    const within = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T | undefined> =>
+      withDeadline(clock, groupTimes.probeMs, `asking for the release of ${peer}`, work, { signal }).catch(
+        () => undefined,
+      )
+    const answer = presence.seesPeer(peer)
+      ? await within((signal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal }))
+      : undefined
+    const isUpgraded = answer
+      ? answer.level !== undefined
+      : (await within((signal) => records.get(prefix + peer, { signal })))?.siblings.some(isLevel)
+    signal?.throwIfAborted()
+    if (isUpgraded) {
+      this.#outdated.delete(peer)
+      await table.write([{ put: prefix + peer, value: Uint8Array.of(answer?.level ?? poolLevel) }])
+    } else if (answer) this.#outdated.set(peer, incarnation)
+  }
+}
+
+function isLevel({ value }: { value: Uint8Array | undefined }): boolean {
+  return (value?.[0] ?? 0) >= poolLevel
+}
+
+export function upgradeText(feature: string, pending: readonly PeerId[]): string {
+  const them = pending.length === 1 ? 'it' : 'them'
+  return `${feature} needs a newer potluck on ${pending.join(', ')}: upgrade and start ${them}, or run 'potluck forget' for a machine that is gone`
+}

@@ -1,0 +1,115 @@
+// Finds the blocks of a DAG that an earlier DAG does not have, reading only the nodes in which the two differ.
+// It tolerates nodes that cannot be read, and reports them.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { Breaks } from '../../base/breaks.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Random } from '../../base/random.ts'
+import { type Block, codecs, impliedBytes } from '../../core/block.ts'
+import type { BlockStore, LinksOf } from '../../core/ports.ts'
+import { BlockIndex } from './block-index.ts'
+import type { Kind } from './record.ts'
+
+export interface WalkDeps {
+  readable: Pick<BlockStore, 'has' | 'get'>
+  linksOf: LinksOf
+  clock: Clock
+  random: Random
+}
+
+export interface WalkOptions extends Abortable {
+  /** What is below this root may be skipped. */
+  base?: CID | undefined
+  /** Gets the chance to fetch nodes that are not here, before they are read. */
+  fetch?: (nodes: CID[]) => Promise<void>
+}
+
+/** `unreadable`: a node whose links are unknown. */
+export type Visit = (cid: CID, kind: Kind | 'unreadable') => Promise<void> | undefined
+
+/** Visits parents first and in depth; each node once, a raw block once for each link to it. */
+export async function walkBlocks(deps: WalkDeps, root: CID, visit: Visit, options: WalkOptions = {}): Promise<void> {
+  const { base, fetch, signal } = options
+  const breaks = new Breaks(deps.clock)
+  const seen = new BlockIndex(deps.random)
+  if (base) await markShared(deps, { base, root, seen, breaks, signal })
+  const waiting: CID[] = []
+  const push = async (links: CID[]): Promise<void> => {
+    const absent = links.filter((link) => isNode(link) && !seen.has(link) && !deps.readable.has(link))
+    if (absent.length > 0) await fetch?.(absent)
+    for (let at = links.length - 1; at >= 0; at--) waiting.push(links[at]!)
+  }
+  await push([root])
+  for (let cid = waiting.pop(); cid; cid = waiting.pop()) {
+    const isStored = !impliedBytes(cid)
+    if (!isNode(cid)) {
+      const visiting = isStored ? visit(cid, 'data') : undefined
+      if (visiting) await visiting
+      continue
+    }
+    if (seen.has(cid)) continue
+    seen.set(cid)
+    await breaks.due({ signal })
+    const links = await linksAt(deps, cid, signal)
+    if (isStored) await visit(cid, links ? kindOf(cid, links) : 'unreadable')
+    await push(links ?? [])
+  }
+}
+
+/** Older profiles keep file data in dag-pb nodes without links. */
+export function kindOf({ code }: CID, links: readonly CID[]): Kind {
+  return links.length === 0 && code !== codecs.dagCbor ? 'data' : 'index'
+}
+
+/** Goes down both DAGs level by level, into the nodes that only one of them has, and marks the nodes of `base` on the way. */
+async function markShared(
+  deps: WalkDeps,
+  { base, root, seen, breaks, signal }: Abortable & { base: CID; root: CID; seen: BlockIndex; breaks: Breaks },
+): Promise<void> {
+  const below = async (level: readonly CID[]): Promise<CID[]> => {
+    const found = new BlockIndex(deps.random)
+    const nodes: CID[] = []
+    for (const cid of level) {
+      await breaks.due({ signal })
+      for (const link of (await linksAt(deps, cid, signal)) ?? []) {
+        if (!isNode(link) || found.has(link)) continue
+        found.set(link)
+        nodes.push(link)
+      }
+    }
+    return nodes
+  }
+  let [before, now] = [[base], [root]]
+  while (before.length > 0 && now.length > 0) {
+    const kept = new BlockIndex(deps.random)
+    for (const cid of now) kept.set(cid)
+    const gone = before.filter((cid) => !kept.has(cid) && !seen.has(cid))
+    for (const cid of before) seen.set(cid)
+    now = now.filter((cid) => !seen.has(cid))
+    if (now.length === 0 || gone.length === 0) return
+    ;[before, now] = [await below(gone), await below(now)]
+  }
+}
+
+async function linksAt(
+  { readable, linksOf }: WalkDeps,
+  cid: CID,
+  signal: AbortSignal | undefined,
+): Promise<CID[] | undefined> {
+  let block: Block
+  try {
+    if (!readable.has(cid)) return undefined
+    block = await readable.get(cid, { signal })
+  } catch {
+    signal?.throwIfAborted()
+    return undefined
+  }
+  try {
+    return linksOf(block)
+  } catch {
+    // Whoever wrote it may have made it wrongly. It is still a block to keep.
+    return []
+  }
+}
+
+const isNode = ({ code }: CID): boolean => code !== codecs.raw

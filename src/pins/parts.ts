@@ -1,0 +1,110 @@
+// Opens the parts that keep pins and groups on one peer, and connects them to each other, the records and the members.
+// pins.ts offers them to the rest of the program.
+import type { CID } from 'multiformats/cid'
+import type { Scope } from '../base/scope.ts'
+import type { Worker } from '../base/worker.ts'
+import type { BlockStore, Calls } from '../core/ports.ts'
+import { AuditWorker } from './audit.ts'
+import { ClusterTime } from './cluster-time.ts'
+import { DriverWorker } from './driver.ts'
+import { tellDriver } from './driver-report.ts'
+import { Groups } from './groups/groups.ts'
+import { LocalGroups } from './groups/local-groups.ts'
+import { PinSets } from './groups/pin-sets.ts'
+import { Pool } from './groups/pool.ts'
+import { groupPrefix } from './groups/record.ts'
+import { Upgrades } from './groups/upgrades.ts'
+import type { HeldPin } from './held-pin.ts'
+import { HolderWorker } from './holder.ts'
+import { Holdings } from './holdings.ts'
+import { Peers } from './peers.ts'
+import { pinPrefix } from './pin.ts'
+import type { PinsDeps, PinsSettings } from './ports.ts'
+import { Presence } from './presence.ts'
+import { ReconcileWorker } from './reconcile.ts'
+import { Room } from './room.ts'
+import { act, answerCalls, type ServeDeps } from './serve.ts'
+
+const protocol = '/potluck/replicas/1.0.0'
+
+export interface Parts extends PinsDeps {
+  readable: BlockStore
+  presence: Presence
+  time: ClusterTime
+  holdings: Holdings
+  room: Room
+  peers: Peers
+  upgrades: Upgrades
+  driver: DriverWorker
+  holder: HolderWorker
+  reconciler: ReconcileWorker
+  groups: Groups
+  local: LocalGroups
+  pinSets: PinSets
+  pool: Pool
+  options: PinsSettings
+  workers: Worker[]
+}
+
+/** `register` writes a record for a root that is kept here already. */
+export async function openParts(
+  deps: PinsDeps,
+  options: PinsSettings,
+  { scope, register }: { scope: Scope; register: (root: CID, signal: AbortSignal) => Promise<void> },
+): Promise<Parts> {
+  const { membership, store, readable = store, clock, table, roots, diskFreeBytes } = deps
+  const [{ self }, named] = [membership, store.pins]
+  const onLetGo = (): void => deps.onLetGo()
+  const time = new ClusterTime(clock)
+  const presence = new Presence({ membership, table, clock }, options)
+  const holdings = await Holdings.open({ table, roots, named, self })
+  const room = new Room({ store, holdings, diskFreeBytes, collect: onLetGo }, options)
+  scope.defer(store.countHeld(() => room.count()))
+  let calls: Calls | undefined
+  const peers: Peers = new Peers({
+    self,
+    calls: () => calls!,
+    time,
+    local: (request, from) => act(serving, request, from),
+  })
+  const upgrades = new Upgrades({ ...deps, presence, peers })
+  const common = { ...deps, self, readable, onLetGo, time, presence, holdings, room, peers, upgrades }
+  const driver: DriverWorker = new DriverWorker(common, options)
+  const report = (held: HeldPin): void => void tellDriver(common, driver, held)
+  const holder = new HolderWorker({ ...common, report }, options)
+  const groups = new Groups({ ...common, driver, release: (keys) => reconciler.release(keys) })
+  const local = await LocalGroups.open({ ...common, groups, named })
+  const pinSets = new PinSets({ ...common, driver, groups, local })
+  const isSetProven: PinSets['isProven'] = (set, options) => pinSets.isProven(set, options)
+  const reconciler: ReconcileWorker = new ReconcileWorker({ ...common, driver, holder, register, isSetProven })
+  const serving: ServeDeps = { ...common, driver, holder, reconciler }
+  calls = scope.use(await deps.openCalls({ protocol, answer: answerCalls(serving) }))
+  const pool = new Pool({ ...common, groups, local, holder, pinSets, trashMs: options.trashMs ?? 0 })
+  const workers = [driver, holder, reconciler, new AuditWorker({ ...common, driver }), upgrades, local, pinSets]
+  const parts = { ...common, driver, holder, reconciler, groups, local, pinSets, pool, options, workers }
+  connect(parts, scope)
+  return parts
+}
+
+function connect(parts: Parts, scope: Scope): void {
+  const { membership, records, store, holdings, driver, holder, reconciler, upgrades, local, pinSets } = parts
+  scope.defer(() => holder.close())
+  if (holdings.isRechecking) holder.recheckAll()
+  scope.defer(store.onLost(() => holder.recheckAllSoon()))
+  for (const prefix of [pinPrefix, groupPrefix])
+    scope.defer(
+      records.follow(prefix, (record) => {
+        driver.follow(record)
+        pinSets.changed(record.key)
+      }),
+    )
+  scope.defer(
+    membership.onChange(() => {
+      driver.wake()
+      upgrades.onMembersChanged()
+      local.wake()
+      pinSets.sweepSoon()
+      if (membership.member(membership.self)?.state === 'leaving') reconciler.wake()
+    }),
+  )
+}

@@ -1,0 +1,146 @@
+// Which pins and folders of the cluster have too few copies and get no more now, and why. Each driver counts its own, and
+// the member that asks adds them up. Reasons carry their cause and copies as data; the sentence is only for people.
+import type { PinInfo } from '../api/pins.ts'
+import { type Abortable, withDeadline } from '../base/abort.ts'
+import type { Clock } from '../base/clock.ts'
+import { sentenceOf } from '../base/errors.ts'
+import { limits } from '../core/limits.ts'
+import type { PeerId } from '../core/peer.ts'
+import type { Membership } from '../core/ports.ts'
+import { times } from '../core/times.ts'
+import { askDrivers, type ReportDeps, reportOn } from './driver-report.ts'
+import { isOfPin, setOfKey } from './groups/record.ts'
+import type { Reason } from './messages.ts'
+import { decodePinOf } from './pin.ts'
+import type { Shortage } from './ports.ts'
+
+export interface ShortageDeps extends ReportDeps {
+  membership: Membership
+  clock: Clock
+  list: () => AsyncIterable<PinInfo>
+}
+
+/** Of the pins and groups that this peer drives; the commonest reasons first. */
+export function waitingHere(
+  deps: Pick<ReportDeps, 'driver' | 'presence'>,
+  except: readonly string[] = [],
+): { pins: number; reasons: Reason[] } {
+  const found: Reason[] = []
+  let looked = 0
+  for (const driven of deps.driver.driven()) {
+    const { key, pin } = driven
+    if (pin.wishes.length === 0 || pin.group?.blocks === 0 || !deps.driver.isShort(driven)) continue
+    if (pin.group && except.includes(setOfKey(key))) continue
+    if (looked++ >= limits.pinsSampledForReasons) break
+    const { why, cause, copiesWithAway: copies, holders = [] } = reportOn(deps, key) ?? {}
+    if (why === undefined) continue
+    const down = holders.some(({ state }) => state === 'held') ? [] : [key]
+    found.push({ why, cause, copies, down, pins: pin.group ? 0 : 1, sets: pin.group ? [setOfKey(key)] : [] })
+  }
+  return { pins: found.reduce((sum, { pins }) => sum + pins, 0), reasons: combine(found) }
+}
+
+/** The same for the whole cluster: each member is asked for what it drives. */
+export async function waitingAnywhere(
+  deps: ShortageDeps,
+  { except = [], signal }: Abortable & { except?: readonly string[] },
+): Promise<Shortage> {
+  const { membership, presence, peers, clock, log } = deps
+  const unreached: PeerId[] = []
+  const found: Reason[] = []
+  let pins = 0
+  const ask = async (peer: PeerId): Promise<void> => {
+    const question = (signal: AbortSignal) => peers.ask(peer, { kind: 'waiting', except }, 'waiting', { signal })
+    try {
+      const waiting = await withDeadline(clock, times.waitingAskedMs, 'asking for its pins', question, { signal })
+      pins += waiting.pins
+      found.push(...waiting.reasons)
+    } catch (error) {
+      signal?.throwIfAborted()
+      log.debug(`${peer} did not say which of its pins wait: ${sentenceOf(error)}`)
+      unreached.push(peer)
+    }
+  }
+  const there = membership.members().filter((member) => member.state !== 'left' && presence.isHere(member))
+  await Promise.all(there.map(({ peer }) => ask(peer)))
+  const combined = await withCauses(deps, combine(found), signal)
+  const counted = new Set<string>()
+  const reasons = combined.map(({ why, cause, copies, pins, sets = [] }) => {
+    const before = counted.size
+    for (const set of sets) counted.add(set)
+    return { why, cause, copies, pins: pins + counted.size - before }
+  })
+  const down = await namesOf(
+    deps,
+    combined.flatMap(({ down = [] }) => down),
+    signal,
+  )
+  return { pins: pins + counted.size, reasons, unreached, ...(down && { down }) }
+}
+
+/** Adds up equal reasons. Those with the fewest copies come first, so that the cut never hides the worst. */
+function combine(reasons: readonly Reason[]): Reason[] {
+  const combined = Array.from(
+    Map.groupBy(reasons, ({ why }) => why),
+    ([why, same]): Reason => {
+      const copies = same.flatMap(({ copies }) => copies ?? [])
+      const distinct = (name: 'sets' | 'down', most: number): string[] =>
+        [...new Set(same.flatMap((one) => one[name] ?? []))].slice(0, most)
+      return {
+        why,
+        pins: same.reduce((sum, { pins }) => sum + pins, 0),
+        cause: same.find(({ cause }) => cause)?.cause,
+        copies: copies.length > 0 ? Math.min(...copies) : undefined,
+        sets: distinct('sets', limits.pinsPerMessage),
+        down: distinct('down', limits.pinsNamedDown),
+      }
+    },
+  )
+  const weight = ({ pins, sets = [] }: Reason): number => pins + sets.length
+  const danger = ({ copies = 2 }: Reason): number => Math.min(copies, 2)
+  return combined.sort((a, b) => danger(a) - danger(b) || weight(b) - weight(a)).slice(0, limits.reasonsListed)
+}
+
+/** Members of earlier releases send only a sentence. The state of a pin that has that reason supplies the rest. */
+async function withCauses(
+  { list, driver }: ShortageDeps,
+  reasons: Reason[],
+  signal: AbortSignal | undefined,
+): Promise<Reason[]> {
+  const open = new Map(reasons.flatMap((reason, at) => (reason.cause ? [] : [[reason.why, at] as const])))
+  try {
+    if (open.size > 0)
+      for await (const pin of list()) {
+        const at = open.get(pin.why ?? '')
+        if (at === undefined) continue
+        open.delete(pin.why!)
+        reasons[at] = { ...reasons[at]!, ...causeOf(pin, driver.largestRoom) }
+        if (open.size === 0) break
+      }
+  } catch {
+    signal?.throwIfAborted()
+  }
+  return reasons
+}
+
+/** Pure. For a pin whose driver did not say. */
+export function causeOf(
+  { places, held, open = 0, size }: PinInfo,
+  largestRoom = Number.POSITIVE_INFINITY,
+): Pick<Reason, 'cause' | 'copies'> {
+  const count = (wanted: string): number => places.filter(({ state }) => state === wanted).length
+  const isCramped = count('full') > 0 || (size ?? 0) > largestRoom
+  const cause = count('failing') > 0 ? 'failing' : count('away') > 0 ? 'away' : isCramped ? 'room' : 'members'
+  return { cause, copies: held + open === 0 ? 0 : held + open + count('away') }
+}
+
+async function namesOf(deps: ReportDeps, keys: string[], signal: AbortSignal | undefined): Promise<Shortage['down']> {
+  if (keys.length === 0) return undefined
+  const [pins, folders] = [new Set<string>(), new Set<string>()]
+  for (const [key, report] of await askDrivers(deps, keys, { signal })) {
+    const { cid, group, series, label } = decodePinOf(key, report.pin)
+    if (series || (group && !isOfPin(key))) folders.add(label?.name ?? cid)
+    else if (!group || group.subject) pins.add(group?.subject ?? cid)
+  }
+  return { pins: [...pins].slice(0, limits.pinsNamedDown), folders: [...folders] }
+}

@@ -1,0 +1,97 @@
+// Turns what a driver knows about members and one pin into the input of the pure planner (plan.ts).
+// Whole pins follow the ring; groups follow the walk of groups/placement.ts.
+import type { Clock } from '../base/clock.ts'
+import type { RingMember } from '../core/member.ts'
+import type { PeerId } from '../core/peer.ts'
+import type { Membership } from '../core/ports.ts'
+import { ringOf } from '../placement/ring.ts'
+import { type DrivenPin, isConfirmed, isUnfit } from './driven-pin.ts'
+import { walkOfGroup } from './groups/placement.ts'
+import type { Upgrades } from './groups/upgrades.ts'
+import { copiesOf, offloadersOf, type Pin, placeOf } from './pin.ts'
+import { type Plan, planOnRing, planPin, type Standing } from './plan.ts'
+import type { Presence } from './presence.ts'
+
+export interface SituationDeps {
+  membership: Membership
+  presence: Presence
+  upgrades: Pick<Upgrades, 'isOutdated'>
+  clock: Clock
+}
+
+export function planFor(deps: SituationDeps, driven: DrivenPin, isOptimistic: boolean): Plan {
+  const { key, pin } = driven
+  const { membership, presence, upgrades } = deps
+  const view = membership.view()
+  const gaveAway = offloadersOf(pin)
+  const standing = (peer: PeerId): Standing => standingOf(deps, driven, peer, isOptimistic)
+  const situation = { named: pin.holders, copies: copiesOf(pin), standing, sees: presence.seesMost }
+  if (!pin.group) {
+    const candidate = (peer: PeerId) => ({ peer, zone: membership.member(peer)?.zone ?? '' })
+    const candidates = (most: number) => ringOf(view).owners(placeOf(key, pin), most).map(candidate)
+    return planOnRing({ ...situation, candidates, gaveAway })
+  }
+  const outdated = new Set(view.members.map(({ peer }) => peer).filter((peer) => upgrades.isOutdated(peer)))
+  const placed = { key, group: pin.group, copies: situation.copies }
+  const plan = planPin({ ...situation, ...walkOfGroup(view, { ...placed, except: gaveAway.union(outdated) }) })
+  if (plan.target.length > 0 || !pin.holders.some((peer) => standing(peer).holds)) return plan
+  // Only excluded members are left. One of them takes it, or the last holder could never leave.
+  const { walk } = walkOfGroup(view, { ...placed, except: outdated })
+  const holding = walk.filter(({ peer }) => standing(peer).holds)
+  return planPin({ ...situation, copies: 1, walk: holding.length > 0 ? holding : walk })
+}
+
+export function possibleHolders(
+  { membership, upgrades }: Pick<SituationDeps, 'membership' | 'upgrades'>,
+  pin: Pin,
+  full: ReadonlySet<PeerId> = new Set(),
+): number {
+  const offloaders = offloadersOf(pin)
+  const mayHold = ({ peer, capacity }: RingMember): boolean => {
+    if (offloaders.has(peer) || full.has(peer) || (pin.group && upgrades.isOutdated(peer))) return false
+    return pin.group?.placement.preferred.includes(peer) || (capacity > 0 && capacity >= pin.sizeBytes)
+  }
+  return membership.view().members.filter(mayHold).length
+}
+
+/** Those of the holders that have confirmed it, now or according to the record, and have not said otherwise since. */
+export function provenHolders(
+  { presence, clock }: Pick<SituationDeps, 'presence' | 'clock'>,
+  driven: DrivenPin,
+  holders: readonly PeerId[],
+): PeerId[] {
+  return holders.filter((peer) => {
+    if (presence.hasLeft(peer)) return false
+    if (isConfirmed(driven, peer, clock.monotonicMs())) return true
+    const answer = driven.answers.get(peer)
+    const isUncontradicted =
+      !answer || (!presence.seesPeer(peer) && answer.state === 'held' && answer.failedAudits === 0)
+    return isUncontradicted && driven.pin.proven?.includes(peer) === true
+  })
+}
+
+function standingOf(
+  { presence, clock }: SituationDeps,
+  driven: DrivenPin,
+  peer: PeerId,
+  isOptimistic: boolean,
+): Standing {
+  const { holders, group, proven } = driven.pin
+  const nowMs = clock.monotonicMs()
+  const answer = driven.answers.get(peer)
+  const others = holders.some((other) => other !== peer && isConfirmed(driven, other, nowMs))
+  const isNamed = holders.includes(peer)
+  // A named holder lacks what was appended to a group after it went away.
+  const mayHaveCopy = isNamed && (!group || proven?.includes(peer) || isConfirmed(driven, peer, nowMs))
+  return {
+    holds: isConfirmed(driven, peer, nowMs) && presence.seesPeer(peer),
+    gone: presence.isGone(peer),
+    left: presence.hasLeft(peer),
+    full: answer?.state === 'full' && !isOptimistic,
+    unfit:
+      (answer !== undefined && isUnfit(answer, nowMs, { isOptimistic, others })) ||
+      presence.isUnresponsive(peer, { hasCopy: isNamed }) ||
+      // Who may have a copy is waited for for long; for a new one others are there.
+      (!mayHaveCopy && presence.isAwayForLong(peer)),
+  }
+}

@@ -1,0 +1,66 @@
+// Folders as groups, with real peers: proofs, repair, spreading, lean machines and purging.
+import assert from 'node:assert/strict'
+import { readFileSync, rmSync } from 'node:fs'
+import { test } from 'node:test'
+import { bytesOf, clusterOf, digest, eventually, MiB, proven, sees } from './cluster.ts'
+
+test('a machine with the folder open gets back an earlier version whose blocks it has lost', async () => {
+  await using machines = await clusterOf([{}, {}])
+  const [anna, ben] = machines
+  const [first, second] = [bytesOf(3 * MiB, 1), bytesOf(3 * MiB, 2)]
+  anna.write('photos/a.jpg', first)
+  await anna.peer.folders.share(anna.at('photos'))
+  await ben.peer.folders.open('photos', ben.at('photos'))
+  await proven(ben, 'photos', 2, 1)
+  const { cid } = (await Array.fromAsync(ben.peer.folders.files('photos', '')))[0]
+  anna.write('photos/a.jpg', second)
+  await eventually('the edit arrives', () => second.equals(readFileSync(ben.at('photos/a.jpg'))))
+  await proven(ben, 'photos', 2)
+  assert.match((await ben.peer.status()).safety.message, /safe on 2 machines/)
+  for (const path of ben.blockFiles()) rmSync(path)
+  await ben.peer.verify()
+  await eventually('the blocks are back', () => ben.blockBytes() >= 6 * MiB)
+  await proven(ben, 'photos', 2)
+  await anna.stop()
+  assert.equal(digest(await ben.cat(cid)), digest(first))
+  await sees(ben, 1)
+  assert.match((await ben.peer.status()).safety.message, /safe on 2 machines/)
+  ben.write('photos/new.txt', 'new')
+  await eventually('the new file is said to be alone', async () =>
+    /what is new in photos is on this machine alone/.test((await ben.peer.status()).safety.message),
+  )
+})
+
+test('a lean folder larger than every member is spread, and its own files never count as a copy', async () => {
+  const small = { capacity: 20 * MiB, copies: 2 }
+  await using machines = await clusterOf([{ copies: 2 }, small, small, small, small])
+  const [laptop, ...holders] = machines
+  for (let at = 1; at <= 14; at++) laptop.write(`films/${at}.mov`, bytesOf(2 * MiB, at))
+  await laptop.peer.folders.share(laptop.at('films'), { lean: true })
+  const { replication } = await proven(laptop, 'films', 2, 14)
+  assert.deepEqual([replication.state, replication.copies, replication.holders], ['safe', 2, []])
+  assert.equal(laptop.blockBytes(), 0)
+  await laptop.stop()
+  await holders[0].stop()
+  await sees(holders[1], 3)
+  for (const at of [1, 7, 14])
+    assert.equal(digest(await holders[1].cat(`films/${at}.mov`)), digest(bytesOf(2 * MiB, at)))
+})
+
+test('a purged version leaves a member that only holds the folder', async () => {
+  await using machines = await clusterOf([{}, {}])
+  const [anna, holder] = machines
+  anna.write('notes/secret', bytesOf(2 * MiB, 1))
+  anna.write('notes/kept', bytesOf(MiB, 2))
+  await anna.peer.folders.share(anna.at('notes'))
+  await proven(anna, 'notes', 2, 2)
+  assert.equal(holder.blockBytes(), 3 * MiB)
+  rmSync(anna.at('notes/secret'))
+  await proven(anna, 'notes', 2, 1)
+  await anna.peer.folders.purge('notes', 'secret')
+  await eventually('the holder has released it', async () => {
+    await holder.peer.gc()
+    return holder.blockBytes() === MiB
+  })
+  await proven(anna, 'notes', 2, 1)
+})
