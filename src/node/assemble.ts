@@ -58,6 +58,8 @@ export interface Settings extends ClusterOptions {
   concurrency: number
   /** What is unpinned can be restored for so long; default: not at all. */
   trashMs?: number
+  /** A fixed group size, for simulations. */
+  groupBytes?: number | undefined
   /** Bytes per second for that; undefined: as many as nobody else wants. */
   backgroundRate?: number | undefined
 }

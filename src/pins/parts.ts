@@ -72,7 +72,7 @@ export async function openParts(
   const driver: DriverWorker = new DriverWorker(common, options)
   const report = (held: HeldPin): void => void tellDriver(common, driver, held)
   const holder = new HolderWorker({ ...common, report }, options)
-  const groups = new Groups({ ...common, driver, release: (keys) => reconciler.release(keys) })
+  const groups = new Groups({ ...common, driver, release: (keys) => reconciler.release(keys) }, options)
   const local = await LocalGroups.open({ ...common, groups, named })
   const pinSets = new PinSets({ ...common, driver, groups, local })
   const isSetProven: PinSets['isProven'] = (set, options) => pinSets.isProven(set, options)

@@ -112,6 +112,8 @@ export interface PinsSettings {
   concurrency: number
   /** What is removed, or ends by itself, can be restored for so long; default: not at all. */
   trashMs?: number | undefined
+  /** A fixed group size, for simulations. Default: derived from the capacities of the members. */
+  groupBytes?: number | undefined
 }
 
 /** For pins that follow each other, such as the states of a folder. */

@@ -12,7 +12,7 @@ import type { BlockReader, BlockStore, Fetcher, Lease, Membership } from '../../
 import { askDrivers, type ReportDeps } from '../driver-report.ts'
 import { PinsError } from '../errors.ts'
 import { decodePinOf, encodePin, type GroupPin, isGroup, mergePins, type Pin, pinOf } from '../pin.ts'
-import type { PinRecord, PinRecords } from '../ports.ts'
+import type { PinRecord, PinRecords, PinsSettings } from '../ports.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import { chunksOf, readManifest } from './manifest.ts'
 import { groupBytesOf } from './placement.ts'
@@ -40,14 +40,16 @@ export interface Probed {
 
 export class Groups {
   readonly #deps: GroupsDeps
+  readonly #fixedBytes: number | undefined
 
-  constructor(deps: GroupsDeps) {
+  constructor(deps: GroupsDeps, { groupBytes }: Pick<PinsSettings, 'groupBytes'> = {}) {
     this.#deps = deps
+    this.#fixedBytes = groupBytes
   }
 
   /** The size up to which a group is filled. */
   get bytesMax(): number {
-    return groupBytesOf(this.#deps.membership.view())
+    return this.#fixedBytes ?? groupBytesOf(this.#deps.membership.view())
   }
 
   /** All groups of a set whose records can be reached, ended ones included. */
