@@ -45,8 +45,10 @@ export function copiesText({ held, copies }: { held: number; copies: number }): 
 /** `photos, 1.2 GiB, 3 May, from laptop, on 3 machines`, and what is in the way of more. */
 export function pinLine(pin: PinInfo, nowMs: number): string {
   const { copies, why, state, open = 0 } = pin
+  // A driver of an earlier release gives no cause.
+  const { cause } = pin.cause || pin.places.length === 0 ? pin : causeOf(pin)
   // Where every machine has it there is nothing to be done, and nothing to be said.
-  const all = state === 'waiting' && (pin.cause ?? causeOf(pin).cause) === 'members' ? pin.held + open : 0
+  const all = state === 'waiting' && cause === 'members' ? pin.held + open : 0
   const isEverywhere = all > 1
   const held = isEverywhere ? all - open : pin.held
   const machines =

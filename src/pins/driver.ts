@@ -293,6 +293,7 @@ export class DriverWorker implements Worker {
     const copies = copiesOf(pin)
     // Nearly always there are enough, and whoever could hold it besides need not be counted.
     const isSettled = plan.isHeld && (plan.target.length >= copies || plan.target.length >= this.possibleFor(pin))
+    const { released } = driven
     const toAdd = this.#toAdd(driven, plan)
     if (isSettled && toAdd.length === 0 && plan.toRemove.length === 0) this.#unsettled.delete(key)
     else this.#unsettled.add(key)
@@ -317,7 +318,7 @@ export class DriverWorker implements Worker {
       countOn(driven, peer)
       addTo(asks, peer, { driven, request: { key, pin: encodePin(pin), others, from, again } })
     }
-    const next = this.#nextRecord(driven, plan)
+    const next = this.#nextRecord(driven, plan, released)
     if (next) writes.push({ driven, pin: next })
     if (!plan.isHeld) return
     for (const [peer, { state }] of driven.answers) {
@@ -328,8 +329,8 @@ export class DriverWorker implements Worker {
   }
 
   /** The record with the holders and proofs that are known now; undefined if it need not be written yet. */
-  #nextRecord(driven: DrivenPin, plan: Plan): Pin | undefined {
-    const { pin, released } = driven
+  #nextRecord(driven: DrivenPin, plan: Plan, released: ReadonlySet<PeerId>): Pin | undefined {
+    const { pin } = driven
     const nowMs = this.#deps.clock.monotonicMs()
     // Named are those that were asked before and said that they have room; who was told since that it need not is asked anew.
     const accepted = plan.toAdd.filter((peer) => {

@@ -41,13 +41,15 @@ test('a pin is a line: what it is, since when, from whom, and on how many machin
   assert.match(line({ since: new Date(2025, 0, 31, 12).toISOString() }), /, 31 January 2025, /)
   assert.match(line({ since: new Date(nowMs - 1).toISOString() }), /, today, /)
   assert.match(line({ held: 1, state: 'copying' }), /, on 1 machine alone, being copied$/)
-  assert.match(line({ held: 2, state: 'waiting', why: 'it is full' }), /, on 2 of 3 machines: it is full$/)
-  const all = '3 copies are wanted, and 2 members can hold it; others follow when more join'
-  assert.match(line({ held: 2, state: 'waiting', why: all }), /, on 2 machines$/)
-  // Of a shared folder only those count as holders that do not have it open.
-  assert.match(line({ held: 1, state: 'waiting', why: all }), /, on 2 machines$/)
   assert.match(
-    line({ held: 1, open: 1, state: 'waiting', why: all }),
+    line({ held: 2, state: 'waiting', why: 'it is full', cause: 'room' }),
+    /, on 2 of 3 machines: it is full$/,
+  )
+  const all = '3 copies are wanted, and 2 members can hold it; others follow when more join'
+  assert.match(line({ held: 2, state: 'waiting', why: all, cause: 'members' }), /, on 2 machines$/)
+  // Of a shared folder only those count as holders that do not have it open.
+  assert.match(
+    line({ held: 1, open: 1, state: 'waiting', why: all, cause: 'members' }),
     /, on 1 machine, besides the one where it is open$/,
   )
   assert.match(line({ held: 1, open: 2 }), /, on 1 machine, besides the 2 where it is open$/)

@@ -127,16 +127,13 @@ for (const [what, found, expected] of cases)
     assert.deepEqual(more, [])
   })
 
-const more = (members: string) => `3 copies are wanted, and ${members} can hold it; others follow when more join`
+const more = (copies: number, pins: number) => ({ why: 'others follow when more join', cause: 'members', copies, pins })
 
 test('two machines that both hold everything are well, and one alone is told what it risks', () => {
-  assert.deepEqual(sick({ waiting: { pins: 3, reasons: [{ why: more('2 members'), pins: 3 }], unreached: [] } }), [])
-  const [alone] = sick({ waiting: { pins: 3, reasons: [{ why: more('1 member'), pins: 3 }], unreached: [] } })
+  assert.deepEqual(sick({ waiting: { pins: 3, reasons: [more(2, 3)], unreached: [] } }), [])
+  const [alone] = sick({ waiting: { pins: 3, reasons: [more(1, 3)], unreached: [] } })
   assert.match(alone!, /^copies: 3 pins are on one machine alone, .* invite/)
-  const reasons = [
-    { why: more('2 members'), pins: 2 },
-    { why: '1 member has no room for it', pins: 1 },
-  ]
+  const reasons = [more(2, 2), { why: '1 member has no room for it', cause: 'room', copies: 2, pins: 1 }]
   assert.match(sick({ waiting: { pins: 3, reasons, unreached: [] } })[0]!, /^copies: 3 pins have fewer .*no room/)
 })
 
@@ -147,16 +144,13 @@ test('a laptop that is closed for a night is no trouble while another machine ha
     `${said?.ok} ${said?.message}`,
     /^true 1 of 2 other machines is away: cleo \(zone cellar\); .*potluck forget/,
   )
-  const waiting = (...all: string[]) => ({
+  const waiting = (...all: number[]) => ({
     pins: 2 * all.length,
-    reasons: all.map((having) => ({ why: `cleo is away; another gets a copy if it stays away${having}`, pins: 2 })),
+    reasons: all.map((copies) => ({ why: 'cleo is away', cause: 'away', copies, pins: 2 })),
     unreached: [],
   })
-  assert.deepEqual(sick({ members, waiting: waiting('; 2 machines have it, counting those that are away') }), [])
-  assert.match(
-    sick({ waiting: waiting('; 2 machines have it, counting those that are away', '') })[0]!,
-    /^copies: 4 pins have fewer copies.*away/,
-  )
+  assert.deepEqual(sick({ members, waiting: waiting(2) }), [])
+  assert.match(sick({ waiting: waiting(2, 1) })[0]!, /^copies: 4 pins have fewer copies.*away/)
 })
 
 test('a disk that is smaller than what the machine would give is no fault, and neither is a hub that gives nothing', () => {

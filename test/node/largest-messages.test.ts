@@ -173,6 +173,9 @@ test('pins take the largest of each other', () => {
       holders: peers.slice(0, 2 * limits.copiesMax).sort(),
       series: { name: 'n'.repeat(limits.folderWriterCharactersMax), others: peers.slice(0, 100) },
       label: { name: 'n'.repeat(limits.pinLabelCharactersMax), by: self, atMs: 2 ** 41 },
+      proven: peers.slice(0, 2 * limits.copiesMax).sort(),
+      group: undefined,
+      set: { id: 'pin.0123456789abcdef', groups: 2 ** 20, stamp: 2 ** 50 },
     }
     assert.deepEqual(decodePin(encodePin(pin)), pin)
     const why = 'why '.repeat(1_000)

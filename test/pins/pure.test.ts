@@ -263,11 +263,21 @@ test('messages come through as they are; garbage is refused, and never does anyt
   }
   const head = { nowMs: 1, usedBytes: 2 }
   for (const answer of [
-    { ...head, kind: 'progress' as const, progress: [{ state: 'held' as const, doneBytes: 1, why: undefined }] },
+    {
+      ...head,
+      kind: 'progress' as const,
+      progress: [{ state: 'held' as const, doneBytes: 1, why: undefined, root: cid }],
+    },
+    { ...head, kind: 'has' as const, present: Uint8Array.of(1, 0) },
     { ...head, kind: 'told' as const, reports: [undefined, report] },
     { ...head, kind: 'hashes' as const, hashes: [undefined, Uint8Array.of(1)] },
-    { ...head, kind: 'waiting' as const, reasons: [{ why: 'no room', pins: 3 }], pins: 4 },
-    { ...head, kind: 'noted' as const },
+    {
+      ...head,
+      kind: 'waiting' as const,
+      reasons: [{ why: 'no room', pins: 3, cause: 'room', copies: 1, sets: ['f'], down: [] }],
+      pins: 4,
+    },
+    { ...head, kind: 'noted' as const, level: 1, freeBytes: 9 },
   ])
     assert.deepEqual(answers.decode(answers.encode(answer)), answer)
   fc.assert(
