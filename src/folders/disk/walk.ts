@@ -102,19 +102,10 @@ export class Walk {
 
   /** What is not as it was, in a folder and, if `isDeep`, in all below; new folders are always looked through. */
   async *#differingIn(folder: string, { isDeep }: { isDeep: boolean }): AsyncGenerator<string> {
-    const { files, memory, root, leftOut, looking, reports } = this.#deps
-    const listed = await looking.list(folder).catch((error: unknown) => {
-      // Gone since it was seen in the folder above; or it cannot be read, and then nothing in it is taken for deleted.
-      if (codeOf(error) !== 'NOT_FOUND_PATH') this.#deps.reports.problems.set(folder, sentenceOf(error))
-    })
-    if (!listed) return
-    const { names, misnamed } = listed
-    this.#deps.reports.problems.delete(folder)
-    for (const name of misnamed)
-      this.#deps.reports.problems.set(pathIn(folder, name), 'its name is not UTF-8: give it another one')
-    if (names.some(isTemporary)) await files.removeLeftovers(root.at(folder)).catch(() => {})
+    const { memory, leftOut, reports } = this.#deps
+    const unknown = await this.#namesIn(folder)
+    if (!unknown) return
     // Of what is as it was nothing is kept: a folder may have very many files.
-    const unknown = new Set(names)
     const gone: Lain[] = []
     for (const some of groupsOf(memory.in(folder), looksAtOnce)) {
       for (const known of some) if (known.losses) reports.note(known)
@@ -123,10 +114,32 @@ export class Walk {
       yield* this.#differingAmong(there, { isDeep })
     }
     // In any order, each batch of a large folder would write nearly all of its map anew.
-    const added = unknown.size > limits.folderEditsAtOnce ? inTreeOrder(unknown) : [...unknown]
-    const paths = added.values().map((name) => ({ path: pathIn(folder, name) }))
-    for (const some of groupsOf(paths, looksAtOnce)) yield* this.#differingAmong(some, { isDeep })
+    const added = (unknown.size > limits.folderEditsAtOnce ? inTreeOrder(unknown) : [...unknown]).reverse()
+    unknown.clear()
+    while (added.length > 0) {
+      const names = added.splice(-looksAtOnce).reverse()
+      yield* this.#differingAmong(
+        names.map((name) => ({ path: pathIn(folder, name) })),
+        { isDeep },
+      )
+    }
     for (const lain of gone) if (!leftOut.has(lain.path, lain.isFolder)) yield* this.#allKnown(lain)
+  }
+
+  /** Undefined if the folder cannot be listed. */
+  async #namesIn(folder: string): Promise<Set<string> | undefined> {
+    const { files, root, looking } = this.#deps
+    const listed = await looking.list(folder).catch((error: unknown) => {
+      // Gone since it was seen in the folder above; or it cannot be read, and then nothing in it is taken for deleted.
+      if (codeOf(error) !== 'NOT_FOUND_PATH') this.#deps.reports.problems.set(folder, sentenceOf(error))
+    })
+    if (!listed) return undefined
+    const { names, misnamed } = listed
+    this.#deps.reports.problems.delete(folder)
+    for (const name of misnamed)
+      this.#deps.reports.problems.set(pathIn(folder, name), 'its name is not UTF-8: give it another one')
+    if (names.some(isTemporary)) await files.removeLeftovers(root.at(folder)).catch(() => {})
+    return new Set(names)
   }
 
   /** The same of some that are in the folder now. */
