@@ -116,7 +116,7 @@ export class Asides {
     this.#claimed.add(aside.file)
     try {
       const found = await places.find(aside)
-      if (!found || !hasSameBytes(aside.seen, found.now)) return false
+      if (!found || !hasSameBytes(aside.seen, found.now) || (await this.#isUnrecorded(aside))) return false
       if (this.#doubted.has(aside.file) && !(await this.#isIntact(aside, found.place, {}))) return false
       return await place(found.place, aside.file)
     } finally {
@@ -173,7 +173,7 @@ export class Asides {
     const isOld = clock.nowMs() - aside.atMs >= times.folderReplacedMs
     const isUnneeded = isOld || (needsSpace && aside.cid !== undefined && store.has(aside.cid))
     const mayGo = (isUnneeded && !storage.mayLackCopies) || (await state.isSafe(aside.root))
-    if (!mayGo && hasSameBytes(aside.seen, now)) return false
+    if ((!mayGo && hasSameBytes(aside.seen, now)) || (await this.#isUnrecorded(aside))) return false
     this.#unlist(aside.file)
     try {
       if (await this.#hasLateWrite(aside, place, now, { signal })) {
@@ -191,6 +191,13 @@ export class Asides {
       if (codeOf(error) === 'FILE_CHANGED' || codeOf(error) === 'NOT_FOUND_PATH') return false
       throw error
     }
+  }
+
+  /** True while the index still has it at its vacant path, as with a full home. Only its presence here shows that no user deleted it. */
+  async #isUnrecorded({ path, tag }: Aside): Promise<boolean> {
+    const { memory, files, root } = this.#deps
+    const known = memory.get(path)
+    return known !== undefined && known.tag === tag && !(await files.look(root.at(path)).catch(() => undefined))
   }
 
   /** By its hash: a write need not show in `stat`, and this is the last chance to notice it. */

@@ -110,6 +110,7 @@ test('a replaced or deleted file stays readable until others have it, however lo
   await world.saveElsewhere('tiny', 'other')
   world.state.elsewhereDone('photo', undefined)
   await settle(world)
+  assert.deepEqual(await lengths(), [4, 100_000])
   await world.kill()
   await world.clock.advance(2 * times.folderReplacedMs)
   await world.start()

@@ -183,6 +183,17 @@ for (const next of [['a/b'], undefined])
     }
   })
 
+test('a full home does not turn a removal into a deletion', async (context) => {
+  const world = await partial(context, undefined)
+  world.state.isSafeNow = true
+  world.refuses = (operations) => operations.some((each) => each.delete?.includes('/known/'))
+  await world.reopen({ only: ['a'] })
+  await settle(world)
+  world.refuses = () => false
+  await world.clock.advance(600_000)
+  assert.deepEqual([onDisk(world), inState(world)], [everything.slice(0, 4), everything])
+})
+
 test('no order of edits, selections and crashes loses or deletes a file', async () => {
   const path = fc.constantFrom(...everything)
   const event = fc.oneof(

@@ -3,7 +3,7 @@ import { silentLog } from '../../../src/base/log.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { WorkerLoop } from '../../../src/base/worker.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
-import type { Table } from '../../../src/core/ports.ts'
+import type { Table, TableOperation } from '../../../src/core/ports.ts'
 import { walkDag } from '../../../src/files/read/dag.ts'
 import { linksOf } from '../../../src/files/unixfs/links.ts'
 import { isOutOfTheWay } from '../../../src/folders/disk/aside-places.ts'
@@ -34,6 +34,8 @@ export class World {
   mode: FolderMode = 'both'
   only: string[] | undefined
   lean = false
+  /** Asked for each write to the table: it fails, as in a full home. */
+  refuses: (operations: TableOperation[]) => boolean = () => false
   /** Writes after which the process ends by itself. */
   writesLeft = Number.POSITIVE_INFINITY
   readonly #table = new MemoryTable()
@@ -110,6 +112,7 @@ export class World {
       range: (bounds) => this.#table.range(bounds),
       write: async (operations) => {
         await gate()
+        if (this.refuses(operations)) throw new Error('the home is full')
         await this.#table.write(operations)
       },
     }
