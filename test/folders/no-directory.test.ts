@@ -104,3 +104,13 @@ test('a folder without a directory stays open across a restart, and gets a direc
   await synced('later')
   for (const member of [anna, ben]) assert.deepEqual(member.read('later'), { a: 'a', b: 'b', c: 'c' })
 })
+
+test('a write is still in the folder after its only writer has closed it at once', async () => {
+  await anna.peer.folders.create('closed')
+  assert.ok((await put(anna, 'closed', 'a', 'a', { wait: 2 })).copies! >= 2)
+  await put(anna, 'closed', 'b', 'b')
+  await anna.peer.folders.close('closed')
+  assert.deepEqual(await names(ben, 'closed'), ['a', 'b'])
+  assert.equal(await text(ben.peer.cat('closed/b')), 'b')
+  await assert.rejects(anna.status('closed'), { code: 'FOLDER_UNKNOWN' })
+})

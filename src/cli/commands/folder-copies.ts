@@ -31,11 +31,15 @@ export function copyLines({ replication, only, lean, referenced, deselecting }: 
   return lines.map((line) => `  ${line}`)
 }
 
-function replicationLines({ state, wanted, copies, copiesWithAway, why, lost }: Replication): string[] {
+function replicationLines({ state, wanted, copies, copiesWithAway, groups, why, lost }: Replication): string[] {
+  if (state === 'safe' && groups === 0 && copies === 0) return []
   const reason = why ? `: ${why}` : ''
   if (state === 'unknown') return [`copies: unknown${reason}`]
   const away = copiesWithAway > copies ? `, ${copiesWithAway - copies} more on machines that are away` : ''
-  const lines = [`copies: ${copies} of ${wanted} proven${away}${state === 'safe' && !why ? '' : `; ${state}${reason}`}`]
+  const limit = copiesWithAway < wanted ? '; no other member can store one' : ''
+  const lines = [
+    `copies: ${copies} of ${wanted} proven${away}${state === 'safe' && !why ? limit : `; ${state}${reason}`}`,
+  ]
   if (!lost || lost.files + lost.versions === 0) return lines
   const paths = lost.paths.slice(0, pathsMost)
   const hope = lost.away.length > 0 ? `; ${count(lost.away.length, 'absent machine')} may still have them` : ''

@@ -37,3 +37,28 @@ export async function waitForCopies(
     await sleep(clock, folderLimits.copiesPollMs, signal)
   }
 }
+
+/**
+ * Without a directory, a write that is in no proven group yet would vanish from the folder when this machine closes it. Waits a
+ * moment for the first copy. Throws COPIES_UNAVAILABLE.
+ */
+export async function requireReplicated(
+  { clock, folders }: { clock: Clock; folders: Folders },
+  name: string,
+  { signal }: Abortable,
+): Promise<void> {
+  const sinceMs = clock.monotonicMs()
+  for (;;) {
+    const folder = folders.need(name)
+    const { state, copiesWithAway } = await folder.replication.status({ signal })
+    // Waiting does not bring lost files back.
+    if (state === 'safe' || state === 'unavailable' || copiesWithAway > 0) return
+    folder.requireRunning()
+    if (clock.monotonicMs() - sinceMs >= folderLimits.copiesStalledMs)
+      throw new PinsError(
+        'COPIES_UNAVAILABLE',
+        `the latest changes in '${name}' have no copies yet, so it stays open; see 'potluck folder status'`,
+      )
+    await sleep(clock, folderLimits.copiesPollMs, signal)
+  }
+}

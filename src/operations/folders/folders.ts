@@ -34,6 +34,7 @@ import { isName } from '../../records/names.ts'
 import { almostCid } from '../refs.ts'
 import { requireChoice, requireFlag, requireTime, withFolderArguments } from './arguments.ts'
 import { folderChecks, shownChecks } from './checks.ts'
+import { requireReplicated } from './copies.ts'
 import { type FolderFilesDeps, folderFiles, writable } from './files.ts'
 import { localOptions, readSelection, selectionIn, withDirectory } from './local-options.ts'
 
@@ -150,8 +151,10 @@ function folderMethods(deps: PeerFoldersDeps): PeerFolders {
         return { name }
       }),
     close: (name, options = {}) =>
-      operations.run(options, async () => {
+      operations.run(options, async (signal) => {
         const folders = needFolders()
+        if (folders.need(name).options.path === undefined)
+          await requireReplicated({ clock: deps.clock, folders }, name, { signal })
         const closed = folders.need(name).options
         await folders.close(name)
         return { name: closed.name, path: closed.path ?? '' }
