@@ -154,6 +154,8 @@ test('a peer tells what happened to folders and content, and finds both', async 
   ])
   const [space] = await Array.fromAsync(peer.overview.space())
   assert.ok(space && space.used >= 0 && space.free !== null)
+  const now = (await Array.fromAsync(peer.overview.space())).at(-1)!
+  assert.equal(now.available, Math.min(now.free!, 100e9 - now.used))
 })
 
 test('each setting can be shown as a form, and given back as it was shown', () => {

@@ -24,6 +24,7 @@ export async function waitForCopies(
   { signal, onProgress }: LongOptions,
 ): Promise<number> {
   let hopefulAtMs = clock.monotonicMs()
+  let most = 0
   for (;;) {
     const folder = folders.need(name)
     folder.requireRunning()
@@ -33,7 +34,8 @@ export async function waitForCopies(
     if (state === 'copying') hopefulAtMs = clock.monotonicMs()
     else if (clock.monotonicMs() - hopefulAtMs >= folderLimits.copiesStalledMs)
       throw new PinsError('COPIES_UNAVAILABLE', `the file is written, but the folder has only ${note}`)
-    onProgress?.({ phase: 'copying', done: copies, total: count, unit: 'peers', note })
+    most = Math.max(most, copies)
+    onProgress?.({ phase: 'copying', done: most, unit: 'peers', note })
     await sleep(clock, folderLimits.copiesPollMs, signal)
   }
 }

@@ -2,7 +2,7 @@
 // kept anyway; a worker notes what nobody else remembers.
 
 import type { PeerOverview } from '../../api/operations.ts'
-import type { Happening, Match } from '../../api/overview.ts'
+import type { Happening, Match, SpaceSample } from '../../api/overview.ts'
 import type { PinInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -22,7 +22,7 @@ import { inFolder, type Kept, keptOf, ofMachine, whenKept, whenRemoved } from '.
 import { MachineLog } from './machine-log.ts'
 import { finder, matchesInFolder } from './search.ts'
 import { describeSettings } from './settings.ts'
-import { SpaceLog } from './space-log.ts'
+import { type Sample, SpaceLog } from './space-log.ts'
 
 export interface OverviewDeps {
   home: Home
@@ -57,9 +57,12 @@ export class Overview implements PeerOverview, Worker {
 
   space: PeerOverview['space'] = (options = {}) => {
     const [log, sample] = [this.#space, () => this.#sample()]
+    const { config } = this.#deps
     return this.#deps.operations.stream(options, async function* () {
-      for (const { atMs, usedBytes, freeBytes } of [...log.samples, await sample()])
-        yield { at: new Date(atMs).toISOString(), used: usedBytes, free: freeBytes }
+      const now = await sample()
+      const quotaBytes = Math.max(0, config().capacity - now.usedBytes)
+      yield* log.samples.map(shownSample)
+      yield { ...shownSample(now), available: Math.min(quotaBytes, now.freeBytes) }
     })
   }
 
@@ -135,6 +138,10 @@ export class Overview implements PeerOverview, Worker {
       if (codeOf(error) !== 'PINS_UNREACHED') throw error
     }
   }
+}
+
+function shownSample({ atMs, usedBytes, freeBytes }: Sample): SpaceSample {
+  return { at: new Date(atMs).toISOString(), used: usedBytes, free: freeBytes }
 }
 
 async function* first<T>(most: number, all: AsyncIterable<T>): AsyncGenerator<T> {
