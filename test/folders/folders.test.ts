@@ -70,6 +70,19 @@ function slowRecords(author = 'A'): Records {
   } as unknown as Records
 }
 
+/** A pool without groups, as while a member runs an earlier release. */
+function emptyPool() {
+  const nothing = async () => {}
+  const handle = { [Symbol.dispose]() {} }
+  const set = { records: new Map(), missing: new Map(), follow() {}, refresh: nothing, states: async () => [] }
+  return {
+    open: () => ({ ...handle, ...set }),
+    gate: () => handle,
+    upgrades: { pending: () => ['B'], isOutdated: () => true },
+    ...{ remove: nothing, restore: nothing, resign: nothing, forget: nothing },
+  }
+}
+
 beforeEach(async () => {
   watched = []
   values = new Map()
@@ -97,13 +110,20 @@ beforeEach(async () => {
     // Others have what is here.
     fetcher: { session: () => ({ get: (cid: CID) => store.get(cid), [Symbol.asyncDispose]: async () => {} }) },
     pins: {
+      pool: emptyPool(),
+      status: async () => undefined,
       requireUpgraded: async () => {},
       awayMs: () => 0,
       restore: async () => true,
       unpin: async (cid: CID) => unpinned.push(cid.toString()),
     },
     records: new FolderRecords(slowRecords()),
-    membership: { self: 'A', member: (peer: string) => members.get(peer) },
+    membership: {
+      self: 'A',
+      member: (peer: string) => members.get(peer),
+      members: () => [...members.values()],
+      view: () => ({ members: [] }),
+    },
     openDisk,
     machine: () => 'anna',
     copies: () => 1,
@@ -395,12 +415,13 @@ test('a machine without a directory is not behind', async () => {
   const { head } = await sharedByBen()
   const folder = folders.need('other')
   await clock.until(folder.state.edit([{ path: '2027', before: undefined, now: { type: 'folder', mode: 0o755 } }]))
-  await folder.state.written(folder.state.root)
   const statusWith = async (keeps: 'all' | 'nothing') => {
     await clock.until(
       new FolderRecords(slowRecords('B')).tell(folder.options.id, { peer: 'B' as PeerId, ...head, keeps }),
     )
     await clock.advance(2 * times.folderHeadsEveryMs)
+    // Version expiry has changed the state meanwhile, and this disk writes nothing by itself.
+    await folder.state.written(folder.state.root)
     const { state, machines } = await clock.until(statusOfFolder(folder))
     return [state, machines]
   }
