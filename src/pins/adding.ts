@@ -5,6 +5,7 @@ import { toString as bytesToString } from 'uint8arrays/to-string'
 import { codeOf, sentenceOf } from '../base/errors.ts'
 import { limits } from '../core/limits.ts'
 import { PinsError } from './errors.ts'
+import { isUneven } from './groups/placement.ts'
 import type { SetBuilder } from './groups/set-builder.ts'
 import type { Parts } from './parts.ts'
 import { encodePin, type Pin, pinKey, pinOf, withLabel, withWish } from './pin.ts'
@@ -43,13 +44,16 @@ export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promi
       await built?.abandon()
       return await addPin(parts, cid, options)
     }
-    const pin = { ...wished(known), ...(built && { set: { ...built.set, stamp: (known?.set?.stamp ?? -1) + 1 } }) }
+    const set = built ? { ...built.set, stamp: (known?.set?.stamp ?? -1) + 1 } : known?.set
+    // Only new pins, so that no copy moves; and only if every member would place them alike.
+    const mayBalance = !known && !series && parts.upgrades.pending().length === 0
+    const pin = { ...wished(known), set, ...(mayBalance && isUneven(membership.view()) && { isBalanced: true }) }
     await records.put(key, encodePin(pin), { context: record.context, signal })
     const noted = (error: unknown) => log.debug(sentenceOf(error))
     if (pending) await holdings.wishWritten(pending).catch(noted)
     // If this fails, the pin's driver does it.
     if (pin.set) await parts.pinSets.align(pin, pin.set, { signal }).catch(noted)
-    if (pin.set) await holdings.noteSet(key, pin.set).catch(noted)
+    await holdings.notePlacement(key, pin).catch(noted)
     return pin
   } catch (error) {
     if (built !== streamed) await built?.abandon()

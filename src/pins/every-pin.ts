@@ -50,6 +50,7 @@ export async function previewAll(deps: EveryPinDeps, change: Change, options: Ab
           except,
           key,
           group: pin.group,
+          isBalanced: pin.isBalanced,
         })
       }
     }

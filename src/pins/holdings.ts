@@ -8,7 +8,7 @@ import { equals } from 'uint8arrays/equals'
 import { TurnsByKey } from '../base/turns.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Table, TableOperation } from '../core/ports.ts'
-import { type GroupSet, groupPrefix, isGroupKey } from './groups/record.ts'
+import { groupPrefix, isGroupKey } from './groups/record.ts'
 import { type HeldPin, newHeld } from './held-pin.ts'
 import { cidOfKey, decodePin, encodePin, mergePins, type Pin } from './pin.ts'
 import type { NamedRoots, Roots } from './ports.ts'
@@ -263,10 +263,13 @@ export class Holdings {
     }
   }
 
-  /** The pin of an own copy is held as groups now. */
-  async noteSet(key: string, set: GroupSet): Promise<void> {
+  /** Copies from the record of an own copy how it is placed. */
+  async notePlacement(key: string, { set, isBalanced }: Pin): Promise<void> {
     const own = this.#own.get(key)
-    if (own && own.set?.id !== set.id) await this.addOwn(key, { ...own, set })
+    if (!own) return
+    // Only the set must outlive the process.
+    if (own.set?.id !== set?.id) await this.addOwn(key, { ...own, set, isBalanced })
+    else if (own.isBalanced !== isBalanced) this.#own.set(key, { ...own, isBalanced })
   }
 
   /** Wishes of a pin that were being written when the last process ended. */

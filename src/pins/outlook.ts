@@ -8,11 +8,11 @@ import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
-import { ringOf } from '../placement/ring.ts'
 import { chooseHolders } from './choose.ts'
 import type { DrivenPin } from './driven-pin.ts'
 import type { ReportDeps } from './driver-report.ts'
 import { copiesOf, offloadersOf, type Pin } from './pin.ts'
+import { walkOfPin } from './situation.ts'
 
 export interface OutlookDeps extends ReportDeps {
   membership: Membership
@@ -25,16 +25,13 @@ const plenty = 10
 /** True if those that are asked first to hold a pin are there, and have room for all of it. */
 export async function isPlenty(
   { membership, presence, peers, clock, log }: OutlookDeps,
-  { pin, partition }: Pick<DrivenPin, 'pin' | 'partition'>,
+  { pin, key }: Pick<DrivenPin, 'pin' | 'key'>,
   { signal }: Abortable,
 ): Promise<boolean> {
   const view = membership.view()
   const members = new Map(view.members.map((member) => [member.peer, member]))
   const offloaders = offloadersOf(pin)
-  const walk = ringOf(view)
-    .owners(partition, limits.pinCandidatesFirst)
-    .flatMap((peer) => members.get(peer) ?? [])
-    .filter(({ peer, capacity }) => capacity > 0 && !offloaders.has(peer))
+  const walk = walkOfPin(view, key, pin, limits.pinCandidatesFirst).filter(({ peer }) => !offloaders.has(peer))
   const large = walk.filter(({ capacity }) => capacity >= pin.sizeBytes)
   const first = chooseHolders(large, copiesOf(pin))
   if (first.length < Math.min(copiesOf(pin), walk.length)) return false

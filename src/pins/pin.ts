@@ -101,9 +101,11 @@ const pinRow = row('pin', {
   group: maybe(group),
   /** Present if the content is held as groups and not whole. */
   set: maybe(groupSet),
+  /** Its holders are drawn as those of groups are, and not taken from the ring. */
+  isBalanced: maybe(flag),
 })
 type PinRow = TypeOf<typeof pinRow>
-type Later = 'series' | 'label' | 'proven' | 'group' | 'set'
+type Later = 'series' | 'label' | 'proven' | 'group' | 'set' | 'isBalanced'
 export type Pin = Omit<PinRow, Later> & Partial<Pick<PinRow, Later>>
 export type GroupPin = Pin & { readonly group: Group }
 
@@ -181,6 +183,7 @@ export function mergePins(a: Pin, b: Pin): Pin {
   return {
     ...mergeContents(a, b),
     set: laterSet(a.set, b.set),
+    isBalanced: a.isBalanced || b.isBalanced,
     wishes,
     ended,
     holders: [...new Set([...a.holders, ...b.holders])].sort(),

@@ -23,7 +23,7 @@ import type { GroupState } from './groups/summary.ts'
 import type { DriverReport } from './messages.ts'
 import { isPlenty, isWaitingWorthIt, lookAhead } from './outlook.ts'
 import { openParts, type Parts } from './parts.ts'
-import { decodePinOf, isTrash, isWanted, mergePins, type Pin, pinKey, pinOf, pinPrefix, placeOf } from './pin.ts'
+import { decodePinOf, isTrash, isWanted, mergePins, type Pin, pinKey, pinOf, pinPrefix } from './pin.ts'
 import type { Change, PinsDeps, PinsSettings, PinsSummary, Preview, Shortage } from './ports.ts'
 import { restore, unpin } from './removing.ts'
 import { waitingAnywhere } from './shortage.ts'
@@ -136,7 +136,7 @@ class OpenPins implements Pins {
     const key = pinKey(cid)
     const pin = parts.holdings.ownPin(key)
     if (pin?.set) return await this.status(cid, { signal })
-    if (!pin || (await isPlenty(parts, { pin, partition: placeOf(key, pin) }, { signal }))) return undefined
+    if (!pin || (await isPlenty(parts, { pin, key }, { signal }))) return undefined
     const look = () => this.status(cid, { signal })
     return isWaitingWorthIt(parts, pin) ? await lookAhead(parts, look, { signal }) : await look()
   }

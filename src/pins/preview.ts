@@ -5,7 +5,7 @@ import type { RingMember } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import { ringOf, viewOf } from '../placement/ring.ts'
 import { chooseHolders } from './choose.ts'
-import { walkOfGroup } from './groups/placement.ts'
+import { spreadOrder, walkOfGroup } from './groups/placement.ts'
 import { type Group, setOfKey } from './groups/record.ts'
 import type { Change, Preview } from './ports.ts'
 
@@ -20,6 +20,7 @@ export interface PreviewedPin {
   /** Only of a group. The groups of one pin or folder count as one pin. */
   group?: Group | undefined
   key?: string
+  isBalanced?: boolean | undefined
 }
 
 /** The members after a change. One that is not in the ring changes nothing. */
@@ -37,11 +38,15 @@ export function previewOf(pins: Iterable<PreviewedPin>, members: readonly RingMe
   const [moved, short] = [new Set<unknown>(), new Set<unknown>()]
   for (const pin of pins) {
     const { partition, sizeBytes, copies, holders, except, group, key = '' } = pin
-    const walk = () =>
-      ring
-        .owners(partition, members.length)
-        .flatMap((peer) => memberOf.get(peer) ?? [])
-        .filter(({ peer, capacity }) => !except.has(peer) && capacity >= sizeBytes)
+    const inOrder = () =>
+      pin.isBalanced
+        ? spreadOrder(
+            members.filter(({ capacity }) => capacity > 0),
+            key,
+            copies,
+          )
+        : ring.owners(partition, members.length).flatMap((peer) => memberOf.get(peer) ?? [])
+    const walk = () => inOrder().filter(({ peer, capacity }) => !except.has(peer) && capacity >= sizeBytes)
     const order = group ? walkOfGroup(view, { key, group, copies, except }) : { walk: walk(), copies }
     const target = chooseHolders(order.walk, order.copies)
     const taking = target.filter((peer) => !holders.includes(peer))

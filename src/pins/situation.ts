@@ -1,12 +1,12 @@
 // Turns what a driver knows about members and one pin into the input of the pure planner (plan.ts).
 // Whole pins follow the ring; groups follow the walk of groups/placement.ts.
 import type { Clock } from '../base/clock.ts'
-import type { RingMember } from '../core/member.ts'
+import type { RingMember, View } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import { ringOf } from '../placement/ring.ts'
 import { type DrivenPin, isConfirmed, isUnfit } from './driven-pin.ts'
-import { walkOfGroup } from './groups/placement.ts'
+import { spreadOrder, walkOfGroup } from './groups/placement.ts'
 import type { Upgrades } from './groups/upgrades.ts'
 import { copiesOf, offloadersOf, type Pin, placeOf } from './pin.ts'
 import { type Plan, planOnRing, planPin, type Standing } from './plan.ts'
@@ -19,6 +19,8 @@ export interface SituationDeps {
   clock: Clock
 }
 
+const membersOfView = new WeakMap<View, ReadonlyMap<PeerId, RingMember>>()
+
 export function planFor(deps: SituationDeps, driven: DrivenPin, isOptimistic: boolean): Plan {
   const { key, pin } = driven
   const { membership, presence, upgrades } = deps
@@ -27,8 +29,7 @@ export function planFor(deps: SituationDeps, driven: DrivenPin, isOptimistic: bo
   const standing = (peer: PeerId): Standing => standingOf(deps, driven, peer, isOptimistic)
   const situation = { named: pin.holders, copies: copiesOf(pin), standing, sees: presence.seesMost }
   if (!pin.group) {
-    const candidate = (peer: PeerId) => ({ peer, zone: membership.member(peer)?.zone ?? '' })
-    const candidates = (most: number) => ringOf(view).owners(placeOf(key, pin), most).map(candidate)
+    const candidates = (most: number) => walkOfPin(view, key, pin, most)
     return planOnRing({ ...situation, candidates, gaveAway })
   }
   const outdated = new Set(view.members.map(({ peer }) => peer).filter((peer) => upgrades.isOutdated(peer)))
@@ -39,6 +40,26 @@ export function planFor(deps: SituationDeps, driven: DrivenPin, isOptimistic: bo
   const { walk } = walkOfGroup(view, { ...placed, except: outdated })
   const holding = walk.filter(({ peer }) => standing(peer).holds)
   return planPin({ ...situation, copies: 1, walk: holding.length > 0 ? holding : walk })
+}
+
+/** The first members in the order for a whole pin. */
+export function walkOfPin(
+  view: View,
+  key: string,
+  pin: Pick<Pin, 'wishes' | 'series' | 'isBalanced'>,
+  most: number,
+): RingMember[] {
+  if (pin.isBalanced)
+    return spreadOrder(
+      view.members.filter(({ capacity }) => capacity > 0),
+      key,
+      copiesOf(pin),
+    ).slice(0, most)
+  const byPeer = membersOfView.get(view) ?? new Map(view.members.map((member) => [member.peer, member]))
+  membersOfView.set(view, byPeer)
+  return ringOf(view)
+    .owners(placeOf(key, pin), most)
+    .map((peer) => byPeer.get(peer)!)
 }
 
 export function possibleHolders(

@@ -175,6 +175,7 @@ test('pins take the largest of each other', () => {
       label: { name: 'n'.repeat(limits.pinLabelCharactersMax), by: self, atMs: 2 ** 41 },
       proven: peers.slice(0, 2 * limits.copiesMax).sort(),
       group: undefined,
+      isBalanced: true,
       set: { id: 'pin.0123456789abcdef', groups: 2 ** 20, stamp: 2 ** 50 },
     }
     assert.deepEqual(decodePin(encodePin(pin)), pin)

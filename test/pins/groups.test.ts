@@ -19,7 +19,7 @@ import {
   readManifest,
   sampleManifest,
 } from '../../src/pins/groups/manifest.ts'
-import { groupBytesOf, walkOfGroup } from '../../src/pins/groups/placement.ts'
+import { groupBytesOf, initialPlaces, walkOfGroup } from '../../src/pins/groups/placement.ts'
 import { isDown, summarize } from '../../src/pins/groups/summary.ts'
 import { walkBlocks } from '../../src/pins/groups/walk.ts'
 import { decodePinOf, encodePin, mergePins } from '../../src/pins/pin.ts'
@@ -151,7 +151,16 @@ test('a walk from an earlier DAG finds every new block, and reads little of what
     10,
   ))
 
-const placement = { stamp: 0, series: 'set', setBytes: 0, crowded: [], preferred: [], excluded: [], copies: 0 }
+const placement = {
+  stamp: 0,
+  series: 'set',
+  setBytes: 0,
+  first: [],
+  crowded: [],
+  preferred: [],
+  excluded: [],
+  copies: 0,
+}
 const groupOf = (more = {}) => ({
   kind: 'data',
   revision: 1,
@@ -275,6 +284,23 @@ test('content that fits has the same holders for all its groups; other content i
   assert.ok(gained.length <= 1.1 * before.filter((holders) => holders.includes('m3')).length)
   assert.equal(holdersOf(view, 0, { copies: 2, setBytes: 20 * GB, kind: 'index' }).length, 8)
   assert.deepEqual(holdersOf(view, 0, { copies: 2, setBytes: 20 * GB, preferred: ['m0', 'm7'] }), ['m0', 'm7'])
+})
+
+test('content that fits goes to members that have it already, then to the emptiest, in different zones', () => {
+  const members = [
+    [9, 'a'],
+    [8, 'a'],
+    [5, 'b'],
+    [1, 'c'],
+    [undefined, 'c'],
+  ].map(([freeBytes, zone], at) => ({ peer: `m${at}`, zone, capacity: 10, freeBytes }))
+  const places = (...holding) => initialPlaces(members, { setBytes: 4, copies: 2, holding: new Set(holding) })
+  assert.deepEqual(places(), { first: ['m0', 'm2'], crowded: ['m3'] })
+  assert.deepEqual(places('m1', 'm3'), { first: ['m1', 'm3'], crowded: [] })
+  assert.deepEqual(holdersOf(viewOf(members), 0, { copies: 2, setBytes: 4, ...places('m1', 'm3') }).sort(), [
+    'm1',
+    'm3',
+  ])
 })
 
 const stateOf = (holders, { possible = 3, proven = [], ...report } = {}) => ({

@@ -183,9 +183,10 @@ export class Grouping implements Worker {
       sortedPeers(machines.flatMap(({ peer, keeps = 'all' }) => (roles[keeps] === role ? [peer] : [])))
     const [preferred, excluded] = [withRole('preferred'), withRole('excluded')]
     const setBytes = state.state.top?.bytes ?? 0
-    const exempt = new Set([...holding, ...preferred, ...excluded, ...(await this.#upkeep.legacyHolders(signal))])
-    const crowded = await pins.pool.groups.crowded(setBytes, exempt, { signal })
-    return { stamp: 0, series: options.id, setBytes, crowded, preferred, excluded, copies: copies() }
+    const having = new Set(holding.size > 0 ? holding : await this.#upkeep.legacyHolders(signal))
+    const content = { setBytes, copies: Math.max(0, copies() - preferred.length), holding: having }
+    const places = await pins.pool.groups.places({ ...content, except: [...preferred, ...excluded] }, { signal })
+    return { stamp: 0, series: options.id, setBytes, ...places, preferred, excluded, copies: copies() }
   }
 
   /** Each machine sets its own role. The first also sets the number of copies, and the size that decides about metadata. */

@@ -7,6 +7,7 @@ import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { eachOf } from '../../base/parallel.ts'
 import type { Block } from '../../core/block.ts'
+import type { RingMember } from '../../core/member.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { BlockReader, BlockStore, Fetcher, Lease, Membership } from '../../core/ports.ts'
 import { askDrivers, type ReportDeps } from '../driver-report.ts'
@@ -15,8 +16,8 @@ import { decodePinOf, encodePin, type GroupPin, isGroup, mergePins, type Pin, pi
 import type { PinRecord, PinRecords, PinsSettings } from '../ports.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import { chunksOf, readManifest } from './manifest.ts'
-import { groupBytesOf } from './placement.ts'
-import { compareRevisions, prefixOfSet, sortedPeers } from './record.ts'
+import { groupBytesOf, initialPlaces } from './placement.ts'
+import { compareRevisions, type Placement, prefixOfSet } from './record.ts'
 import type { GroupState } from './summary.ts'
 
 export interface GroupsDeps extends ReportDeps {
@@ -183,22 +184,24 @@ export class Groups {
     return isLost
   }
 
-  /** Members that lack room for so many bytes, or all, apart from those that hold some of them already. */
-  async crowded(bytes: number | 'all', holding: ReadonlySet<PeerId>, { signal }: Abortable = {}): Promise<PeerId[]> {
+  /** Asks the members for their free space, and chooses where new content goes. `except`: members that need no choosing. */
+  async places(
+    { except, ...content }: Parameters<typeof initialPlaces>[1] & { except: readonly PeerId[] },
+    { signal }: Abortable = {},
+  ): Promise<Pick<Placement, 'first' | 'crowded'>> {
     const { membership, presence, peers, clock } = this.#deps
-    const others = membership.view().members.filter(({ peer }) => !holding.has(peer))
-    if (bytes === 'all') return others.map(({ peer }) => peer)
-    const asked = others.filter(({ peer, capacity }) => capacity >= bytes && presence.seesPeer(peer))
-    const lacksRoom = async ({ peer }: { peer: PeerId }): Promise<PeerId[]> => {
+    const withRoom = async (member: RingMember) => {
+      const { peer } = member
       const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal })
-      const answer = await withDeadline(clock, groupTimes.roomMs, `asking ${peer} for its room`, ask, { signal }).catch(
-        () => undefined,
-      )
-      return (answer?.freeBytes ?? bytes) < bytes ? [peer] : []
+      const asking = presence.seesPeer(peer)
+        ? withDeadline(clock, groupTimes.roomMs, `asking ${peer} for its room`, ask, { signal })
+        : undefined
+      return { ...member, freeBytes: (await asking?.catch(() => undefined))?.freeBytes }
     }
-    const crowded = sortedPeers((await Promise.all(asked.map(lacksRoom))).flat())
+    const candidates = membership.view().members.filter(({ peer, capacity }) => capacity > 0 && !except.includes(peer))
+    const members = await Promise.all(candidates.map(withRoom))
     signal?.throwIfAborted()
-    return crowded
+    return initialPlaces(members, content)
   }
 
   /** Those of these members that are here, other than this peer. */

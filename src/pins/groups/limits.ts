@@ -17,6 +17,8 @@ export const groupLimits = {
   pagesAtOnce: 32,
   /** Copies of the metadata of spread content: without it no file can be found, whoever still has its data. */
   indexCopies: 8,
+  /** Up to this many members, whole pins are placed as groups are. It costs a hash per member, and helps less with more. */
+  balancedMembersMax: 32,
   /** Blocks in one question about which of them a member has. */
   blocksProbed: 4_096,
   /** Ungrouped blocks that are looked for and fetched together. */

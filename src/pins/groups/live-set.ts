@@ -324,19 +324,22 @@ export class LiveSet implements Disposable {
 
   /** The group that was appended to last, or else one of this machine's that is at most half full. */
   #tail(kind: Kind, sizeBytes: number): string | undefined {
-    const { local, groups } = this.deps
+    const { local, groups, self } = this.deps
     const hasRoom = (key: string | undefined, part: number): boolean => {
       const [pin, known] = key ? [this.records.get(key), local.get(key)] : []
       if (!pin || !known?.isMine || known.pin.cid !== pin.cid || pin.group.kind !== kind || !isWanted(pin)) return false
+      // A machine that has become lean stays the holder of what nobody else can take, but should not get more.
+      if (pin.holders.includes(self) && pin.group.placement.excluded.includes(self)) return false
       return pin.group.blocks < groupLimits.blocksMax * part && pin.sizeBytes + sizeBytes <= groups.bytesMax * part
     }
     return hasRoom(this.#tails[kind], 1) ? this.#tails[kind] : [...this.records.keys()].find((key) => hasRoom(key, 0.5))
   }
 
   async #newGroup({ kind, placement }: Append): Promise<GroupPin> {
-    const holding = new Set(
-      [...this.records.values()].flatMap(({ holders, group }) => (group.kind === 'data' ? holders : [])),
-    )
+    // The newest groups have not been placed yet, and say where they will go.
+    const placed = ({ holders, group }: GroupPin): readonly PeerId[] =>
+      holders.length > 0 && group.kind === 'data' ? holders : group.placement.first
+    const holding = new Set([...this.records.values()].flatMap(placed))
     const counts = { revision: 0, rewrites: 0, blocks: 0, missing: 0, retired: 0 }
     const group = { kind, ...counts, subject: undefined, set: undefined, placement: await placement(holding) }
     const wish = { id: wishId, by: this.deps.self, copies: 1, expiresMs: undefined, offload: false }

@@ -284,7 +284,7 @@ export class PinSets implements Worker {
   async #convert(key: string, signal: AbortSignal): Promise<void> {
     const { records, groups, holdings, self } = this.#deps
     const pin = pinOf(await records.get(key, { signal }))
-    if (pin?.set) await holdings.noteSet(key, pin.set)
+    if (pin?.set) await holdings.notePlacement(key, pin)
     if (!pin || pin.set || !isWanted(pin) || !(await this.isGrouped(pin, { signal }))) return
     // A holder is better placed to do it than the machine that added it.
     if (!holdings.get(key)?.isHeld && pin.proven?.some((peer) => !groups.isAway(peer))) return

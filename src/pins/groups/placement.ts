@@ -1,14 +1,12 @@
-// The order in which members are asked to hold a group. Pure. Content that fits on enough members follows one walk of the
-// ring, so that each holder has all of it. Other content is spread: each group has its own order, drawn so that all members
-// fill at the same rate (Pareto order sampling, Rosén 1997). A change of members moves few groups in either case.
+// The order in which members are asked to hold a group. Pure. All groups of content that fits on enough members have the same
+// order, so that each holder has all of it. Other content is spread: each group has its own. Orders are drawn so that all
+// members fill at the same rate (Pareto order sampling, Rosén 1997), and a change of members moves few groups.
 import { sha256Text } from '../../core/block.ts'
-import { partitionOf } from '../../core/keyspace.ts'
 import type { RingMember, View } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { ringOf } from '../../placement/ring.ts'
-import type { Candidate } from '../choose.ts'
+import { type Candidate, chooseHolders } from '../choose.ts'
 import { groupLimits } from './limits.ts'
-import type { Group } from './record.ts'
+import { type Group, type Placement, sortedPeers } from './record.ts'
 
 export interface GroupWalk {
   /** Everybody who may hold the group, preferred holders first. */
@@ -28,26 +26,45 @@ export interface PlacedGroup {
 }
 
 export function walkOfGroup(view: View, { key, group, copies, except }: PlacedGroup): GroupWalk {
-  const { series, setBytes, crowded, preferred: named } = group.placement
+  const { series, setBytes, first, crowded, preferred: named } = group.placement
   const allowed = view.members.filter(({ peer }) => !except.has(peer))
   const preferred = allowed.filter(({ peer }) => named.includes(peer))
   const others = allowed.filter(({ peer, capacity }) => capacity > 0 && !named.includes(peer))
   const roomy = others.filter(({ peer, capacity }) => capacity >= setBytes && !crowded.includes(peer))
   const needed = Math.min(others.length, Math.max(0, copies - preferred.length))
-  const first = { preferred: preferred.map(({ peer }) => peer) }
+  const walkWith = (rest: RingMember[]) => ({
+    preferred: preferred.map(({ peer }) => peer),
+    walk: [...preferred, ...rest],
+  })
   if (roomy.length < needed) {
     const wide = group.kind === 'index' ? Math.max(copies, groupLimits.indexCopies) : copies
-    return {
-      ...first,
-      walk: [...preferred, ...spreadOrder(others, series + key.slice(key.lastIndexOf('/')), needed)],
-      copies: wide,
-    }
+    return { ...walkWith(spreadOrder(others, series + key.slice(key.lastIndexOf('/')), needed)), copies: wide }
   }
-  const ring = ringOf(view).owners(partitionOf(`pin/${series}`), view.members.length)
-  const rank = new Map(ring.map((peer, at) => [peer, at + ring.length]))
-  for (const { peer } of roomy) rank.set(peer, rank.get(peer)! - ring.length)
-  const ordered = others.sort((a, b) => rank.get(a.peer)! - rank.get(b.peer)!)
-  return { ...first, walk: [...preferred, ...ordered], copies }
+  const rank = (member: RingMember): number => (roomy.includes(member) ? Number(!first.includes(member.peer)) : 2)
+  return { ...walkWith(spreadOrder(others, series, needed).sort((a, b) => rank(a) - rank(b))), copies }
+}
+
+/**
+ * Where new content goes if it fits: to the members that have some of it, then to those with the most free space. `freeBytes`
+ * is undefined for a member that did not say; it is not chosen, and not ruled out.
+ */
+export function initialPlaces(
+  members: readonly (RingMember & { freeBytes: number | undefined })[],
+  { setBytes, copies, holding }: { setBytes: number; copies: number; holding: ReadonlySet<PeerId> },
+): Pick<Placement, 'first' | 'crowded'> {
+  const roomOf = ({ peer, freeBytes }: (typeof members)[number]): number =>
+    holding.has(peer) ? Number.MAX_VALUE : (freeBytes ?? -1)
+  const fitting = members.filter((member) => roomOf(member) >= setBytes).sort((a, b) => roomOf(b) - roomOf(a))
+  const crowded = members.filter((member) => member.freeBytes !== undefined && !fitting.includes(member))
+  return { first: sortedPeers(chooseHolders(fitting, copies)), crowded: sortedPeers(crowded.map(({ peer }) => peer)) }
+}
+
+/** True if whole pins would fill the members unevenly when they follow the ring, which gives no member more than its share. */
+export function isUneven({ members }: View): boolean {
+  const capacities = members.flatMap(({ capacity }) => (capacity > 0 ? [capacity] : []))
+  return (
+    capacities.length <= groupLimits.balancedMembersMax && Math.max(...capacities) >= 1.25 * Math.min(...capacities)
+  )
 }
 
 /** Zones take turns; zones and the members within them are drawn in proportion to their capacity. */

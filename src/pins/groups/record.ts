@@ -10,10 +10,12 @@ const members = list('list of members', peerId, limits.membersMax)
 const placement = row('placement', {
   /** Raised with every change; the highest wins. */
   stamp: count('stamp'),
-  /** Groups with the same series follow the same walk of the ring. */
+  /** The same for all groups of a set; it seeds the order in which members are asked. */
   series: text('series', limits.cidCharactersMax),
   /** Size of all the content when the group was written. Members that are smaller cannot hold it whole. */
   setBytes: count('size'),
+  /** Members that are asked first if the content fits: they had it already, or had the most free space. */
+  first: members,
   /** Members that had no room for all of it then. */
   crowded: members,
   /** Machines that keep the content anyway. They hold it outside their capacity. */

@@ -50,7 +50,7 @@ export class SetBuilder {
     index: { entries: [], bytes: 0 },
   }
   #groups = 0
-  #crowded: readonly PeerId[] | undefined
+  #places: Pick<Placement, 'first' | 'crowded'> | undefined
   #renewedAtMs: number
   /** Of the blocks so far, each counted once. */
   sizeBytes = 0
@@ -143,10 +143,11 @@ export class SetBuilder {
 
   async #placement(): Promise<Placement> {
     const { groups } = this.#deps
-    const { series = this.#id, holders = [], copies } = this.#options
+    const { series = this.#id, holders = [], copies, offload } = this.#options
     const setBytes = Math.max(this.#options.setBytes(), this.sizeBytes)
-    this.#crowded ??= await groups.crowded(holders.length >= copies ? 'all' : setBytes, new Set(holders), this.#options)
-    return { stamp: 0, series, setBytes, crowded: this.#crowded, preferred: [], excluded: [], copies: 0 }
+    const except = offload ? [this.#deps.self] : []
+    this.#places ??= await groups.places({ setBytes, copies, holding: new Set(holders), except }, this.#options)
+    return { stamp: 0, series, setBytes, ...this.#places, preferred: [], excluded: [], copies: 0 }
   }
 
   #wish(): Wish {
