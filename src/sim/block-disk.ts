@@ -3,9 +3,10 @@
 // that runs on it knows nothing; it never repairs anything.
 
 import { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
 import { textOf } from '../base/bytes.ts'
 import type { Random } from '../base/random.ts'
-import { matches } from '../core/block.ts'
+import { codecs, matches } from '../core/block.ts'
 import { decodeEntry } from '../store/entry.ts'
 import { MemoryDisk } from '../store/memory-disk.ts'
 
@@ -30,6 +31,17 @@ export class BlockDisk {
     const isTrue = matches(cid, bytes)
     this.#true.set(bytes, isTrue)
     return isTrue
+  }
+
+  /** The block's bytes, if it is held. */
+  read(cid: CID): Uint8Array | undefined {
+    return this.holds(cid) ? this.#bytesOf(textOf(cid.multihash.bytes))!.slice() : undefined
+  }
+
+  /** All blocks that are held, as raw CIDs. */
+  held(): CID[] {
+    const cidOf = (name: string) => CID.createV1(codecs.raw, Digest.decode(Buffer.from(name, 'latin1')))
+    return Array.from(this.#map('index').keys(), cidOf).filter((cid) => this.#holds(cid))
   }
 
   /** True if the catalog has the block, whatever has become of its bytes. */

@@ -20,6 +20,9 @@ export const startWallMs = Date.UTC(2030, 0, 1)
 /** Node's shortest timer. Without it, rounding would let a worker wait for a moment that never comes. */
 const leastTimerMs = 1
 
+/** Timers from this length on are taken for periodic work when time is skipped. */
+const longTimerMs = 45_000
+
 /** Events without time passing, after which something runs in circles. */
 const sameTimeMost = 100_000
 
@@ -174,6 +177,7 @@ function turn(): Promise<void> {
 interface PeerTimer {
   /** In the peer's own monotonic time. */
   dueMs: number
+  delayMs: number
   fire: () => void
   /** Undefined while the machine sleeps. */
   cancel: (() => void) | undefined
@@ -213,7 +217,12 @@ export class PeerClock implements Clock {
 
   timer(delayMs: number, fire: () => void): () => void {
     if (this.#isStopped) return () => {}
-    const timer: PeerTimer = { dueMs: this.monotonicMs() + Math.max(leastTimerMs, delayMs), fire, cancel: undefined }
+    const timer: PeerTimer = {
+      dueMs: this.monotonicMs() + Math.max(leastTimerMs, delayMs),
+      delayMs,
+      fire,
+      cancel: undefined,
+    }
     this.#timers.add(timer)
     if (!this.asleep) this.#arm(timer)
     return () => {
@@ -225,6 +234,19 @@ export class PeerClock implements Clock {
   /** Sets the wall clock forward or back, as a person or NTP does. */
   jump(byMs: number): void {
     this.#skewMs += byMs
+  }
+
+  /** Leaves out a stretch of time. Periodic work becomes due, while short timers, such as deadlines, keep their remaining time. */
+  skip(byMs: number): void {
+    this.#skewMs += byMs
+    this.#sleptMs -= byMs
+    for (const timer of this.#timers) {
+      if (timer.delayMs < longTimerMs) timer.dueMs += byMs
+      else if (!this.asleep) {
+        timer.cancel?.()
+        this.#arm(timer)
+      }
+    }
   }
 
   /** Sends the machine to sleep: its timers stand still, as a laptop's do, and the wall clock goes on. */

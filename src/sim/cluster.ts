@@ -9,6 +9,7 @@ import type { PeerId } from '../core/peer.ts'
 import type { Admission, Broadcast, LinksOf, Network, Signer, Table } from '../core/ports.ts'
 import { KeptSecrets } from '../node/kept-secrets.ts'
 import { openMemoryStore } from '../store/memory.ts'
+import type { UserFile } from '../store/memory-disk.ts'
 import type { Store } from '../store/open.ts'
 import { Gossip } from './broadcast.ts'
 import { PeerClock, SimulatedTime } from './clock.ts'
@@ -31,7 +32,8 @@ export interface MachinePorts {
   log: Log
   table(name: string): Table
   /** Opens the store of the machine. */
-  openStore(linksOf: LinksOf): Promise<Store>
+  openStore(linksOf: LinksOf, userFile?: UserFile): Promise<Store>
+  isDiskFull(): boolean
   /** Calls back if this run ends in a power cut. */
   onPowerLoss(listener: () => void): void
   zone: string
@@ -97,6 +99,7 @@ export class Cluster<P extends AsyncDisposable> {
   readonly random: Random
   readonly fabric: Fabric
   readonly peers: SimulatedPeer<P>[] = []
+  skippedMs = 0
   readonly #gossip: Gossip
   readonly #deps: ClusterDeps<P>
   readonly #zones: number
@@ -132,7 +135,7 @@ export class Cluster<P extends AsyncDisposable> {
       capacity,
       book: new Map(),
       invitedBy: this.running().map((other) => `${other.machine.address}/p2p/${other.peer}`),
-      skewMs: 0,
+      skewMs: this.skippedMs,
       starts: 0,
       run: undefined,
     }
@@ -182,8 +185,16 @@ export class Cluster<P extends AsyncDisposable> {
       random: fork(this.random),
       log: this.#deps.log(peer.name),
       table: (name) => disk.table(name),
-      openStore: (linksOf) =>
-        openMemoryStore({ disk: peer.disk.blocks.memory, linksOf, clock, commit: () => disk.commit() }),
+      openStore: (linksOf, userFile) =>
+        openMemoryStore({
+          disk: peer.disk.blocks.memory,
+          linksOf,
+          clock,
+          commit: () => disk.commit(),
+          ...(userFile && { userFile }),
+          clones: false,
+        }),
+      isDiskFull: () => peer.disk.faults.isFull,
       onPowerLoss: (listener) => {
         run.onPowerLoss = listener
       },
@@ -250,6 +261,15 @@ export class Cluster<P extends AsyncDisposable> {
   skew(peer: SimulatedPeer<P>, byMs: number): void {
     peer.skewMs += byMs
     peer.run?.clock.jump(byMs)
+  }
+
+  /** Leaves out a stretch of time on all machines, running or not. */
+  skip(byMs: number): void {
+    this.skippedMs += byMs
+    for (const peer of this.peers) {
+      peer.skewMs += byMs
+      peer.run?.clock.skip(byMs)
+    }
   }
 
   /** Nobody of one side hears the other; with `oneWay` the others still hear them. */

@@ -84,6 +84,8 @@ export class Fabric {
   readonly #linesByHost = new Map<Host, Set<Line>>()
   loss: number
   readonly #cuts = new Set<string>()
+  /** Machines without any link, whatever is healed. Call `changed` after changing it. */
+  readonly unplugged = new Set<Machine>()
   readonly #delays = new Map<string, number>()
 
   constructor({ time, random }: { time: SimulatedTime; random: Random }, options: FabricOptions = {}) {
@@ -112,6 +114,7 @@ export class Fabric {
   /** True while what one machine sends gets to the other. */
   reaches(from: Machine, to: Machine): boolean {
     const awake = (machine: Machine) => machine.isOn && !machine.host?.clock.asleep
+    if (this.unplugged.size > 0 && (this.unplugged.has(from) || this.unplugged.has(to))) return false
     return awake(from) && awake(to) && (this.#cuts.size === 0 || !this.#cuts.has(`${from.address}>${to.address}`))
   }
 

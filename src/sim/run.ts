@@ -41,7 +41,6 @@ export interface ModelDeps<P extends AsyncDisposable, H> {
   random: Random
 }
 
-const faultEverySteps = 14
 const startLimitMs = 20 * 60_000
 
 /** Clients, faults and promises of one simulation. */
@@ -53,6 +52,7 @@ export abstract class Model<P extends Leaving, O extends OperationBase = Operati
   abstract readonly faults: Faults<P>
   /** Mean time between two operations. */
   abstract readonly stepMs: number
+  protected readonly faultEverySteps: number = 14
 
   constructor({ cluster, random }: Pick<ModelDeps<P, unknown>, 'cluster' | 'random'>) {
     this.cluster = cluster
@@ -61,6 +61,20 @@ export abstract class Model<P extends Leaving, O extends OperationBase = Operati
 
   /** What a program thinks of the cluster: the same everywhere once it has come to rest. */
   abstract viewOf(program: P): string
+
+  /** Runs when all are up, before the first operation and the first fault. */
+  async prepare(): Promise<void> {}
+
+  /** Clients begin operations while faults strike. */
+  async work(steps: number): Promise<void> {
+    this.look()
+    for (let step = 0; step < steps; step++) {
+      this.clients.step()
+      if (this.random.unit() * this.faultEverySteps < 1) this.faults.strike()
+      await this.cluster.time.run(-Math.log(1 - this.random.unit()) * this.stepMs)
+      this.look()
+    }
+  }
 
   /** Watches what cannot be told from the end. Called when all are up and after every step. */
   abstract look(): void
@@ -116,7 +130,8 @@ export async function runModel<P extends Leaving, H extends History<OperationBas
     judged = model.judged.counts
     await startAll(cluster, model, peers)
     history.event(`${peers} peers are up`)
-    await work(cluster, model, steps)
+    await model.prepare()
+    await model.work(steps)
     model.faults.heal()
     model.judged.add('every call ends', history.operations.length)
     return await model.judge()
@@ -128,17 +143,6 @@ export async function runModel<P extends Leaving, H extends History<OperationBas
 async function startAll<P extends Leaving>(cluster: Cluster<P>, model: Model<P>, peers: number): Promise<void> {
   for (let count = 0; count < peers; count++) await cluster.startAll([cluster.add()])
   await cluster.time.run(startLimitMs, () => cluster.running().length === peers && model.agree())
-}
-
-async function work<P extends Leaving>(cluster: Cluster<P>, model: Model<P>, steps: number): Promise<void> {
-  const random = model.random
-  model.look()
-  for (let step = 0; step < steps; step++) {
-    model.clients.step()
-    if (random.unit() * faultEverySteps < 1) model.faults.strike()
-    await cluster.time.run(-Math.log(1 - random.unit()) * model.stepMs)
-    model.look()
-  }
 }
 
 /**

@@ -1,8 +1,6 @@
 // Folders on whole clusters in simulated trouble: all machines come to the same, and no text is lost.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { measureDag } from '../../src/files/read/dag.ts'
-import { linksOf } from '../../src/files/unixfs/links.ts'
 import { startFolderPeer } from '../../src/sim/folders/peer.ts'
 import { foldersStoryOf, runFolders } from '../../src/sim/folders/run.ts'
 
@@ -15,10 +13,10 @@ const runs = [
 
 for (const run of runs) {
   test(`seed ${run.seed} keeps every promise`, async () => {
-    const result = await runFolders(
-      (ports, disk) => startFolderPeer(ports, { copies: 3, graceMs: 60_000, linksOf, measureDag, disk }),
-      { ...run, isVerbose: process.env.VERBOSE !== undefined },
-    )
+    const result = await runFolders((ports, disk) => startFolderPeer(ports, { copies: 3, graceMs: 60_000, disk }), {
+      ...run,
+      isVerbose: process.env.VERBOSE !== undefined,
+    })
     assert.equal(result.findings.length, 0, [...foldersStoryOf(result), ...result.log].join('\n'))
     assert.ok(result.history.operations.length > 15)
   })

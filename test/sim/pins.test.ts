@@ -4,8 +4,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { CID } from 'multiformats/cid'
 import { seededRandom } from '../../src/base/random.ts'
-import { measureDag } from '../../src/files/read/dag.ts'
-import { linksOf } from '../../src/files/unixfs/links.ts'
 import { isTrash, pinOf } from '../../src/pins/pin.ts'
 import type { Finding } from '../../src/sim/history.ts'
 import * as checkers from '../../src/sim/pins/checkers.ts'
@@ -19,8 +17,7 @@ import { type PinsResult, pinsStoryOf, runPins } from '../../src/sim/pins/run.ts
 const run = (seed: number, { bug, steps = 120 }: { bug?: PinBug; steps?: number } = {}): Promise<PinsResult> => {
   const spoil = pinsWithBug(bug)
   return runPins(
-    (ports, graceMs) =>
-      startPinPeer(ports, { copies: 3, graceMs, linksOf, measureDag, pinOf, isTrash, ...(spoil && { spoil }) }),
+    (ports, graceMs) => startPinPeer(ports, { copies: 3, graceMs, pinOf, isTrash, ...(spoil && { spoil }) }),
     { seed, peers: 5, steps },
   )
 }

@@ -16,22 +16,22 @@ export const registerSim: Register = (parent) =>
     name: 'sim',
     args: '<name>',
     summary:
-      "run a simulation: 'records', 'pins' or 'folders' (check guarantees under injected faults), 'members' (traffic by cluster size), 'network' (hundreds of real peers with churn), 'lookup' (routing among ten million nodes), 'sweep' (announcing a million CIDs) or 'scale' (cost per member in clusters of up to 1,000)",
+      "run a simulation: 'records', 'pins', 'folders' or 'pool' (check guarantees under injected faults), 'members' (traffic by cluster size), 'network' (hundreds of real peers with churn), 'lookup' (routing among ten million nodes), 'sweep' (announcing a million CIDs) or 'scale' (cost per member in clusters of up to 1,000)",
     flags: [
       [
         '--seeds <count>',
-        'records, pins, folders: number of runs, each with a different seed (default 100, or 1 with --seed)',
+        'records, pins, folders, pool: number of runs, each with a different seed (default 100, or 1 with --seed)',
       ],
       [
         '--seed <number>',
-        'records, pins, folders, network, lookup, sweep, scale: first seed; a failed run prints its seed (default 1)',
+        'records, pins, folders, pool, network, lookup, sweep, scale: first seed; a failed run prints its seed (default 1)',
       ],
-      ['--peers <count>', 'records, pins, folders: initial number of peers (default 5)'],
-      ['--steps <count>', 'records, pins, folders: client operations per run (default 200)'],
+      ['--peers <count>', 'records, pins, folders, pool: initial number of peers (default 5)'],
+      ['--steps <count>', 'records, pins, folders, pool: client operations per run (default 200; pool: 60)'],
       ['--members <counts>', 'members, scale: cluster sizes (default 5,20,50,100,200,500; for scale 10,100,1000)'],
       [
         '--bug <name>',
-        'inject a bug that must be found; records: ack-before-fsync, wall-clock-wins, no-overlap, dots-per-key, two-proofs or minority-votes; pins: held-too-soon, trims-too-soon or names-blindly',
+        'inject a bug that must be found; records: ack-before-fsync, wall-clock-wins, no-overlap, dots-per-key, two-proofs or minority-votes; pins: held-too-soon, trims-too-soon or names-blindly; pool: skips-a-block, drops-own-writes, never-releases or ignores-capacity',
       ],
       ['--plant <name>', 'the same as --bug'],
       ...networkFlags,
@@ -44,6 +44,7 @@ export const registerSim: Register = (parent) =>
       'potluck sim records --seeds 1000',
       'potluck sim records --seed 42',
       'potluck sim pins --seeds 20',
+      'potluck sim pool --seeds 20',
       'potluck sim members',
       'potluck sim network --nodes 100 --churn 20%/min',
       'potluck sim lookup --charts charts',
@@ -53,6 +54,7 @@ export const registerSim: Register = (parent) =>
       if (name === 'records') await simRecords(output, signal, flags)
       else if (name === 'pins') await simPins(output, signal, flags)
       else if (name === 'folders') await simFolders(output, signal, flags)
+      else if (name === 'pool') await simPool(output, signal, flags)
       else if (name === 'members') await simMembers(output, signal, flags)
       else if (name === 'network') await simNetwork(output, signal, flags)
       else if (name === 'lookup') await simLookup(output, signal, flags)
@@ -61,7 +63,7 @@ export const registerSim: Register = (parent) =>
       else
         throw new NodeError(
           'REQUEST_INVALID',
-          `there is no simulation '${name}'; there are 'records', 'pins', 'folders', 'members', 'network', 'lookup', 'sweep' and 'scale'`,
+          `there is no simulation '${name}'; there are 'records', 'pins', 'folders', 'pool', 'members', 'network', 'lookup', 'sweep' and 'scale'`,
         )
     },
   })
@@ -92,8 +94,6 @@ async function simRecords(output: Output, signal: AbortSignal, flags: Record<str
 }
 
 async function simPins(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
-  const { measureDag } = await import('../../files/read/dag.ts')
-  const { linksOf } = await import('../../files/unixfs/links.ts')
   const { isTrash, pinOf } = await import('../../pins/pin.ts')
   const { startPinPeer } = await import('../../sim/pins/peer.ts')
   const { pinBugs, pinsWithBug } = await import('../../sim/pins/injected-bugs.ts')
@@ -101,7 +101,7 @@ async function simPins(output: Output, signal: AbortSignal, flags: Record<string
   const { runSeeds } = await import('../../sim/seeds.ts')
   const bug = bugOf(flags, pinBugs)
   const spoil = pinsWithBug(bug)
-  const reading = { linksOf, measureDag, pinOf, isTrash }
+  const reading = { pinOf, isTrash }
   const { peers, steps, ...range } = rangeOf(flags)
   let moved = { bytes: 0, needed: 0, most: 0 }
   const report = await runSeeds({
@@ -132,8 +132,6 @@ async function simPins(output: Output, signal: AbortSignal, flags: Record<string
 }
 
 async function simFolders(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
-  const { measureDag } = await import('../../files/read/dag.ts')
-  const { linksOf } = await import('../../files/unixfs/links.ts')
   const { startFolderPeer } = await import('../../sim/folders/peer.ts')
   const { foldersStoryOf, runFolders } = await import('../../sim/folders/run.ts')
   const { runSeeds } = await import('../../sim/seeds.ts')
@@ -142,7 +140,7 @@ async function simFolders(output: Output, signal: AbortSignal, flags: Record<str
   const report = await runSeeds({
     ...range,
     run: (seed, { isVerbose }) =>
-      runFolders((ports, disk) => startFolderPeer(ports, { copies: 3, graceMs, linksOf, measureDag, disk }), {
+      runFolders((ports, disk) => startFolderPeer(ports, { copies: 3, graceMs, disk }), {
         seed,
         peers,
         steps,
@@ -150,6 +148,23 @@ async function simFolders(output: Output, signal: AbortSignal, flags: Record<str
       }),
     storyOf: foldersStoryOf,
     replayOf: (seed) => replayOf('folders', { seed, peers, steps, bug: undefined }),
+    signal,
+    say: (sentence) => output.say(sentence),
+  })
+  await tell(output, report)
+}
+
+async function simPool(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
+  const { poolBugs } = await import('../../sim/pool/injected-bugs.ts')
+  const { poolStoryOf, runPool } = await import('../../sim/pool/run.ts')
+  const { runSeeds } = await import('../../sim/seeds.ts')
+  const bug = bugOf(flags, poolBugs)
+  const { peers, steps, ...range } = rangeOf({ ...flags, steps: flags.steps ?? '60' })
+  const report = await runSeeds({
+    ...range,
+    run: (seed, { isVerbose }) => runPool({ seed, peers, steps, bug, isVerbose }),
+    storyOf: poolStoryOf,
+    replayOf: (seed) => replayOf('pool', { seed, peers, steps, bug }),
     signal,
     say: (sentence) => output.say(sentence),
   })

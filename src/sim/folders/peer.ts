@@ -1,24 +1,24 @@
 // A simulated peer that has a folder open: everything that keeps content, wired by the node as in production, and the folders above
 // it. The first peer shares the folder, the others open it.
-import type { CID } from 'multiformats/cid'
 import { codeOf } from '../../base/errors.ts'
 import { Scope } from '../../base/scope.ts'
 import type { PeerId } from '../../core/peer.ts'
+import { measureDag } from '../../files/read/dag.ts'
+import { linksOf } from '../../files/unixfs/links.ts'
 import { Folders } from '../../folders/folders.ts'
 import { contentsSince } from '../../folders/map/contents.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { FolderRecords } from '../../folders/records.ts'
-import { assemble, type Components } from '../../node/assemble.ts'
+import type { Components } from '../../node/assemble.ts'
 import { leaveCluster } from '../../node/membership.ts'
-import { rootsOf } from '../../node/roots.ts'
 import type { Store } from '../../store/open.ts'
+import { assemblePeer, type PeerOptions } from '../assembled.ts'
 import type { MachinePorts } from '../cluster.ts'
 import type { Leaving } from '../faults.ts'
-import { noDht, type PinPeerOptions } from '../pins/peer.ts'
 import { meetInviters } from '../records/peer.ts'
 import { sharedPath, type UserDisk } from './user-disk.ts'
 
-export interface FolderPeerOptions extends Pick<PinPeerOptions, 'copies' | 'graceMs' | 'linksOf' | 'measureDag'> {
+export interface FolderPeerOptions extends PeerOptions {
   /** The user's own, which stays when the machine crashes. */
   disk: UserDisk
 }
@@ -34,70 +34,50 @@ export interface FolderProgram extends Leaving {
 }
 
 const name = 'shared'
-const concurrency = 4
 const keepMs = 30 * 86_400_000
 
 export async function startFolderPeer(ports: MachinePorts, options: FolderPeerOptions): Promise<FolderProgram> {
-  const { clock, random, log, zone, capacity, invitedBy } = ports
-  const { linksOf, measureDag, copies, graceMs, disk } = options
-  await using scope = new Scope()
-  const store = scope.use(await ports.openStore(linksOf))
-  const table = (name: string) => store.table(name)
-  const tables = {
-    announcements: table('announcements'),
-    ipns: table('ipns'),
-    members: table('members'),
-    records: table('records'),
-    pins: table('replicas'),
-  }
-  const measure = async (
-    cid: CID,
-    { reader = store, signal }: Parameters<PinPeerOptions['measureDag']>[2] & { reader?: typeof store } = {},
-  ) => (await measureDag(reader, cid, { signal })).dagBytes
-  const components = scope.use(
-    await assemble(
-      {
-        ...ports,
-        dht: noDht,
-        store,
-        tables,
-        roots: rootsOf(store.pins),
-        linksOf,
-        measure: measure as never,
-        onLetGo: () => {},
-      },
-      { zone, capacity, copies, private: true, graceMs, concurrency, isInvited: invitedBy.length > 0 },
-    ),
-  )
-  const folders = scope.use(
-    await Folders.open({
-      store,
-      table: table('folders'),
-      fetcher: components.exchange,
-      membership: components.members,
-      records: new FolderRecords(components.records),
-      pins: components.pins,
-      measure,
-      copies: () => copies,
-      machine: () => ports.name,
-      openDisk: (state, opened) => disk.open({ store, state, table: table('folders') }, opened),
-      clock,
-      random,
-      log,
-    }),
-  )
-  scope.defer(meetInviters(ports))
-  return programOf(ports, { components, folders, store, opened: scope.move() })
+  return programOf(ports, await openFolderPeer(ports, options))
 }
 
-interface Parts {
+export interface FolderPeer {
   components: Components
   folders: Folders
   store: Store
   opened: Scope
 }
 
-function programOf({ clock }: MachinePorts, { components, folders, store, opened }: Parts): FolderProgram {
+export async function openFolderPeer(
+  ports: MachinePorts,
+  { disk, ...options }: FolderPeerOptions,
+): Promise<FolderPeer> {
+  const { clock, random, log } = ports
+  await using scope = new Scope()
+  const store = scope.use(await ports.openStore(linksOf, (path) => disk.bytesAt(path)))
+  const components = scope.use(await assemblePeer(ports, store, options))
+  const table = store.table('folders')
+  const folders = scope.use(
+    await Folders.open({
+      store,
+      table,
+      fetcher: components.exchange,
+      membership: components.members,
+      records: new FolderRecords(components.records),
+      pins: components.pins,
+      measure: async (cid, { signal } = {}) => (await measureDag(store, cid, { signal })).dagBytes,
+      copies: () => options.copies,
+      machine: () => ports.name,
+      openDisk: (state, opened) => disk.open({ store, state, table }, opened),
+      clock,
+      random,
+      log,
+    }),
+  )
+  scope.defer(meetInviters(ports))
+  return { components, folders, store, opened: scope.move() }
+}
+
+function programOf({ clock }: MachinePorts, { components, folders, store, opened }: FolderPeer): FolderProgram {
   return {
     get epoch() {
       return components.members.view().epoch

@@ -1,7 +1,6 @@
 // The disk of a simulated machine's user, which stays when the machine crashes. The real folder code runs on it. Each disk has the quirks
 // of a real file system, and remembers what its user did, so that every change that the program reports can be checked against that.
 
-import type { CID } from 'multiformats/cid'
 import { sleep } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { Block, codecs } from '../../core/block.ts'
@@ -43,16 +42,17 @@ export class UserDisk {
   readonly #done = new Set<string>()
   #ports: MachinePorts
 
-  constructor(ports: MachinePorts, writings: Writings) {
+  /** `isPlain`: ext4 that loses no events and does not lie. */
+  constructor(ports: MachinePorts, writings: Writings, { isPlain = false } = {}) {
     const random = fork(ports.random)
     this.#random = random
     this.#ports = ports
     this.#writings = writings
-    const [type, quirks] = pick(random, Object.entries(fileSystems))
-    const lostShare = pick(random, [0, 0, 0.3, 1])
+    const [type, quirks] = pick(random, Object.entries(fileSystems).slice(0, isPlain ? 1 : undefined))
+    const lostShare = isPlain ? 0 : pick(random, [0, 0, 0.3, 1])
     this.#files = new MemoryFiles({ clock: { nowMs: () => this.#ports.clock.nowMs() }, ...quirks })
     this.#files.losesEvent = () => random.unit() < lostShare
-    this.#files.liesAbout = pick(random, ['nothing', 'bytes'] as const)
+    this.#files.liesAbout = isPlain ? 'nothing' : pick(random, ['nothing', 'bytes'] as const)
     this.#files.makeFolder(home, pick(random, [1, 2]))
     // A disk without birth times is recognized by its files. No user touches this one.
     this.write('keep', 'keep', { isPrivate: false })
@@ -69,9 +69,14 @@ export class UserDisk {
     return new Map(
       entries.map(([path, { kind, bytes }]) => [
         path.slice(sharedPath.length + 1).normalize(),
-        kind === 'folder' ? null : `${cidOf(bytes)}`,
+        kind === 'folder' ? null : cidOf(bytes),
       ]),
     )
+  }
+
+  /** Takes an absolute path. */
+  bytesAt(path: string): Uint8Array | undefined {
+    return this.#files.bytesAt(path)
   }
 
   /** The machine has been started. */
@@ -84,7 +89,7 @@ export class UserDisk {
   write(path: string, text: string, { isPrivate }: { isPrivate: boolean }): boolean {
     if (!this.#mayHoldFile(path)) return false
     const bytes = Buffer.from(text)
-    this.#writings.set(`${cidOf(bytes)}`, { text, isPrivate: isPrivate && this.#files.capabilities.modes })
+    this.#writings.set(cidOf(bytes), { text, isPrivate: isPrivate && this.#files.capabilities.modes })
     this.#act(path, () => this.#files.put(at(path), bytes, { mode: isPrivate ? 0o600 : 0o644 }))
     this.owed.add(text)
     return true
@@ -168,4 +173,9 @@ export class UserDisk {
 }
 
 const at = (path: string): string => `${sharedPath}/${path}`
-const cidOf = (bytes: Uint8Array): CID => Block.of(codecs.raw, bytes).cid
+const cids = new WeakMap<Uint8Array, string>()
+
+function cidOf(bytes: Uint8Array): string {
+  if (!cids.has(bytes)) cids.set(bytes, Block.of(codecs.raw, bytes).cid.toString())
+  return cids.get(bytes)!
+}

@@ -7,9 +7,9 @@ import { Block, codecs } from '../../core/block.ts'
 import { pick } from '../random.ts'
 import type { Dag } from './program.ts'
 
-const leavesMost = 8
+const usualLeavesMost = 8
 const leafLeastBytes = 100
-const leafMostBytes = 40_000
+export const leafMostBytes = 40_000
 const sharedShare = 0.15
 /** Contents that are another one with one leaf changed, as a folder is of which one file was edited. */
 const versionShare = 0.3
@@ -31,9 +31,9 @@ export class ContentMaker {
     this.#noise = random.bytes(leafMostBytes)
   }
 
-  make(): Dag {
+  make({ leavesMost = usualLeavesMost } = {}): Dag {
     const isVersion = this.#contents.length > 0 && this.#random.unit() < versionShare
-    const before = isVersion ? pick(this.#random, this.#contents).slice(1) : this.#someLeaves()
+    const before = isVersion ? pick(this.#random, this.#contents).slice(1) : this.#someLeaves(leavesMost)
     // One leaf is new, or two of them might be the same content under two names.
     const leaves = new Map([this.#newLeaf(), ...before].map((leaf) => [leaf.cid.toString(), leaf]))
     const blocks = [...leaves.values()]
@@ -44,7 +44,7 @@ export class ContentMaker {
     return { name: `d${++this.#made}`, root: root.cid, blocks: all, sizeBytes }
   }
 
-  #someLeaves(): Block[] {
+  #someLeaves(leavesMost: number): Block[] {
     return Array.from({ length: Math.floor(this.#random.unit() * leavesMost) }, () => this.#leaf())
   }
 

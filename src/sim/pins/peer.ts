@@ -2,15 +2,15 @@
 // memory, wired by the node as in production, over simulated ports. There are no servers of a DHT. Here is the only place
 // that knows how a client's wishes become calls of the components.
 import type { CID } from 'multiformats/cid'
-import { type Abortable, withDeadline } from '../../base/abort.ts'
+import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { BlockReader, Dht, Fetcher, FetchSession, LinksOf, Table, TableOperation } from '../../core/ports.ts'
-import { times } from '../../core/times.ts'
-import { assemble, type Components, type Ports } from '../../node/assemble.ts'
+import type { Fetcher, FetchSession, Table, TableOperation } from '../../core/ports.ts'
+import { linksOf } from '../../files/unixfs/links.ts'
+import type { Components, Ports } from '../../node/assemble.ts'
 import { leaveCluster } from '../../node/membership.ts'
-import { rootsOf } from '../../node/roots.ts'
 import type { Store } from '../../store/open.ts'
+import { assemblePeer } from '../assembled.ts'
 import type { MachinePorts } from '../cluster.ts'
 import { meetInviters } from '../records/peer.ts'
 import type { Dag, KnownPin, PinInspected, PinProgram, PinWish, ShownPin } from './program.ts'
@@ -26,8 +26,6 @@ interface ReadPin {
 export interface PinPeerOptions {
   copies: number
   graceMs: number
-  linksOf: LinksOf
-  measureDag: (reader: BlockReader, root: CID, options?: Abortable) => Promise<{ dagBytes: number }>
   /** What a record of a pin says; undefined if it says none. */
   pinOf: (record: { key: string; siblings: readonly { value: Uint8Array | undefined }[] }) => ReadPin | undefined
   /** True for a pin that only the trash keeps. */
@@ -39,62 +37,36 @@ export interface PinPeerOptions {
 /** Clients that read and that wait give up after this long. */
 const readMs = 60_000
 const waitMs = 80_000
-const concurrency = 4
 /** Long enough that members come and go while something is in the trash, and short enough that it is over at the end. */
 const trashMs = 60_000
 const pinPrefix = 'pin/'
 
-export const noDht: Dht = {
-  size: () => 0,
-  closest: () => Promise.reject(new Error('there are no servers')),
-  addProviders: async () => {},
-  async *findProviders() {},
-  putValue: async () => 0,
-  getValues: async () => [],
-}
-
 export async function startPinPeer(ports: MachinePorts, options: PinPeerOptions): Promise<PinProgram> {
-  const { linksOf, measureDag, spoil, copies, graceMs } = options
-  const { zone, capacity, invitedBy } = ports
-  // As in a home, everything lies in one catalog, on the disk that has the blocks.
+  const { spoil, copies, graceMs } = options
   const store = await ports.openStore(linksOf)
-  const table = (name: string) => store.table(name)
   const quiet = new QuietClock(ports.clock)
   const looked = { bytes: 0 }
-  const records = new CountedTable(table('records'))
-  const tables = {
-    announcements: table('announcements'),
-    ipns: table('ipns'),
-    members: table('members'),
-    records,
-    pins: table('replicas'),
+  const records = new CountedTable(store.table('records'))
+  const observed: Ports['spoil'] = (real) => {
+    const given = { ...real, clock: quiet, fetcher: watched(real.fetcher, looked) }
+    return spoil?.(given) ?? given
   }
-  let isCollecting = false
-  const components = await assemble(
-    {
-      ...ports,
-      dht: noDht,
-      store,
-      tables,
-      roots: rootsOf(store.pins),
-      linksOf,
-      measure: async (cid, { reader = store, signal } = {}) => (await measureDag(reader, cid, { signal })).dagBytes,
-      onLetGo: () => {
-        if (isCollecting) return
-        isCollecting = true
-        ports.clock.timer(times.collectSoonMs, () => {
-          isCollecting = false
-          void store.gc().catch(() => {})
-        })
-      },
-      spoil: (real) => {
-        const given = { ...real, clock: quiet, fetcher: watched(real.fetcher, looked) }
-        return spoil?.(given) ?? given
-      },
-    },
-    { zone, capacity, copies, private: true, graceMs, concurrency, isInvited: invitedBy.length > 0, trashMs },
-  )
+  const components = await assemblePeer(ports, store, { copies, graceMs, trashMs, records, spoil: observed })
   return new PinPeer(ports, { components, store, quiet, records, looked, stopMeeting: meetInviters(ports) }, options)
+}
+
+/** Puts the blocks into the store and pins them. */
+export async function pinDag(
+  { store, pins, clock }: { store: Store; pins: Components['pins']; clock: Clock },
+  { root, blocks, sizeBytes }: Dag,
+  { copies, endsAfterMs, elsewhere }: PinWish,
+): Promise<void> {
+  using lease = store.lease('add')
+  await using writer = store.writer(lease)
+  for (const block of blocks) await writer.put(block)
+  await writer.flush()
+  const expiresMs = endsAfterMs === undefined ? undefined : Math.round(clock.nowMs() + endsAfterMs)
+  await pins.pin(root, { copies, sizeBytes, expiresMs, offload: elsewhere })
 }
 
 /** What the records said after so many writes. */
@@ -139,13 +111,8 @@ class PinPeer implements PinProgram {
     this.#options = options
   }
 
-  async pin({ root, blocks, sizeBytes }: Dag, { copies, endsAfterMs, elsewhere }: PinWish): Promise<void> {
-    using lease = this.#store.lease('add')
-    await using writer = this.#store.writer(lease)
-    for (const block of blocks) await writer.put(block)
-    await writer.flush()
-    const expiresMs = endsAfterMs === undefined ? undefined : Math.round(this.#ports.clock.nowMs() + endsAfterMs)
-    await this.#components.pins.pin(root, { copies, sizeBytes, expiresMs, offload: elsewhere })
+  pin(dag: Dag, wish: PinWish): Promise<void> {
+    return pinDag({ store: this.#store, pins: this.#components.pins, clock: this.#ports.clock }, dag, wish)
   }
 
   async wait(root: CID, count: number): Promise<ShownPin> {

@@ -1,0 +1,124 @@
+// Asks for the status of the folder or of a pin and compares the copies that it claims with the disks. A claim that holds
+// becomes a promise: its blocks may disappear only if faults destroy that many copies.
+import type { CID } from 'multiformats/cid'
+import type { OpenFolder } from '../../folders/open-folder.ts'
+import { keyOfBlock } from '../../pins/groups/manifest.ts'
+import { type Finding, seconds } from '../history.ts'
+import type { Judged } from '../judged.ts'
+import type { Dag } from '../pins/program.ts'
+import type { Dags, FileEntry } from './dags.ts'
+import type { PoolHistory } from './history.ts'
+import type { Ledger } from './ledger.ts'
+import type { Peer } from './machines.ts'
+import type { PoolProgram } from './peer.ts'
+
+export type Replication = Awaited<ReturnType<OpenFolder['replication']['status']>>
+export type PinInfo = Awaited<ReturnType<PoolProgram['pins']['wait']>>
+
+export interface ClaimsDeps {
+  ledger: Ledger
+  dags: Dags
+  history: PoolHistory
+  judged: Judged
+}
+
+/** A block may be gone once the ledger counts `losses` for it. */
+export interface Promised {
+  losses: number
+  claim: string
+}
+
+const checker = 'claimed copies exist'
+const afterDamage = `${checker}, after damage that had to be noticed`
+
+export const ownerOf = ({ dot }: FileEntry): string => `${dot.writer} ${dot.count}`
+
+export class Claims {
+  readonly findings: Finding[] = []
+  /** The states of the folder that had proven copies, by CID. */
+  readonly states = new Map<string, CID>()
+  readonly #deps: ClaimsDeps
+  /** By the pin, write or state that needs them, then by block. */
+  readonly #promises = new Map<string, Map<string, Promised>>()
+
+  constructor(deps: ClaimsDeps) {
+    this.#deps = deps
+    for (const name of [checker, afterDamage]) deps.judged.add(name, 0)
+  }
+
+  promised(owner: string, cid: CID): Promised | undefined {
+    return this.#promises.get(owner)?.get(keyOfBlock(cid))
+  }
+
+  /** The trash gives way to other content, so nothing is promised for a pin that was removed. */
+  withdraw({ name }: Dag): void {
+    this.#promises.delete(name)
+  }
+
+  async ofPin(peer: Peer, { pins }: PoolProgram, { name, root, blocks }: Dag): Promise<PinInfo | undefined> {
+    const cids = blocks.map(({ cid }) => cid)
+    const before = this.#holders(cids)
+    const info = await pins.status(root)
+    if (!info?.held) return info
+    const claim = `${peer.name} claims ${info.held} copies of ${name} at ${seconds(this.#deps.history.nowMs)}`
+    if (this.#judge(claim, [cids], { copies: info.held, before }))
+      this.#promise(name, cids, { copies: Math.min(info.held, info.copies), claim })
+    return info
+  }
+
+  async ofFolder(peer: Peer, { state, replication }: OpenFolder): Promise<Replication> {
+    const { dags, history } = this.#deps
+    const first = state.cid
+    const before = this.#holders(first ? dags.blocksOf(first) : [])
+    // The answer may be about any state that the folder had during the call.
+    const roots = first ? [first] : []
+    const stop = state.onChange(() => state.cid && roots.push(state.cid))
+    const status = await replication.status().finally(stop)
+    const copies = Math.max(status.copies, status.state === 'safe' ? Math.min(2, status.wanted) : 0)
+    if (!first || copies === 0) return status
+    const claim = `${peer.name} claims ${copies} copies of the folder (${status.state}) at ${seconds(history.nowMs)}`
+    const candidates = roots.map((root) => dags.blocksOf(root))
+    if (!this.#judge(claim, candidates, { copies, before })) return status
+    const promise = { copies: Math.min(copies, status.wanted), claim }
+    this.states.set(first.toString(), first)
+    this.#promise(first.toString(), [first], promise)
+    for (const file of await dags.filesOf(dags.stateAt(first)?.top).catch(() => []))
+      this.#promise(ownerOf(file), dags.blocksOf(file.cid), promise)
+    return status
+  }
+
+  #holders(cids: readonly CID[]): Map<string, Peer[]> {
+    return new Map(cids.map((cid) => [keyOfBlock(cid), this.#deps.ledger.holdersOf(cid)]))
+  }
+
+  /** True if all blocks of one of the candidates had their copies at the start or the end of the call. */
+  #judge(
+    claim: string,
+    candidates: CID[][],
+    { copies, before }: { copies: number; before: Map<string, Peer[]> },
+  ): boolean {
+    const { ledger, dags, judged } = this.#deps
+    ledger.update()
+    const counted = (cid: CID): Set<Peer> =>
+      new Set([...ledger.holdersOf(cid), ...(before.get(keyOfBlock(cid)) ?? []), ...ledger.excusedFor(cid)])
+    const short = candidates.map((cids) => cids.find((cid) => counted(cid).size < copies))
+    judged.add(checker)
+    if (candidates[0]!.some((cid) => ledger.count(cid) > ledger.excusedFor(cid).length)) judged.add(afterDamage)
+    if (short.includes(undefined)) return true
+    const cid = short[0]!
+    const where = Array.from(counted(cid), ({ name }) => name).join(' ') || 'no machine'
+    this.findings.push({ checker, sentence: `${claim}, and ${dags.nameOf(cid)} is on ${where}` })
+    return false
+  }
+
+  #promise(owner: string, cids: readonly CID[], { copies, claim }: { copies: number; claim: string }): void {
+    const { ledger } = this.#deps
+    const promises = this.#promises.get(owner) ?? new Map<string, Promised>()
+    this.#promises.set(owner, promises)
+    for (const cid of cids) {
+      // Copies that were gone unnoticed may be among the claimed ones.
+      const losses = ledger.count(cid) - ledger.excusedFor(cid).length + copies
+      if (losses > (promises.get(keyOfBlock(cid))?.losses ?? 0)) promises.set(keyOfBlock(cid), { losses, claim })
+    }
+  }
+}

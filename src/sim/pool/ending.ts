@@ -1,0 +1,216 @@
+// Judges a healed cluster by its disks: nothing is lost without cause, what exists has its copies, the status names exactly
+// what is gone, removed content has left, and nobody holds more than its capacity. No damage is excused here.
+import type { CID } from 'multiformats/cid'
+import { machineOf } from '../../folders/map/entries.ts'
+import { includes } from '../../folders/map/join.ts'
+import { keyOfBlock } from '../../pins/groups/manifest.ts'
+import type { Finding } from '../history.ts'
+import { Judged } from '../judged.ts'
+import { ownerOf, type PinInfo, type Replication } from './claims.ts'
+import type { FileEntry } from './dags.ts'
+import type { Peer } from './machines.ts'
+import type { Pinned, PoolWorkload, WorkloadDeps } from './workload.ts'
+
+export interface EndingDeps extends WorkloadDeps {
+  workload: PoolWorkload
+  groupBytes: number
+}
+
+const checkers = {
+  same: 'all have the same state',
+  kept: 'nothing is lost without a fault',
+  safe: 'what was safe survives fewer faults than it had copies',
+  copies: 'what exists gets its copies',
+  lost: 'status names what is gone',
+  removed: 'removed content leaves all stores',
+  capacity: 'capacity is respected',
+} as const
+
+export class Ending {
+  readonly findings: Finding[] = []
+  readonly judged = new Judged()
+  /** Roots of the files and pins that have all their blocks. */
+  readonly readable: CID[] = []
+  readonly #deps: EndingDeps
+  readonly #members: Peer[]
+  /** Keys of the blocks that the folder needs, and that the folder or a pin needs. */
+  readonly #ofFolder = new Set<string>()
+  readonly #wanted = new Set<string>()
+
+  private constructor(deps: EndingDeps) {
+    this.#deps = deps
+    this.#members = deps.ledger.members()
+    for (const checker of Object.values(checkers)) this.judged.add(checker, 0)
+  }
+
+  /** All members must be running, and have collected their garbage. */
+  static async judge(deps: EndingDeps): Promise<Ending> {
+    const ending = new Ending(deps)
+    const [isFolderKnown] = await Promise.all([
+      ending.#folder(),
+      ...deps.workload.pinned.map((dag) => ending.#pin(dag)),
+    ])
+    if (isFolderKnown) ending.#stores()
+    return ending
+  }
+
+  #check(checker: keyof typeof checkers, isKept: boolean, sentence: () => string): void {
+    this.judged.add(checkers[checker])
+    if (!isKept) this.findings.push({ checker: checkers[checker], sentence: sentence() })
+  }
+
+  async #folder(): Promise<boolean> {
+    const { machines, claims, dags, ledger, workload } = this.#deps
+    const users = this.#members.filter(({ name }) => machines.get(name).role !== 'holder')
+    const folders = users.map(({ run }) => run!.program!.folder)
+    const roots = folders.map((folder) => folder?.state.root ?? 'not open')
+    const isSame = new Set(roots).size <= 1 && !folders.includes(undefined)
+    this.#check('same', isSame, () => users.map(({ name }, at) => `${name}: ${roots[at]!.slice(-8)}`).join(', '))
+    const { cid: root, state } = folders[0]?.state ?? {}
+    if (!isSame || !root || !state) return false
+    const [blocks, files] = [dags.blocksOf(root), await dags.filesOf(state.top)]
+    for (const cid of blocks) for (const keys of [this.#ofFolder, this.#wanted]) keys.add(keyOfBlock(cid))
+    for (const [name, cid] of claims.states) {
+      const earlier = dags.stateAt(cid)
+      if (earlier && !includes(state, earlier)) this.#loss(name, cid, { what: 'a state', wasStored: true })
+    }
+    const gone = files.filter((file) => {
+      const isBlind = file.isCopy || workload.movedBlindly.has(keyOfBlock(file.cid))
+      const wasStored = !isBlind && !machines.get(machineOf(file.dot)).wasLean
+      return !this.#exists(ownerOf(file), dags.blocksOf(file.cid), { what: file.path, wasStored })
+    })
+    this.readable.push(...files.filter((file) => file.isCurrent && !gone.includes(file)).map(({ cid }) => cid))
+    const statuses = await Promise.all(users.map((peer, at) => claims.ofFolder(peer, folders[at]!)))
+    const keeps = (peer: Peer) => peer.run!.program!.folder?.state.roots.keeps
+    const whole = this.#members.filter((peer) => keeps(peer) === 'all')
+    const able = this.#members.filter((peer) => keeps(peer) !== 'files' && this.#hasRoom(peer))
+    const wanted = statuses[0]!.wanted
+    this.#replicated('the folder', blocks, { wanted, able: [...whole, ...able] })
+    this.#replicated('the folder', blocks, { wanted: this.#members.length, able: whole })
+    const isComplete = blocks.every((cid) => ledger.holdersOf(cid).length > 0)
+    const isSafe = isComplete && new Set([...whole, ...able]).size >= wanted
+    for (const [at, status] of statuses.entries()) this.#status(users[at]!, status, { gone, isSafe })
+    return true
+  }
+
+  #status({ name }: Peer, status: Replication, { gone, isSafe }: { gone: FileEntry[]; isSafe: boolean }): void {
+    const { state, copies, why = '', lost } = status
+    if (isSafe) this.#check('copies', state === 'safe', () => `${name} says '${state}' with ${copies} copies: ${why}`)
+    // A lean machine can serve bytes from its user's file that no store has room for.
+    const isServed = ({ cid }: FileEntry) => this.#members.some(({ run }) => run!.program!.refersTo(cid))
+    const { current = [], past = [] } = Object.groupBy(
+      gone.filter((file) => !isServed(file)),
+      ({ isCurrent }) => (isCurrent ? 'current' : 'past'),
+    )
+    const truth = `[${current.map(({ path }) => path).sort()}] and ${past.length} versions`
+    const said = `[${lost?.paths ?? []}] and ${lost?.versions ?? 0} versions`
+    const names = gone.map(({ cid }) => this.#deps.dags.nameOf(cid))
+    this.#check('lost', said === truth, () => `${name} names ${said} as lost ('${state}'); gone are ${truth}: ${names}`)
+    this.judged.add(`${checkers.lost}, when something is`, Number(current.length + past.length > 0))
+  }
+
+  async #pin(dag: Pinned): Promise<void> {
+    const { claims, random } = this.#deps
+    const peer = this.#members[Math.floor(random.unit() * this.#members.length)]!
+    const program = peer.run!.program!
+    const info: PinInfo | undefined = await claims.ofPin(peer, program, dag)
+    const cids = dag.blocks.map(({ cid }) => cid)
+    const wasStored = dag.isAcknowledged && !dag.wasUnpinned
+    if (!info) return void (wasStored && this.#loss(dag.name, dag.root, { what: `the pin ${dag.name}`, wasStored }))
+    for (const cid of cids) this.#wanted.add(keyOfBlock(cid))
+    const exists = this.#exists(dag.name, cids, { what: dag.name, wasStored })
+    const absent = (await (await program.pins.losses(dag.root))?.absent(cids)) ?? []
+    const gone = cids.filter((cid) => this.#deps.ledger.holdersOf(cid).length === 0)
+    this.#check(
+      'lost',
+      `${absent}` === `${gone}`,
+      () => `${peer.name} finds ${absent.length} blocks of ${dag.name} lost, and ${gone.length} are`,
+    )
+    this.judged.add(`${checkers.lost}, when something is`, Number(!exists))
+    if (!exists) return
+    this.readable.push(dag.root)
+    const able = this.#members.filter((one) => this.#hasRoom(one) && !dag.offloaders.has(one.name))
+    this.#replicated(dag.name, cids, { wanted: info.copies, able })
+    if (able.length >= info.copies)
+      this.#check(
+        'copies',
+        info.state === 'held',
+        () => `${dag.name} is '${info.state}' with ${info.held} copies: ${info.why}`,
+      )
+  }
+
+  /** Judges the loss of each block that no member holds. `wasStored`: some store has had it for this owner. */
+  #exists(owner: string, cids: readonly CID[], how: { what: string; wasStored: boolean }): boolean {
+    const { ledger, claims } = this.#deps
+    const gone = cids.filter((cid) => ledger.holdersOf(cid).length === 0)
+    for (const cid of gone) this.#loss(owner, cid, how)
+    const here = cids.filter((cid) => !gone.includes(cid))
+    this.judged.add(checkers.kept, how.wasStored ? here.length : 0)
+    this.judged.add(checkers.safe, here.filter((cid) => claims.promised(owner, cid) && ledger.count(cid) > 0).length)
+    return gone.length === 0
+  }
+
+  #loss(owner: string, cid: CID, { what, wasStored }: { what: string; wasStored: boolean }): void {
+    const { ledger, claims, dags } = this.#deps
+    const promised = claims.promised(owner, cid)
+    const lost = `${what} (${owner}) has lost ${dags.nameOf(cid)}`
+    if (wasStored || promised)
+      this.#check('kept', ledger.count(cid, 'destroyed') > 0, () => `${lost}, and no fault hit it`)
+    if (promised)
+      this.#check(
+        'safe',
+        ledger.count(cid) >= promised.losses,
+        () => `${lost} after ${ledger.count(cid)} of ${promised.losses} losses; ${promised.claim}`,
+      )
+  }
+
+  /** Each block that exists has its copies, or is on all members that are able to take it. */
+  #replicated(what: string, cids: readonly CID[], { wanted, able }: { wanted: number; able: Peer[] }): void {
+    const { ledger, dags } = this.#deps
+    for (const cid of cids) {
+      const holders = ledger.holdersOf(cid)
+      const lacking = new Set(able).difference(new Set(holders))
+      if (holders.length > 0)
+        this.#check(
+          'copies',
+          holders.length >= wanted || lacking.size === 0,
+          () => `${dags.nameOf(cid)} of ${what} is on ${namesOf(holders)}, and not on ${namesOf(lacking)}`,
+        )
+    }
+  }
+
+  /** For any group, and its manifest. */
+  #hasRoom({ capacity, run }: Peer): boolean {
+    return capacity - run!.program!.pins.summary().heldBytes >= 1.25 * this.#deps.groupBytes
+  }
+
+  #stores(): void {
+    const { workload, ledger, dags, machines } = this.#deps
+    const all = [...workload.texts.map(({ block }) => block), ...workload.pinned.flatMap(({ blocks }) => blocks)]
+    const blocks = [...new Map(all.map((block) => [keyOfBlock(block.cid), block]))]
+    for (const [key, { cid }] of blocks) {
+      const holders = ledger.holdersOf(cid)
+      if (!this.#wanted.has(key))
+        this.#check('removed', holders.length === 0, () => `${dags.nameOf(cid)} is still on ${namesOf(holders)}`)
+    }
+    for (const { name, capacity, disk, run } of this.#members) {
+      const { added, role } = machines.get(name)
+      // A machine keeps the files of its directory, also those it had before it became lean, until others have them.
+      const hasFiles = role !== 'holder' && run!.program!.folder?.state.roots.keeps !== 'nothing'
+      const isOwn = (key: string): boolean => added.has(key) || (hasFiles && this.#ofFolder.has(key))
+      const held = blocks.filter(([key, { cid }]) => !isOwn(key) && disk.blocks.holds(cid))
+      const bytes = held.reduce((sum, [, block]) => sum + block.bytes.byteLength, 0)
+      const isTight = capacity < blocks.reduce((sum, [, block]) => sum + block.bytes.byteLength, 0)
+      if (isTight)
+        this.#check(
+          'capacity',
+          bytes <= capacity,
+          () => `${name} holds ${bytes} bytes for others, and gives ${capacity}`,
+        )
+    }
+  }
+}
+
+function namesOf(peers: Iterable<Peer>): string {
+  return Array.from(peers, ({ name }) => name).join(' ')
+}
