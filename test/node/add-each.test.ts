@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { LongOptions } from '../../src/api/operation.ts'
-import { addEach } from '../../src/cli/add-each.ts'
+import { addEach } from '../../src/operations/add-each.ts'
 import { until } from '../twins/until.ts'
 
 const folder = await mkdtemp(join(tmpdir(), 'potluck-add-each-'))

@@ -4,12 +4,15 @@ import { stat } from 'node:fs/promises'
 import type { LongOptions } from '../api/operation.ts'
 import { linkedController } from '../base/abort.ts'
 
-const atATime = 32
+/** Enough for the commits and record writes of their pins to form large batches, and half of `limits.callsInFlightMax`. */
+const filesInFlightMax = 256
+const bytesInFlightMax = 8 * 1024 * 1024
 const smallBytes = 256 * 1024
 
 interface Underway<Added> {
   path: string
-  isSmall: boolean
+  /** Its part of `bytesInFlightMax`: all of it, unless it is a small file. */
+  bytes: number
   adding: Promise<Added>
 }
 
@@ -25,22 +28,25 @@ export async function* addEach<Added>(
   const { controller, detach } = linkedController(signal)
   const underway: Underway<Added>[] = []
   let given = 0
+  let bytesInFlight = 0
   const next = async () => {
-    const { path, adding } = underway[0]!
+    const { path, bytes, adding } = underway[0]!
     const added = await adding
     underway.shift()
+    bytesInFlight -= bytes
     given++
     return { path, added, follows: true }
   }
   try {
     for (const [at, path] of paths.entries()) {
-      const isSmall = await isSmallFile(path)
-      while (underway.length >= (isSmall && underway[0]?.isSmall ? atATime : 1)) yield await next()
+      const bytes = await weightOf(path)
+      while (underway.length >= filesInFlightMax || bytesInFlight + bytes > bytesInFlightMax) yield await next()
       // People see one bar at a time: that of the path whose turn it is.
       const tell: LongOptions['onProgress'] = (progress) => at === given && onProgress?.(progress)
       const adding = add(path, { signal: controller.signal, onProgress: tell })
       adding.catch(() => {})
-      underway.push({ path, isSmall, adding })
+      underway.push({ path, bytes, adding })
+      bytesInFlight += bytes
     }
     while (underway.length > 0) yield await next()
   } catch (error) {
@@ -56,7 +62,7 @@ export async function* addEach<Added>(
   }
 }
 
-async function isSmallFile(path: string): Promise<boolean> {
+async function weightOf(path: string): Promise<number> {
   const stats = path === '-' ? undefined : await stat(path).catch(() => undefined)
-  return stats?.isFile() === true && stats.size <= smallBytes
+  return stats?.isFile() && stats.size <= smallBytes ? Math.max(1, stats.size) : bytesInFlightMax
 }
