@@ -41,6 +41,7 @@ export class Discovery {
   /** One that has ended without success keeps its place until the next search for the root, which limits their rate. */
   readonly #lookups = new Map<Want, { stop: AbortController; isOver: boolean }>()
   #lookupCount = 0
+  readonly #hurry = new AbortController()
 
   constructor(deps: DiscoveryDeps) {
     this.#deps = deps
@@ -54,6 +55,8 @@ export class Discovery {
   async run(hints: readonly PeerInfo[]): Promise<void> {
     const { root, clock, signal, onSearch, onSearched, needsMore, onRepeat } = this.#deps
     for (const hint of hints) this.#found(hint)
+    if (hints.some(({ peer }) => peer !== this.#deps.self))
+      await sleep(clock, exchangeLimits.hintHeadStartMs, AbortSignal.any([signal, this.#hurry.signal])).catch(() => {})
     let pauseMs = 0
     for (let againMs = searchAgainFirstMs; !signal.aborted; againMs = Math.min(againMs * 2, searchAgainMostMs)) {
       onSearch()
@@ -64,6 +67,11 @@ export class Discovery {
       for (const [want, { isOver }] of this.#lookups) if (isOver) this.#lookups.delete(want)
       pauseMs = onRepeat()
     }
+  }
+
+  /** A peer has failed or lacks a block: the search no longer waits for the hints. */
+  hurry(): void {
+    this.#hurry.abort()
   }
 
   /** Looks for holders of blocks that all suppliers lack. */

@@ -57,7 +57,10 @@ export class Suppliers {
       ...deps,
       connect: (provider) => this.#connect(provider),
       suppliers: () => this.lines.map((line) => ({ lacks: line.lacks, isSilent: this.isSilent(line) })),
-      onDialed: () => this.#reviewSoon(),
+      onDialed: () => {
+        if (this.#providers.failed.size > 0) this.#discovery.hurry()
+        this.#reviewSoon()
+      },
     })
     this.#discovery = new Discovery({
       ...deps,
@@ -120,6 +123,7 @@ export class Suppliers {
     this.#hasMissed = true
     if (!line.lacks) {
       line.lacks = true
+      this.#discovery.hurry()
       this.track(line)
       this.#providers.dialMore()
       this.#reviewSoon()
@@ -134,6 +138,7 @@ export class Suppliers {
     if (this.#isProvider(line)) this.#lost = `${peer}: ${reason}`
     this.#remove(line)
     this.#providers.refuse(peer, reason)
+    this.#discovery.hurry()
     this.#reviewSoon()
     this.#deps.onChange()
   }

@@ -19,7 +19,7 @@ import { times } from '../core/times.ts'
 import { formatTime } from '../core/units.ts'
 import { type ExploreDeps, explore, type Region } from './explore.ts'
 import { isWithin, positionOf, positionOfPeer, prefixOf, startOf } from './keyspace.ts'
-import { NewRoots } from './new-roots.ts'
+import { NewRoots, newRootEveryMs } from './new-roots.ts'
 import { Roots } from './roots.ts'
 import { postponed, type Root, type Server } from './sweep.ts'
 import { tell } from './telling.ts'
@@ -65,8 +65,10 @@ export async function openAnnouncer(ports: AnnouncerDeps): Promise<Announcer> {
       const key = dhtKey(cid.multihash.bytes)
       const position = positionOf(key)
       const nowMs = deps.clock.nowMs()
+      // Roots that come in a stream are due together, so that each server is told of many at a time.
+      const batchMs = Math.ceil(nowMs / newRootEveryMs) * newRootEveryMs
       if (newRoots.hasRoom) await newRoots.add(position, roots.add(key, position, nowMs + 2 * times.newRootMs))
-      else if (await roots.add(key, position, nowMs)) worker.wake()
+      else if (await roots.add(key, position, batchMs)) worker.wake()
     },
     async withdraw(cid, { signal } = {}) {
       signal?.throwIfAborted()

@@ -13,6 +13,8 @@ import { type TellingDeps, tell } from './telling.ts'
 
 /** Servers told before the lookup has ended. */
 const earlyServers = 4
+/** After a burst of `limits.newRootsMax`, one root in this time gets a lookup of its own. Others go with their region. */
+export const newRootEveryMs = 1_000
 
 export class NewRoots implements Worker {
   readonly name = 'announcing what is new'
@@ -21,6 +23,8 @@ export class NewRoots implements Worker {
   readonly #phase: number
   readonly #known: Lru<PeerId, Server>
   readonly #waiting: { position: Uint8Array; added: Promise<unknown> }[] = []
+  /** Monotonic time until which the roots taken so far have used up the rate. */
+  #spentUntilMs = Number.NEGATIVE_INFINITY
   #wake: () => void = () => {}
 
   constructor(
@@ -43,11 +47,13 @@ export class NewRoots implements Worker {
 
   /** Whether one more can be announced soon. */
   get hasRoom(): boolean {
-    return this.#deps.dht.size() > 0 && this.#waiting.length < limits.newRootsMax
+    const recent = (this.#spentUntilMs - this.#deps.clock.monotonicMs()) / newRootEveryMs
+    return this.#deps.dht.size() > 0 && Math.max(this.#waiting.length, Math.ceil(recent)) < limits.newRootsMax
   }
 
   /** Takes a place for a root while it is being written to the table; resolves, or rejects, as that does. */
   async add(position: Uint8Array, added: Promise<unknown>): Promise<void> {
+    this.#spentUntilMs = Math.max(this.#spentUntilMs, this.#deps.clock.monotonicMs()) + newRootEveryMs
     this.#waiting.push({ position, added: added.catch(() => {}) })
     this.#wake()
     await added

@@ -112,6 +112,23 @@ test('members are left alone while the providers have everything', async () => {
   for (const { network } of members) assert.equal(network.machine.sentBytes, 0)
 })
 
+test('a small fetch from a hint makes no search, and a hint that lacks the content does not delay one', async () => {
+  await using world = new World()
+  const [first, second] = [dagOf({ leaves: 3 }), dagOf({ leaves: 3 })]
+  const hint = await world.peer('hint', { blocks: first.blocks, delayMs: 10 })
+  const provider = await world.peer('provider', { blocks: second.blocks, delayMs: 10 })
+  let searches = 0
+  const findProviders: FindProviders = async function* () {
+    searches++
+    yield { ...provider.network.info, via: 'dht' }
+  }
+  const fetcher = await world.peer('fetcher', { findProviders })
+  await fetchAll(world, fetcher, first, { hints: [hint.network.info] })
+  assert.equal(searches, 0)
+  await fetchAll(world, fetcher, second, { hints: [hint.network.info] })
+  assert.ok(world.clock.monotonicMs() < exchangeLimits.hintHeadStartMs)
+})
+
 test('content that nobody has fails in the usual time and words, after few lookups', async () => {
   await using world = new World()
   const cids = Array.from({ length: 500 }, () => leafOf(10).cid)
