@@ -97,6 +97,7 @@ export async function openOnline(deps: OnlineDeps, config: Config): Promise<Onli
         roots: removable(rootsOf(store.pins), home),
         hubs,
         measure: async (cid, { reader = store, signal } = {}) => (await measureDag(reader, cid, { signal })).dagBytes,
+        diskFreeBytes: async () => (await diskSpace(home.path)).freeBytes,
         onLetGo: () => collecting.soon(),
         tables: tablesOf(store),
       },
