@@ -8,7 +8,7 @@ import { answerParent } from './role.ts'
 
 export type FolderCommand =
   | { do: 'start'; home: string; line?: string }
-  | { do: 'share' | 'open'; name: string; path: string }
+  | { do: 'share' | 'open'; name: string; path: string; lean?: boolean }
   | { do: 'look'; name: string }
 
 export interface FolderAnswer {
@@ -32,8 +32,8 @@ answerParent<FolderCommand, FolderAnswer>(async (command) => {
     if (command.line !== undefined) await peer.join(command.line)
     return await peer.invite()
   }
-  if (command.do === 'share') await peer.folders.share(command.path, { name: command.name })
-  if (command.do === 'open') await peer.folders.open(command.name, command.path)
+  if (command.do === 'share') await peer.folders.share(command.path, { name: command.name, lean: command.lean })
+  if (command.do === 'open') await peer.folders.open(command.name, command.path, { lean: command.lean })
   if (command.do !== 'look') return {}
   const { bytesReceived = 0 } = (await peer.status()) as Status
   const { userCPUTime, systemCPUTime } = process.resourceUsage()

@@ -13,7 +13,7 @@ import { Role } from './role.ts'
 
 /** Two machines that keep folders the same. */
 interface Pair {
-  /** Opens a folder of the first machine (0) or the second one (1), the first one first. */
+  /** Opens a folder of the first machine (0) or the second one (1), the first one first. potluck opens `lean` in lean mode. */
   open(at: 0 | 1, name: string, path: string): Promise<void>
   /** True if the machine has looked at all that is there. */
   isReady(at: 0 | 1, name: string): Promise<boolean>
@@ -39,6 +39,7 @@ export async function benchFolder(options: BenchOptions): Promise<BenchResult> {
   const figures = {
     many: beside(`first copy of ${files} files of 4 KiB`, 's'),
     large: beside(`first copy of ${formatSize(sizeBytes)}`, 's'),
+    lean: beside(`first copy of ${formatSize(sizeBytes)}, lean on both machines`, 's'),
     change: beside('a small change is on the other machine after, median of some', 'ms'),
     moved: { what: `moved for one byte overwritten in ${formatSize(sizeBytes)}`, unit: 'MB', values: [] } as Figure,
   }
@@ -76,12 +77,13 @@ async function measure(
   pair: Pair,
   directory: string,
   { files, sizeBytes, signal, isSlow = false }: BenchOptions & { isSlow?: boolean },
-  tell: (name: 'many' | 'large' | 'change', value: number) => void,
+  tell: (name: 'many' | 'large' | 'lean' | 'change', value: number) => void,
 ): Promise<void> {
   const many = Array.from({ length: files }, (_, at) => `${Math.floor(at / filesInFolder)}/${at % filesInFolder}`)
   for (const [name, paths, bytes] of [
     ['many', many, smallBytes],
     ['large', ['file'], sizeBytes],
+    ['lean', ['file'], sizeBytes],
   ] as const) {
     const [here, there] = [join(directory, name, '0'), join(directory, name, '1')]
     for (const folder of new Set(paths.map((path) => join(here, path, '..')))) await mkdir(folder, { recursive: true })
@@ -144,7 +146,7 @@ class Potluck implements Pair {
   }
 
   async open(at: 0 | 1, name: string, path: string): Promise<void> {
-    await this.#roles[at].ask({ do: at === 0 ? 'share' : 'open', name, path })
+    await this.#roles[at].ask({ do: at === 0 ? 'share' : 'open', name, path, lean: name === 'lean' })
   }
 
   async isReady(at: 0 | 1, name: string): Promise<boolean> {

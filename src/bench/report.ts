@@ -43,7 +43,7 @@ export function median(values: number[]): number {
   return sorted.length % 2 === 1 ? sorted[middle]! : (sorted[middle - 1]! + sorted[middle]!) / 2
 }
 
-function machine(): string {
+export function machine(): string {
   const processors = cpus()
   return `potluck ${version}, Node.js ${process.versions.node}, ${platform.name} ${process.arch}, ${processors.length} x ${processors[0]?.model.trim()}, ${formatSize(totalmem())}, load ${loadavg()[0]!.toFixed(1)}`
 }

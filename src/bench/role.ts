@@ -32,6 +32,10 @@ export class Role<Command extends object, Answer extends object> implements Disp
     this.#gone.catch(() => {})
   }
 
+  get pid(): number | undefined {
+    return this.#child.pid
+  }
+
   /** One command at a time. */
   async ask(command: Command): Promise<Answer> {
     this.#child.send(command)

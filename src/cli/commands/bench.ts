@@ -6,6 +6,7 @@ import { join, resolve } from 'node:path'
 import { parseSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { countBuffersAsHeap } from '../../node/heap.ts'
+import type { Context } from '../context.ts'
 import { define, type Register } from '../define.ts'
 
 /** Pins of the driver that `bench repair` lets plan. */
@@ -16,14 +17,24 @@ export const registerBench: Register = (parent) =>
     name: 'bench',
     args: '[name]',
     summary:
-      "run benchmarks: 'compare' (against rsync, Syncthing, Kubo and etcd, if installed), 'add' (importing files), 'line' (a slow link with latency) and 'rest' (an idle peer) run by default; the others are 'fetch' (two processes), 'records' (three members), 'etcd' (only the records of 'compare'), 'repair' (five members), 'reach' (relays), 'folder' (sync, against Syncthing) and 'http' (the gateway, against nginx)",
+      "run benchmarks: 'compare' (against rsync, Syncthing, Kubo and etcd, if installed), 'add' (importing files), 'line' (a slow link with latency) and 'rest' (an idle peer) run by default; the others are 'fetch' (two processes), 'records' (three members), 'etcd' (only the records of 'compare'), 'repair' (five members), 'reach' (relays), 'folder' (sync, against Syncthing), 'http' (the gateway, against nginx) and 'growth' (costs at 1, 10 and 100 times the size)",
     flags: [
-      ['--runs <count>', 'number of runs; medians are shown (default 5; 3 without a name; 1 for repair and folder)'],
-      ['--size <size>', 'size of the large file (default 256MiB)'],
-      ['--files <count>', 'number of 4 KiB files (default 10000)'],
+      [
+        '--runs <count>',
+        'number of runs; medians are shown (default 5; 3 without a name; 1 for repair and folder); growth: edits per size',
+      ],
+      ['--size <size>', 'size of the large file (default 256MiB); growth: of the largest folder (default 2GB)'],
+      [
+        '--files <count>',
+        'number of 4 KiB files (default 10000); growth: of files in the largest folder (default 100000)',
+      ],
       ['--pins <count>', 'repair: number of pins stored while members are killed (default 200)'],
       ['--pinned <size>', 'repair: total size of the pins (default 2GiB)'],
       ['--budget <size>', 'repair: bytes per second that each member may copy while clients read (default 20MB)'],
+      ['--rows <names>', 'growth: any of edit,start,gc,add (default: all)'],
+      ['--scales <numbers>', 'growth: any of 1,10,100 (default: all)'],
+      ['--conflicts <count>', 'growth: conflicts beside which the edit is repeated; 0 skips that (default 10000)'],
+      ['--million', 'growth: measure only the start of one peer with 1,000,000 files of 100 bytes'],
       ['--dir <path>', 'directory for the test data (default: the temporary directory)'],
     ],
     examples: [
@@ -35,9 +46,13 @@ export const registerBench: Register = (parent) =>
       'potluck bench reach',
       'potluck bench folder',
       'potluck bench http',
+      'potluck bench growth --files 10000 --size 200MB --rows edit,gc',
+      'potluck bench growth --million',
       'potluck bench add --size 4GiB --runs 1 --dir /mnt/disk',
     ],
-    async action({ output, signal }, names, flags) {
+    async action(context, names, flags) {
+      if (names[0] === 'growth') return await growth(context, flags)
+      const { output, signal } = context
       const { document, lines } = await import('../../bench/report.ts')
       const benches = await benchesNamed(names)
       countBuffersAsHeap()
@@ -68,6 +83,27 @@ export const registerBench: Register = (parent) =>
     },
   })
 
+async function growth({ output, signal }: Context, flags: Record<string, unknown>): Promise<void> {
+  const { benchGrowth, growthLines } = await import('../../bench/growth/growth.ts')
+  const defaults = flags.million ? { files: '1000000', size: '100MB', rows: 'start', scales: '100' } : {}
+  const given = { ...defaults, ...flags } as Record<string, string | undefined>
+  const options = {
+    files: count(given.files ?? '100000'),
+    sizeBytes: parseSize(given.size ?? '2GB'),
+    edits: count(given.runs ?? '5'),
+    conflicts: given.conflicts === '0' ? 0 : count(given.conflicts ?? '10000'),
+    rows: given.rows?.split(',').map((row) => row.trim()),
+    scales: given.scales?.split(',').map(count),
+  }
+  const directory = await mkdtemp(join(resolve(given.dir ?? tmpdir()), 'potluck-bench-'))
+  try {
+    const result = await benchGrowth({ ...options, directory, signal, say: (sentence) => output.say(sentence) })
+    await output.result(result, growthLines(result).join('\n'))
+  } finally {
+    await rm(directory, { recursive: true, force: true, maxRetries: 5 })
+  }
+}
+
 /** Those that tell how potluck does beside others, unless one is named. */
 async function benchesNamed([name]: string[]) {
   const { benchAdd } = await import('../../bench/add.ts')
@@ -94,7 +130,7 @@ async function benchesNamed([name]: string[]) {
   }
   const found = Object.entries(all).filter(([each]) => each === name)
   if (found.length > 0) return found
-  const known = Object.keys(all).join(', ')
+  const known = [...Object.keys(all), 'growth'].join(', ')
   throw new NodeError('REQUEST_INVALID', `there is no benchmark '${name}'; there are ${known}`)
 }
 

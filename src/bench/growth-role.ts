@@ -1,0 +1,106 @@
+// One peer of `bench growth`, in a process of its own. It performs the operations that its parent asks for and reports its
+// counters. Replies are small whatever the size of the folder, so that they add nothing to the measured bytes.
+import { subscribe } from 'node:diagnostics_channel'
+import type { Socket } from 'node:net'
+import { buffer } from 'node:stream/consumers'
+import type { Status } from '../api/peer.ts'
+import { sha256 } from '../core/block.ts'
+import { Home } from '../home/home.ts'
+import { countBuffersAsHeap } from '../node/heap.ts'
+import type { LocalPeer } from '../operations/local-peer.ts'
+import { openPeer } from '../operations/open.ts'
+import { Store } from '../store/open.ts'
+import { answerParent } from './role.ts'
+
+export type GrowthCommand =
+  | { do: 'start'; home: string; line?: string | undefined }
+  | { do: 'share' | 'open' | 'addUnpinned'; path: string }
+  | { do: 'read'; file: string }
+  | { do: 'invite' | 'stop' | 'pause' | 'resume' | 'status' | 'storedBytes' | 'gc' | 'counters' }
+
+export interface FolderSummary {
+  cid: string | null
+  isSyncing: boolean
+  files: number
+  conflicts: number
+  /** Proven copies if the folder is safe, otherwise 0. */
+  safeCopies: number
+  lastScan: string | null
+  why: string
+}
+
+export interface GrowthAnswer {
+  line?: string
+  /** SHA-256 of a file, in hexadecimal. */
+  digest?: string
+  folder?: FolderSummary
+  bytes?: number
+  counters?: { sentBytes: number; receivedBytes: number; cpuMs: number; collections: number }
+}
+
+const name = 'growth'
+const flags = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
+const sockets = new Set<Socket>()
+let collections = 0
+let peer: LocalPeer
+
+countBuffersAsHeap()
+for (const channel of ['net.client.socket', 'net.server.socket'])
+  subscribe(channel, (message) => sockets.add((message as { socket: Socket }).socket))
+
+// The peer reports its automatic collections only in its log.
+const { gc } = Store.prototype
+Store.prototype.gc = function (this: Store, options) {
+  collections++
+  return gc.call(this, options)
+}
+
+answerParent<GrowthCommand, GrowthAnswer>(async (command) => (await perform(command)) ?? {})
+
+async function perform(command: GrowthCommand): Promise<GrowthAnswer | undefined> {
+  switch (command.do) {
+    case 'start':
+      peer = await openPeer({ home: new Home(command.home), online: true, doing: 'start', flags })
+      return void (command.line && (await peer.join(command.line)))
+    case 'invite':
+      return { line: (await peer.invite()).line }
+    case 'stop':
+      return void (await peer[Symbol.asyncDispose]())
+    case 'share':
+      return void (await peer.folders.share(command.path, { name }))
+    case 'open':
+      return void (await peer.folders.open(name, command.path))
+    case 'pause':
+    case 'resume':
+      return void (await peer.folders[command.do](name))
+    case 'addUnpinned':
+      return void (await peer.add(command.path, { pin: false }))
+    case 'read':
+      return { digest: Buffer.from(sha256(await buffer(peer.cat(`${name}/${command.file}`)))).toString('hex') }
+    case 'status':
+      return await status()
+    case 'storedBytes':
+      return { bytes: ((await peer.status()) as Status).store.bytes }
+    case 'gc':
+      return { bytes: (await peer.gc()).bytes }
+    case 'counters':
+      return counters()
+  }
+}
+
+async function status(): Promise<GrowthAnswer> {
+  for await (const { cid, state, why, files, conflicts, replication, lastScan = null } of peer.folders.status(name)) {
+    const safeCopies = replication?.state === 'safe' ? replication.copies : 0
+    const reasons = [state, why, replication?.state, replication?.why].filter(Boolean).join(', ')
+    const isSyncing = state === 'syncing'
+    return { folder: { cid, isSyncing, files, conflicts: conflicts.length, safeCopies, lastScan, why: reasons } }
+  }
+  return {}
+}
+
+function counters(): GrowthAnswer {
+  const sum = (key: 'bytesWritten' | 'bytesRead') => sockets.values().reduce((all, one) => all + (one[key] ?? 0), 0)
+  const { user, system } = process.cpuUsage()
+  const cpuMs = (user + system) / 1_000
+  return { counters: { sentBytes: sum('bytesWritten'), receivedBytes: sum('bytesRead'), cpuMs, collections } }
+}

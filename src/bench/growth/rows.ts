@@ -1,0 +1,54 @@
+// What the rows of `bench growth` have in common: their options, their result, and the files that they work on.
+import { randomBytes } from 'node:crypto'
+import { mkdir, open, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+
+/** One row at one size. */
+export interface RowOptions {
+  /** Empty, and removed afterwards. */
+  directory: string
+  files: number
+  fileBytes: number
+  /** Edits of which the median is taken. */
+  edits: number
+  /** 0 leaves out the edit beside conflicts. */
+  conflicts: number
+  signal: AbortSignal
+  say: (sentence: string) => void
+}
+
+export interface Measurement {
+  what: string
+  unit: 'kB' | 'MB' | 'ms' | 's' | 'files/s' | ''
+  value: number
+  /** The same for each machine, the writer first. */
+  machines?: number[]
+}
+
+export const editBytes = 4_096
+/** Generous enough for a million files on a slow disk. */
+export const setUpMs = 3 * 3_600_000
+const filesPerDirectory = 100
+
+/** The path of a file in the tree: directories of 100 entries, two levels deep. */
+export function pathOf(index: number): string {
+  const directory = Math.floor(index / filesPerDirectory)
+  return `d${Math.floor(directory / filesPerDirectory)}/d${directory % filesPerDirectory}/f${index % filesPerDirectory}`
+}
+
+/** Writes files of random bytes, so that no block occurs twice. */
+export async function writeTree(root: string, options: Pick<RowOptions, 'files' | 'fileBytes' | 'signal'>) {
+  const { files, fileBytes, signal } = options
+  for (let first = 0; first < files; first += filesPerDirectory) {
+    signal.throwIfAborted()
+    await mkdir(dirname(join(root, pathOf(first))), { recursive: true })
+    for (let index = first; index < Math.min(files, first + filesPerDirectory); index++)
+      await writeFile(join(root, pathOf(index)), randomBytes(fileBytes))
+  }
+}
+
+/** Overwrites the first 4 KiB of a file in place. */
+export async function editFile(path: string): Promise<void> {
+  await using file = await open(path, 'r+')
+  await file.write(randomBytes(editBytes), 0, editBytes, 0)
+}
