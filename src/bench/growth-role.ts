@@ -21,6 +21,7 @@ export type GrowthCommand =
 export interface FolderSummary {
   cid: string | null
   isSyncing: boolean
+  isCopying: boolean
   files: number
   conflicts: number
   /** Proven copies if the folder is safe, otherwise 0. */
@@ -92,8 +93,10 @@ async function status(): Promise<GrowthAnswer> {
   for await (const { cid, state, why, files, conflicts, replication, lastScan = null } of peer.folders.status(name)) {
     const safeCopies = replication?.state === 'safe' ? replication.copies : 0
     const reasons = [state, why, replication?.state, replication?.why].filter(Boolean).join(', ')
-    const isSyncing = state === 'syncing'
-    return { folder: { cid, isSyncing, files, conflicts: conflicts.length, safeCopies, lastScan, why: reasons } }
+    const [isSyncing, isCopying] = [state === 'syncing', replication?.state === 'copying']
+    return {
+      folder: { cid, isSyncing, isCopying, files, conflicts: conflicts.length, safeCopies, lastScan, why: reasons },
+    }
   }
   return {}
 }

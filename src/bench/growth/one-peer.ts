@@ -85,7 +85,7 @@ async function shareTree(machine: Machine, options: RowOptions): Promise<void> {
   await machine.ask({ do: 'share', path: join(directory, 'folder') })
   const obstacle = async () => {
     const folder = await machine.folder()
-    const isDone = folder.files >= files && !folder.isSyncing && folder.safeCopies > 0
+    const isDone = folder.files >= files && !folder.isSyncing && folder.lastScan !== null && !folder.isCopying
     return isDone ? undefined : `${folder.files} of ${files} files, ${folder.why}`
   }
   await waitFor('the first scan', obstacle, { everyMs: 1_000, forMs: setUpMs, signal })
