@@ -149,7 +149,7 @@ export class FolderReplication implements AsyncDisposable {
       if (!this.#isLegacy) {
         // It would keep what is purged from now on.
         if (state.roots.whole) await state.between(() => state.roots.keepWhole(undefined))
-        return { next: 'later', delayMs: times.folderEchoMs }
+        return { next: 'later', delayMs: times.folderAgainMs }
       }
       if (!state.roots.isWhole) await this.#mayFetch(signal)
       failure = await completeState(state, this.#deps, { signal }).then(() => undefined, sentenceOf)

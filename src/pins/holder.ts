@@ -14,7 +14,8 @@ import { times } from '../core/times.ts'
 import { formatSize } from '../core/units.ts'
 import { fetchWhole, noRoom, sourcesOf } from './fetch-whole.ts'
 import { fetchGroup } from './groups/fetch-group.ts'
-import { setOfKey } from './groups/record.ts'
+import { groupLimits, groupTimes } from './groups/limits.ts'
+import { isOfPin, setOfKey } from './groups/record.ts'
 import type { HeldPin } from './held-pin.ts'
 import { progressOf } from './held-pin.ts'
 import { HoldQueue } from './hold-queue.ts'
@@ -55,6 +56,8 @@ export class HolderWorker implements Worker {
   readonly #running = new Set<Promise<void>>()
   /** Pins for which there was no room, and what was said; nobody need look again until something has changed. */
   readonly #refused = new Lru<string, { changes: number; why: string }>(limits.holdRefusalsMax)
+  /** By folder, the monotonic time when this peer was first asked to hold some of it. */
+  readonly #heardAtMs = new Lru<string, number>(limits.holdRefusalsMax)
   readonly #gates = new Map<string, Gate>()
   #cancelRecheck: (() => void) | undefined
   #isNoted = false
@@ -102,12 +105,22 @@ export class HolderWorker implements Worker {
     const isNew = holdings.get(key) === undefined
     const full = (why: string): HolderProgress => ({ state: 'full', doneBytes: 0, why, root: undefined })
     if (isNew && isTrash(pin)) return full('it has been removed')
+    // An excluded member is asked only to take over from the last holder, or because it was named before.
+    if (
+      others === 0 &&
+      pin.group?.placement.excluded.includes(this.#deps.membership.self) &&
+      !holdings.get(key)?.wasHeld
+    ) {
+      if (!isNew) await this.drop(holdings.get(key)!)
+      return full('the folder is lean or partial there')
+    }
     const isPreferred = pin.group?.placement.preferred.includes(this.#deps.membership.self) === true
     const refusal = isNew && !isPreferred ? this.#refused.get(key) : undefined
     if (refusal?.changes === room.changes) return full(refusal.why)
     if (pin.sizeBytes > room.capacity && !isPreferred && !holdings.get(key)?.wasHeld)
       return full(noRoom(pin.sizeBytes, room))
     const isSure = !isNew || isPreferred || room.verdict(holdings.openBytes + pin.sizeBytes) === 'fits'
+    if (isPreferred && holdings.get(key)?.isPreferred === false) holdings.get(key)!.retryAtMs = 0
     const rewrites = holdings.get(key)?.pin.group?.rewrites ?? 0
     const held = await holdings.take(key, pin)
     // Whoever drives it may name another until it is known how much of it is here.
@@ -265,8 +278,19 @@ export class HolderWorker implements Worker {
       onIncomplete: () => this.#setIncomplete(held),
     }
     if (!held.pin.group) return await fetchWhole(deps, held, signal)
+    held.retryAtMs = this.#firstFetchAtMs(held)
+    if (held.retryAtMs > this.#deps.clock.monotonicMs()) return
     await this.#gates.get(setOfKey(held.key))?.(signal)
     await fetchGroup(deps, held, { isDoubted, signal })
+  }
+
+  /** People often open a folder right after it was shared, perhaps lean or in part. Its data waits a moment for that. */
+  #firstFetchAtMs({ key, pin, isPreferred, wasHeld }: HeldPin): number {
+    const isLarge = pin.group?.kind === 'data' && pin.group.placement.setBytes >= groupLimits.collectBytes
+    if (!isLarge || isPreferred || wasHeld || isOfPin(key)) return 0
+    const heardAtMs = this.#heardAtMs.get(setOfKey(key)) ?? this.#deps.clock.monotonicMs()
+    this.#heardAtMs.set(setOfKey(key), heardAtMs)
+    return heardAtMs + groupTimes.openingMs
   }
 
   /** What came for it alone goes, and whoever asks for it again hears the same until something has changed. */

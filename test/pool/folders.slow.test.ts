@@ -1,6 +1,7 @@
 // Folders as groups, with real peers: proofs, repair, spreading, lean machines and purging.
 import assert from 'node:assert/strict'
 import { readFileSync, rmSync } from 'node:fs'
+import { Readable } from 'node:stream'
 import { test } from 'node:test'
 import { bytesOf, clusterOf, digest, eventually, MiB, proven, sees } from './cluster.ts'
 
@@ -63,4 +64,39 @@ test('a purged version leaves a member that only holds the folder', async () => 
     return holder.blockBytes() === MiB
   })
   await proven(anna, 'notes', 2, 1)
+})
+
+test('two lean machines store the folder once each, and say that it has no proven copy', async () => {
+  await using machines = await clusterOf([{}, {}])
+  const [anna, ben] = machines
+  for (let at = 1; at <= 10; at++) anna.write(`films/${at}.mov`, bytesOf(4 * MiB, at))
+  await anna.peer.folders.share(anna.at('films'), { lean: true })
+  await ben.peer.folders.open('films', ben.at('films'), { lean: true })
+  await eventually('nobody is asked to hold it any more', async () => {
+    const { state, files, replication } = await ben.folder('films')
+    return state === 'in step' && files === 10 && replication.cause === 'members'
+  })
+  assert.deepEqual(
+    machines.map((machine) => machine.blockBytes()),
+    [0, 0],
+  )
+  assert.match((await ben.peer.status()).safety.message, /films has no proven copy/)
+})
+
+test('writes without a directory leave the writer once others have proven them', async () => {
+  await using machines = await clusterOf([{ capacity: 0 }, {}, {}])
+  const [phone, ...holders] = machines
+  await phone.peer.folders.create('inbox')
+  for (let at = 1; at <= 3; at++)
+    await phone.peer.folders.put('inbox', `${at}.mov`, Readable.from([bytesOf(2 * MiB, at)]))
+  await proven(phone, 'inbox', 2, 3)
+  await eventually('its own copy is released', async () => {
+    await phone.peer.gc()
+    return phone.blockBytes() === 0
+  })
+  assert.deepEqual(
+    holders.map((holder) => holder.blockBytes() / MiB),
+    [6, 6],
+  )
+  assert.equal(digest(await phone.cat('inbox/2.mov')), digest(bytesOf(2 * MiB, 2)))
 })

@@ -1,6 +1,7 @@
 // Keeps a folder's groups in step with its state on this machine: after each change, all blocks of the new state are looked
 // up in the groups, and this machine appends those that it wrote. It also keeps its own role in their placement up to date.
 import type { CID } from 'multiformats/cid'
+import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -34,7 +35,10 @@ export class Grouping implements Worker {
   #appendedAtMs = Number.NEGATIVE_INFINITY
   #refreshedAtMs = Number.NEGATIVE_INFINITY
   #releaseAtMs = Number.NEGATIVE_INFINITY
+  #releaseAttempts = 0
   #isAdapted = false
+  /** Until then, writes of the last process may be ungrouped. */
+  #hasCovered = false
   /** Newly appended blocks that are only in the user's files. */
   #recent: { key: string; entry: Entry }[] = []
   #wake = (): void => {}
@@ -103,10 +107,12 @@ export class Grouping implements Worker {
     await this.#dropDestroyed(signal)
     const isRecovering = await this.#upkeep.recover(signal)
     const written = state.roots.written()
-    const coverMs = await this.#cover({ isAuthor: written.length > 0, isRecovering }, signal)
+    const coverMs = await this.#cover({ isAuthor: written.length > 0 && !this.#hasCovered, isRecovering }, signal)
+    this.#hasCovered ||= coverMs === undefined
     if (coverMs === undefined) await this.#release(written, signal)
     const upkeepMs = await this.#upkeep.step({ isKeeper: this.#rank() === 0, signal })
-    const releaseMs = written.length > 0 ? groupTimes.appendEveryMs : upkeepMs
+    const releaseMs =
+      written.length > 0 ? Math.max(groupTimes.appendEveryMs, this.#releaseAtMs - clock.monotonicMs()) : upkeepMs
     return Math.min(coverMs ?? releaseMs, upkeepMs, this.#set.isCurrent ? upkeepMs : groupTimes.adoptMs)
   }
 
@@ -147,7 +153,6 @@ export class Grouping implements Worker {
     if (await coverState(this.#set, cid, this.#coverOf(cid, state, role, signal))) {
       this.#uncovered = undefined
       this.#authored = authored
-      this.#releaseAtMs = Number.NEGATIVE_INFINITY
       await this.#upkeep.covered({ before, state, isOwn, signal })
       return undefined
     }
@@ -232,8 +237,12 @@ export class Grouping implements Worker {
     )
     const states = await groups.states(relied, { signal })
     const isKept = states.every((state) => isReplicated(state) && state.pin?.cid === local.get(state.key)?.pin.cid)
-    if (isKept && !this.#upkeep.hasMissingHere()) await this.#folder.state.roots.release(written)
-    else this.#releaseAtMs = clock.monotonicMs() + groupTimes.adoptMs
+    if (isKept && !this.#upkeep.hasMissingHere()) {
+      this.#releaseAttempts = 0
+      return await this.#folder.state.roots.release(written)
+    }
+    const waits = { firstMs: groupTimes.releaseFirstMs, mostMs: groupTimes.releaseMostMs }
+    this.#releaseAtMs = clock.monotonicMs() + backOffMs(++this.#releaseAttempts, waits)
   }
 
   /** This machine's place among those that are here and work on the folder; machines with all of it come first. */

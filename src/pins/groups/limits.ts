@@ -60,6 +60,8 @@ export const groupTimes = {
   probeMs: 10_000,
   /** The same for its free space; a member that is slower is assumed to have room. */
   roomMs: 1_000,
+  /** How long a member waits before it fetches a large folder that is new to it. */
+  openingMs: 10_000,
   /** A folder that changes continuously appends at most this often. */
   appendEveryMs: 1_000,
   /** How long a machine waits for the author of a change to group it, for each machine ahead of it. */
