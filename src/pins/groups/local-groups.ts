@@ -4,7 +4,7 @@
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
-import type { Log } from '../../base/log.ts'
+import type { Clock } from '../../base/clock.ts'
 import { TurnsByKey } from '../../base/turns.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
@@ -32,7 +32,7 @@ export interface LocalGroupsDeps {
   named: NamedRoots
   readable: Pick<BlockStore, 'has'>
   onLetGo: () => void
-  log: Log
+  clock: Clock
 }
 
 /** Of the row, and of the named root. */
@@ -46,12 +46,12 @@ export class LocalGroups implements Worker {
   readonly name = 'waiting for proofs of new groups'
   readonly #deps: LocalGroupsDeps
   readonly #all = new Map<string, LocalGroup>()
-  readonly #pending = new Set<string>()
+  /** With the monotonic time at which their driver is asked next, and how often it has been asked since their last change. */
+  readonly #pending = new Map<string, { dueMs: number; attempts: number }>()
   /** Pending groups of what has been removed: nobody will prove them. */
   readonly #unwanted = new Set<string>()
   readonly #turns = new TurnsByKey<string>()
   #writtenBytes = 0
-  #attempts = 0
   #wake = (): void => {}
 
   private constructor(deps: LocalGroupsDeps) {
@@ -75,9 +75,9 @@ export class LocalGroups implements Worker {
     this.#wake = wake
   }
 
+  /** The members have changed, so what could not be proven may be now. */
   wake(): void {
-    this.#attempts = 0
-    if (this.#pending.size > 0) this.#wake()
+    for (const key of this.#pending.keys()) this.#askSoon(key)
   }
 
   status(): string {
@@ -94,7 +94,7 @@ export class LocalGroups implements Worker {
 
   /** Groups that may exist only here. A member that leaves waits for them. */
   unproven(): LocalGroup[] {
-    return Array.from(this.#pending.difference(this.#unwanted), (key) => this.#all.get(key)!)
+    return [...this.#pending.keys()].flatMap((key) => (this.#unwanted.has(key) ? [] : this.#all.get(key)!))
   }
 
   /** Durable when it resolves. The manifest's blocks must be leased until then. `isPending`: undefined leaves it as it is. */
@@ -106,8 +106,6 @@ export class LocalGroups implements Worker {
       this.#remember(key, group)
       if (flags.isPending) this.#writtenBytes += Math.max(0, pin.sizeBytes - (before?.pin.sizeBytes ?? 0))
     })
-    if (flags.isPending) this.#attempts = 0
-    if (flags.isPending && this.#pending.size === 1) this.#wake()
   }
 
   drop(key: string): Promise<void> {
@@ -115,10 +113,22 @@ export class LocalGroups implements Worker {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    // A group that was written a moment ago has no proofs yet.
-    if (this.#attempts > 0) await this.releaseProven([...this.#pending], { signal })
+    const { clock } = this.#deps
     const waits = { firstMs: groupTimes.releaseFirstMs, mostMs: groupTimes.releaseMostMs }
-    return { next: 'later', delayMs: this.#pending.size > 0 ? backOffMs(++this.#attempts, waits) : groupTimes.alignMs }
+    const due = [...this.#pending].filter(([, { dueMs }]) => dueMs <= clock.monotonicMs())
+    for (const [, next] of due) next.dueMs = clock.monotonicMs() + backOffMs(++next.attempts, waits)
+    await this.releaseProven(
+      due.map(([key]) => key),
+      { signal },
+    )
+    const nextMs = this.#pending.values().reduce((first, { dueMs }) => Math.min(first, dueMs), Number.POSITIVE_INFINITY)
+    return { next: 'later', delayMs: Math.min(groupTimes.alignMs, Math.max(0, nextMs - clock.monotonicMs())) }
+  }
+
+  #askSoon(key: string): void {
+    const soonMs = this.#deps.clock.monotonicMs() + groupTimes.releaseFirstMs
+    this.#pending.set(key, { dueMs: Math.min(soonMs, this.#pending.get(key)?.dueMs ?? soonMs), attempts: 0 })
+    this.#wake()
   }
 
   /** Asks the drivers of those of these groups that are pending, and releases what is proven. Returns the states of the rest. */
@@ -185,7 +195,7 @@ export class LocalGroups implements Worker {
 
   #remember(key: string, group: LocalGroup): void {
     this.#all.set(key, group)
-    if (group.isPending) this.#pending.add(key)
+    if (group.isPending) this.#askSoon(key)
     else this.#pending.delete(key)
   }
 }
