@@ -74,6 +74,7 @@ export class Looking {
       const seen = await files.lookAll(some.map((path) => root.at(path)))
       for (const [at, path] of some.entries()) found.push(await this.#looked(path, aboves[at]!, seen[at], call))
     }
+    await this.#confirmMissing(found)
     const sized = found.filter(
       (each): each is Looked => !isHidden(each) && each.now?.kind === 'file' && hasDatabaseSize(each.now),
     )
@@ -83,6 +84,17 @@ export class Looking {
       each.now = withJournal(each.now!, each.journals)
     }
     return found
+  }
+
+  /** A disk may have been unmounted after the directories above a path were checked, and before the path itself was. */
+  async #confirmMissing(found: (Looked | Hidden)[]): Promise<void> {
+    let call: Call | undefined
+    for (const [at, each] of found.entries()) {
+      if (isHidden(each) || !each.known || each.now) continue
+      call ??= { aboves: new Map(), names: new Map(), mounts: await this.#deps.files.mountPoints() }
+      const above = await this.#above(folderOf(each.path), call)
+      if (isHidden(above)) found[at] = above
+    }
   }
 
   /** The names in a directory as the folder spells them, also where the disk rewrites them to another Unicode form. */

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { sleep } from '../../../src/base/clock.ts'
 import { PathSet } from '../../../src/folders/disk/path-set.ts'
-import { textAt, World } from './world.ts'
+import { root, textAt, World } from './world.ts'
 
 /** A shared folder of many directories, stopped, whose next process needs 300 ms to list each. */
 async function slowWorld(context): Promise<World> {
@@ -45,6 +45,30 @@ test('a change that the scan has not reached is not overwritten', async (context
   await world.clock.advance(60_000)
   assert.deepEqual([world.onDisk, world.lost, world.wronglyEnded], [world.inState, [], []])
   assert.equal(Object.keys(world.onDisk).length, 56)
+})
+
+test('a deleted file does not return when its disk goes away just as it is to be removed', async (context) => {
+  const world = await World.open()
+  for (const path of ['kept', 'gone']) world.save(path, path)
+  let [isArmed, mount] = [false, () => {}]
+  const process = world.files.process.bind(world.files)
+  world.files.process = (gate) => {
+    const files = process(gate)
+    const lookAll = (paths: string[]) => {
+      if (isArmed && paths.includes(`${root}/gone`)) [isArmed, mount] = [false, world.files.unmount(root)]
+      return files.lookAll(paths)
+    }
+    return { ...files, lookAll }
+  }
+  await world.start()
+  context.after(() => world.kill())
+  await world.rest()
+  isArmed = true
+  world.state.elsewhereDone('gone', undefined)
+  await world.clock.advance(5_000)
+  mount()
+  await world.rest()
+  assert.deepEqual([isArmed, Object.keys(world.inState), Object.keys(world.onDisk)], [false, ['kept'], ['kept']])
 })
 
 test('a set of paths has what was added, and nothing else', () => {
