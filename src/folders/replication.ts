@@ -8,7 +8,7 @@ import { Scope } from '../base/scope.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
 import { times } from '../core/times.ts'
 import type { LiveSet } from '../pins/groups/live-set.ts'
-import { type GroupState, holdersOf, isSubject, summarize } from '../pins/groups/summary.ts'
+import { type GroupState, holdersOf, isReplicated, isSubject, summarize } from '../pins/groups/summary.ts'
 import { copiesOf } from '../pins/pin.ts'
 import { FoldersError } from './errors.ts'
 import { includes } from './map/join.ts'
@@ -34,6 +34,8 @@ export class FolderReplication implements AsyncDisposable {
   readonly #scope = new Scope()
   /** Monotonic time since when holding has waited for the disk. */
   #yieldingSinceMs: number | undefined
+  /** Whole copies count until the groups have been proven once. */
+  #isMigrating: boolean
   /** Many set-aside files ask in a row. */
   #lastProof: { key: string; atMs: number; isProven: Promise<boolean> } | undefined
 
@@ -42,6 +44,7 @@ export class FolderReplication implements AsyncDisposable {
     const { id, isView } = folder.options
     this.#deps = deps
     this.#folder = folder
+    this.#isMigrating = folder.state.roots.whole !== undefined
     this.#set = this.#scope.use(pool.open(id))
     this.#grouping = new Grouping(folder, deps, this.#set)
     this.#lostFiles = new LostFileFinder(folder.state, this.#set)
@@ -53,7 +56,7 @@ export class FolderReplication implements AsyncDisposable {
   /** What this machine tells the others about its copy. */
   head(): Pick<Head, 'isWhole' | 'keeps'> {
     const { isWhole, keeps } = this.#folder.state.roots
-    return { isWhole: isWhole && this.#isLegacy, keeps }
+    return { isWhole: isWhole && this.#countsWhole, keeps }
   }
 
   /** True if other machines have proven copies of all that a state has seen, so that this one may drop its own. */
@@ -75,7 +78,7 @@ export class FolderReplication implements AsyncDisposable {
     if (!state.cid) return { state: 'safe', wanted, copies: 0, copiesWithAway: 0, holders: [], groups: 0 }
     for (const id of ids) this.#set.follow(id)
     if (!this.#grouping.isLoaded) await this.#set.refresh(options)
-    const legacy = this.#isLegacy ? await legacyStatus(this.#folder, this.#deps, options) : undefined
+    const legacy = this.#countsWhole ? await legacyStatus(this.#folder, this.#deps, options) : undefined
     if (legacy && !this.#grouping.isActive) return legacy
     const { cid } = state
     const wasCovered = this.#set.covered?.equals(cid) === true
@@ -83,7 +86,7 @@ export class FolderReplication implements AsyncDisposable {
     const isWorking = !opened.isView && !opened.isPaused
     const isCovered = (wasCovered && !this.#set.mayHaveShrunk) || (!isWorking && isSubject(states, cid))
     const grouped = await this.#statusOf(states, isCovered, options)
-    return legacy && legacy.copiesWithAway > grouped.copiesWithAway ? legacy : grouped
+    return legacy && !grouped.lost && legacy.copiesWithAway > grouped.copiesWithAway ? legacy : grouped
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -139,6 +142,15 @@ export class FolderReplication implements AsyncDisposable {
     return isNeeded && this.#folder.state.roots.keeps === 'all'
   }
 
+  get #countsWhole(): boolean {
+    return this.#isLegacy || (this.#isMigrating && this.#folder.state.roots.keeps === 'all')
+  }
+
+  async #isMigrated(signal: AbortSignal): Promise<boolean> {
+    const states = this.#set.covered ? await this.#set.states({ signal }) : []
+    return states.length > 0 && states.every(isReplicated)
+  }
+
   #legacyWorker(): Worker {
     const { state, options } = this.#folder
     const { clock } = this.#deps
@@ -146,7 +158,9 @@ export class FolderReplication implements AsyncDisposable {
     let pinAtMs = Number.NEGATIVE_INFINITY
     let failure: string | undefined
     const step = async (signal: AbortSignal): Promise<StepResult> => {
-      if (!this.#isLegacy) {
+      if (this.#isLegacy) this.#isMigrating = true
+      else if (this.#isMigrating) this.#isMigrating = !(await this.#isMigrated(signal))
+      if (!this.#countsWhole) {
         // It would keep what is purged from now on.
         if (state.roots.whole) await state.between(() => state.roots.keepWhole(undefined))
         return { next: 'later', delayMs: times.folderAgainMs }
@@ -154,7 +168,7 @@ export class FolderReplication implements AsyncDisposable {
       if (!state.roots.isWhole) await this.#mayFetch(signal)
       failure = await completeState(state, this.#deps, { signal }).then(() => undefined, sentenceOf)
       signal.throwIfAborted()
-      if (clock.monotonicMs() >= pinAtMs) {
+      if (this.#isLegacy && clock.monotonicMs() >= pinAtMs) {
         const result = await copying.step(signal)
         pinAtMs = clock.monotonicMs() + (result.next === 'later' ? result.delayMs : 0)
       }

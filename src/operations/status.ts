@@ -8,6 +8,7 @@ import type { OpenFolder } from '../folders/open-folder.ts'
 import type { Config } from '../home/config.ts'
 import { sentenceOfTrouble } from '../members/problems.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
+import { upgradeText } from '../pins/groups/upgrades.ts'
 import { diskSpace } from '../store/disk-space.ts'
 import { diagnose, membersCheck, type OnlineFacts, outdatedSecret } from './doctor.ts'
 import { lostContent } from './lost.ts'
@@ -47,6 +48,7 @@ export async function statusOf(
           trouble && trouble.what !== ownTrouble?.what ? sentenceOfTrouble(trouble) : [],
         ),
       ),
+      ...unreadableFolders({ components, folders }),
     ],
     members: members.length,
     membersAlive: members.filter(({ liveness }) => liveness === 'alive').length,
@@ -60,6 +62,14 @@ export async function statusOf(
     workers: loops.map((loop) => loop.status()),
     uptimeSeconds: Math.round(uptimeMs / 1000),
   }
+}
+
+/** A member of an earlier release that joins later cannot open large folders, and does not say why. */
+function unreadableFolders({ components, folders }: Pick<Online, 'components' | 'folders'>): string[] {
+  const { upgrades } = components.pins.pool
+  const outdated = upgrades.pending().filter((peer) => upgrades.isOutdated(peer))
+  const large = outdated.length > 0 ? (folders?.all() ?? []).filter(({ state }) => state.state.form > 1) : []
+  return large.map(({ options }) => upgradeText(`opening the folder ${options.name}`, outdated))
 }
 
 /** What is known of the copies of everything, and of folders that are open here. */

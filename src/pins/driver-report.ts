@@ -48,7 +48,7 @@ export async function askDrivers(
     const ask = async ([peer, list]: [PeerId, string[]]) => {
       for (let at = 0; at < list.length; ) {
         const part = list.slice(at, at + limits.pinsPerMessage)
-        const answer = await peers.ask(peer, { kind: 'tell', keys: part }, 'told', { signal })
+        const answer = await peers.ask(peer, { kind: 'tell', keys: part, isDetailed: true }, 'told', { signal })
         for (const [index, one] of answer.reports.entries()) if (one && part[index]) told.set(part[index], one)
         // What did not fit comes after all that did, and is asked for again.
         const last = part.findLastIndex((key) => told.has(key))
@@ -196,10 +196,7 @@ function whyNot(
   const isMoving = holders.some(({ state }) => state === 'fetching' || state === 'asked')
   if (plan.target.length >= Math.min(copies, pin.group ? possible : copies) && isMoving) return undefined
   const full = holders.filter(({ state }) => state === 'full').length
-  if (isTooLarge) {
-    const why = `it has ${formatSize(pin.sizeBytes)}, and no member gives more than ${formatSize(driver.largestRoom)}; ${driver.spreadAdvice}`
-    return { cause: 'room', why }
-  }
+  if (isTooLarge) return tooLarge(pin, driver)
   if (full > 0) {
     const why = `${full} ${full === 1 ? 'member has' : 'members have'} no room for it; raise 'capacity' on some machines, add one, or unpin what is not needed`
     return { cause: 'room', why }
@@ -209,6 +206,16 @@ function whyNot(
   return away(
     `${wantedText(copies)}, and of the ${possible} members that can hold it only ${seen} ${seen === 1 ? 'answers' : 'answer'} now`,
   )
+}
+
+export function tooLarge(
+  { sizeBytes }: Pin,
+  { largestRoom, spreadAdvice }: DriverWorker,
+): { cause: Cause; why: string } {
+  return {
+    cause: 'room',
+    why: `it has ${formatSize(sizeBytes)}, and no member gives more than ${formatSize(largestRoom)}; ${spreadAdvice}`,
+  }
 }
 
 /** Machines that have it, those included that sleep and had proven it; none while nobody is here who has. */

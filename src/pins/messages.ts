@@ -47,6 +47,18 @@ const rounded = (what: string): Shape<number> => ({
   read: count(what).read,
 })
 
+/** Release 8c92cc0 refuses a nested row with more fields than it knows, even if they are null. */
+function trimmed<T>(shape: Shape<T>, knownLength: number): Shape<T> {
+  return {
+    read: shape.read,
+    pack(value) {
+      const packed = shape.pack(value) as unknown[]
+      while (packed.length > knownLength && packed.at(-1) === null) packed.pop()
+      return packed
+    },
+  }
+}
+
 /** How far a member is with one pin, as it says itself. */
 const progress = {
   state: word('state', ['held', 'fetching', 'full', 'failing']),
@@ -55,7 +67,7 @@ const progress = {
   /** Of a group: the manifest that this is about. */
   root: maybe(text('CID', limits.cidCharactersMax)),
 }
-const progressOfPin = row('progress', progress)
+const progressOfPin = trimmed(row('progress', progress), 3)
 export type HolderProgress = TypeOf<typeof progressOfPin>
 
 /** A driver asks a member to hold a pin. */
@@ -107,9 +119,9 @@ const request = rows('request', 'kind', {
   /** These are held by enough others, or ended. Answered with nothing: whoever is told makes sure and drops them. */
   release: { keys },
   /** How far the sender is now. Answered with nothing. */
-  report: { progress: list('list of pins', row('report', { key, ...progress }), limits.pinsPerMessage) },
+  report: { progress: list('list of pins', trimmed(row('report', { key, ...progress }), 4), limits.pinsPerMessage) },
   /** Answered with what the other knows of each as its driver. */
-  tell: { keys },
+  tell: { keys, /** The sender can read the later fields of a report. */ isDetailed: flag },
   /** Answered with SHA-256 of nonce and bytes of each block. */
   audit: { blocks: list('list of blocks', cid, limits.pinsAudited), nonce: bytes('nonce', 64) },
   /** Answered with the bytes that the other holds and is about to hold. */
@@ -141,7 +153,7 @@ export type Reason = TypeOf<typeof reason>
 const answer = rows('answer', 'kind', {
   progress: { ...head, progress: perPin(progressOfPin) },
   /** Undefined where the other does not drive it. */
-  told: { ...head, reports: perPin(maybe(driverReport)) },
+  told: { ...head, reports: perPin(maybe(trimmed(driverReport, 5))) },
   /** Undefined for a block that cannot be read. */
   hashes: { ...head, hashes: perPin(maybe(bytes('hash', 32))) },
   /** Pins that have too few copies and get no more now, and how many wait for each of the commonest reasons. */

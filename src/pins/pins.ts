@@ -13,7 +13,7 @@ import type { PeerId, PeerInfo } from '../core/peer.ts'
 import type { Reporting } from '../core/progress.ts'
 import { times } from '../core/times.ts'
 import { addPin } from './adding.ts'
-import { askDrivers } from './driver-report.ts'
+import { askDrivers, tooLarge } from './driver-report.ts'
 import { PinsError } from './errors.ts'
 import { pinsCalled, previewAll } from './every-pin.ts'
 import { type Losses, lossesOf } from './groups/availability.ts'
@@ -117,7 +117,11 @@ class OpenPins implements Pins {
   }
 
   async #describe(pin: Pin, report: DriverReport | undefined, signal: AbortSignal | undefined): Promise<Looked> {
-    if (!pin.set || !isWanted(pin)) return { pin, info: infoOf(this.#parts, pin, report) }
+    const { driver, upgrades } = this.#parts
+    // A driver of an earlier release does not know that an upgrade would help.
+    const isTooLarge = report?.why !== undefined && pin.sizeBytes > driver.largestRoom && upgrades.pending().length > 0
+    const told = isTooLarge ? { ...report, ...tooLarge(pin, driver) } : report
+    if (!pin.set || !isWanted(pin)) return { pin, info: infoOf(this.#parts, pin, told) }
     const states = await this.#parts.pinSets.states(pin.set, { signal })
     return { pin, states, info: this.#parts.pinSets.info(pin, states) }
   }

@@ -64,7 +64,9 @@ export async function act(deps: ServeDeps, request: Request, from: PeerId): Prom
       const reports = request.keys.map((key) => {
         const one = roomBytes > 0 ? reportOn(deps, key) : undefined
         roomBytes -= one ? one.pin.byteLength + one.holders.length * bytesOfPlace : 0
-        return one
+        return one && !request.isDetailed
+          ? { ...one, cause: undefined, possible: undefined, copiesWithAway: undefined }
+          : one
       })
       return { ...head(), kind: 'told', reports }
     }

@@ -245,7 +245,7 @@ test('messages come through as they are; garbage is refused, and never does anyt
     { kind: 'report', progress: [{ key: 'pin/x', state: 'failing', doneBytes: 7, why: 'no', root: cid }] },
     { kind: 'has', blocks: [block] },
     { kind: 'waiting', except: ['a folder'] },
-    { kind: 'tell', keys: [] },
+    { kind: 'tell', keys: [], isDetailed: true },
     { kind: 'audit', blocks: [block], nonce: Uint8Array.of(1, 2) },
     { kind: 'used' },
   ]

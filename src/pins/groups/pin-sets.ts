@@ -200,12 +200,15 @@ export class PinSets implements Worker {
     // Where every member holds it, each group's report gives the same reason.
     const { why, cause } =
       replication.state === 'safe' ? (states.find(({ report }) => report?.why)?.report ?? {}) : replication
+    // During a conversion the whole copies are still there.
+    const whole = pin.proven?.filter((peer) => pin.holders.includes(peer) && this.#deps.presence.seesPeer(peer)) ?? []
+    const held = Math.max(replication.copies, whole.length)
     const { why: _, ...info } = infoOf(this.#deps, { ...pin, holders: [] }, undefined)
     return {
       ...info,
-      held: replication.copies,
-      holders: [...new Set(states.flatMap(holdersOf))].sort(),
-      state: replication.copies >= copies ? 'held' : isMoving ? 'copying' : 'waiting',
+      held,
+      holders: [...new Set([...whole, ...states.flatMap(holdersOf)])].sort(),
+      state: held >= copies ? 'held' : isMoving ? 'copying' : 'waiting',
       ...(why !== undefined && { why }),
       ...(cause && { cause }),
       places,
@@ -286,6 +289,8 @@ export class PinSets implements Worker {
     const pin = pinOf(await records.get(key, { signal }))
     if (pin?.set) await holdings.notePlacement(key, pin)
     if (!pin || pin.set || !isWanted(pin) || !(await this.isGrouped(pin, { signal }))) return
+    // The whole copies keep counting only if their proofs are on record.
+    if (pin.holders.length > 0 && !pin.proven) return this.sweepSoon()
     // A holder is better placed to do it than the machine that added it.
     if (!holdings.get(key)?.isHeld && pin.proven?.some((peer) => !groups.isAway(peer))) return
     const { sizeBytes, holders } = pin
