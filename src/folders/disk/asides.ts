@@ -14,7 +14,7 @@ import { AddRun } from '../../files/add/add-file.ts'
 import { defaultProfile } from '../../files/unixfs/profiles.ts'
 import { machineOf } from '../map/entries.ts'
 import { nameBeside } from '../map/shown.ts'
-import type { DiskOptions, FolderState, Wanted } from '../types.ts'
+import type { Deselecting, DiskOptions, FolderState, Wanted } from '../types.ts'
 import type { AsidePlaces } from './aside-places.ts'
 import type { Damage } from './damage.ts'
 import { hasSameBytes, isUntouched, itemOf } from './decide.ts'
@@ -57,6 +57,8 @@ export class Asides {
   readonly #claimed = new Set<string>()
   /** Those that may have been through a power cut. */
   #doubted = new Set<string>()
+  /** The sizes of those that were deselected, by name. They go as soon as they may. */
+  readonly #deselected = new Map<string, number>()
   #bytes = 0
   #tidyAtMs = Number.NEGATIVE_INFINITY
 
@@ -73,6 +75,19 @@ export class Asides {
   /** What they take on the disk. */
   get bytes(): number {
     return this.#bytes
+  }
+
+  /** Deselected files that have left the folder and still take space. */
+  get deselecting(): Deselecting | undefined {
+    if (this.#deselected.size === 0) return undefined
+    const bytes = this.#deselected.values().reduce((sum, sizeBytes) => sum + sizeBytes, 0)
+    return { files: this.#deselected.size, bytes, waitingFor: 'removal' }
+  }
+
+  /** When to call `tidy` again, if somebody is waiting for it. */
+  get tidyInMs(): number {
+    if (this.#deselected.size === 0) return Number.POSITIVE_INFINITY
+    return Math.max(0, Math.ceil(this.#tidyAtMs - this.#deps.clock.monotonicMs()))
   }
 
   /** After a crash: what was moved away and not noted yet has not been deleted by anybody. Before the first scan. */
@@ -158,8 +173,12 @@ export class Asides {
 
   /** After a large deletion very many may stay for a week. */
   #scheduleTidy(beganMs: number): void {
-    const pauseMs = diskLimits.rehashPauseFactor * (this.#deps.clock.monotonicMs() - beganMs)
-    const atMs = beganMs + Math.min(times.folderLeftEveryMs, Math.max(times.folderScanWatchedMs, pauseMs))
+    const tookMs = this.#deps.clock.monotonicMs() - beganMs
+    const pauseMs =
+      this.#deselected.size > 0
+        ? Math.max(times.folderScanMs, diskLimits.deselectedPauseFactor * tookMs)
+        : Math.max(times.folderScanWatchedMs, diskLimits.rehashPauseFactor * tookMs)
+    const atMs = beganMs + Math.min(times.folderLeftEveryMs, pauseMs)
     this.#tidyAtMs = Math.min(this.#tidyAtMs, atMs)
   }
 
@@ -177,6 +196,7 @@ export class Asides {
     this.#unlist(aside.file)
     try {
       if (await this.#hasLateWrite(aside, place, now, { signal })) {
+        this.#deselected.delete(aside.file)
         if (this.#mode !== 'both') return false
         await this.#tell(aside, place, now, { signal })
       } else if (!mayGo) {
@@ -232,13 +252,17 @@ export class Asides {
 
   #add(aside: Aside): void {
     const { file, seen } = aside
+    const isNew = !this.#kept.has(file)
     this.#drop(file)
     // Without its log, a database is not what the folder has.
     const keys = aside.mtimeMs === undefined || seen.journal !== undefined ? [] : keysOf(aside)
     for (const key of keys) this.#movable.set(key, (this.#movable.get(key) ?? new Set<string>()).add(file))
     // A path is deselected to free its space, and only once it is safe.
     const isDeselected = !this.#deps.leftOut.selected.has(aside.path)
-    if (isDeselected) this.#tidyAtMs = Number.NEGATIVE_INFINITY
+    if (isDeselected) {
+      this.#deselected.set(file, seen.sizeBytes)
+      if (isNew) this.#tidyAtMs = Number.NEGATIVE_INFINITY
+    }
     const dueAtMs = isDeselected ? 0 : aside.atMs + times.folderLateWriteMs
     this.#kept.set(file, { sizeBytes: seen.sizeBytes, dueAtMs, keys })
     this.#bytes += seen.sizeBytes
@@ -255,6 +279,7 @@ export class Asides {
     this.#unlist(file)
     this.#bytes -= this.#kept.get(file)?.sizeBytes ?? 0
     this.#kept.delete(file)
+    this.#deselected.delete(file)
   }
 }
 

@@ -201,7 +201,7 @@ export class Disk implements FolderDisk {
       scannedAtMs: this.#scanning.last?.atMs,
       rehashedAtMs: this.#memory.rehash.doneAtMs,
       volumes: volumes.all,
-      deselecting: this.#deselection.status,
+      deselecting: this.#deselection.status ?? (this.#mode === 'send' ? undefined : this.#asides.deselecting),
     }
   }
 
@@ -336,7 +336,7 @@ export class Disk implements FolderDisk {
         this.#isWriting = false
       })
     if (await this.#writing.tidy({ signal })) return { next: 'now' }
-    return { next: 'later', delayMs: delayMs ?? times.folderRetryMostMs }
+    return { next: 'later', delayMs: Math.min(delayMs ?? times.folderRetryMostMs, this.#asides.tidyInMs) }
   }
 
   /** A folder whose root is not there waits for it. */

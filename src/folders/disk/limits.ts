@@ -20,6 +20,8 @@ export const diskLimits = {
   repairsAtOnce: 16,
   /** The pause factor for rehashing: a terabyte at 200 MB/s is read once in 17 days. */
   rehashPauseFactor: 300,
+  /** The same for checking whether deselected files may be deleted: a user is waiting for their space. */
+  deselectedPauseFactor: 10,
   /** Vanished files that are remembered to recognize renames, and new paths that a scan holds back for that. */
   originsKept: 100_000,
   /** A database that changes all the time is read at about this average rate. */

@@ -183,6 +183,17 @@ for (const next of [['a/b'], undefined])
     }
   })
 
+test('the space of deselected files is freed soon after a proof that lapsed has returned', async (context) => {
+  const world = await partial(context, undefined)
+  world.state.isSafe = async () => world.state.isSafeNow || textAt(world, 'six') !== undefined
+  await world.reopen({ only: ['a', 'd'] })
+  await settle(world)
+  assert.deepEqual(world.disk.status().deselecting, { files: 1, bytes: 11, waitingFor: 'removal' })
+  world.state.isSafeNow = true
+  await world.clock.advance(5_000)
+  assert.deepEqual([world.files.filesBelow('/home'), world.disk.status().deselecting], [[], undefined])
+})
+
 test('a full home does not turn a removal into a deletion', async (context) => {
   const world = await partial(context, undefined)
   world.state.isSafeNow = true
