@@ -15,6 +15,14 @@ const tokenCounts = [16, 64, 256, 1_024, 4_096]
 /** A simulated member, and its part of the network. */
 const memberBytes = 3_000_000
 
+export const gauge = {
+  cpuMs(): number {
+    const { user, system } = process.cpuUsage()
+    return (user + system) / 1_000
+  },
+  memoryBytes: keptBytes,
+}
+
 export async function simScale(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
   const { balanceOf, loadByTokens, spreadNames } = await import('../../sim/scale/balance.ts')
   const { scaleCharts, scaleLines } = await import('../../sim/scale/report.ts')
@@ -28,16 +36,12 @@ export async function simScale(output: Output, signal: AbortSignal, flags: Recor
   const perPartition = spreadNames(names)
   const balances = sizes.map((members) => balanceOf(members, { perPartition, seed }))
   const say = (sentence: string) => output.say(sentence)
-  const cpuMs = () => {
-    const { user, system } = process.cpuUsage()
-    return (user + system) / 1_000
-  }
   const traffic = await simulateMembers(startMember, {
     sizes,
     seed,
     signal,
     say,
-    gauge: { cpuMs, memoryBytes: keptBytes },
+    gauge,
   })
   if (flags.charts !== undefined) {
     const tokens = tokenCounts.map((tokens) => ({ tokens, greatest: loadByTokens(tokens, seed) }))

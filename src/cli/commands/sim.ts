@@ -6,6 +6,7 @@ import { countBuffersAsHeap } from '../../node/heap.ts'
 import type { SeedsReport } from '../../sim/seeds.ts'
 import { define, type Register } from '../define.ts'
 import type { Output } from '../output.ts'
+import { groupsFlags, simGroups } from './sim-groups.ts'
 import { lookupFlags, simLookup } from './sim-lookup.ts'
 import { networkFlags, simNetwork } from './sim-network.ts'
 import { scaleFlags, simScale } from './sim-scale.ts'
@@ -16,7 +17,7 @@ export const registerSim: Register = (parent) =>
     name: 'sim',
     args: '<name>',
     summary:
-      "run a simulation: 'records', 'pins', 'folders' or 'pool' (check guarantees under injected faults), 'members' (traffic by cluster size), 'network' (hundreds of real peers with churn), 'lookup' (routing among ten million nodes), 'sweep' (announcing a million CIDs) or 'scale' (cost per member in clusters of up to 1,000)",
+      "run a simulation: 'records', 'pins', 'folders' or 'pool' (check guarantees under injected faults), 'members' (traffic by cluster size), 'network' (hundreds of real peers with churn), 'lookup' (routing among ten million nodes), 'sweep' (announcing a million CIDs), 'scale' (cost per member in clusters of up to 1,000) or 'groups' (cost of 100 TB on 50 members)",
     flags: [
       [
         '--seeds <count>',
@@ -24,11 +25,14 @@ export const registerSim: Register = (parent) =>
       ],
       [
         '--seed <number>',
-        'records, pins, folders, pool, network, lookup, sweep, scale: first seed; a failed run prints its seed (default 1)',
+        'records, pins, folders, pool, network, lookup, sweep, scale, groups: first seed; a failed run prints its seed (default 1)',
       ],
       ['--peers <count>', 'records, pins, folders, pool: initial number of peers (default 5)'],
       ['--steps <count>', 'records, pins, folders, pool: client operations per run (default 200; pool: 60)'],
-      ['--members <counts>', 'members, scale: cluster sizes (default 5,20,50,100,200,500; for scale 10,100,1000)'],
+      [
+        '--members <counts>',
+        'members, scale, groups: cluster sizes (default 5,20,50,100,200,500; for scale 10,100,1000; for groups one size, 50)',
+      ],
       [
         '--bug <name>',
         'inject a bug that must be found; records: ack-before-fsync, wall-clock-wins, no-overlap, dots-per-key, two-proofs or minority-votes; pins: held-too-soon, trims-too-soon or names-blindly; pool: skips-a-block, drops-own-writes, never-releases or ignores-capacity',
@@ -38,6 +42,7 @@ export const registerSim: Register = (parent) =>
       ...lookupFlags,
       ...sweepFlags,
       ...scaleFlags,
+      ...groupsFlags,
     ],
     examples: [
       'potluck sim records',
@@ -60,10 +65,11 @@ export const registerSim: Register = (parent) =>
       else if (name === 'lookup') await simLookup(output, signal, flags)
       else if (name === 'sweep') await simSweep(output, signal, flags)
       else if (name === 'scale') await simScale(output, signal, flags)
+      else if (name === 'groups') await simGroups(output, signal, flags)
       else
         throw new NodeError(
           'REQUEST_INVALID',
-          `there is no simulation '${name}'; there are 'records', 'pins', 'folders', 'pool', 'members', 'network', 'lookup', 'sweep' and 'scale'`,
+          `there is no simulation '${name}'; there are 'records', 'pins', 'folders', 'pool', 'members', 'network', 'lookup', 'sweep', 'scale' and 'groups'`,
         )
     },
   })

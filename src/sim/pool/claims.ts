@@ -28,6 +28,14 @@ export interface Promised {
   claim: string
 }
 
+interface Claim {
+  sentence: string
+  copies: number
+  wanted: number
+  /** The holders of each block when the call began. */
+  before: Map<string, Peer[]>
+}
+
 const checker = 'claimed copies exist'
 const afterDamage = `${checker}, after damage that had to be noticed`
 
@@ -60,14 +68,15 @@ export class Claims {
     const before = this.#holders(cids)
     const info = await pins.status(root)
     if (!info?.held) return info
-    const claim = `${peer.name} claims ${info.held} copies of ${name} at ${seconds(this.#deps.history.nowMs)}`
-    if (this.#judge(claim, [cids], { copies: info.held, before }))
-      this.#promise(name, cids, { copies: Math.min(info.held, info.copies), claim })
+    const sentence = `${peer.name} claims ${info.held} copies of ${name} at ${seconds(this.#deps.history.nowMs)}`
+    const claim = { sentence, copies: info.held, wanted: info.copies, before }
+    this.#deps.ledger.update()
+    if (this.#judge(claim, [cids])) this.#promise(name, cids, claim)
     return info
   }
 
   async ofFolder(peer: Peer, { state, replication }: OpenFolder): Promise<Replication> {
-    const { dags, history } = this.#deps
+    const { dags, history, ledger } = this.#deps
     const first = state.cid
     const before = this.#holders(first ? dags.blocksOf(first) : [])
     // The answer may be about any state that the folder had during the call.
@@ -76,48 +85,66 @@ export class Claims {
     const status = await replication.status().finally(stop)
     const copies = Math.max(status.copies, status.state === 'safe' ? Math.min(2, status.wanted) : 0)
     if (!first || copies === 0) return status
-    const claim = `${peer.name} claims ${copies} copies of the folder (${status.state}) at ${seconds(history.nowMs)}`
-    const candidates = roots.map((root) => dags.blocksOf(root))
-    if (!this.#judge(claim, candidates, { copies, before })) return status
-    const promise = { copies: Math.min(copies, status.wanted), claim }
+    const sentence = `${peer.name} claims ${copies} copies of the folder (${status.state}) at ${seconds(history.nowMs)}`
+    const claim = { sentence, copies, wanted: status.wanted, before }
+    ledger.update()
+    const candidates = await Promise.all(roots.map((root) => this.#claimedIn(root, claim, status.lost?.versions ?? 0)))
+    if (
+      !this.#judge(
+        claim,
+        candidates.map(({ blocks }) => blocks),
+      )
+    )
+      return status
     this.states.set(first.toString(), first)
-    this.#promise(first.toString(), [first], promise)
-    for (const file of await dags.filesOf(dags.stateAt(first)?.top).catch(() => []))
-      this.#promise(ownerOf(file), dags.blocksOf(file.cid), promise)
+    this.#promise(first.toString(), [first], claim)
+    for (const file of candidates[0]!.files) this.#promise(ownerOf(file), dags.blocksOf(file.cid), claim)
     return status
+  }
+
+  /** A claim does not cover earlier versions that the same status reports as lost. */
+  async #claimedIn(root: CID, claim: Claim, lostVersions: number): Promise<{ blocks: CID[]; files: FileEntry[] }> {
+    const { dags } = this.#deps
+    const [blocks, files] = [dags.blocksOf(root), await dags.filesOf(dags.stateAt(root)?.top).catch(() => [])]
+    const short = files.filter(({ cid }) => this.#counted(cid, claim).size < claim.copies)
+    if (short.length > lostVersions || short.some(({ isCurrent }) => isCurrent)) return { blocks, files }
+    // A version that is reported as lost may also be one whose loss is excused, so no version is promised then.
+    return {
+      blocks: blocks.filter((cid) => !short.some((file) => file.cid.equals(cid))),
+      files: files.filter(({ isCurrent }) => isCurrent || lostVersions === 0),
+    }
   }
 
   #holders(cids: readonly CID[]): Map<string, Peer[]> {
     return new Map(cids.map((cid) => [keyOfBlock(cid), this.#deps.ledger.holdersOf(cid)]))
   }
 
-  /** True if all blocks of one of the candidates had their copies at the start or the end of the call. */
-  #judge(
-    claim: string,
-    candidates: CID[][],
-    { copies, before }: { copies: number; before: Map<string, Peer[]> },
-  ): boolean {
+  /** Members that had the block at the start or the end of the call, or whose loss is excused. */
+  #counted(cid: CID, { before }: Claim): Set<Peer> {
+    const { ledger } = this.#deps
+    return new Set([...ledger.holdersOf(cid), ...(before.get(keyOfBlock(cid)) ?? []), ...ledger.excusedFor(cid)])
+  }
+
+  /** True if all blocks of one of the candidates have the claimed copies. */
+  #judge(claim: Claim, candidates: CID[][]): boolean {
     const { ledger, dags, judged } = this.#deps
-    ledger.update()
-    const counted = (cid: CID): Set<Peer> =>
-      new Set([...ledger.holdersOf(cid), ...(before.get(keyOfBlock(cid)) ?? []), ...ledger.excusedFor(cid)])
-    const short = candidates.map((cids) => cids.find((cid) => counted(cid).size < copies))
+    const short = candidates.map((cids) => cids.find((cid) => this.#counted(cid, claim).size < claim.copies))
     judged.add(checker)
     if (candidates[0]!.some((cid) => ledger.count(cid) > ledger.excusedFor(cid).length)) judged.add(afterDamage)
     if (short.includes(undefined)) return true
     const cid = short[0]!
-    const where = Array.from(counted(cid), ({ name }) => name).join(' ') || 'no machine'
-    this.findings.push({ checker, sentence: `${claim}, and ${dags.nameOf(cid)} is on ${where}` })
+    const where = Array.from(this.#counted(cid, claim), ({ name }) => name).join(' ') || 'no machine'
+    this.findings.push({ checker, sentence: `${claim.sentence}, and ${dags.nameOf(cid)} is on ${where}` })
     return false
   }
 
-  #promise(owner: string, cids: readonly CID[], { copies, claim }: { copies: number; claim: string }): void {
+  #promise(owner: string, cids: readonly CID[], { copies, wanted, sentence: claim }: Claim): void {
     const { ledger } = this.#deps
     const promises = this.#promises.get(owner) ?? new Map<string, Promised>()
     this.#promises.set(owner, promises)
     for (const cid of cids) {
       // Copies that were gone unnoticed may be among the claimed ones.
-      const losses = ledger.count(cid) - ledger.excusedFor(cid).length + copies
+      const losses = ledger.count(cid) - ledger.excusedFor(cid).length + Math.min(copies, wanted)
       if (losses > (promises.get(keyOfBlock(cid))?.losses ?? 0)) promises.set(keyOfBlock(cid), { losses, claim })
     }
   }

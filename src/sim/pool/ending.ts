@@ -3,6 +3,7 @@
 import type { CID } from 'multiformats/cid'
 import { machineOf } from '../../folders/map/entries.ts'
 import { includes } from '../../folders/map/join.ts'
+import type { OpenFolder } from '../../folders/open-folder.ts'
 import { keyOfBlock } from '../../pins/groups/manifest.ts'
 import type { Finding } from '../history.ts'
 import { Judged } from '../judged.ts'
@@ -18,6 +19,7 @@ export interface EndingDeps extends WorkloadDeps {
 
 const checkers = {
   same: 'all have the same state',
+  written: 'directories follow the state',
   kept: 'nothing is lost without a fault',
   safe: 'what was safe survives fewer faults than it had copies',
   copies: 'what exists gets its copies',
@@ -80,6 +82,8 @@ export class Ending {
       return !this.#exists(ownerOf(file), dags.blocksOf(file.cid), { what: file.path, wasStored })
     })
     this.readable.push(...files.filter((file) => file.isCurrent && !gone.includes(file)).map(({ cid }) => cid))
+    if (!gone.some(({ isCurrent }) => isCurrent))
+      for (const [at, folder] of folders.entries()) this.#directory(users[at]!, folder!)
     const statuses = await Promise.all(users.map((peer, at) => claims.ofFolder(peer, folders[at]!)))
     const keeps = (peer: Peer) => peer.run!.program!.folder?.state.roots.keeps
     const whole = this.#members.filter((peer) => keeps(peer) === 'all')
@@ -91,6 +95,13 @@ export class Ending {
     const isSafe = isComplete && new Set([...whole, ...able]).size >= wanted
     for (const [at, status] of statuses.entries()) this.#status(users[at]!, status, { gone, isSafe })
     return true
+  }
+
+  #directory({ name }: Peer, { options, state, disk }: OpenFolder): void {
+    if (options.path === undefined) return
+    const { why, missing } = disk.status()
+    const sentence = () => `${name} has not written its state, and misses ${missing.files} files: ${why ?? missing.why}`
+    this.#check('written', state.done === state.root, sentence)
   }
 
   #status({ name }: Peer, status: Replication, { gone, isSafe }: { gone: FileEntry[]; isSafe: boolean }): void {

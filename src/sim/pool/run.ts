@@ -26,7 +26,7 @@ const settings = { copies: 3, graceMs: 40_000, trashMs: 60_000, groupBytes }
 const tightBytes = 250_000
 const callLimitMs = 180_000
 /** While the cluster settles, each round skips long enough for all hourly work to become due, and then runs. */
-const round = { skipMs: 65 * 60_000, runMs: 22_000, most: 20 }
+const round = { skipMs: 65 * 60_000, runMs: 22_000, most: 14 }
 /** Shorter than the absence after which a member distrusts its records, so only the writer that is cut off is absent. */
 const monthMs = 27 * dayMs
 

@@ -78,7 +78,7 @@ function countsOf(ring: Ring, perPartition: Uint32Array, kept: number): Map<Peer
   return counts
 }
 
-function newMember(random: Random, index: number): RingMember {
+export function newMember(random: Random, index: number): RingMember {
   const peer = base58btc.baseEncode(random.bytes(34)) as PeerId
   return { peer, zone: `zone-${index % zones}`, capacity }
 }
