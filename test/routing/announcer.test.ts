@@ -383,3 +383,17 @@ test('a stop ends a step that waits for servers', async () => {
   await run(clock, announcer, 1_000)
   assert.ok(toldMs(root), 'a stop is no failure: the next run goes on at once')
 })
+
+test('a steady stream of new roots does not cost a lookup each, and all are announced', async () => {
+  const { clock, dht, announcer, newRoot, toldMs } = await setUp({ servers: 3 })
+  const loops = start(clock, announcer)
+  const roots = Array.from({ length: 300 }, newRoot)
+  for (const root of roots) {
+    await announcer.announce(root)
+    await clock.advance(20)
+  }
+  await clock.advance(1_000)
+  await Promise.all(loops.map((loop) => loop.stop()))
+  assert.ok(roots.every((root) => toldMs(root) !== undefined))
+  assert.ok(dht.lookups < 30, `${dht.lookups} lookups`)
+})
