@@ -83,6 +83,8 @@ async function makeConflicts({ machines, roots }: Cluster, { conflicts, signal }
 async function measureEdits(name: string, cluster: Cluster, options: RowOptions): Promise<Measurement[]> {
   const { machines } = cluster
   const edits: Edit[] = []
+  // The set-up has written enough to earn a collection, which would be blamed on the edits.
+  for (const machine of machines) await machine.ask({ do: 'gc' })
   for (const machine of machines) machine.takePeakBytes()
   let statusRequests = 0
   const allUsages = await usageDuring(machines, async () => {
