@@ -47,6 +47,7 @@ export class FolderReplication implements AsyncDisposable {
     this.#isMigrating = folder.state.roots.whole !== undefined
     this.#set = this.#scope.use(pool.open(id))
     this.#grouping = new Grouping(folder, deps, this.#set)
+    this.#scope.defer(this.#set.deps.store.onLost(() => this.#grouping.noteLoss()))
     this.#lostFiles = new LostFileFinder(folder.state, this.#set)
     if (!isView) this.#scope.use(pool.gate(id, (signal) => this.#mayFetch(signal)))
     folder.state.mayUpgrade = () => pool.upgrades.pending().length === 0

@@ -55,9 +55,9 @@ export class StateRoots {
     return this.keeps === 'all' && (!state || this.whole?.equals(state) === true)
   }
 
-  /** The names of the roots that keep this machine's own writes. */
-  written(): string[] {
-    return this.#pins.names(this.#names.written)
+  /** The roots that keep this machine's own writes, by name. */
+  written(): Map<string, CID> {
+    return new Map(this.#pins.names(this.#names.written).map((name) => [name, this.#pins.kept(name)!]))
   }
 
   /** A block that links to written content, if that needs a root of its own. */
@@ -113,7 +113,7 @@ export class StateRoots {
   }
 
   async drop(): Promise<void> {
-    await this.release([...this.written(), this.#names.whole])
+    await this.release([...this.written().keys(), this.#names.whole])
     await this.release([this.#names.state])
   }
 }

@@ -5,6 +5,7 @@ import { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import { Breaks } from '../base/breaks.ts'
 import type { Clock } from '../base/clock.ts'
+import { codeOf } from '../base/errors.ts'
 import { Listeners } from '../base/listeners.ts'
 import type { Log } from '../base/log.ts'
 import { Turns } from '../base/turns.ts'
@@ -146,12 +147,23 @@ export class SharedState implements FolderState {
 
   async *#wanted({ top }: State, { isAll, enters, signal }: ChangesOptions): AsyncGenerator<Wanted> {
     const done = isAll ? undefined : this.roots.done
-    const pair = { before: done && (await this.#topOf(done)), now: top, edited: isAll ? [] : [...this.#edited], enters }
-    for await (const wanted of wantedAfterEdits(this.nodes, pair)) {
-      await this.#breaks.due({ signal })
-      // It may be there, and all the rest not.
-      this.#noteEdited(wanted.path)
-      yield wanted
+    try {
+      const pair = {
+        before: done && (await this.#topOf(done)),
+        now: top,
+        edited: isAll ? [] : [...this.#edited],
+        enters,
+      }
+      for await (const wanted of wantedAfterEdits(this.nodes, pair)) {
+        await this.#breaks.due({ signal })
+        // It may be there, and all the rest not.
+        this.#noteEdited(wanted.path)
+        yield wanted
+      }
+    } catch (error) {
+      // Nobody repairs a state that has been superseded. The next pass does without it.
+      if (codeOf(error) === 'NOT_FOUND' || codeOf(error) === 'CORRUPT') this.#isUnsure = true
+      throw error
     }
   }
 

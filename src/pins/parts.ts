@@ -17,6 +17,7 @@ import { Upgrades } from './groups/upgrades.ts'
 import type { HeldPin } from './held-pin.ts'
 import { HolderWorker } from './holder.ts'
 import { Holdings } from './holdings.ts'
+import { OwnCopies } from './own-copies.ts'
 import { Peers } from './peers.ts'
 import { pinPrefix } from './pin.ts'
 import type { PinsDeps, PinsSettings } from './ports.ts'
@@ -80,7 +81,18 @@ export async function openParts(
   const serving: ServeDeps = { ...common, driver, holder, reconciler }
   calls = scope.use(await deps.openCalls({ protocol, answer: answerCalls(serving) }))
   const pool = new Pool({ ...common, groups, local, holder, pinSets, trashMs: options.trashMs ?? 0 })
-  const workers = [driver, holder, reconciler, new AuditWorker({ ...common, driver }), upgrades, local, pinSets]
+  const ownCopies = new OwnCopies(common)
+  scope.defer(store.onLost(() => ownCopies.noteLoss()))
+  const workers = [
+    driver,
+    holder,
+    reconciler,
+    new AuditWorker({ ...common, driver }),
+    upgrades,
+    local,
+    pinSets,
+    ownCopies,
+  ]
   const parts = { ...common, driver, holder, reconciler, groups, local, pinSets, pool, options, workers }
   connect(parts, scope)
   return parts

@@ -1,7 +1,6 @@
 // Keeps a folder's groups in step with its state on this machine: after each change, all blocks of the new state are looked
 // up in the groups, and this machine appends those that it wrote. It also keeps its own role in their placement up to date.
 import type { CID } from 'multiformats/cid'
-import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -12,11 +11,11 @@ import { declareMissing } from '../../pins/groups/maintenance.ts'
 import type { Entry } from '../../pins/groups/manifest.ts'
 import { type Role, roleChange, withPlacement } from '../../pins/groups/pool.ts'
 import { type Placement, sortedPeers } from '../../pins/groups/record.ts'
-import { isReplicated } from '../../pins/groups/summary.ts'
 import type { GroupPin } from '../../pins/pin.ts'
 import { encodeState } from '../map/encoding.ts'
 import type { State } from '../map/types.ts'
 import type { Keeps } from '../records.ts'
+import { OwnWrites } from './own-writes.ts'
 import type { ReplicatedFolder, ReplicationDeps } from './types.ts'
 import { Upkeep } from './upkeep.ts'
 
@@ -28,14 +27,15 @@ export class Grouping implements Worker {
   readonly #deps: ReplicationDeps
   readonly #set: LiveSet
   readonly #upkeep: Upkeep
+  readonly #ownWrites: OwnWrites
   /** The value of `state.authored` when the state was last covered. */
   #authored = 0
   /** Monotonic times since when the state has not been covered, and since when no other machine has appended. */
   #uncovered: { sinceMs: number; quietMs: number } | undefined
   #appendedAtMs = Number.NEGATIVE_INFINITY
   #refreshedAtMs = Number.NEGATIVE_INFINITY
-  #releaseAtMs = Number.NEGATIVE_INFINITY
-  #releaseAttempts = 0
+  /** The store has lost a block. Only holders repair theirs, so any other machine reads its metadata again. */
+  #isDamaged = false
   #isAdapted = false
   /** Until then, writes of the last process may be ungrouped. */
   #hasCovered = false
@@ -51,6 +51,7 @@ export class Grouping implements Worker {
     this.#deps = deps
     this.#set = set
     this.#upkeep = new Upkeep(folder, deps, set)
+    this.#ownWrites = new OwnWrites(folder.state.roots, set)
     folder.state.onChange(() => this.#wake())
     set.onChange = () => {
       if (this.#uncovered) this.#uncovered.quietMs = deps.clock.monotonicMs()
@@ -67,6 +68,12 @@ export class Grouping implements Worker {
   /** True once all records have been read. */
   get isLoaded(): boolean {
     return Number.isFinite(this.#refreshedAtMs)
+  }
+
+  noteLoss(): void {
+    if (this.#folder.state.roots.keeps === 'all') return
+    this.#isDamaged = true
+    this.#wake()
   }
 
   onWork(wake: () => void): void {
@@ -102,18 +109,19 @@ export class Grouping implements Worker {
     if (!this.isActive) return groupTimes.appendEveryMs
     if (!this.#isAdapted) await state.adapt({ signal })
     this.#isAdapted = true
+    if (this.#isDamaged) await this.#set.invalidate()
+    this.#isDamaged = false
     await this.#set.sync({ signal })
     await this.#align(signal)
     await this.#dropDestroyed(signal)
     const isRecovering = await this.#upkeep.recover(signal)
-    const written = state.roots.written()
-    const coverMs = await this.#cover({ isAuthor: written.length > 0 && !this.#hasCovered, isRecovering }, signal)
+    // Between changes, because the root of a write is kept before its state is.
+    const written = state.roots.written().size > 0 ? await state.between(async () => state.roots.written()) : new Map()
+    const coverMs = await this.#cover({ isAuthor: written.size > 0 && !this.#hasCovered, isRecovering }, signal)
     this.#hasCovered ||= coverMs === undefined
-    if (coverMs === undefined) await this.#release(written, signal)
+    const nextMs = coverMs ?? (await this.#ownWrites.release(written, signal))
     const upkeepMs = await this.#upkeep.step({ isKeeper: this.#rank() === 0, signal })
-    const releaseMs =
-      written.length > 0 ? Math.max(groupTimes.appendEveryMs, this.#releaseAtMs - clock.monotonicMs()) : upkeepMs
-    return Math.min(coverMs ?? releaseMs, upkeepMs, this.#set.isCurrent ? upkeepMs : groupTimes.adoptMs)
+    return Math.min(nextMs, upkeepMs, this.#set.isCurrent ? upkeepMs : groupTimes.adoptMs)
   }
 
   async #refresh(signal: AbortSignal): Promise<void> {
@@ -225,24 +233,6 @@ export class Grouping implements Worker {
     for (const [key, some] of Map.groupBy(gone, ({ key }) => key))
       await declareMissing(this.#set, key, { suspects: some.map(({ entry }) => entry), signal })
     this.#recent = here
-  }
-
-  /** Own writes are in groups now. Pending groups keep them; any other group that they rely on must have its copies. */
-  async #release(written: readonly string[], signal: AbortSignal): Promise<void> {
-    const { local, groups } = this.#set.deps
-    const { clock } = this.#deps
-    if (written.length === 0 || clock.monotonicMs() < this.#releaseAtMs || !this.#set.isCurrent) return
-    const relied = new Map(
-      [...this.#set.records].filter(([key, pin]) => !local.get(key)?.isPending && pin.group.blocks > 0),
-    )
-    const states = await groups.states(relied, { signal })
-    const isKept = states.every((state) => isReplicated(state) && state.pin?.cid === local.get(state.key)?.pin.cid)
-    if (isKept && !this.#upkeep.hasMissingHere()) {
-      this.#releaseAttempts = 0
-      return await this.#folder.state.roots.release(written)
-    }
-    const waits = { firstMs: groupTimes.releaseFirstMs, mostMs: groupTimes.releaseMostMs }
-    this.#releaseAtMs = clock.monotonicMs() + backOffMs(++this.#releaseAttempts, waits)
   }
 
   /** This machine's place among those that are here and work on the folder; machines with all of it come first. */

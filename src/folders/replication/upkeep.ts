@@ -1,6 +1,7 @@
 // The occasional work on a folder's groups: bringing back missing blocks, freeing groups that are stuck, compacting them,
 // and ending the pins of an earlier release. It decides when each is due and safe; src/pins/groups/maintenance.ts does it.
 import { CID } from 'multiformats/cid'
+import { sentenceOf } from '../../base/errors.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { count, flag, message, row, type TypeOf } from '../../core/shapes.ts'
 import { times } from '../../core/times.ts'
@@ -9,7 +10,7 @@ import type { LiveSet } from '../../pins/groups/live-set.ts'
 import { declareMissing, isSettled, isStuck, releaseRetired, retireUnused } from '../../pins/groups/maintenance.ts'
 import { basisOf, type Entry } from '../../pins/groups/manifest.ts'
 import { isReplicated } from '../../pins/groups/summary.ts'
-import { isTrash } from '../../pins/pin.ts'
+import { type GroupPin, isTrash } from '../../pins/pin.ts'
 import { invalid } from '../errors.ts'
 import { contentsSince } from '../map/contents.ts'
 import { decodeState } from '../map/encoding.ts'
@@ -40,6 +41,11 @@ export class Upkeep {
   readonly #dueMs = { recover: 0, probe: 0, inspect: 0, compact: 0, legacy: 0 }
   /** By key, the manifest with retired blocks that was seen, and the monotonic time since when. */
   readonly #retired = new Map<string, { cid: string; sinceMs: number }>()
+  /** By key, the manifest whose subject this machine's state includes. */
+  readonly #joined = new Map<string, string>()
+  /** Compactions in a row that left groups out, and the monotonic time before which that alone is no reason for another. */
+  #skippedPasses = 0
+  #retryAtMs = 0
   #legacyHolders: Promise<PeerId[]> | undefined
 
   constructor(folder: ReplicatedFolder, deps: ReplicationDeps, set: LiveSet) {
@@ -61,7 +67,7 @@ export class Upkeep {
     signal: AbortSignal
   }): Promise<void> {
     const last = this.#last()
-    if (last.isOwn || (last.isDue && !isOwn)) return
+    if (last.isOwn || (last.isDue && !isOwn && this.#skippedPasses === 0)) return
     if (!before) {
       // Nothing is garbage after the first grouping.
       if (last.atMs === 0) await this.#save({ ...last, indexBytes: this.#indexBytes(), atMs: 1 })
@@ -73,7 +79,9 @@ export class Upkeep {
       for await (const _ of contentsSince(this.#folder.state.nodes, state.top, top)) return true
       return false
     }
-    if (await hasDropped().catch(() => true)) await this.#save({ ...last, isDue: true, isOwn })
+    if (!(await hasDropped().catch(() => true))) return
+    this.#retryAtMs = 0
+    await this.#save({ ...last, isDue: true, isOwn })
   }
 
   /** True if a missing block has turned up. The whole state is then checked again. */
@@ -102,10 +110,6 @@ export class Upkeep {
     // It removes the entries of blocks that are live again, or no longer needed.
     await this.#save({ ...this.#last(), isDue: true, isOwn: true })
     return true
-  }
-
-  hasMissingHere(): boolean {
-    return this.#missing().some(({ cid }) => this.#set.deps.readable.has(cid))
   }
 
   /** Members that hold states of the folder as whole pins. Its first groups go to them, so that nothing has to move. */
@@ -144,6 +148,7 @@ export class Upkeep {
     // The folder was removed and restored while this machine appended.
     if ([...this.#set.records.values()].some(isTrash) && (await records.lacksId(name, id, { signal })) === false)
       for (const id of this.#folder.ids) await pins.pool.restore(id, { signal })
+    if (isKeeper) await this.#joinSubjects(signal)
     const unproven = [...this.#set.records].filter(
       ([key, { proven }]) => !proven?.length && (isKeeper || local.get(key)?.isMine),
     )
@@ -153,6 +158,36 @@ export class Upkeep {
       if (!state.report && !state.isBehind && state.pin) await groups.publish(state.key, state.pin, { signal })
       if (isStuck(state)) await declareMissing(this.#set, state.key, { signal })
     }
+  }
+
+  /** A machine may be lost after its change was grouped and before anybody saw its head. The change is taken from the group. */
+  async #joinSubjects(signal: AbortSignal): Promise<void> {
+    const { store, log } = this.#deps
+    const { state } = this.#folder
+    for (const [key, { cid, group }] of [...this.#set.records]) {
+      if (!group.subject || this.#joined.get(key) === cid) continue
+      const basis = await basisOf(store, CID.parse(cid), { signal }).catch(() => undefined)
+      const subject = CID.parse(group.subject)
+      try {
+        if (!basis) continue
+        if (!isBasisOf(state.state, basis)) {
+          if ((await this.#set.deps.groups.probe([subject], { signal })).absent.length > 0) continue
+          await state.join(subject, { signal })
+        }
+        this.#joined.set(key, cid)
+      } catch (error) {
+        signal.throwIfAborted()
+        log.debug(`the state ${subject} of ${key} cannot be had now: ${sentenceOf(error)}`)
+      }
+    }
+  }
+
+  /** True if the state for which a group was appended to will never arrive. */
+  #isAbandoned({ label }: GroupPin): boolean {
+    const { pins, clock } = this.#deps
+    const awayMs = label ? pins.awayMs(label.by) : 0
+    const isOld = clock.nowMs() - (label?.atMs ?? 0) > times.folderAwayMs
+    return isOld && (awayMs === 0 || awayMs === Number.POSITIVE_INFINITY)
   }
 
   async #endLegacy(signal: AbortSignal): Promise<void> {
@@ -173,7 +208,12 @@ export class Upkeep {
   #isCompactionDue(isKeeper: boolean): boolean {
     const { isDue, isOwn, indexBytes, atMs } = this.#last()
     if (Math.abs(this.#deps.clock.nowMs() - atMs) < this.#pauseMs()) return false
-    return isOwn || (isKeeper && (isDue || this.#indexBytes() > 2 * indexBytes + groupLimits.indexGarbageBytes))
+    return (
+      isOwn ||
+      (isKeeper &&
+        ((isDue && this.#deps.clock.monotonicMs() >= this.#retryAtMs) ||
+          this.#indexBytes() > 2 * indexBytes + groupLimits.indexGarbageBytes))
+    )
   }
 
   async #compact(root: CID, signal: AbortSignal): Promise<void> {
@@ -182,15 +222,18 @@ export class Upkeep {
     this.#dueMs.compact = clock.monotonicMs() + this.#pauseMs()
     const mayDeduplicate = (await this.#set.states({ signal })).every(isReplicated)
     let isSkipped = false
-    const isIncluded = (basis: Uint8Array): boolean => {
-      const result = isBasisOf(state, basis)
+    const isIncluded = (basis: Uint8Array, pin: GroupPin): boolean => {
+      const result = isBasisOf(state, basis) || this.#isAbandoned(pin)
       isSkipped ||= !result
       return result
     }
     const blocks = await retireUnused(this.#set, root, { includes: isIncluded, mayDeduplicate, signal })
     if (blocks === undefined) return
-    // A group that another machine has appended to meanwhile gets one more pass.
-    const isDue = isSkipped && this.#last().isOwn
+    // Groups with news that this machine has not merged are left for a later pass, soon at first and then daily.
+    const isDue = isSkipped
+    this.#skippedPasses = isSkipped ? this.#skippedPasses + 1 : 0
+    this.#retryAtMs =
+      clock.monotonicMs() + Math.min(times.folderForgetEveryMs, this.#pauseMs() * (2 ** this.#skippedPasses - 1))
     await this.#save({
       isDue,
       isOwn: false,

@@ -7,7 +7,7 @@ import { Breaks } from '../../base/breaks.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Lease, Table } from '../../core/ports.ts'
+import type { Lease, Losses, Table } from '../../core/ports.ts'
 import { type GroupPin, isWanted, mergePins } from '../pin.ts'
 import { BlockIndex } from './block-index.ts'
 import { groupLimits } from './limits.ts'
@@ -30,6 +30,7 @@ import type { WalkDeps } from './walk.ts'
 
 export interface LiveSetDeps extends SetBuilderDeps, Omit<WalkDeps, 'readable'> {
   readable: SetBuilderDeps['store']
+  store: SetBuilderDeps['store'] & Losses
   table: Table
   log: Log
 }
@@ -150,7 +151,7 @@ export class LiveSet implements Disposable {
       const pin = this.records.get(key)
       this.#stale.delete(key)
       if (!pin) {
-        await this.#invalidate()
+        await this.invalidate()
         await local.drop(key)
         continue
       }
@@ -245,7 +246,7 @@ export class LiveSet implements Disposable {
     const read = (from: CID | undefined): Promise<Difference | undefined> =>
       groups.withManifest(pin, (reader, root) => compareManifests(reader, from, root, { signal }), { lease, signal })
     const from = known && CID.parse(known.pin.cid)
-    if (from && !store.has(from)) await this.#invalidate()
+    if (from && !store.has(from)) await this.invalidate()
     const difference = await read(from && store.has(from) ? from : undefined)
     if (!difference) return false
     // A later append than this machine's own comes from a copy of its home.
@@ -270,7 +271,8 @@ export class LiveSet implements Disposable {
     this.#take(key, added)
   }
 
-  async #invalidate(): Promise<void> {
+  /** The manifests and the whole state are read again. */
+  async invalidate(): Promise<void> {
     await this.setCovered(undefined)
     this.#index = undefined
   }

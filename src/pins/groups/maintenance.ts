@@ -57,7 +57,7 @@ async function isManifestLost(set: LiveSet, pin: GroupPin, options: Abortable): 
 
 export interface Compaction extends Abortable {
   /** True if the state includes the one for which a group was last appended to. Other groups are left alone. */
-  includes: (basis: Uint8Array) => boolean
+  includes: (basis: Uint8Array, pin: GroupPin) => boolean
   /** Every group has its copies, so a block that several groups list can stay in the first alone. */
   mayDeduplicate: boolean
 }
@@ -81,7 +81,7 @@ export async function retireUnused(
   // Decided for all groups before the first rewrite, which invalidates the index.
   for (const [key, pin] of [...set.records]) {
     const contents = local.get(key)?.pin.cid === pin.cid ? await set.contents(key, { signal }) : undefined
-    if (!contents || !includes(contents.basis)) continue
+    if (!contents || !includes(contents.basis, pin)) continue
     const isUsed = contents.live.map(({ cid }) => needed.has(cid) && (!mayDeduplicate || set.groupOf(cid) === key))
     const isMissed = contents.missing.map(({ cid }) => needed.has(cid) && !set.groupOf(cid))
     if (!isUsed.includes(false) && !isMissed.includes(false)) continue

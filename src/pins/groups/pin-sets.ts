@@ -30,6 +30,7 @@ import type { Presence } from '../presence.ts'
 import { allProve, type ProofDeps, pickOf } from '../proof.ts'
 import { infoOf } from '../status.ts'
 import { groupLimits, groupTimes } from './limits.ts'
+import { isStuck } from './maintenance.ts'
 import { type GroupSet, keysOfSet, setOfKey } from './record.ts'
 import { SetBuilder, type SetBuilderDeps, type SetOptions, stagedWishId } from './set-builder.ts'
 import { type GroupState, holdersOf, isReplicated, placesOf, summarize } from './summary.ts'
@@ -235,6 +236,8 @@ export class PinSets implements Worker {
         else if (isGroup(pin) && pin.group.set && pin.wishes.length > 0) sets.set(setOfKey(key), pin)
       }
       for (const [id, pin] of sets) await attempt(`${id} was not compared with its pin`, this.#checkParent(pin, signal))
+      for (const key of this.#deps.holdings.ownKeys())
+        await attempt(`${key} did not get new groups`, this.#rebuild(key, signal))
       for (const key of this.#convertible())
         await attempt(`${key} was not divided into groups`, this.#convert(key, signal))
     }
@@ -285,7 +288,7 @@ export class PinSets implements Worker {
   }
 
   async #convert(key: string, signal: AbortSignal): Promise<void> {
-    const { records, groups, holdings, self } = this.#deps
+    const { records, groups, holdings } = this.#deps
     const pin = pinOf(await records.get(key, { signal }))
     if (pin?.set) await holdings.notePlacement(key, pin)
     if (!pin || pin.set || !isWanted(pin) || !(await this.isGrouped(pin, { signal }))) return
@@ -293,11 +296,39 @@ export class PinSets implements Worker {
     if (pin.holders.length > 0 && !pin.proven) return this.sweepSoon()
     // A holder is better placed to do it than the machine that added it.
     if (!holdings.get(key)?.isHeld && pin.proven?.some((peer) => !groups.isAway(peer))) return
-    const { sizeBytes, holders } = pin
-    const how = { sizeBytes, holders, copies: copiesOf(pin), offload: offloadersOf(pin).has(self), signal }
-    const { set } = await this.build(CID.parse(pin.cid), how)
+    await this.#replace(key, pin, pin.holders, signal)
+  }
+
+  /** A group whose holders were all lost has lost its manifest too. The copy of the machine that added the pin replaces the set. */
+  async #rebuild(key: string, signal: AbortSignal): Promise<void> {
+    const { records, holdings } = this.#deps
+    const own = holdings.ownPin(key)
+    if (!own?.set) return
+    const states = await this.states(own.set, { signal })
+    if (states.every((state) => !isStuck(state) && state.pin?.wishes.length)) return
+    const pin = pinOf(await records.get(key, { signal }))
+    if (pin) await holdings.notePlacement(key, pin)
+    // A group that nobody reports on may only be out of reach.
+    const isBroken =
+      states.some(isStuck) || this.#deps.membership.members().every(({ peer }) => !this.#deps.groups.isAway(peer))
+    if (pin?.set?.id === own.set.id && isWanted(pin) && isBroken)
+      await this.#replace(key, pin, states.flatMap(holdersOf), signal)
+  }
+
+  async #replace(key: string, pin: Pin, holders: readonly PeerId[], signal: AbortSignal): Promise<void> {
+    const { groups, holdings, self } = this.#deps
+    const how = {
+      sizeBytes: pin.sizeBytes,
+      holders,
+      copies: copiesOf(pin),
+      offload: offloadersOf(pin).has(self),
+      signal,
+    }
+    const set = { ...(await this.build(CID.parse(pin.cid), how)).set, stamp: (pin.set?.stamp ?? -1) + 1 }
     const now = await groups.update(key, (now) => now && mergePins(now, { ...now, set }), { signal })
-    if (now) await this.align(now, set, { signal })
+    if (!now) return
+    await holdings.notePlacement(key, now)
+    await this.align(now, set, { signal })
   }
 
   /** Holders of groups announce the pin's root, as holders of whole pins do. */
