@@ -4,15 +4,16 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { createHash, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { createReadStream } from 'node:fs'
-import { lstat, mkdir, mkdtemp, readdir, readFile, readlink, rm, writeFile } from 'node:fs/promises'
+import { createReadStream, readFileSync } from 'node:fs'
+import { lstat, mkdir, mkdtemp, readdir, readlink, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as wait } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { remotePeer } from '../src/cli/remote-peer.ts'
+import type { PinInfo } from '../src/api/pins.ts'
+import { type RemotePeer, remotePeer } from '../src/cli/remote-peer.ts'
 import { formatSize, formatTime } from '../src/core/units.ts'
 import type { ApiFile } from '../src/home/home.ts'
 
@@ -25,6 +26,10 @@ const copies = 3
 /** How long a holder may be away here before another takes its place. */
 const grace = '2s'
 const graceText = '2 s'
+/** For the last part. Two copies of the file fit into any three members, and none has room for one. */
+const spread = { capacity: 32 << 20, size: 36 << 20, copies: 2 }
+/** How long a step may take. It grows with the size of the user's files. */
+let patienceMs = 60_000
 
 interface Added {
   cid: string
@@ -62,11 +67,63 @@ async function demo(given: string[]): Promise<void> {
   const peers = await startCluster()
 
   const sources = given.length > 0 ? given.map((path) => resolve(path)) : [await makeFolder()]
-  for (const source of sources) await keepAndShare(source, peers)
+  const cids = new Set<string>()
+  for (const source of sources) cids.add(await keepAndShare(source, peers))
+  await shrink(cids, peers)
+  await spreadAndLose(peers)
 }
 
-async function keepAndShare(source: string, peers: DemoPeer[]): Promise<void> {
+async function shrink(cids: Set<string>, peers: DemoPeer[]): Promise<void> {
   const anna = peers[0] as DemoPeer
+  step(`anna removes the pins, and every member now gives only ${formatSize(spread.capacity)}`)
+  for (const cid of cids) await apiOf(anna).pinRemove(cid, { now: true, force: true })
+  for (const peer of peers) await apiOf(peer).config('capacity', `${spread.capacity}`)
+  for (const peer of peers)
+    await until(`${peer.name} sees empty members of that size`, async () => {
+      const members = await Array.fromAsync(apiOf(peer).members())
+      return members.every(({ capacity, used }) => capacity === spread.capacity && used === 0)
+    })
+}
+
+async function spreadAndLose(peers: DemoPeer[]): Promise<void> {
+  const [anna, victim] = peers as [DemoPeer, DemoPeer]
+  const [source, target] = [join(folder, 'larger than any member'), join(folder, 'read back')]
+  step(`anna adds a file of ${formatSize(spread.size)}, larger than any member, in two copies, and keeps none herself`)
+  await writeFile(source, randomBytes(spread.size))
+  const [{ cid }] = (await json(anna, 'add', source, '--copies', `${spread.copies}`, '--offload')) as [Added]
+  const status = async () => (await apiOf(anna).status(cid)) as PinInfo
+  const showParts = ({ held, groups, places }: PinInfo, holders: DemoPeer[]): void => {
+    const parts = holders.map(({ name, peerId }) => {
+      const bytes = places.find((place) => place.peerId === peerId)?.bytes ?? 0
+      if (bytes > spread.capacity) throw new Error(`${name} holds ${formatSize(bytes)}, more than it gives`)
+      return `${name} ${formatSize(bytes)}`
+    })
+    if (held < spread.copies) throw new Error(`some blocks have only ${held} copies`)
+    say(`${held} copies of each of its ${groups} groups of blocks: ${parts.join(', ')}`)
+  }
+  const holders = await heldBy(anna, cid, peers)
+  showParts(await status(), holders)
+  if (!holders.includes(victim)) throw new Error(`${victim.name} holds no part of it`)
+
+  step(`${victim.name} is killed for good: anna reads the file from the others, and they repair the copies`)
+  victim.process.kill('SIGKILL')
+  const { sources } = await apiOf(anna).get(cid, { output: target, signal: AbortSignal.timeout(patienceMs) })
+  if ((await fingerprint(source)).digest !== (await fingerprint(target)).digest)
+    throw new Error(`${target} differs from ${source}`)
+  const senders = peers.filter(({ peerId }) => peerId in sources).map(({ name }) => name)
+  say(`the same, byte for byte, from ${senders.join(', ')}`)
+  const repaired = await until('every block has its copies again', async () => {
+    const now = await status()
+    return now.held >= spread.copies && !now.holders.some((peerId) => peerId === victim.peerId) && now
+  })
+  showParts(repaired, await heldBy(anna, cid, peers))
+}
+
+/** Returns the CID of the source. */
+async function keepAndShare(source: string, peers: DemoPeer[]): Promise<string> {
+  const anna = peers[0] as DemoPeer
+  const original = await fingerprint(source)
+  patienceMs += Math.ceil(original.bytes / 2_000) + original.files * 20
   step(`anna adds ${basename(source)}, and asks for three copies on different machines`)
   const addStartedMs = performance.now()
   const wish = ['--copies', `${copies}`, '--wait', `${copies}`]
@@ -80,14 +137,15 @@ async function keepAndShare(source: string, peers: DemoPeer[]): Promise<void> {
 
   const reader = peers.find((peer) => peer !== anna && !holders.includes(peer)) as DemoPeer
   const victim = holders.find((peer) => peer !== anna) as DemoPeer
-  await fetchAndLose(source, added, { anna, holders, reader, victim })
+  await fetchAndLose(source, { ...added, digest: original.digest }, { anna, holders, reader, victim })
   await nameIt(basename(source), cid, anna, reader)
   await watchRepair(cid, anna, victim, peers)
+  return cid
 }
 
 async function fetchAndLose(
   source: string,
-  { cid, size }: Added,
+  { cid, size, digest }: Added & { digest: string },
   { anna, holders, reader, victim }: { anna: DemoPeer; holders: DemoPeer[]; reader: DemoPeer; victim: DemoPeer },
 ): Promise<void> {
   step(`${reader.name}, who has none of it, asks the DHT who provides it`)
@@ -106,8 +164,8 @@ async function fetchAndLose(
     say(`  ${formatSize(bytes)} came from ${ids.get(peerId) ?? peerId}`)
 
   step('Every file is compared with the original, and every block in the stores is hashed again')
-  const [before, after] = [await fingerprint(source), await fingerprint(target)]
-  if (before.digest !== after.digest) throw new Error(`${target} differs from ${source}`)
+  const after = await fingerprint(target)
+  if (after.digest !== digest) throw new Error(`${target} differs from ${source}`)
   say(`${after.files} ${after.files === 1 ? 'file is' : 'files are'} the same, byte for byte`)
   for (const peer of [anna, reader]) {
     const [verified] = (await json(peer, 'verify')) as [{ blocks: number; problems: unknown[] }]
@@ -121,8 +179,9 @@ async function watchRepair(cid: string, anna: DemoPeer, victim: DemoPeer, peers:
   const repairStartedMs = performance.now()
   const living = peers.filter((peer) => peer !== victim)
   const now = await until('the copies are back', async () => {
-    const holders = await heldBy(anna, cid, living)
-    return holders.length === copies && holders
+    const { held, holders } = (await apiOf(anna).status(cid)) as PinInfo
+    const isBack = held >= copies && !holders.some((peerId) => peerId === victim.peerId)
+    return isBack && (await heldBy(anna, cid, living))
   })
   const tookMs = performance.now() - repairStartedMs
   say(`${copies} copies again after ${formatTime(tookMs)}: ${now.map(({ name }) => name).join(', ')}`)
@@ -139,14 +198,14 @@ async function watchRepair(cid: string, anna: DemoPeer, victim: DemoPeer, peers:
   say(`held by ${settled.map(({ name }) => name).join(', ')}`)
 }
 
-/** The peers among `peers` that hold it now, every block of it. */
+/** The peers among `peers` that hold it now, or a part if it is spread. */
 async function heldBy(asked: DemoPeer, cid: string, peers: DemoPeer[]): Promise<DemoPeer[]> {
-  const [{ holders }] = (await json(asked, 'status', cid)) as [{ holders: string[] }]
-  return peers.filter(({ peerId }) => holders.includes(peerId))
+  const { holders } = (await apiOf(asked).status(cid)) as PinInfo
+  return peers.filter(({ peerId }) => holders.some((holder) => holder === peerId))
 }
 
 async function until<T>(what: string, look: () => Promise<T | false>): Promise<T> {
-  for (let attempt = 0; attempt < 120; attempt++) {
+  for (let attempt = 0; attempt < patienceMs / 250; attempt++) {
     const seen = await look()
     if (seen !== false) return seen
     await wait(250)
@@ -215,6 +274,11 @@ async function startPeer(name: string, home: string): Promise<DemoPeer> {
   return { name, home, peerId, process: child }
 }
 
+/** The HTTP API of a running peer. */
+function apiOf({ home }: DemoPeer): RemotePeer {
+  return remotePeer(JSON.parse(readFileSync(join(home, 'api.json'), 'utf8')) as ApiFile)
+}
+
 /** Runs one command of the program for a peer and returns its JSON lines. */
 async function json(peer: DemoPeer, ...command: string[]): Promise<unknown[]> {
   const { stdout } = await run(process.execPath, [
@@ -223,7 +287,7 @@ async function json(peer: DemoPeer, ...command: string[]): Promise<unknown[]> {
     peer.home,
     '--json',
     '--timeout',
-    '60s',
+    `${Math.ceil(patienceMs / 1000)}s`,
     ...command,
   ])
   return stdout
@@ -242,11 +306,10 @@ async function providersInDht(peer: DemoPeer, cid: string, wanted: Map<string, s
 }
 
 async function getAndKill(reader: DemoPeer, cid: string, target: string, victim: DemoPeer, size: number) {
-  const remote = remotePeer(JSON.parse(await readFile(join(reader.home, 'api.json'), 'utf8')) as ApiFile)
   let killed = false
-  const got = await remote.get(cid, {
+  const got = await apiOf(reader).get(cid, {
     output: target,
-    signal: AbortSignal.timeout(60_000),
+    signal: AbortSignal.timeout(patienceMs),
     onProgress({ phase, done }) {
       if (killed || phase !== 'fetching' || done < size / 4) return
       killed = true
@@ -262,9 +325,10 @@ async function getAndKill(reader: DemoPeer, cid: string, target: string, victim:
 }
 
 /** A digest over names, kinds and content of everything below a path. */
-async function fingerprint(path: string): Promise<{ digest: string; files: number }> {
+async function fingerprint(path: string): Promise<{ digest: string; files: number; bytes: number }> {
   const hash = createHash('sha256')
   let files = 0
+  let bytes = 0
   const visit = async (at: string, name: string): Promise<void> => {
     const stats = await lstat(at)
     if (stats.isDirectory()) {
@@ -273,12 +337,13 @@ async function fingerprint(path: string): Promise<{ digest: string; files: numbe
     } else if (stats.isSymbolicLink()) hash.update(`link ${name} ${await readlink(at)}\0`)
     else {
       files++
+      bytes += stats.size
       hash.update(`file ${name} ${stats.size}\0`)
-      for await (const bytes of createReadStream(at)) hash.update(bytes as Uint8Array)
+      for await (const piece of createReadStream(at)) hash.update(piece as Uint8Array)
     }
   }
   await visit(path, '')
-  return { digest: hash.digest('hex'), files }
+  return { digest: hash.digest('hex'), files, bytes }
 }
 
 async function makeFolder(): Promise<string> {

@@ -26,6 +26,8 @@ const expected: Record<string, { words: RegExp[] }> = {
       /202 files are the same, byte for byte/,
       /3 copies again after .*: \w+, \w+, \w+\n/,
       /(\w+) starts again: .*\n {2}\1: \d+ blocks, all as they should be\n {2}held by (?=.*\1)\w+, \w+, \w+\n/,
+      /larger than any member.*\n {2}2 copies of each of its \d+ groups of blocks: ben .*, eve /,
+      /ben is killed for good: .*\n {2}the same, byte for byte, from \w+, .*\n {2}2 copies of each .* blocks: carla /,
       /Every step held, in .*\./,
     ],
   },
