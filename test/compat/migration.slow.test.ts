@@ -1,0 +1,140 @@
+// A cluster of e252ece is upgraded one machine at a time, and its folder and large pin become groups in place. Anna and Ben
+// have the folder open, Carl holds it, and Dora is never upgraded. Each test continues where the one before ended.
+import assert from 'node:assert/strict'
+import { after, before, describe, test } from 'node:test'
+import type { PinInfo } from '../../src/api/pins.ts'
+import { lacksRelease, openRelease } from '../twins/last-release.ts'
+import { Program } from '../twins/program.ts'
+import { eventually, exchangeEdits, Machine, MiB, randomText, shareFolder } from './old-cluster.ts'
+import { ok, readTree, writeTree } from './peers.ts'
+
+const commit = 'e252ece'
+/** Groups have 3 MiB. */
+const capacity = 48 * MiB
+const film = randomText(14 * MiB)
+
+let [old, present]: Program[] = []
+let [anna, ben, carl, dora]: Machine[] = []
+let draft: Awaited<ReturnType<typeof shareFolder>>
+let cid = ''
+
+const filmAt = async ({ api }: Machine) => (await api.status(cid)) as PinInfo
+const statePins = async (machine: Machine) => (await machine.pins()).filter(({ label }) => label === 'docs')
+
+describe(`migrating a cluster of ${commit}`, { skip: (await lacksRelease(commit)) ?? false }, () => {
+  const closing = new AsyncDisposableStack()
+  after(() => closing.disposeAsync())
+  before(async () => {
+    old = closing.use(await Program.open(closing.use(await openRelease(commit)).launch))
+    present = closing.use(await Program.open())
+    await fillCluster()
+  })
+  test('beside old members the folder and the pin keep working, and new features name those members', checkMixed)
+  test('an absent member also blocks new features', checkAbsent)
+  test('once it is forgotten, content becomes groups in place, despite an absent holder and kills', checkMigration)
+  test('an old machine that joins later syncs a small folder both ways, and reads the pin', checkLateMember)
+  test('a holder alone has the pin and all versions, and the old release refuses its home', checkHolder)
+})
+
+async function fillCluster() {
+  ;[anna, ben, carl, dora] = ['anna', 'ben', 'carl', 'dora'].map((name) => new Machine(name, old))
+  await anna.join(undefined, capacity)
+  await Promise.all([ben.join(anna, capacity), carl.join(anna, capacity), dora.join(anna, 0)])
+  await eventually('all have joined', async () => {
+    const members = await Array.fromAsync(anna.api.members())
+    assert.equal(members.filter(({ state }) => state === 'joined').length, 4)
+  })
+  draft = await shareFolder(anna, ben, 4 * MiB)
+  await writeTree(old.directory, { film, huge: randomText(capacity + MiB) })
+  cid = String((await ok(anna, 'add', old.path('film'), '--copies', '2', '--offload')).cid)
+  await eventually('Carl has both videos and the film', async () => assert.ok(carl.bytes('blocks') >= 22 * MiB))
+}
+
+async function assertRefused(command: string[], waitsFor: Machine[], code = 'UPGRADE_NEEDED') {
+  const ran = await anna.run(...command)
+  assert.notEqual(ran.code, 0, command.join(' '))
+  assert.match(ran.stderr, new RegExp(`${code}.*needs a newer potluck`))
+  const named = [anna, ben, carl, dora].filter(({ peer }) => ran.stderr.includes(peer.peerId))
+  assert.deepEqual(...([named, waitsFor].map((some) => some.map(({ name }) => name)) as [string[], string[]]))
+}
+
+async function checkMixed() {
+  await anna.restart('SIGKILL', present)
+  await exchangeEdits([anna, ben])
+  assert.partialDeepStrictEqual(await filmAt(anna), { held: 2, state: 'held' })
+  for (const command of ['folder create new', 'folder set docs --lean', 'folder select docs photos'])
+    await assertRefused(command.split(' '), [ben, carl, dora])
+  await assertRefused(['add', old.path('huge'), '--wait', '1'], [ben, carl, dora], 'COPIES_UNAVAILABLE')
+  await ok(anna, 'pin', 'rm', (await anna.pins()).find(({ label }) => label === 'huge')!.cid, '--now')
+  await ok(anna, 'gc')
+}
+
+async function checkAbsent() {
+  await carl.restart('SIGTERM', present)
+  await ben.restart('SIGTERM', present)
+  await dora.peer.end('SIGKILL')
+  await exchangeEdits([anna, ben])
+  await assertRefused(['folder', 'create', 'new'], [dora])
+  assert.equal((await anna.folder()).replication?.groups, 0)
+  assert.equal((await filmAt(anna)).groups, undefined)
+}
+
+async function checkMigration() {
+  const machines = [anna, ben, carl]
+  const sizes = machines.map((machine) => ({ home: machine.bytes(), blocks: machine.bytes('blocks') }))
+  const files = await readTree(anna.docs)
+  // A holder that was released early would fetch again. Anna keeps no film, and fetches samples to audit it.
+  const assertNothingFetched = async (machine: Machine) => {
+    const { bytesReceived } = (await machine.api.status()) as { bytesReceived: number }
+    assert.ok(bytesReceived < MiB, `${machine.name} has received ${bytesReceived} bytes`)
+  }
+  await assertNothingFetched(carl)
+  await carl.peer.end('SIGKILL')
+  await ok(anna, 'forget', dora.peer.peerId)
+  await eventually('grouping has begun', async () => assert.ok((await anna.folder()).replication?.groups))
+  await assertNothingFetched(ben)
+  await Promise.all([anna.restart('SIGKILL'), ben.restart('SIGKILL')])
+  await eventually('the pin has groups', async () => assert.ok((await filmAt(ben)).groups))
+  assert.notDeepEqual(await statePins(anna), [], 'the state pins were released before Carl had proven anything')
+  await carl.start()
+  await eventually('the groups are proven and the state pins are released', async () => {
+    const { replication } = await anna.folder()
+    assert.partialDeepStrictEqual(replication, { state: 'safe', copies: 3 })
+    assert.ok(replication!.groups > 1)
+    assert.partialDeepStrictEqual(await filmAt(anna), { state: 'held', held: 2 })
+    assert.deepEqual(await statePins(anna), [])
+  })
+  for (const machine of [ben, carl]) await assertNothingFetched(machine)
+  for (const [at, machine] of machines.entries()) {
+    assert.ok(
+      machine.bytes() <= 1.05 * sizes[at].home,
+      `${machine.name}: ${sizes[at].home} to ${machine.bytes()} bytes`,
+    )
+    await machine.api.gc()
+    assert.equal(machine.bytes('blocks'), sizes[at].blocks)
+  }
+  assert.deepEqual(await readTree(ben.docs), files)
+  await ok(anna, 'folder', 'create', 'new')
+}
+
+async function checkLateMember() {
+  const emil = new Machine('emil', old)
+  await writeTree(`${anna.home}-small`, { first: 'file' })
+  await ok(anna, 'folder', 'share', `${anna.home}-small`, '--name', 'small')
+  await emil.join(anna, 0)
+  await eventually('the folder can be opened', () => emil.api.folders.open('small', `${emil.home}-small`))
+  await exchangeEdits([anna, emil], 'small')
+  assert.ok((await emil.run('cat', cid)).stdout === film)
+  await emil.peer.end('SIGKILL')
+  await ok(anna, 'forget', emil.peer.peerId)
+}
+
+async function checkHolder() {
+  await Promise.all([anna.peer.end('SIGKILL'), ben.peer.end('SIGKILL')])
+  assert.ok((await carl.run('cat', cid)).stdout === film)
+  await carl.api.folders.restore('docs', draft.atMs, { output: old.path('draft') })
+  assert.deepEqual(await readTree(old.path('draft')), draft.files)
+  await carl.peer.end('SIGTERM')
+  await assert.rejects(old.start(carl.home), /newer/)
+  assert.deepEqual((await ok(carl, 'verify')).problems, [])
+}
