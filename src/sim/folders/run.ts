@@ -27,6 +27,7 @@ class FolderHistory extends History<Operation> {
 const settleEveryMs = 10_000
 /** Everything is told, fetched and written out within this once all is healed. */
 const settleLimitMs = 30 * 60_000
+const allProven = 'all copies are proven'
 const paths = ['a', 'b', 'c.txt', 'd', 'd/a', 'd/b.txt', 'd/e/a', 'E', 'e', '\u00e9']
 
 /** `start` gets the disk of the machine's user, which outlives the program. */
@@ -133,12 +134,14 @@ class FoldersModel extends Model<FolderProgram, Operation> {
       const { tree, checked, owed } = this.#diskOf(name)
       this.judged.add('all have the same', tree.size)
       this.judged.add('only changes of users are reported', checked)
+      this.judged.add(allProven)
       this.judged.add('no text is lost', [...owed].length)
     }
     return [
       ...this.unfinished(),
       ...this.#invented(),
       ...(await time.until(this.#different(), settleLimitMs)),
+      ...(await time.until(this.#unsafe(), settleLimitMs)),
       ...(await time.until(this.#lost(), settleLimitMs)),
     ]
   }
@@ -147,7 +150,19 @@ class FoldersModel extends Model<FolderProgram, Operation> {
     if (!this.faults.isIdle || !this.agree()) return false
     const folders = this.members().map(({ run }) => run!.program!.folder)
     const isDone = folders.every((folder) => folder?.state.done === folder?.state.root)
-    return isDone && (await this.#different()).length === 0 && (await this.#lost({ collects: false })).length === 0
+    if (!isDone || (await this.#different()).length > 0 || (await this.#unsafe()).length > 0) return false
+    return (await this.#lost({ collects: false })).length === 0
+  }
+
+  /** Every machine has the whole folder, so each is a preferred holder and must have proven its copy. */
+  async #unsafe(): Promise<Finding[]> {
+    const members = this.members()
+    const found = members.map(async ({ name, run }): Promise<Finding[]> => {
+      const status = await run!.program!.folder?.replication.status()
+      if (status?.state === 'safe' && status.copies >= members.length) return []
+      return [{ checker: allProven, sentence: `${name} says '${status?.state}' with ${status?.copies} copies` }]
+    })
+    return (await Promise.all(found)).flat()
   }
 
   /** Each disk has the shared state, and its status says so. Of two names that a disk takes for one, it has one and reports the other. */

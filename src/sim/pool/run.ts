@@ -2,6 +2,7 @@
 // a writer is cut off for a year. Then all is healed, and the cluster must come to rest with everything that still exists.
 import { sentenceOf } from '../../base/errors.ts'
 import { type Random, seededRandom } from '../../base/random.ts'
+import { groupTimes } from '../../pins/groups/limits.ts'
 import { Faults, type Trouble } from '../faults.ts'
 import { type Finding, storyOf } from '../history.ts'
 import { leafMostBytes } from '../pins/content.ts'
@@ -182,7 +183,8 @@ class PoolModel extends Model<PoolProgram, PoolOperation> {
     let ending: Ending | undefined
     let restless: string[] = []
     for (let count = 1; count <= round.most; count++) {
-      restless = await this.#round()
+      // The groups of an interrupted add expire after a day. Versions do too, so most runs are judged before that.
+      restless = await this.#round(count === round.most / 2 ? groupTimes.stagedMs + round.skipMs : round.skipMs)
       const isLast = count === round.most
       if (!this.faults.areAllUp || (!isLast && (restless.length > 0 || !this.#isCalm() || !ledger.isAllNoticeable)))
         continue
@@ -208,14 +210,14 @@ class PoolModel extends Model<PoolProgram, PoolOperation> {
     return this.clients.isIdle && this.agree()
   }
 
-  /** Scrubs, skips an hour, runs and collects. Returns the members whose blocks or records have changed in it. */
-  async #round(): Promise<string[]> {
+  /** Scrubs, skips time, runs and collects. Returns the members whose blocks or records have changed in it. */
+  async #round(skipMs: number): Promise<string[]> {
     const { ledger } = this.#deps
     const { time } = this.cluster
     const stateOf = ({ disk, run }: Peer): string => `${disk.blocks.held().length} ${run!.program!.recordVersions}`
     const before = new Map(this.members().map((peer) => [peer, stateOf(peer)]))
     await this.#onAll((peer, program) => ledger.scrub(peer, program))
-    this.cluster.skip(round.skipMs)
+    this.cluster.skip(skipMs)
     this.look()
     await time.run(round.runMs)
     await this.#onAll((_, program) => program.collect())
