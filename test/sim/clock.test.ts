@@ -98,3 +98,21 @@ test('a stopped machine fires nothing any more; a skewed one is off and ticks al
   assert.equal(right.nowMs(), skewed.nowMs())
   assert.equal(right.monotonicMs(), skewed.monotonicMs())
 })
+
+test('skipped time makes periodic work due, and leaves short timers their remaining time', async () => {
+  const time = new SimulatedTime()
+  const clock = new PeerClock(time)
+  const fired: string[] = []
+  clock.timer(5_000, () => fired.push('deadline'))
+  clock.timer(3_600_000, () => fired.push('hourly'))
+  clock.timer(86_400_000, () => fired.push('daily'))
+  const wallMs = clock.nowMs()
+  clock.skip(7_200_000)
+  assert.deepEqual([clock.monotonicMs(), clock.nowMs() - wallMs], [7_200_000, 7_200_000])
+  await time.run(4_000)
+  assert.deepEqual(fired, ['hourly'])
+  await time.run(2_000)
+  assert.deepEqual(fired, ['hourly', 'deadline'])
+  await time.run(86_400_000 - 7_200_000)
+  assert.deepEqual(fired, ['hourly', 'deadline', 'daily'])
+})

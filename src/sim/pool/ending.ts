@@ -1,6 +1,7 @@
 // Judges a healed cluster by its disks: nothing is lost without cause, what exists has its copies, the status names exactly
 // what is gone, removed content has left, and nobody holds more than its capacity. No damage is excused here.
 import type { CID } from 'multiformats/cid'
+import { codecs } from '../../core/block.ts'
 import { machineOf } from '../../folders/map/entries.ts'
 import { includes } from '../../folders/map/join.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
@@ -37,7 +38,7 @@ export class Ending {
   readonly #members: Peer[]
   /** Keys of the blocks that the folder needs, and that the folder or a pin needs. */
   readonly #ofFolder = new Set<string>()
-  readonly #wanted = new Set<string>()
+  readonly #wanted = new Map<string, CID>()
 
   private constructor(deps: EndingDeps) {
     this.#deps = deps
@@ -71,7 +72,10 @@ export class Ending {
     const { cid: root, state } = folders[0]?.state ?? {}
     if (!isSame || !root || !state) return false
     const [blocks, files] = [dags.blocksOf(root), await dags.filesOf(state.top)]
-    for (const cid of blocks) for (const keys of [this.#ofFolder, this.#wanted]) keys.add(keyOfBlock(cid))
+    for (const cid of blocks) {
+      this.#ofFolder.add(keyOfBlock(cid))
+      this.#wanted.set(keyOfBlock(cid), cid)
+    }
     for (const [name, cid] of claims.states) {
       const earlier = dags.stateAt(cid)
       if (earlier && !includes(state, earlier)) this.#loss(name, cid, { what: 'a state', wasStored: true })
@@ -128,7 +132,7 @@ export class Ending {
     const cids = dag.blocks.map(({ cid }) => cid)
     const wasStored = dag.isAcknowledged && !dag.wasUnpinned
     if (!info) return void (wasStored && this.#loss(dag.name, dag.root, { what: `the pin ${dag.name}`, wasStored }))
-    for (const cid of cids) this.#wanted.add(keyOfBlock(cid))
+    for (const cid of cids) this.#wanted.set(keyOfBlock(cid), cid)
     const exists = this.#exists(dag.name, cids, { what: dag.name, wasStored })
     const absent = (await (await program.pins.losses(dag.root))?.absent(cids)) ?? []
     const gone = cids.filter((cid) => this.#deps.ledger.holdersOf(cid).length === 0)
@@ -199,12 +203,17 @@ export class Ending {
     const { workload, ledger, dags, machines } = this.#deps
     const all = [...workload.texts.map(({ block }) => block), ...workload.pinned.flatMap(({ blocks }) => blocks)]
     const blocks = [...new Map(all.map((block) => [keyOfBlock(block.cid), block]))]
+    // A store that has lost a wanted node for good cannot tell what was below it, and so keeps all that it had then.
+    const lostNodes = [...this.#wanted.values()].filter(
+      (cid) => cid.code !== codecs.raw && ledger.holdersOf(cid).length === 0,
+    )
+    const blind = new Set(lostNodes.flatMap((cid) => ledger.losersOf(cid)))
     for (const [key, { cid }] of blocks) {
-      const holders = ledger.holdersOf(cid)
+      const holders = ledger.holdersOf(cid).filter((peer) => !blind.has(peer))
       if (!this.#wanted.has(key))
         this.#check('removed', holders.length === 0, () => `${dags.nameOf(cid)} is still on ${namesOf(holders)}`)
     }
-    for (const { name, capacity, disk, run } of this.#members) {
+    for (const { name, capacity, disk, run } of this.#members.filter((peer) => !blind.has(peer))) {
       const { added, role } = machines.get(name)
       // A machine keeps the files of its directory, also those it had before it became lean, until others have them.
       const hasFiles = role !== 'holder' && run!.program!.folder?.state.roots.keeps !== 'nothing'

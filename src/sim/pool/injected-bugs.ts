@@ -9,14 +9,14 @@ export const poolBugs = ['skips-a-block', 'drops-own-writes', 'never-releases', 
 export type PoolBug = (typeof poolBugs)[number]
 
 export const poolSpoilers: Record<PoolBug, Spoil> = {
-  // A holder leaves out the first of the blocks that it fetches for a group.
+  // A holder leaves out one of several blocks that it fetches for a group, and an audit may miss that.
   'skips-a-block': (real) => ({
     ...real,
     fetcher: {
       session(...given) {
         const session = real.fetcher.session(...given)
         return overriding(session, {
-          bringAll: (roots, options) => session.bringAll([...roots].slice(1), options),
+          bringAll: (roots, options) => session.bringAll(roots.length > 2 ? roots.slice(1) : roots, options),
         })
       },
     },

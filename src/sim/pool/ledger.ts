@@ -51,6 +51,11 @@ export class Ledger {
     return this.#lossesOf(cid).flatMap(({ peer, untilMs }) => (this.#cluster.time.nowMs < untilMs ? [peer] : []))
   }
 
+  /** Machines that have lost a copy of the block at some time. */
+  losersOf(cid: CID): Peer[] {
+    return this.#lossesOf(cid).map(({ peer }) => peer)
+  }
+
   /** How many copies of a block have been taken away since the run began. */
   count(cid: CID, kind?: Loss['kind']): number {
     return this.#lossesOf(cid).filter((loss) => kind === undefined || loss.kind === kind).length

@@ -51,14 +51,11 @@ export class PoolProgram implements Leaving {
     return this.#peer.folders.get(name)
   }
 
-  /** Changes whenever a record of a pin or group does. */
-  get recordVersions(): string {
+  /** The key and version of each record of a pin or group. */
+  get recordVersions(): string[] {
+    const isOfPool = (key: string): boolean => key.startsWith(groupPrefix) || key.startsWith(pinPrefix)
     const records = [...this.#peer.components.records.local()]
-    return records
-      .flatMap(({ key, context }) =>
-        [groupPrefix, pinPrefix].some((one) => key.startsWith(one)) ? [key, context] : [],
-      )
-      .join()
+    return records.flatMap(({ key, context }) => (isOfPool(key) ? [`${key} at ${context}`] : []))
   }
 
   /** True if the store can serve the block, from a user's file if need be. */
@@ -111,6 +108,32 @@ export class PoolProgram implements Leaving {
 
   pin(dag: Dag, wish: PinWish): Promise<void> {
     return pinDag({ store: this.#peer.store, pins: this.pins, clock: this.#ports.clock }, dag, wish)
+  }
+
+  /** Publishes each group as soon as it is full, and keeps no copy, as `add --offload` does. The root must be the only node. */
+  async stream({ root, blocks, sizeBytes }: Dag, copies: number): Promise<void> {
+    const { store } = this.#peer
+    const streamed = this.pins.pool.builder({ copies, offload: true, setBytes: () => sizeBytes })
+    try {
+      for (let at = 0; at < blocks.length; ) {
+        const kind = at === blocks.length - 1 ? 'index' : 'data'
+        using lease = store.lease('offload')
+        await using writer = store.writer(lease)
+        do {
+          const block = blocks[at++]!
+          await writer.put(block)
+          streamed.add(block.cid, kind, block.bytes.byteLength)
+        } while (at < blocks.length - 1 && streamed.fits(kind, blocks[at]!.bytes.byteLength))
+        await writer.flush()
+        await streamed.seal(kind)
+        await streamed.unproven()
+        await store.gc()
+      }
+      await this.pins.pin(root, { copies, sizeBytes, offload: true, streamed })
+    } catch (error) {
+      await streamed.abandon()
+      throw error
+    }
   }
 
   /** Drops the copy of the machine that added a pin, once others have theirs. */

@@ -2,7 +2,7 @@
 // a writer is cut off for a year. Then all is healed, and the cluster must come to rest with everything that still exists.
 import { sentenceOf } from '../../base/errors.ts'
 import { type Random, seededRandom } from '../../base/random.ts'
-import { groupTimes } from '../../pins/groups/limits.ts'
+import { times } from '../../core/times.ts'
 import { Faults, type Trouble } from '../faults.ts'
 import { type Finding, storyOf } from '../history.ts'
 import { leafMostBytes } from '../pins/content.ts'
@@ -183,8 +183,8 @@ class PoolModel extends Model<PoolProgram, PoolOperation> {
     let ending: Ending | undefined
     let restless: string[] = []
     for (let count = 1; count <= round.most; count++) {
-      // The groups of an interrupted add expire after a day. Versions do too, so most runs are judged before that.
-      restless = await this.#round(count === round.most / 2 ? groupTimes.stagedMs + round.skipMs : round.skipMs)
+      // Groups of an interrupted add or a lost writer are given up after days. Versions expire too, so most runs end earlier.
+      restless = await this.#round(count === round.most / 2 ? times.folderAwayMs + dayMs : round.skipMs)
       const isLast = count === round.most
       if (!this.faults.areAllUp || (!isLast && (restless.length > 0 || !this.#isCalm() || !ledger.isAllNoticeable)))
         continue
@@ -198,10 +198,7 @@ class PoolModel extends Model<PoolProgram, PoolOperation> {
       ...claims.findings,
       ...(ending?.findings ?? []),
       ...this.unfinished({ mayStay: true }),
-      ...restless.map((name) => ({
-        checker: 'the cluster comes to rest',
-        sentence: `${name} still changes blocks or records`,
-      })),
+      ...restless.map((sentence) => ({ checker: 'the cluster comes to rest', sentence })),
       ...(ending ? await this.#unreadable(ending) : []),
     ]
   }
@@ -210,18 +207,25 @@ class PoolModel extends Model<PoolProgram, PoolOperation> {
     return this.clients.isIdle && this.agree()
   }
 
-  /** Scrubs, skips time, runs and collects. Returns the members whose blocks or records have changed in it. */
+  /** Scrubs, skips time, runs and collects. Returns what has changed meanwhile. */
   async #round(skipMs: number): Promise<string[]> {
-    const { ledger } = this.#deps
+    const { ledger, dags } = this.#deps
     const { time } = this.cluster
-    const stateOf = ({ disk, run }: Peer): string => `${disk.blocks.held().length} ${run!.program!.recordVersions}`
+    // Manifests come and go while a full member is asked again, so only content counts.
+    const stateOf = ({ disk, run }: Peer): Set<string> => {
+      const content = disk.blocks.held().flatMap((cid) => (dags.isContent(cid) ? [dags.nameOf(cid)] : []))
+      return new Set([...content, ...run!.program!.recordVersions])
+    }
     const before = new Map(this.members().map((peer) => [peer, stateOf(peer)]))
     await this.#onAll((peer, program) => ledger.scrub(peer, program))
     this.cluster.skip(skipMs)
     this.look()
     await time.run(round.runMs)
     await this.#onAll((_, program) => program.collect())
-    return this.members().flatMap((peer) => (before.get(peer) === stateOf(peer) ? [] : [peer.name]))
+    return this.members().flatMap((peer) => {
+      const [changed] = stateOf(peer).symmetricDifference(before.get(peer) ?? new Set())
+      return changed === undefined ? [] : [`${peer.name} still changes ${changed}`]
+    })
   }
 
   /** A machine may crash or leave meanwhile, and then never answers. */

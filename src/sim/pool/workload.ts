@@ -170,9 +170,11 @@ export class PoolWorkload extends Clients<PoolProgram, PoolOperation> {
     const [copies, elsewhere] = [pick(random, [1, 2, 2, 3]), random.unit() < 0.4]
     for (const { cid } of dag.blocks) machines.get(peer.name).added.add(keyOfBlock(cid))
     if (elsewhere) dag.offloaders.add(peer.name)
-    const what = `pins ${dag.name} (${dag.sizeBytes} bytes) with ${copies} copies${elsewhere ? ' elsewhere' : ''}`
-    if (!(await this.#run(peer, what, (program) => program.pin(dag, { copies, elsewhere, endsAfterMs: undefined }))))
-      return
+    const isStreamed = elsewhere && dag.sizeBytes > leafMostBytes && random.unit() < 0.5
+    const what = `${isStreamed ? 'streams' : 'pins'} ${dag.name} (${dag.sizeBytes} bytes) with ${copies} copies`
+    const add = (program: PoolProgram): Promise<void> =>
+      isStreamed ? program.stream(dag, copies) : program.pin(dag, { copies, elsewhere, endsAfterMs: undefined })
+    if (!(await this.#run(peer, elsewhere ? `${what} elsewhere` : what, add))) return
     dag.isAcknowledged = true
     this.#askLater(peer, dag)
     if (elsewhere) await this.#run(peer, `offloads ${dag.name}`, (program) => program.offload(dag.root, copies))
