@@ -46,6 +46,8 @@ export class Upkeep {
   /** Compactions in a row that left groups out, and the monotonic time before which that alone is no reason for another. */
   #skippedPasses = 0
   #retryAtMs = 0
+  /** The number of appends to all groups when this process last compacted. */
+  #compactedAppends: number | undefined
   #legacyHolders: Promise<PeerId[]> | undefined
 
   constructor(folder: ReplicatedFolder, deps: ReplicationDeps, set: LiveSet) {
@@ -208,12 +210,28 @@ export class Upkeep {
   #isCompactionDue(isKeeper: boolean): boolean {
     const { isDue, isOwn, indexBytes, atMs } = this.#last()
     if (Math.abs(this.#deps.clock.nowMs() - atMs) < this.#pauseMs()) return false
+    if (isKeeper && this.#isSweepDue(atMs)) return true
     return (
       isOwn ||
       (isKeeper &&
         ((isDue && this.#deps.clock.monotonicMs() >= this.#retryAtMs) ||
           this.#indexBytes() > 2 * indexBytes + groupLimits.indexGarbageBytes))
     )
+  }
+
+  /**
+   * A machine that is behind may append content that the others have dropped already, or never had in a state. Nothing
+   * announces such garbage, so groups that were appended to are compacted once a day in any case.
+   */
+  #isSweepDue(compactedMs: number): boolean {
+    if (this.#compactedAppends === this.#appends()) return false
+    const labels = this.#set.records.values().map(({ label }) => label?.atMs ?? 0)
+    const sinceMs = compactedMs > 1 ? compactedMs : labels.reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY)
+    return this.#deps.clock.nowMs() - sinceMs >= times.folderForgetEveryMs
+  }
+
+  #appends(): number {
+    return this.#set.records.values().reduce((sum, { group }) => sum + group.revision, 0)
   }
 
   async #compact(root: CID, signal: AbortSignal): Promise<void> {
@@ -227,8 +245,10 @@ export class Upkeep {
       isSkipped ||= !result
       return result
     }
+    const appends = this.#appends()
     const blocks = await retireUnused(this.#set, root, { includes: isIncluded, mayDeduplicate, signal })
     if (blocks === undefined) return
+    this.#compactedAppends = appends
     // Groups with news that this machine has not merged are left for a later pass, soon at first and then daily.
     const isDue = isSkipped
     this.#skippedPasses = isSkipped ? this.#skippedPasses + 1 : 0
