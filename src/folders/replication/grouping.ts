@@ -3,6 +3,7 @@
 import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../base/errors.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
+import type { RingMember } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { type Cover, coverState } from '../../pins/groups/coverage.ts'
 import { groupLimits, groupTimes } from '../../pins/groups/limits.ts'
@@ -37,6 +38,8 @@ export class Grouping implements Worker {
   /** The store has lost a block. Only holders repair theirs, so any other machine reads its metadata again. */
   #isDamaged = false
   #isAdapted = false
+  /** The conversion of a folder that is held whole waits for its holders. */
+  #isDeferred: boolean
   /** Until then, writes of the last process may be ungrouped. */
   #hasCovered = false
   /** Newly appended blocks that are only in the user's files. */
@@ -50,6 +53,7 @@ export class Grouping implements Worker {
     this.#folder = folder
     this.#deps = deps
     this.#set = set
+    this.#isDeferred = folder.state.roots.whole !== undefined
     this.#upkeep = new Upkeep(folder, deps, set)
     this.#ownWrites = new OwnWrites(folder.state.roots, set)
     folder.state.onChange(() => this.#wake())
@@ -62,7 +66,7 @@ export class Grouping implements Worker {
   /** False while members of an earlier release could not drive or hold the first groups. */
   get isActive(): boolean {
     const isUpgraded = this.#deps.pins.pool.upgrades.pending().length === 0
-    return isUpgraded || this.#set.records.size > 0 || this.#folder.state.roots.keeps !== 'all'
+    return (isUpgraded && !this.#isDeferred) || this.#set.records.size > 0 || this.#folder.state.roots.keeps !== 'all'
   }
 
   /** True once all records have been read. */
@@ -81,7 +85,7 @@ export class Grouping implements Worker {
   }
 
   status(): string {
-    if (!this.isActive) return 'waits until all members are upgraded'
+    if (!this.isActive) return 'waits until all members are upgraded, and the holders of the folder are here'
     return (
       this.failure ??
       (this.#uncovered ? 'new blocks are being grouped' : `all blocks are in ${this.#set.records.size} groups`)
@@ -106,6 +110,7 @@ export class Grouping implements Worker {
     for (const id of ids) this.#set.follow(id)
     if (!this.isLoaded) await this.#folder.refresh(signal)
     if (clock.monotonicMs() - this.#refreshedAtMs >= groupTimes.alignMs) await this.#refresh(signal)
+    this.#isDeferred = await this.#awaitsHolder(signal)
     if (!this.isActive) return groupTimes.appendEveryMs
     if (!this.#isAdapted) await state.adapt({ signal })
     this.#isAdapted = true
@@ -122,6 +127,21 @@ export class Grouping implements Worker {
     const nextMs = coverMs ?? (await this.#ownWrites.release(written, signal))
     const upkeepMs = await this.#upkeep.step({ isKeeper: this.#rank() === 0, signal })
     return Math.min(nextMs, upkeepMs, this.#set.isCurrent ? upkeepMs : groupTimes.adoptMs)
+  }
+
+  /** A holder that is away could not prove the first groups, and a spare member would fetch the whole folder in its place. */
+  async #awaitsHolder(signal: AbortSignal): Promise<boolean> {
+    const { membership, pins } = this.#deps
+    const { others, state } = this.#folder
+    if (this.#set.records.size > 0 || !state.roots.whole) return false
+    if (pins.pool.upgrades.pending().length > 0) return true
+    const having = [
+      ...others.flatMap(({ peer, isWhole }) => (isWhole ? [peer] : [])),
+      ...(await this.#upkeep.legacyHolders(signal)),
+    ]
+    const isSpare = ({ peer, capacity }: RingMember): boolean =>
+      capacity > 0 && peer !== membership.self && !having.includes(peer)
+    return having.some((peer) => pins.pool.groups.isAwaited(peer)) && membership.view().members.some(isSpare)
   }
 
   async #refresh(signal: AbortSignal): Promise<void> {

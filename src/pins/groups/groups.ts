@@ -220,6 +220,11 @@ export class Groups {
     return this.reachable(this.#deps.membership.members().map(({ peer }) => peer)).map(({ peer }) => peer)
   }
 
+  /** True for a member that is away, and whose copies are not being replaced yet. */
+  isAwaited(peer: PeerId): boolean {
+    return this.isAway(peer) && !this.#deps.presence.isGone(peer)
+  }
+
   isAway(peer: PeerId): boolean {
     return !this.#deps.presence.seesPeer(peer) && !this.#deps.presence.hasLeft(peer)
   }

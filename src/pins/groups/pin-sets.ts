@@ -294,6 +294,8 @@ export class PinSets implements Worker {
     if (!pin || pin.set || !isWanted(pin) || !(await this.isGrouped(pin, { signal }))) return
     // The whole copies keep counting only if their proofs are on record.
     if (pin.holders.length > 0 && !pin.proven) return this.sweepSoon()
+    // A holder that is away could not prove the groups, and another member would fetch them in its place.
+    if (pin.holders.some((peer) => groups.isAwaited(peer))) return
     // A holder is better placed to do it than the machine that added it.
     if (!holdings.get(key)?.isHeld && pin.proven?.some((peer) => !groups.isAway(peer))) return
     await this.#replace(key, pin, pin.holders, signal)
