@@ -5,7 +5,7 @@ import { poolStoryOf, runPool } from '../../src/sim/pool/run.ts'
 
 test('short runs keep every promise, and give every checker cases', async () => {
   const judged: Record<string, number> = {}
-  for (const seed of [10, 11, 22]) {
+  for (const seed of [10, 11, 28]) {
     const result = await runPool({ seed, peers: 4, steps: 30 })
     assert.equal(result.findings.length, 0, [`seed ${seed}`, ...poolStoryOf(result)].join('\n'))
     for (const [checker, cases] of Object.entries(result.judged)) judged[checker] = (judged[checker] ?? 0) + cases

@@ -99,7 +99,10 @@ export async function retireUnused(
 
 /** True if every group's current manifest is with a holder, or can be with none. Pure. */
 export function isSettled(states: readonly GroupState[]): boolean {
-  return states.every((state) => holdersOf(state).length > 0 || state.report?.possible === 0)
+  // Waiting for room would never end: releasing the retired blocks is what makes room.
+  const isRefused = ({ report }: GroupState): boolean =>
+    report !== undefined && report.holders.length > 0 && report.holders.every(({ state }) => state === 'full')
+  return states.every((state) => holdersOf(state).length > 0 || state.report?.possible === 0 || isRefused(state))
 }
 
 /** The second step. The caller has heard every writer since the first, and has covered its newest state. */

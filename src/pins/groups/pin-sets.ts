@@ -35,7 +35,7 @@ import { type GroupSet, keysOfSet, setOfKey } from './record.ts'
 import { SetBuilder, type SetBuilderDeps, type SetOptions, stagedWishId } from './set-builder.ts'
 import { type GroupState, holdersOf, isReplicated, placesOf, summarize } from './summary.ts'
 import type { Upgrades } from './upgrades.ts'
-import { type WalkDeps, walkBlocks } from './walk.ts'
+import { hasAllBlocks, type WalkDeps, walkBlocks } from './walk.ts'
 
 export interface PinSetsDeps extends Omit<SetBuilderDeps, 'store'>, Omit<ProofDeps, 'store' | 'membership'>, WalkDeps {
   store: SetBuilderDeps['store']
@@ -319,6 +319,8 @@ export class PinSets implements Worker {
 
   async #replace(key: string, pin: Pin, holders: readonly PeerId[], signal: AbortSignal): Promise<void> {
     const { groups, holdings, self } = this.#deps
+    // Building publishes groups as it goes, so each failed attempt would leave records behind.
+    if (!(await hasAllBlocks(this.#deps, CID.parse(pin.cid), { signal }))) return
     const how = {
       sizeBytes: pin.sizeBytes,
       holders,

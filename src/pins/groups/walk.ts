@@ -56,6 +56,16 @@ export async function walkBlocks(deps: WalkDeps, root: CID, visit: Visit, option
   }
 }
 
+/** True if every block of a DAG can be read here. Only its nodes are read. */
+export async function hasAllBlocks(deps: WalkDeps, root: CID, options: Abortable): Promise<boolean> {
+  let hasAll = true
+  const visit = (cid: CID, kind: Kind | 'unreadable'): undefined => {
+    hasAll &&= kind !== 'unreadable' && deps.readable.has(cid)
+  }
+  await walkBlocks(deps, root, visit, options)
+  return hasAll
+}
+
 /** Older profiles keep file data in dag-pb nodes without links. */
 export function kindOf({ code }: CID, links: readonly CID[]): Kind {
   return links.length === 0 && code !== codecs.dagCbor ? 'data' : 'index'
