@@ -16,9 +16,10 @@ import { HeadSubscriber } from './head-subscriber.ts'
 import { noDisk, pausedDisk } from './idle-disks.ts'
 import { writerPrefix } from './map/entries.ts'
 import type { State } from './map/types.ts'
-import type { OpenFolderOptions } from './open-options.ts'
+import { keepsOf, type OpenFolderOptions } from './open-options.ts'
 import type { Head } from './records.ts'
-import { FolderReplication, type ReplicationDeps } from './replication.ts'
+import type { ReplicationDeps } from './replication/types.ts'
+import { FolderReplication } from './replication.ts'
 import { Retention, type RetentionDeps } from './retention.ts'
 import { keptState, SharedState, type StateDeps } from './state.ts'
 import { StateLookup } from './state-lookup.ts'
@@ -87,7 +88,10 @@ export class OpenFolder implements AsyncDisposable {
     const tail = (options.author ?? options.writer).replace(/^.*~/, '~')
     const author = () => writerPrefix(deps.machine()) + tail
     const id = options.isView ? viewStateId(options.id) : options.id
-    const state = await SharedState.open({ ...deps, sources, isSafe }, { ...options, id, author })
+    const state = await SharedState.open(
+      { ...deps, sources, isSafe },
+      { ...options, id, author, keeps: keepsOf(options) },
+    )
     scope.defer(() => state.close())
     const hasScanned = state.done !== undefined || state.state.vector.has(author())
     const hasArrived = before !== undefined && before.options.path !== undefined && before.arrival.isComplete

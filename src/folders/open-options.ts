@@ -1,6 +1,7 @@
 // The options with which a folder is open on this machine, and the checks between them. Pure.
 import { join, resolve } from 'node:path'
 import { FoldersError } from './errors.ts'
+import type { Keeps } from './records.ts'
 import type { DiskOptions } from './types.ts'
 
 /** They never change on an open folder: it is closed, and opened with the new ones. */
@@ -25,6 +26,11 @@ export type Wish = Pick<OpenFolderOptions, 'name' | 'path' | 'mode' | 'only' | '
 
 /** What a user can change afterwards. */
 export type LocalOptions = Pick<OpenFolderOptions, 'only' | 'lean' | 'isPaused'>
+
+export function keepsOf({ path, only, lean }: OpenFolderOptions): Keeps {
+  if (path === undefined) return 'nothing'
+  return only || lean ? 'files' : 'all'
+}
 
 export function sameLocalOptions(a: LocalOptions, b: LocalOptions): boolean {
   return !a.lean === !b.lean && !a.isPaused === !b.isPaused && a.only?.join('\0') === b.only?.join('\0')

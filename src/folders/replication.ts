@@ -17,11 +17,9 @@ import type { Head } from './records.ts'
 import { Grouping } from './replication/grouping.ts'
 import { Copying, completeState, hasWholeCopies, legacyStatus } from './replication/legacy.ts'
 import { LostFileFinder } from './replication/lost-files.ts'
-import type { ReplicationDeps as Deps, ReplicatedFolder } from './replication/types.ts'
+import type { ReplicatedFolder, ReplicationDeps } from './replication/types.ts'
 import { readState } from './state.ts'
 import { VersionExpiry } from './version-expiry.ts'
-
-export type ReplicationDeps = Deps
 
 export class FolderReplication implements AsyncDisposable {
   /** They must not run while the folder is paused. */

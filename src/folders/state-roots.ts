@@ -4,11 +4,17 @@ import type { CID } from 'multiformats/cid'
 import { Block, codecs } from '../core/block.ts'
 import { encodeCbor } from '../core/cbor.ts'
 import type { GcRoots } from '../store/gc-roots.ts'
-import type { OpenFolderOptions } from './open-options.ts'
 import type { Keeps } from './records.ts'
 import type { Item } from './types.ts'
 
-type Options = Pick<OpenFolderOptions, 'id' | 'writer'> & Partial<Pick<OpenFolderOptions, 'path' | 'only' | 'lean'>>
+export interface RootsOptions {
+  /** Of the folder. */
+  id: string
+  /** Names what is known of this machine's disk. */
+  writer: string
+  /** Default: all. */
+  keeps?: Keeps
+}
 
 export class StateRoots {
   readonly keeps: Keeps
@@ -17,10 +23,9 @@ export class StateRoots {
   readonly #scope: { metadataOnly: boolean }
   #isAdapted = false
 
-  constructor(pins: Pick<GcRoots, 'keep' | 'kept' | 'names'>, options: Options) {
-    const { id, writer, only, lean } = options
+  constructor(pins: Pick<GcRoots, 'keep' | 'kept' | 'names'>, { id, writer, keeps = 'all' }: RootsOptions) {
     this.#pins = pins
-    this.keeps = 'path' in options && options.path === undefined ? 'nothing' : only || lean ? 'files' : 'all'
+    this.keeps = keeps
     this.#scope = { metadataOnly: this.keeps !== 'all' }
     // A folder that is opened again, perhaps elsewhere, has nothing on its disk yet: it is another writer.
     this.#names = {

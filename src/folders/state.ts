@@ -26,8 +26,7 @@ import { Nodes } from './map/nodes.ts'
 import { type Put, putState } from './map/put.ts'
 import { purgeState, type RestoreOptions, restoreState } from './map/restore.ts'
 import type { Directory, State } from './map/types.ts'
-import type { OpenFolderOptions } from './open-options.ts'
-import { StateRoots } from './state-roots.ts'
+import { type RootsOptions, StateRoots } from './state-roots.ts'
 import { Told, unusedWriter, withoutFuture } from './told.ts'
 import type { Changes, ChangesOptions, Edit, FolderState, Item, Wanted } from './types.ts'
 
@@ -43,11 +42,7 @@ export interface StateDeps {
   log: Log
 }
 
-export interface StateOptions extends Partial<Pick<OpenFolderOptions, 'path' | 'only' | 'lean'>> {
-  /** Of the folder; random. */
-  id: string
-  /** Names what is known of this machine's disk. */
-  writer: string
+export interface StateOptions extends RootsOptions {
   /** Under which this machine writes; nobody else does. Undefined: `writer`. */
   author?: (() => string) | undefined
 }

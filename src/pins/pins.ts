@@ -239,10 +239,6 @@ class OpenPins implements Pins {
     return this.#parts.presence.awayMs(peer)
   }
 
-  async usedBytes(peer: PeerId, options: Abortable = {}): Promise<number> {
-    return (await this.space(peer, options)).usedBytes
-  }
-
   space(peer: PeerId, options: Abortable = {}): ReturnType<Pins['space']> {
     return this.#parts.peers.ask(peer, { kind: 'used' }, 'noted', options)
   }

@@ -72,9 +72,10 @@ export interface Pins extends AsyncDisposable {
   preview(change: Change, options?: Abortable): Promise<Preview>
   /** For how long a member has been away; 0 if it is here, infinite if it is no member any more. */
   awayMs(peer: PeerId): number
-  /** Bytes that a member holds and is about to hold, as it says. */
-  usedBytes(peer: PeerId, options?: Abortable): Promise<number>
-  /** The same, with what it has left: the smaller of its unused capacity and free disk space. Earlier releases do not say that. */
+  /**
+   * What a member says that it holds and is about to hold, and what it has left: the smaller of its unused capacity and free disk
+   * space. Earlier releases do not say that.
+   */
   space(peer: PeerId, options?: Abortable): Promise<{ usedBytes: number; freeBytes: number | undefined }>
   /** Which blocks of a pin no member that is here has; undefined if it has a copy of each, or is no pin. */
   losses(cid: CID, options?: Abortable): Promise<LostBlocks | undefined>

@@ -101,10 +101,6 @@ export class FakePins implements Pins {
     return 0
   }
 
-  usedBytes(peer: PeerId): Promise<number> {
-    return this.used(peer)
-  }
-
   mend(): void {
     this.asked.push({ what: 'mend' })
   }
