@@ -35,7 +35,7 @@ export class Grouping implements Worker {
   #uncovered: { sinceMs: number; quietMs: number } | undefined
   #appendedAtMs = Number.NEGATIVE_INFINITY
   #refreshedAtMs = Number.NEGATIVE_INFINITY
-  /** The store has lost a block. Only holders repair theirs, so any other machine reads its metadata again. */
+  /** The store has lost a block. The manifests are read again, and the state too unless this machine repairs it as a holder. */
   #isDamaged = false
   #isAdapted = false
   /** The conversion of a folder that is held whole waits for its holders. */
@@ -75,7 +75,6 @@ export class Grouping implements Worker {
   }
 
   noteLoss(): void {
-    if (this.#folder.state.roots.keeps === 'all') return
     this.#isDamaged = true
     this.#wake()
   }
@@ -114,7 +113,7 @@ export class Grouping implements Worker {
     if (!this.isActive) return groupTimes.appendEveryMs
     if (!this.#isAdapted) await state.adapt({ signal })
     this.#isAdapted = true
-    if (this.#isDamaged) await this.#set.invalidate()
+    if (this.#isDamaged) await this.#set.invalidate({ manifestsOnly: state.roots.keeps === 'all' })
     this.#isDamaged = false
     await this.#set.sync({ signal })
     await this.#align(signal)

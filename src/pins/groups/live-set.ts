@@ -218,7 +218,7 @@ export class LiveSet implements Disposable {
     contents: Contents & { basis: Uint8Array },
     { of: before, isChecked = false, signal }: Abortable & { of: GroupPin; isChecked?: boolean },
   ): Promise<void> {
-    const { store, local } = this.deps
+    const { store } = this.deps
     const built = buildManifest(contents, contents.basis)
     const { live, retired, missing } = contents
     const counts = {
@@ -232,8 +232,7 @@ export class LiveSet implements Disposable {
     const pin = { ...before, cid: built.root.toString(), sizeBytes: bytesOf(live), proven: [], group }
     const blocks = new Map(built.blocks.map((block) => [keyOfBlock(block.cid), block]))
     const reader = { get: async (cid: CID) => blocks.get(keyOfBlock(cid)) ?? (await store.get(cid)) }
-    const known = local.get(key)
-    const difference = await compareManifests(reader, known && CID.parse(known.pin.cid), built.root, { signal })
+    const difference = await this.#since(key, (from) => compareManifests(reader, from, built.root, { signal }), signal)
     await this.#apply(key, difference, isChecked, () => this.#store(key, pin, built, { isAppend: false, signal }))
     await this.#publish(key, pin, signal)
   }
@@ -245,14 +244,30 @@ export class LiveSet implements Disposable {
     using lease = store.lease('manifest')
     const read = (from: CID | undefined): Promise<Difference | undefined> =>
       groups.withManifest(pin, (reader, root) => compareManifests(reader, from, root, { signal }), { lease, signal })
-    const from = known && CID.parse(known.pin.cid)
-    if (from && !store.has(from)) await this.invalidate()
-    const difference = await read(from && store.has(from) ? from : undefined)
+    const difference = await this.#since(key, read, signal)
     if (!difference) return false
     // A later append than this machine's own comes from a copy of its home.
     const isMine = known?.isMine === true && pin.group.revision === known.pin.group.revision
     await this.#apply(key, difference, false, () => local.set(key, pin, { isMine }))
     return true
+  }
+
+  /** Compares with the manifest that is kept here, or with none if that one is damaged. */
+  async #since<T>(
+    key: string,
+    compare: (from: CID | undefined) => Promise<T>,
+    signal: AbortSignal | undefined,
+  ): Promise<T> {
+    const known = this.deps.local.get(key)
+    if (!known) return await compare(undefined)
+    const from = CID.parse(known.pin.cid)
+    try {
+      if (this.deps.store.has(from)) return await compare(from)
+    } catch (error) {
+      if (signal?.aborted || (await this.contents(key, { signal }).catch(() => undefined))) throw error
+    }
+    await this.invalidate()
+    return await compare(undefined)
   }
 
   /** The covered state is forgotten before a manifest without some of its blocks becomes durable. */
@@ -271,9 +286,9 @@ export class LiveSet implements Disposable {
     this.#take(key, added)
   }
 
-  /** The manifests and the whole state are read again. */
-  async invalidate(): Promise<void> {
-    await this.setCovered(undefined)
+  /** The manifests and the whole state are read again. With `manifestsOnly`, the state is only if one of them is lost. */
+  async invalidate({ manifestsOnly = false } = {}): Promise<void> {
+    if (!manifestsOnly) await this.setCovered(undefined)
     this.#index = undefined
   }
 

@@ -55,6 +55,12 @@ async function isManifestLost(set: LiveSet, pin: GroupPin, options: Abortable): 
   )
 }
 
+/** Undefined unless the newest manifest is here and can be read: one that is lost must not hold up the others. */
+async function currentContents(set: LiveSet, key: string, { signal }: Abortable): ReturnType<LiveSet['contents']> {
+  if (set.deps.local.get(key)?.pin.cid !== set.records.get(key)?.cid) return undefined
+  return await set.contents(key, { signal }).catch(() => void signal?.throwIfAborted())
+}
+
 export interface Compaction extends Abortable {
   /** True if the state includes the one for which a group was last appended to. Other groups are left alone. */
   includes: (basis: Uint8Array, pin: GroupPin) => boolean
@@ -68,7 +74,7 @@ export async function retireUnused(
   root: CID,
   { includes, mayDeduplicate, signal }: Compaction,
 ): Promise<number | undefined> {
-  const { local, random } = set.deps
+  const { random } = set.deps
   const needed = new BlockIndex(random)
   let isBlind = false
   const visit = (cid: CID, kind: string): undefined => {
@@ -80,7 +86,7 @@ export async function retireUnused(
   const plans: (() => Promise<void>)[] = []
   // Decided for all groups before the first rewrite, which invalidates the index.
   for (const [key, pin] of [...set.records]) {
-    const contents = local.get(key)?.pin.cid === pin.cid ? await set.contents(key, { signal }) : undefined
+    const contents = await currentContents(set, key, { signal })
     if (!contents || !includes(contents.basis, pin)) continue
     const isUsed = contents.live.map(({ cid }) => needed.has(cid) && (!mayDeduplicate || set.groupOf(cid) === key))
     const isMissed = contents.missing.map(({ cid }) => needed.has(cid) && !set.groupOf(cid))
@@ -109,8 +115,7 @@ export function isSettled(states: readonly GroupState[]): boolean {
 export async function releaseRetired(set: LiveSet, keys: Iterable<string>, { signal }: Abortable): Promise<void> {
   for (const key of keys) {
     const pin = set.records.get(key)
-    const contents =
-      pin && set.deps.local.get(key)?.pin.cid === pin.cid ? await set.contents(key, { signal }) : undefined
+    const contents = await currentContents(set, key, { signal })
     if (pin && contents?.retired.length) await set.rewrite(key, { ...contents, retired: [] }, { of: pin, signal })
   }
 }
