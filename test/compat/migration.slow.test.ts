@@ -94,9 +94,15 @@ async function checkMigration() {
   await eventually('grouping has begun', async () => assert.ok((await anna.folder()).replication?.groups))
   await assertNothingFetched(ben)
   await Promise.all([anna.restart('SIGKILL'), ben.restart('SIGKILL')])
-  await eventually('the pin has groups', async () => assert.ok((await filmAt(ben)).groups))
+  await eventually('both have proven the groups', async () => {
+    const { groups, copies } = (await anna.folder()).replication!
+    assert.ok(groups > 1 && copies === 2)
+  })
   assert.notDeepEqual(await statePins(anna), [], 'the state pins were released before Carl had proven anything')
   await carl.start()
+  await eventually('the pin has groups', async () => assert.ok((await filmAt(ben)).groups))
+  await assertNothingFetched(carl)
+  await carl.restart('SIGKILL')
   await eventually('the groups are proven and the state pins are released', async () => {
     const { replication } = await anna.folder()
     assert.partialDeepStrictEqual(replication, { state: 'safe', copies: 3 })
