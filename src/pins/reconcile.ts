@@ -73,15 +73,16 @@ export class ReconcileWorker implements Worker {
    * then, since what is pinned anew is to be proven anew.
    */
   readonly #safe = new Map<string, Pin | undefined>()
-  /** Away for so long that a record that is not there may be one that was removed and forgotten. */
-  readonly #wasAway: boolean
-  #seenMs = Number.NEGATIVE_INFINITY
+  /** Off or cut off for so long that a record that is not there may be one that was removed and forgotten. */
+  #wasAway = false
+  /** Wall time when this peer was last known to be among the others. */
+  #seenMs: number | undefined
   wake: () => void = () => {}
 
   constructor(deps: ReconcileDeps) {
     this.#deps = deps
     const seen = deps.table.get(seenRow)
-    this.#wasAway = seen !== undefined && deps.clock.nowMs() - Number(decode(seen)) > times.absenceMs
+    this.#seenMs = seen && Number(decode(seen))
   }
 
   onWork(wake: () => void): void {
@@ -116,6 +117,7 @@ export class ReconcileWorker implements Worker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock, membership } = this.#deps
     const nowMs = clock.monotonicMs()
+    this.#wasAway ||= clock.nowMs() - (this.#seenMs ?? Number.POSITIVE_INFINITY) > times.absenceMs
     if (nowMs - this.#provenAtMs >= times.proofRetryMs) {
       this.#provenAtMs = nowMs
       for (const [key, askedAtMs] of this.#unproven) this.#toRelease.set(key, askedAtMs)
@@ -218,7 +220,9 @@ export class ReconcileWorker implements Worker {
 
   async #notePresence(): Promise<void> {
     const nowMs = Math.max(0, Math.round(this.#deps.clock.nowMs()))
-    if (Math.abs(nowMs - this.#seenMs) < times.presenceEveryMs) return
+    const { joined, seen } = this.#deps.presence.counted
+    if (this.#seenMs !== undefined && joined > 1 && seen <= 1) return
+    if (Math.abs(nowMs - (this.#seenMs ?? Number.NEGATIVE_INFINITY)) < times.presenceEveryMs) return
     this.#seenMs = nowMs
     await this.#deps.table.write([{ put: seenRow, value: encode(nowMs) }])
   }
