@@ -10,6 +10,6 @@ test('all members share the repair of a lost one, and audits and metadata are co
   assert.ok(repair.lostCopies > 30 && repair.newCopies >= repair.lostCopies, JSON.stringify(repair))
   assert.ok(repair.targets >= 8 && repair.sources >= 8, JSON.stringify(repair))
   assert.ok(cost.fullest >= 1 && cost.fullest < 1.5, `${cost.fullest}`)
-  assert.ok(audit.fetchedBytes > 0 && audit.readBytes > 2 * audit.fetchedBytes && audit.messageBytes > 0)
+  assert.ok(audit.sampledBytes > 0 && audit.readBytes > 2 * audit.sampledBytes && audit.messageBytes > 0)
   assert.ok(cost.recordBytes > 0 && cost.manifestBytes > cost.recordBytes)
 })

@@ -37,7 +37,7 @@ function linesOf({ repair, audit, folder, ...cost }: GroupsCost): string[] {
     `${formatSize(cost.contentBytes)} in ${cost.groups} groups, with 3 copies on ${cost.members} members`,
     `placing all groups: ${cost.planCpuSeconds.toFixed(1)} s of CPU on all members together; the fullest member holds ${cost.fullest.toFixed(2)} times the mean`,
     `after losing one member: ${cost.replanCpuSeconds.toFixed(1)} s of CPU; ${repair.newCopies} new copies for ${repair.lostCopies} lost ones, from ${repair.sources} members to ${repair.targets}, at most ${repair.mostCopies} to one`,
-    `audits per member and day: ${formatSize(audit.fetchedBytes)} fetched, ${formatSize(audit.readBytes)} read for proofs, ${formatSize(audit.messageBytes)} of messages`,
+    `audits per member and day: ${formatSize(audit.sampledBytes)} of samples (local or fetched), ${formatSize(audit.readBytes)} read for proofs, ${formatSize(audit.messageBytes)} of messages`,
     `metadata per member: ${formatSize(cost.recordBytes)} of records, ${formatSize(cost.manifestBytes)} of manifests`,
     `as one folder, on each machine that opens it: ${formatSize(folder.manifestBytes)} of manifests, ${formatSize(folder.indexBytes)} of memory for the block index`,
   ]

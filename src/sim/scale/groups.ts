@@ -41,8 +41,8 @@ export interface GroupsCost {
   fullest: number
   /** `lostCopies` were on the lost member; `newCopies` are made, by `targets` members, of which one makes `mostCopies`. */
   repair: { lostCopies: number; newCopies: number; targets: number; sources: number; mostCopies: number }
-  /** Per member and day: samples that it fetches, blocks that it reads for others' audits, and all other messages. */
-  audit: { fetchedBytes: number; readBytes: number; messageBytes: number }
+  /** Per member and day: samples that it reads from its disk or fetches, blocks that it reads for others' audits, and all other messages. */
+  audit: { sampledBytes: number; readBytes: number; messageBytes: number }
   recordBytes: number
   manifestBytes: number
   /** For a machine that has all of it open as one folder. */
@@ -190,12 +190,12 @@ async function auditsOfDay(
   const { one: driving } = sized.sort((a, b) => a.size - b.size)[sized.length >> 1]!
   const { driver, membership } = driving
   const blocks = new Map([leaf, ...manifest.blocks].map((block) => [keyOfBlock(block.cid), block]))
-  let [samples, fetchedBytes] = [0, 0]
+  let [samples, sampledBytes] = [0, 0]
   const session = {
     async get(cid: CID): Promise<Block> {
       const block = blocks.get(keyOfBlock(cid))!
       samples += Number(block === leaf)
-      fetchedBytes += block === leaf ? blockBytes : block.bytes.byteLength
+      sampledBytes += block === leaf ? blockBytes : block.bytes.byteLength
       return block
     },
     [Symbol.asyncDispose]: async () => {},
@@ -211,7 +211,7 @@ async function auditsOfDay(
     await driver.step(signal)
     clock.elapsedMs += result.next === 'later' ? Math.max(1, result.delayMs) : 1
   }
-  return { fetchedBytes, readBytes: samples * copies * blockBytes, messageBytes: world.messageBytes - bytesBefore }
+  return { sampledBytes, readBytes: samples * copies * blockBytes, messageBytes: world.messageBytes - bytesBefore }
 }
 
 /** Halves the number of blocks until it is small enough to measure, which leaves the load of the table as it is. */
