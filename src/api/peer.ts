@@ -47,6 +47,7 @@ const replicas = object({
 const waiting = object(
   {
     pins: count(),
+    isPartial: optional(flag('so many members are away that some pins cannot be checked')),
     reasons: list(
       object({
         why: text(),

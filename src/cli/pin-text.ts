@@ -108,7 +108,11 @@ export function pinPage(pin: PinInfo, nowMs: number): string {
   ]
   if (why) lines.push(`  ${why}`)
   if (pin.lost) lines.push(`  ${lostText(pin.lost)}`)
-  lines.push(...places.map((place) => `  ${placeLine(place, size)}`))
+  lines.push(...places.map((place) => `  ${placeLine(place, pin.groups === undefined ? size : null)}`))
+  if (pin.groups !== undefined)
+    lines.push(
+      `  it is in ${counted(pin.groups, 'group')}; each line shows one machine's part, and the copies are those of the weakest group`,
+    )
   if (places.length === 0) lines.push(...holders.map((peer) => `  held by ${peer}`))
   if (bytesToGo > 0) {
     const speed = bytesPerSecond > 0 ? [`${formatSize(bytesPerSecond)}/s`] : ['nothing is on its way now']

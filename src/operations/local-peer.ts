@@ -137,7 +137,7 @@ export class LocalPeer implements Peer {
 
   add(source: string | AsyncIterable<Uint8Array>, options: AddOptions = {}): Promise<Added> {
     return this.#operations.run(options, (signal) => {
-      const collect = () => this.#collect({ ...options, signal })
+      const collect = () => this.#collect({ signal })
       const profile = options.profile ?? this.#config.profile
       return add({ ...this.#deps, pinning: this.#pinning, config: this.#config, collect }, source, {
         ...options,

@@ -27,7 +27,8 @@ export async function lostFilesOfPin(
   await using session = exchange.session(root, undefined, options)
   const reader: BlockReader = {
     async get(cid, options) {
-      if ((await losses.absent([cid])).length > 0) throw new PinsError('NOT_KEPT', `no member has ${cid}`)
+      if ((await pins.pool.groups.probe([cid], options)).absent.length > 0)
+        throw new PinsError('NOT_KEPT', `no member has ${cid}`)
       return await session.get(cid, options)
     },
   }

@@ -211,7 +211,7 @@ export async function pinStatus(pinning: PinningDeps, cid: CID, options: Abortab
   const pins = clusterPins(pinning)
   const status = await pins?.status(cid, options)
   const lost = status?.held === 0 ? await lostFilesOfPin(pinning.components!, status, options) : undefined
-  if (status) return { ...status, ...(lost && { lost }) }
+  if (status) return { ...status, ...(lost && { state: 'waiting', lost }) }
   if (!rootsIn(pinning).has(cid) || (await pins?.isRemoved(cid, options))) throw notPinned(cid)
   return localInfo(pinning, cid)
 }

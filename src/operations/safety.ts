@@ -80,6 +80,12 @@ export function safetyOf(facts: SafetyFacts): CheckResult {
     if (disk?.localChanges?.length) return `local changes in ${name} have no copies`
     return disk?.pending ? `the latest changes in ${name} have no copies yet` : []
   })
+  if (check.ok && facts.waiting?.isPartial)
+    return ill(
+      'copies',
+      'so many machines are away that the copies of some pins and folders cannot be checked',
+      "'potluck members' shows which",
+    )
   if (!check.ok || exceptions.length === 0) return check
   return {
     ...check,
@@ -170,7 +176,7 @@ const counted = (pins: number) => (pins === 1 ? '1 pin is' : `${pins} pins are`)
 /** How many pins have too few copies, and why. */
 export function waitingText({ pins, reasons }: Shortage): string {
   const which = pins === 1 ? '1 pin has' : `${pins} pins have`
-  const why = reasons.map((reason) => (reasons.length > 1 ? `${reason.pins}: ${reason.why}` : reason.why))
+  const why = reasons.map((reason) => (reasons.length > 1 ? `${reason.pins} of them: ${reason.why}` : reason.why))
   return `${which} fewer copies than wanted, and no more are made for now (${why.join(' · ')})`
 }
 

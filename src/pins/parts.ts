@@ -78,7 +78,7 @@ export async function openParts(
   const pinSets = new PinSets({ ...common, driver, groups, local })
   const isSetProven: PinSets['isProven'] = (set, options) => pinSets.isProven(set, options)
   const reconciler: ReconcileWorker = new ReconcileWorker({ ...common, driver, holder, register, isSetProven })
-  const serving: ServeDeps = { ...common, driver, holder, reconciler }
+  const serving: ServeDeps = { ...common, driver, holder, reconciler, pinSets }
   calls = scope.use(await deps.openCalls({ protocol, answer: answerCalls(serving) }))
   const pool = new Pool({ ...common, groups, local, holder, pinSets, trashMs: options.trashMs ?? 0 })
   const ownCopies = new OwnCopies(common)
@@ -110,8 +110,13 @@ function connect(parts: Parts, scope: Scope): void {
         pinSets.changed(record.key)
       }),
     )
+  let { members } = membership.view()
   scope.defer(
     membership.onChange(() => {
+      const now = membership.view().members
+      if (now !== members && members.some(({ peer }) => !now.some((other) => other.peer === peer)))
+        reconciler.onMembersLost()
+      members = now
       driver.wake()
       upgrades.onMembersChanged()
       local.wake()

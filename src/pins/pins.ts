@@ -19,6 +19,7 @@ import { pinsCalled, previewAll } from './every-pin.ts'
 import { type Losses, lossesOf } from './groups/availability.ts'
 import type { Pool } from './groups/pool.ts'
 import { groupPrefix, isGroupKey, isOfPin, pinSetPrefix, setOfKey } from './groups/record.ts'
+import { infoOfSet } from './groups/set-info.ts'
 import type { GroupState } from './groups/summary.ts'
 import type { DriverReport } from './messages.ts'
 import { isPlenty, isWaitingWorthIt, lookAhead } from './outlook.ts'
@@ -123,7 +124,7 @@ class OpenPins implements Pins {
     const told = isTooLarge ? { ...report, ...tooLarge(pin, driver) } : report
     if (!pin.set || !isWanted(pin)) return { pin, info: infoOf(this.#parts, pin, told) }
     const states = await this.#parts.pinSets.states(pin.set, { signal })
-    return { pin, states, info: this.#parts.pinSets.info(pin, states) }
+    return { pin, states, info: infoOfSet(this.#parts, pin, states) }
   }
 
   async losses(cid: CID, options: Abortable = {}): Promise<Losses | undefined> {

@@ -147,6 +147,8 @@ export interface Shortage {
   pins: number
   /** `copies`: the fewest that any of them has, counting proven ones on members that are away. */
   reasons: { why: string; pins: number; cause?: Cause | undefined; copies?: number | undefined }[]
+  /** So many members are away that some records may be on none that is here. */
+  isPartial?: boolean | undefined
   /** Some of those of which no member that is here has a complete copy: CIDs of pins, and names of folders. */
   down?: { pins: string[]; folders: string[] }
   /** Members that did not say: there may be more. */

@@ -67,6 +67,8 @@ export class ReconcileWorker implements Worker {
   readonly #unproven: Releases = new Map()
   #provenAtMs = Number.NEGATIVE_INFINITY
   #checkedAtMs: number | undefined
+  /** Monotonic time when a member left or was forgotten, until the copies have been compared since. */
+  #lossAtMs: number | undefined
   #unregistered = 0
   /**
    * What others have proven, since this peer began to leave, to have all of, or as much of as is here; with what was kept
@@ -107,6 +109,12 @@ export class ReconcileWorker implements Worker {
     }
   }
 
+  /** Records may have gone with the members that owned them. Every copy here is compared with its record soon. */
+  onMembersLost(): void {
+    this.#lossAtMs = this.#deps.clock.monotonicMs()
+    this.wake()
+  }
+
   release(keys: readonly string[]): void {
     const { holdings } = this.#deps
     for (const key of keys)
@@ -136,11 +144,16 @@ export class ReconcileWorker implements Worker {
       await this.#registerAll(signal)
       await this.#check(this.#doubtful(nowMs - heardMs), signal)
     }
+    if (this.#lossAtMs !== undefined && nowMs - this.#lossAtMs >= times.recheckAfterMs) {
+      const sinceMs = this.#lossAtMs
+      this.#lossAtMs = undefined
+      await this.#check(this.#doubtful(sinceMs), signal)
+    }
     await this.#notePresence()
     if (this.#toRelease.size > 0) return { next: 'now' }
     if (isLeaving) await this.#findSafe(signal)
     else this.#safe.clear()
-    if (isLeaving) return { next: 'later', delayMs: times.pinsUnsettledMs }
+    if (isLeaving || this.#lossAtMs !== undefined) return { next: 'later', delayMs: times.pinsUnsettledMs }
     return { next: 'later', delayMs: this.#unproven.size > 0 ? times.proofRetryMs : times.pinsReconcileEveryMs }
   }
 

@@ -8,6 +8,7 @@ import { answerAudit } from './audit.ts'
 import type { DriverWorker } from './driver.ts'
 import { reportOn } from './driver-report.ts'
 import { PinsError } from './errors.ts'
+import type { PinSets } from './groups/pin-sets.ts'
 import { poolLevel } from './groups/upgrades.ts'
 import type { HolderWorker } from './holder.ts'
 import { type Answer, answers, type Request, requests } from './messages.ts'
@@ -31,6 +32,7 @@ export interface ServeDeps {
   driver: DriverWorker
   holder: HolderWorker
   reconciler: ReconcileWorker
+  pinSets: Pick<PinSets, 'untracked'>
 }
 
 export function answerCalls(deps: ServeDeps): AnswerCall {

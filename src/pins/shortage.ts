@@ -10,6 +10,7 @@ import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { askDrivers, type ReportDeps, reportOn } from './driver-report.ts'
 import { isOfPin, setOfKey } from './groups/record.ts'
+import { untrackedText } from './groups/summary.ts'
 import type { Reason } from './messages.ts'
 import { decodePinOf } from './pin.ts'
 import type { Shortage } from './ports.ts'
@@ -22,10 +23,14 @@ export interface ShortageDeps extends ReportDeps {
 
 /** Of the pins and groups that this peer drives; the commonest reasons first. */
 export function waitingHere(
-  deps: Pick<ReportDeps, 'driver' | 'presence'>,
+  deps: Pick<ReportDeps, 'driver' | 'presence'> & { pinSets: { untracked: ReadonlySet<string> } },
   except: readonly string[] = [],
 ): { pins: number; reasons: Reason[] } {
   const found: Reason[] = []
+  for (const key of deps.pinSets.untracked) {
+    const set = deps.driver.get(key)?.pin.set
+    if (set) found.push({ why: untrackedText, cause: 'failing', copies: 0, down: [key], pins: 0, sets: [set.id] })
+  }
   let looked = 0
   for (const driven of deps.driver.driven()) {
     const { key, pin } = driven
@@ -75,7 +80,18 @@ export async function waitingAnywhere(
     combined.flatMap(({ down = [] }) => down),
     signal,
   )
-  return { pins: pins + counted.size, reasons, unreached, ...(down && { down }) }
+  // A set counts once, with its worst reason.
+  const distinct = reasons.filter(({ pins }) => pins > 0)
+  const owners = membership.view().members.filter(({ capacity }) => capacity > 0)
+  const away = owners.filter(({ peer }) => !presence.seesPeer(peer)).length
+  const isPartial = away > 0 && away >= Math.min(deps.driver.copies, owners.length)
+  return {
+    pins: pins + counted.size,
+    reasons: distinct,
+    unreached,
+    ...(isPartial && { isPartial }),
+    ...(down && { down }),
+  }
 }
 
 /** Adds up equal reasons. Those with the fewest copies come first, so that the cut never hides the worst. */
@@ -97,7 +113,8 @@ function combine(reasons: readonly Reason[]): Reason[] {
     },
   )
   const weight = ({ pins, sets = [] }: Reason): number => pins + sets.length
-  const danger = ({ copies = 2 }: Reason): number => Math.min(copies, 2)
+  const danger = ({ copies = 2, cause }: Reason): number =>
+    2 * Math.min(copies, 2) + Number(cause === 'members' || cause === 'away')
   return combined.sort((a, b) => danger(a) - danger(b) || weight(b) - weight(a)).slice(0, limits.reasonsListed)
 }
 

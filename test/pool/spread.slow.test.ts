@@ -76,3 +76,23 @@ test('content that fits stays whole, and its groups follow the pin into the tras
     return machines.every((machine) => machine.blockBytes() === 0)
   })
 })
+
+test('groups whose records were lost with their owners are restored, and lost ones are never called safe', async () => {
+  const member = { capacity: 32 * MiB, copies: 1 }
+  await using machines = await clusterOf([{ capacity: 0, copies: 1 }, member, member, member])
+  const [adder, lost, ...holders] = machines
+  const content = bytesOf(34 * MiB, 3)
+  const { cid } = await adder.peer.add(adder.write('film', content), { copies: 2, offload: true })
+  await lost.stop()
+  await sees(adder, 3)
+  assert.equal((await adder.peer.status()).safety.ok, false)
+  for (const holder of holders) await holder.peer.config('capacity', '64MiB')
+  await adder.peer.forget(lost.id)
+  await eventually('every group is tracked and held again', async () => {
+    return (await holders[0].peer.status(cid).catch(() => undefined))?.held === 2
+  })
+  assert.deepEqual(
+    holders.map((holder) => holder.blockBytes() / MiB),
+    [34, 34],
+  )
+})

@@ -6,7 +6,7 @@ import type { Random } from '../../base/random.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { BlockIndex } from './block-index.ts'
 import type { Groups } from './groups.ts'
-import { type Contents, readManifest } from './manifest.ts'
+import type { Contents } from './manifest.ts'
 import { sortedPeers } from './record.ts'
 import { type GroupState, isDown } from './summary.ts'
 
@@ -28,10 +28,8 @@ export async function lossesOf(
   const peers = damaged.flatMap(({ pin }) => (pin ? [...pin.holders, ...pin.wishes.map(({ by }) => by)] : []))
   const away = sortedPeers(peers.filter((peer) => groups.isAway(peer)))
   const contentsOf = async ({ pin }: GroupState): Promise<Contents | undefined> => {
-    const reading = pin && groups.withManifest(pin, (reader, root) => readManifest(reader, root, options), options)
-    const contents = await reading?.catch(() => undefined)
-    options.signal?.throwIfAborted()
-    return contents
+    const contents = pin && (await groups.contents(pin, options))
+    return contents === 'lost' ? undefined : contents
   }
   const gone = new BlockIndex(random)
   let areManifestsKnown = true

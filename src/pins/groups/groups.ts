@@ -15,7 +15,7 @@ import { PinsError } from '../errors.ts'
 import { decodePinOf, encodePin, type GroupPin, isGroup, mergePins, type Pin, pinOf } from '../pin.ts'
 import type { PinRecord, PinRecords, PinsSettings } from '../ports.ts'
 import { groupLimits, groupTimes } from './limits.ts'
-import { chunksOf, readManifest } from './manifest.ts'
+import { type Contents, chunksOf, readManifest } from './manifest.ts'
 import { groupBytesOf, initialPlaces } from './placement.ts'
 import { compareRevisions, type Placement, prefixOfSet } from './record.ts'
 import type { GroupState } from './summary.ts'
@@ -168,6 +168,11 @@ export class Groups {
 
   /** True if every member that is here has answered, and together they lack some node of a group's manifest. */
   async isManifestLost(pin: GroupPin, options: Abortable = {}): Promise<boolean> {
+    return (await this.contents(pin, options)) === 'lost'
+  }
+
+  /** A group's manifest. It never waits for a node that no member has; `lost` if all that are here have said so. */
+  async contents(pin: GroupPin, options: Abortable = {}): Promise<Contents | 'lost' | undefined> {
     const root = CID.parse(pin.cid)
     await using session = this.#deps.fetcher.session(root, undefined, {
       ...options,
@@ -180,8 +185,8 @@ export class Groups {
       isLost ||= isComplete
       throw new PinsError('NOT_KEPT', `no member has ${cid}`)
     }
-    await readManifest({ get }, root, options).catch(() => options.signal?.throwIfAborted())
-    return isLost
+    const contents = await readManifest({ get }, root, options).catch(() => void options.signal?.throwIfAborted())
+    return contents ?? (isLost ? 'lost' : undefined)
   }
 
   /** Asks the members for their free space, and chooses where new content goes. `except`: members that need no choosing. */

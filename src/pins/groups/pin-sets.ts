@@ -2,7 +2,6 @@
 // groups by whoever changes them, and again by the drivers in case that was interrupted. Large pins that are still held
 // whole are converted where they are, and their whole copies are released once the groups are proven.
 import { CID } from 'multiformats/cid'
-import type { PinInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
@@ -28,12 +27,11 @@ import {
 import type { PinRecords, PinsDeps } from '../ports.ts'
 import type { Presence } from '../presence.ts'
 import { allProve, type ProofDeps, pickOf } from '../proof.ts'
-import { infoOf } from '../status.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import { isStuck } from './maintenance.ts'
 import { type GroupSet, keysOfSet, setOfKey } from './record.ts'
 import { SetBuilder, type SetBuilderDeps, type SetOptions, stagedWishId } from './set-builder.ts'
-import { type GroupState, holdersOf, isReplicated, placesOf, summarize } from './summary.ts'
+import { type GroupState, holdersOf, isReplicated, isUntracked } from './summary.ts'
 import type { Upgrades } from './upgrades.ts'
 import { hasAllBlocks, type WalkDeps, walkBlocks } from './walk.ts'
 
@@ -55,7 +53,10 @@ export class PinSets implements Worker {
   readonly #due = new Set<string>()
   /** Roots that are announced because groups of them are held here. */
   #provided = new Set<string>()
+  /** Keys of driven pins with a group that no driver reported on when it was last asked. */
+  readonly untracked = new Set<string>()
   #sweptAtMs: number
+  #retriedAtMs = 0
   #wake = (): void => {}
 
   constructor(deps: PinSetsDeps) {
@@ -186,39 +187,6 @@ export class PinSets implements Worker {
     return [...new Set([...index, ...data].flatMap(({ holders }) => holders))]
   }
 
-  info(pin: Pin, states: readonly GroupState[]): PinInfo {
-    const { membership } = this.#deps
-    const copies = copiesOf(pin)
-    const replication = summarize(states, copies)
-    const places = placesOf(states).map((place) => ({ ...place, zone: membership.member(place.peerId)?.zone ?? '' }))
-    const sum = (count: (state: GroupState) => number): number =>
-      states.reduce((total, state) => total + count(state), 0)
-    const fetched = ({ report }: GroupState): number =>
-      report?.holders.reduce((total, { state, doneBytes }) => total + (state === 'fetching' ? doneBytes : 0), 0) ?? 0
-    const lacking = (state: GroupState): number =>
-      Math.max(0, copies - holdersOf(state).length) * (state.pin?.sizeBytes ?? 0)
-    const isMoving = replication.state === 'copying' || replication.state === 'unknown'
-    // Where every member holds it, each group's report gives the same reason.
-    const { why, cause } =
-      replication.state === 'safe' ? (states.find(({ report }) => report?.why)?.report ?? {}) : replication
-    // During a conversion the whole copies are still there.
-    const whole = pin.proven?.filter((peer) => pin.holders.includes(peer) && this.#deps.presence.seesPeer(peer)) ?? []
-    const held = Math.max(replication.copies, whole.length)
-    const { why: _, ...info } = infoOf(this.#deps, { ...pin, holders: [] }, undefined)
-    return {
-      ...info,
-      held,
-      holders: [...new Set([...whole, ...states.flatMap(holdersOf)])].sort(),
-      state: held >= copies ? 'held' : isMoving ? 'copying' : 'waiting',
-      ...(why !== undefined && { why }),
-      ...(cause && { cause }),
-      places,
-      bytesToGo: sum((state) => Math.max(0, lacking(state) - fetched(state))),
-      bytesPerSecond: sum(({ report }) => report?.bytesPerSecond ?? 0),
-      groups: states.length,
-    }
-  }
-
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock, driver, log } = this.#deps
     const attempt = (what: string, work: Promise<unknown>): Promise<unknown> =>
@@ -241,6 +209,10 @@ export class PinSets implements Worker {
       for (const key of this.#convertible())
         await attempt(`${key} was not divided into groups`, this.#convert(key, signal))
     }
+    if (clock.monotonicMs() - this.#retriedAtMs >= groupTimes.maintainMs) {
+      this.#retriedAtMs = clock.monotonicMs()
+      for (const key of this.untracked) this.#due.add(key)
+    }
     for (const key of [...this.#due]) await attempt(`the groups of ${key} were not updated`, this.#drive(key, signal))
     await this.#provide(isSweep)
     return { next: 'later', delayMs: groupTimes.provideMs }
@@ -250,9 +222,11 @@ export class PinSets implements Worker {
     const { driver, groups } = this.#deps
     this.#due.delete(key)
     const driven = driver.get(key)
-    if (!driven?.pin.set || !driver.drives(driven)) return
+    if (!driven?.pin.set || !driver.drives(driven)) return void this.untracked.delete(key)
     const { pin } = driven
     const states = await this.states(pin.set!, { signal })
+    if (isWanted(pin) && states.some(isUntracked)) this.untracked.add(key)
+    else this.untracked.delete(key)
     const isAligned = ({ pin: group }: GroupState): boolean => group?.group.set !== undefined && hasWishesOf(group, pin)
     if (!states.every(isAligned)) await this.align(pin, pin.set!, { signal })
     if (pin.holders.length === 0 || !isWanted(pin)) return

@@ -30,6 +30,13 @@ export function isSubject(states: readonly GroupState[], root: { toString(): str
   return states.some(({ pin }) => pin?.group.subject === root.toString())
 }
 
+/** Its record was lost, or is only on members that are away. */
+export function isUntracked({ report, isBehind }: GroupState): boolean {
+  return !report && !isBehind
+}
+
+export const untrackedText = 'no machine that is here knows where some of its blocks are'
+
 export function isMoving({ report, isBehind }: GroupState): boolean {
   return isBehind === true || report?.holders.some(({ state }) => state === 'fetching' || state === 'asked') === true
 }
@@ -52,8 +59,7 @@ export function summarize(all: readonly GroupState[], wanted: number): Replicati
     .map(holdersOf)
     .reduce((common, next) => common.filter((peer) => next.includes(peer)), holdersOf(states[0] ?? unknown))
   const counts = { wanted, copies, copiesWithAway, holders: holders.sort(), groups: all.length }
-  if (states.some(({ report, isBehind }) => !report && !isBehind))
-    return { ...counts, state: 'unknown', why: 'the members that track some of its copies do not answer' }
+  if (states.some(isUntracked)) return { ...counts, state: 'unknown', why: untrackedText }
   // One copy is not safe, even where there can be no second one.
   const short = states.filter((state) => !isReplicated(state) || holdersOf(state).length < Math.min(2, wanted))
   if (short.length === 0 && states.length > 0) return { ...counts, state: 'safe' }

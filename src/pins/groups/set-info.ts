@@ -1,0 +1,44 @@
+// The state of a pin that is held as groups, in the shape that people and programs see for any pin.
+// Pure: the least-replicated group gives its copies, and each member's place is the sum of its groups.
+import type { PinInfo } from '../../api/pins.ts'
+import type { Membership } from '../../core/ports.ts'
+import { copiesOf, type Pin } from '../pin.ts'
+import type { Presence } from '../presence.ts'
+import { infoOf } from '../status.ts'
+import { type GroupState, holdersOf, placesOf, summarize } from './summary.ts'
+
+export function infoOfSet(
+  deps: { membership: Membership; presence: Presence },
+  pin: Pin,
+  states: readonly GroupState[],
+): PinInfo {
+  const { membership } = deps
+  const copies = copiesOf(pin)
+  const replication = summarize(states, copies)
+  const places = placesOf(states).map((place) => ({ ...place, zone: membership.member(place.peerId)?.zone ?? '' }))
+  const sum = (count: (state: GroupState) => number): number => states.reduce((total, state) => total + count(state), 0)
+  const fetched = ({ report }: GroupState): number =>
+    report?.holders.reduce((total, { state, doneBytes }) => total + (state === 'fetching' ? doneBytes : 0), 0) ?? 0
+  const lacking = (state: GroupState): number =>
+    Math.max(0, copies - holdersOf(state).length) * (state.pin?.sizeBytes ?? 0)
+  const isMoving = replication.state === 'copying'
+  // Where every member holds it, each group's report gives the same reason.
+  const { why, cause } =
+    replication.state === 'safe' ? (states.find(({ report }) => report?.why)?.report ?? {}) : replication
+  // During a conversion the whole copies are still there.
+  const whole = pin.proven?.filter((peer) => pin.holders.includes(peer) && deps.presence.seesPeer(peer)) ?? []
+  const held = Math.max(replication.copies, whole.length)
+  const { why: _, ...info } = infoOf(deps, { ...pin, holders: [] }, undefined)
+  return {
+    ...info,
+    held,
+    holders: [...new Set([...whole, ...states.flatMap(holdersOf)])].sort(),
+    state: held >= copies ? 'held' : isMoving ? 'copying' : 'waiting',
+    ...(why !== undefined && { why }),
+    ...(cause && { cause }),
+    places,
+    bytesToGo: sum((state) => Math.max(0, lacking(state) - fetched(state))),
+    bytesPerSecond: sum(({ report }) => report?.bytesPerSecond ?? 0),
+    groups: states.length,
+  }
+}
