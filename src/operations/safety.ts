@@ -108,7 +108,9 @@ function safetyOfShared(facts: SafetyFacts): CheckResult {
     return ill(
       'copies',
       `the folder ${single.name} has ${single.copies === 0 ? 'no proven copy' : 'only one proven copy'}: the files on this machine do not count, because an edit destroys them`,
-      "start the machines that are away, or let another one join with 'potluck invite'",
+      single.is === 'awaited'
+        ? "start the machines that are away: 'potluck members' shows them"
+        : "let another machine join with 'potluck invite', or keep all of the folder on one that is not lean",
     )
   if (machines < 2 && folders.some(({ copies }) => copies < 2))
     return alone(which, "'potluck invite' lets another machine join, which gets a copy by itself")

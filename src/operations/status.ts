@@ -81,7 +81,8 @@ async function safetyFacts(
   if (members.standing !== 'member') return { replicas: undefined, waiting: undefined, folders: [], machines: 0 }
   const able = members.members().filter(({ state, capacity }) => state === 'joined' && capacity > 0)
   const machines = able.length
-  const open = folders?.all() ?? []
+  // After leaving a cluster, a folder without a directory has nothing here.
+  const open = (folders?.all() ?? []).filter(({ isKnown, options }) => isKnown !== false || options.path !== undefined)
   const copiesOf = async ({
     options: { name },
     replication,

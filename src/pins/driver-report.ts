@@ -175,7 +175,7 @@ function whyNot(
   if (held >= copies) return undefined
   const possible = driver.possibleFor(pin)
   const isTooLarge = pin.sizeBytes > driver.largestRoom && !pin.group?.placement.preferred.length
-  const onAll = { cause: 'members', why: onAllText(pin, possible) } as const
+  const onAll = { cause: 'members', why: onAllText(pin, pin.group ? Math.max(possible, held) : possible) } as const
   // Whoever is not here could not help.
   if (held >= possible && !isTooLarge && holders.length === held) return onAll
   const keptText = kept >= 2 ? `; ${kept} machines have it, counting those that are away` : ''

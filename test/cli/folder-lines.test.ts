@@ -15,8 +15,8 @@ test('status prints proven copies and names lost files', () => {
   assert.deepEqual(copyLines({ replication }), [
     '  copies: 0 of 3 proven, 1 more on machines that are away; unavailable',
     '  unreadable: 3 files and 1 earlier version; 1 absent machine may still have them',
-    '  lost: a',
-    '  lost: b',
-    '  lost: and 1 more',
+    '  unavailable: a',
+    '  unavailable: b',
+    '  unavailable: and 1 more',
   ])
 })

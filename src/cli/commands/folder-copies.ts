@@ -42,12 +42,13 @@ function replicationLines({ state, wanted, copies, copiesWithAway, groups, why, 
   ]
   if (!lost || lost.files + lost.versions === 0) return lines
   const paths = lost.paths.slice(0, pathsMost)
+  const word = lost.away.length > 0 ? 'unavailable' : 'lost'
   const hope = lost.away.length > 0 ? `; ${count(lost.away.length, 'absent machine')} may still have them` : ''
   return [
     ...lines,
     `unreadable: ${count(lost.files, 'file')} and ${count(lost.versions, 'earlier version')}${hope}`,
-    ...paths.map((path) => `lost: ${path}`),
-    ...(lost.files > paths.length ? [`lost:${more(lost.files - paths.length)}`] : []),
+    ...paths.map((path) => `${word}: ${path}`),
+    ...(lost.files > paths.length ? [`${word}:${more(lost.files - paths.length)}`] : []),
   ]
 }
 
