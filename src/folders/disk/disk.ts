@@ -134,12 +134,22 @@ export class Disk implements FolderDisk {
         if (!paths || this.#writing.looked(paths)) this.#wakeWriter()
       },
     })
-    this.#unsubscribe = deps.state.onChange(() => {
+    this.#unsubscribe = this.#subscribe()
+    this.workers = this.#workers(options)
+  }
+
+  #subscribe(): () => void {
+    const { state, store, storage } = this.#deps
+    const stopLosses = store.onLost(() => storage.noteLoss())
+    const stopChanges = state.onChange(() => {
       this.#wakeWriter()
       // The ignore rules may have changed.
       this.#heard()
     })
-    this.workers = this.#workers(options)
+    return () => {
+      stopLosses()
+      stopChanges()
+    }
   }
 
   #workers(options: DiskOptions): Worker[] {

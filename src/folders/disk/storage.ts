@@ -104,7 +104,12 @@ export class Storage {
 
   /** For files that are not read after a start: the mode may have changed, and the locations of a missing disk expire. */
   check(stored: Stored): void {
-    this.#needsRepair ||= !this.#isLocated(stored)
+    this.#needsRepair ||= !this.#isRecorded(stored)
+  }
+
+  /** The store restores located blocks by itself. Those of small files have to be read again. */
+  noteLoss(): void {
+    this.#needsRepair ||= !this.isLean
   }
 
   /** Goes through all files and stores what is missing. One that cannot be read is left to the scan. */
@@ -117,7 +122,7 @@ export class Storage {
       let batch: Stored[] = []
       for await (const stored of this.#all()) {
         await breaks.due({ signal })
-        if (!stored.cid || (!copies && this.#isLocated(stored))) continue
+        if (!stored.cid || (!copies && this.#isRecorded(stored))) continue
         if (batch.push(stored) < limits.folderEditsAtOnce) continue
         await this.#repairSome(batch, { signal })
         batch = []
@@ -166,9 +171,9 @@ export class Storage {
     return cid !== undefined && sizeBytes > (this.isLean ? 0 : limits.inlineBytesMax)
   }
 
-  #isLocated(stored: Stored): boolean {
+  #isRecorded(stored: Stored): boolean {
     const { store } = this.#deps
-    if (!this.#isWorthLocating(stored)) return true
+    if (!this.#isWorthLocating(stored)) return this.isLean || !stored.cid || store.has(stored.cid)
     return store.references.hasFile(stored.place) && (stored.cid!.code === codecs.raw || store.has(stored.cid!))
   }
 

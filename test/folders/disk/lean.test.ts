@@ -152,6 +152,20 @@ test('lost locations and inner nodes are made again from the files after a start
   await assertServes(world, texts)
 })
 
+test('a whole disk stores a small file again when its block is lost, also while the peer was stopped', async (context) => {
+  const world = await opened(context, { lean: false })
+  for (const path of ['running', 'stopped']) world.save(path, path)
+  await settle(world)
+  await world.rot(itemAt(world, 'running'))
+  await world.clock.advance(2 * times.folderRootMs)
+  await assertServes(world, { running: 'running' })
+  await world.kill()
+  await world.rot(itemAt(world, 'stopped'))
+  await world.start()
+  await world.clock.advance(2 * times.folderRootMs)
+  await assertServes(world, { stopped: 'stopped' })
+})
+
 test('a large file is not fetched again while the leaf at which it failed is lacking', async (context) => {
   const world = await opened(context)
   const { reader } = world.state

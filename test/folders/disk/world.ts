@@ -1,4 +1,6 @@
 // A folder on a disk in memory, in virtual time: people and other machines change it, and the process that keeps it may end at any write.
+
+import { textOf } from '../../../src/base/bytes.ts'
 import { silentLog } from '../../../src/base/log.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { WorkerLoop } from '../../../src/base/worker.ts'
@@ -88,6 +90,13 @@ export class World {
 
   get store() {
     return this.#store
+  }
+
+  /** A small block rots, and the store finds out. */
+  async rot({ cid }: Item): Promise<void> {
+    const bytes = this.#blocks.maps.get('inline')!.get(textOf(cid.multihash.bytes)) as Uint8Array
+    bytes[0]! ^= 0xff
+    await this.#store.get(cid).catch(() => {})
   }
 
   get disk(): Disk {
