@@ -100,6 +100,8 @@ export function reportOn(
   const holders = [...peers]
     .map((peer) => holderOf(driven, peer, { driver, presence }))
     .filter((holder) => holder !== undefined)
+    // An excluded member refuses as if it were full, but more room would not help.
+    .filter(({ peer, state }) => state !== 'full' || !driven.pin.group?.placement.excluded.includes(peer))
   const rates = [...driven.answers.values()].map(({ bytesPerSecond }) => bytesPerSecond)
   const copiesWithAway = countKept(driven, holders, { driver, presence })
   const obstacle = whyNot(driven, plan, { holders, kept: copiesWithAway }, { driver, presence })
