@@ -74,7 +74,11 @@ export class FolderReplication implements AsyncDisposable {
   async status(options: Abortable = {}): Promise<Replication> {
     const { state, ids, options: opened } = this.#folder
     const wanted = this.#deps.copies()
-    if (!state.cid) return { state: 'safe', wanted, copies: 0, copiesWithAway: 0, holders: [], groups: 0 }
+    if (!state.cid) {
+      const none = { wanted, copies: 0, copiesWithAway: 0, holders: [], groups: 0 }
+      const isEmpty = this.#folder.others.every(({ root }) => !root)
+      return isEmpty ? { ...none, state: 'safe' } : { ...none, state: 'unknown', why: 'its state has not arrived here' }
+    }
     for (const id of ids) this.#set.follow(id)
     if (!this.#grouping.isLoaded) await this.#set.refresh(options)
     const legacy = this.#countsWhole ? await legacyStatus(this.#folder, this.#deps, options) : undefined
