@@ -13,5 +13,5 @@ export const heapFlags: readonly string[] = ['--max-semi-space-size=4']
 export function countBuffersAsHeap(): void {
   setFlagsFromString('--external-memory-accounted-in-global-limit')
   // Otherwise up to four times what is in use: a gigabyte for a folder of 100,000 files, at a tenth less processor time.
-  setFlagsFromString('--heap-growing-percent=50')
+  setFlagsFromString('--heap-growing-percent=25')
 }
