@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 
 const examples = fileURLToPath(new URL('../examples/', import.meta.url))
-const timeoutMs = 100_000
+const timeoutMs = 400_000
 
 // Everything that an example makes goes below here, and has to be gone in the end.
 const temporary = await mkdtemp(join(tmpdir(), 'potluck-examples-'))

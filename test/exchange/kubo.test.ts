@@ -54,7 +54,15 @@ test('what is withdrawn and wanted again at once is wanted: in one message Kubo 
   const { store, network } = await world.peer('peer')
   const unmet = new PeerBudget({ most: 9, each: 9 })
   const peer = new BitswapPeer(
-    { network, store, clock: world.clock, held: newHeld(), unmet, onSent: () => {} },
+    {
+      network,
+      store,
+      clock: world.clock,
+      held: newHeld(),
+      unmet,
+      upload: { bytesPerSecond: Number.POSITIVE_INFINITY },
+      onSent: () => {},
+    },
     kubo.self,
   )
   const ask = () => {
