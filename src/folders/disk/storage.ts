@@ -8,7 +8,7 @@ import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { codecs } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
-import type { BlockStore, BlockWriter, ReferencedFile, References } from '../../core/ports.ts'
+import type { BlockStore, BlockWriter, Losses, ReferencedFile, References } from '../../core/ports.ts'
 import { AddRun } from '../../files/add/add-file.ts'
 import { Lanes } from '../../files/lanes.ts'
 import { leavesOf } from '../../files/read/read.ts'
@@ -20,7 +20,7 @@ import { diskLimits } from './limits.ts'
 import type { Root } from './root.ts'
 import type { Seen, UserFiles } from './user-files.ts'
 
-export type DiskStore = BlockStore & { readonly readable: BlockStore; readonly references: References }
+export type DiskStore = BlockStore & Losses & { readonly readable: BlockStore; readonly references: References }
 
 interface StorageDeps {
   files: UserFiles
