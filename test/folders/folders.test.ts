@@ -76,7 +76,7 @@ function emptyPool() {
   const handle = { [Symbol.dispose]() {} }
   const set = { records: new Map(), missing: new Map(), follow() {}, refresh: nothing, states: async () => [] }
   return {
-    open: () => ({ ...handle, ...set }),
+    open: () => ({ ...handle, ...set, deps: { store } }),
     gate: () => handle,
     upgrades: { pending: () => ['B'], isOutdated: () => true },
     ...{ remove: nothing, restore: nothing, resign: nothing, forget: nothing },
