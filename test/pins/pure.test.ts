@@ -297,7 +297,9 @@ test('messages come through as they are; garbage is refused, and never does anyt
     }),
   )
   const many = Array.from({ length: limits.pinsPerMessage + 1 }, (_, index) => `pin/${index}`)
-  assert.throws(() => requests.decode(requests.encode({ kind: 'tell', keys: many })), { code: 'PIN_INVALID' })
+  assert.throws(() => requests.decode(requests.encode({ kind: 'tell', keys: many, isDetailed: true })), {
+    code: 'PIN_INVALID',
+  })
 })
 
 test('whatever a member says of itself, what is told of it can be read', () => {
