@@ -10,29 +10,16 @@ import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
-import type { PeerId } from '../core/peer.ts'
 import type { Membership, Table } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import { isAhead, isCountedOn, isFailing, isHalfTrash, isOutgrown, isToldTrash, isWished } from './copy-states.ts'
 import { askDrivers, type ReportDeps } from './driver-report.ts'
-import { compareRevisions, type GroupSet } from './groups/record.ts'
+import type { GroupSet } from './groups/record.ts'
 import type { HeldPin } from './held-pin.ts'
 import { type HolderWorker, mayDrop } from './holder.ts'
 import type { Holdings } from './holdings.ts'
 import type { DriverReport } from './messages.ts'
-import {
-  cidOfKey,
-  copiesOf,
-  decodePin,
-  decodePinOf,
-  encodePin,
-  isGroup,
-  isTrash,
-  mergePins,
-  type Pin,
-  pinKey,
-  pinOf,
-  turnsOf,
-} from './pin.ts'
+import { cidOfKey, decodePin, decodePinOf, encodePin, isTrash, mergePins, type Pin, pinKey, pinOf } from './pin.ts'
 import type { PinRecords } from './ports.ts'
 import { allProve, type ProofDeps, pickOf } from './proof.ts'
 
@@ -367,43 +354,4 @@ export class ReconcileWorker implements Worker {
     log.warn(`the record of ${pin.cid} was lost; it is written again`)
     await records.put(key, encodePin({ ...pin, holders: [], proven: undefined }), { context: 'none', signal })
   }
-}
-
-function isAhead(ours: Pin, theirs: Pin | undefined): boolean {
-  return isGroup(ours) && isGroup(theirs) && compareRevisions(ours, theirs) > 0
-}
-
-/** True for an earlier revision of a group that has too few holders, and has grown beyond the room here. */
-function isOutgrown({ isFull, verified }: HeldPin, pin: Pin): boolean {
-  return isFull && verified !== undefined && pin.holders.length < copiesOf(pin)
-}
-
-/** True for a whole copy of what somebody wants kept. */
-function isCountedOn({ isHeld, pin }: HeldPin): boolean {
-  return isHeld && !isTrash(pin)
-}
-
-/** False also for a report that cannot be read. */
-function isToldTrash(key: string, told: DriverReport | undefined): boolean {
-  try {
-    return told !== undefined && isTrash(decodePinOf(key, told.pin))
-  } catch {
-    return false
-  }
-}
-
-/** True for what has been tried to fetch, in vain so far. */
-function isFailing({ isHeld, why }: HeldPin): boolean {
-  return !isHeld && why !== undefined
-}
-
-/** True for what was being fetched when it was removed. */
-function isHalfTrash({ wasHeld }: HeldPin, pin: Pin | undefined): boolean {
-  return !wasHeld && pin !== undefined && isTrash(pin)
-}
-
-/** True if one of the wishes that this peer made still stands, if only in the trash. */
-function isWished(kept: Pin, pin: Pin | undefined, self: PeerId): boolean {
-  const own = new Set(kept.wishes.flatMap(({ id, by }) => (by === self ? [turnsOf(id).stem] : [])))
-  return pin?.wishes.some(({ id }) => own.has(turnsOf(id).stem)) ?? false
 }
