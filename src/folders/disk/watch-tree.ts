@@ -58,8 +58,6 @@ class WatchedTree implements Watcher {
     const unlisted: [Watched, string][] = [[this.#top, '']]
     const device = await deviceCountingLinks(this.#root).catch(() => undefined)
     const list = async ([watched, path]: [Watched, string]): Promise<void> => {
-      const stats = device === undefined ? undefined : await lstat(join(this.#root, path)).catch(unlessUnwatchable)
-      if (stats?.nlink === 2 && stats.dev === device) return
       const entries = await readdir(join(this.#root, path), { withFileTypes: true }).catch(unlessUnwatchable)
       for (const entry of entries ?? []) {
         if (!entry.isDirectory() || watched.isClosed || watched.below.has(entry.name)) continue
@@ -67,7 +65,9 @@ class WatchedTree implements Watcher {
         try {
           const added = this.#watch(place)
           watched.below.set(entry.name, added)
-          unlisted.push([added, place])
+          // Watching has just loaded the inode, so this does not wait for the disk.
+          const stats = device === undefined ? undefined : lstatSync(join(this.#root, place))
+          if (stats?.nlink !== 2 || stats.dev !== device) unlisted.push([added, place])
         } catch (error) {
           unlessUnwatchable(error)
         }
