@@ -1,6 +1,6 @@
 // Real peers in one process that form a cluster on loopback, for tests of groups from end to end.
 import { createHash } from 'node:crypto'
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { seededRandom } from '../../src/base/random.ts'
@@ -50,6 +50,15 @@ export class Machine {
     return this.at(path)
   }
 
+  /** Undefined while it is absent, as it is for a moment when a folder replaces it. */
+  read(path) {
+    try {
+      return readFileSync(this.at(path))
+    } catch (error) {
+      if (error.code !== 'ENOENT') throw error
+    }
+  }
+
   async cat(ref) {
     return Buffer.concat(await Array.fromAsync(this.peer.cat(ref), (piece) => Buffer.from(piece)))
   }
@@ -94,6 +103,17 @@ export function sees(machine, count) {
       members.filter(({ liveness, used }) => liveness === 'alive' && used !== null).length === count &&
       members.every(({ liveness }) => liveness !== 'suspect')
     )
+  })
+}
+
+/** Waits for a safety verdict. */
+export async function says(machine, pattern) {
+  let last = ''
+  await eventually(`the status says ${pattern}`, async () => {
+    last = (await machine.peer.status()).safety.message
+    return pattern.test(last)
+  }).catch((error) => {
+    throw new Error(`${error.message}: ${last}`)
   })
 }
 

@@ -1,9 +1,9 @@
 // Folders as groups, with real peers: proofs, repair, spreading, lean machines and purging.
 import assert from 'node:assert/strict'
-import { readFileSync, rmSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
-import { bytesOf, clusterOf, digest, eventually, MiB, proven, sees } from './cluster.ts'
+import { bytesOf, clusterOf, digest, eventually, MiB, proven, says, sees } from './cluster.ts'
 
 test('a machine with the folder open gets back an earlier version whose blocks it has lost', async () => {
   await using machines = await clusterOf([{}, {}])
@@ -15,21 +15,19 @@ test('a machine with the folder open gets back an earlier version whose blocks i
   await proven(ben, 'photos', 2, 1)
   const { cid } = (await Array.fromAsync(ben.peer.folders.files('photos', '')))[0]
   anna.write('photos/a.jpg', second)
-  await eventually('the edit arrives', () => second.equals(readFileSync(ben.at('photos/a.jpg'))))
+  await eventually('the edit arrives', () => ben.read('photos/a.jpg')?.equals(second))
   await proven(ben, 'photos', 2)
-  assert.match((await ben.peer.status()).safety.message, /safe on 2 machines/)
-  for (const path of ben.blockFiles()) rmSync(path)
+  await says(ben, /safe on 2 machines/)
+  for (const path of ben.blockFiles()) rmSync(path, { force: true })
   await ben.peer.verify()
   await eventually('the blocks are back', () => ben.blockBytes() >= 6 * MiB)
   await proven(ben, 'photos', 2)
   await anna.stop()
   assert.equal(digest(await ben.cat(cid)), digest(first))
   await sees(ben, 1)
-  assert.match((await ben.peer.status()).safety.message, /safe on 2 machines/)
+  await says(ben, /safe on 2 machines/)
   ben.write('photos/new.txt', 'new')
-  await eventually('the new file is said to be alone', async () =>
-    /what is new in photos is on this machine alone/.test((await ben.peer.status()).safety.message),
-  )
+  await says(ben, /what is new in photos is on this machine alone/)
 })
 
 test('a lean folder larger than every member is spread, and its own files never count as a copy', async () => {
@@ -80,7 +78,7 @@ test('two lean machines store the folder once each, and say that it has no prove
     machines.map((machine) => machine.blockBytes()),
     [0, 0],
   )
-  assert.match((await ben.peer.status()).safety.message, /films has no proven copy/)
+  await says(ben, /films has no proven copy/)
 })
 
 test('writes without a directory leave the writer once others have proven them', async () => {
