@@ -60,6 +60,9 @@ export async function fetchWhole(deps: FetchDeps, held: HeldPin, signal: AbortSi
       held.readAtMs = deps.clock.monotonicMs()
     }
     tooLarge.signal.throwIfAborted()
+  } catch (error) {
+    if (!tooLarge.signal.aborted && !held.wasHeld) await holdings.keepPartial(held, held.cid).catch(() => {})
+    throw error
   } finally {
     detach()
   }

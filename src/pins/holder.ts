@@ -307,8 +307,8 @@ export class HolderWorker implements Worker {
   async #failed(held: HeldPin, error: unknown, signal: AbortSignal): Promise<void> {
     if (signal.aborted) return
     const { clock, log, holdings, report, room } = this.#deps
-    // A group that has outgrown this member keeps what it has of it.
-    if (codeOf(error) === 'NO_ROOM' && !(held.pin.group && held.wasHeld))
+    // An earlier revision, or the surviving part of a damaged copy, may exist nowhere else.
+    if (codeOf(error) === 'NO_ROOM' && !(held.pin.group && held.wasHeld) && !holdings.hasPartial(held))
       return await this.#giveUp(held, sentenceOf(error))
     held.why = sentenceOf(error)
     held.isFull = codeOf(error) === 'STORE_FULL' || codeOf(error) === 'NO_ROOM'

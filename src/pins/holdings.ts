@@ -10,25 +10,17 @@ import type { PeerId } from '../core/peer.ts'
 import type { Table, TableOperation } from '../core/ports.ts'
 import { groupPrefix, isGroupKey } from './groups/record.ts'
 import { type HeldPin, newHeld } from './held-pin.ts'
-import { cidOfKey, decodePin, encodePin, mergePins, type Pin } from './pin.ts'
+import { deletePendingWish, type PendingWish, pendingWishes, putPendingWish } from './pending-wish.ts'
+import { cidOfKey, decodePin, encodePin, mergePins, type Pin, pinPrefix } from './pin.ts'
 import type { NamedRoots, Roots } from './ports.ts'
-
-/** A wish on its way to the records, and what was here before it. */
-export interface PendingWish {
-  readonly key: string
-  readonly id: string
-  readonly before: Pin | undefined
-  readonly hadRoot: boolean
-}
 
 const heldPrefix = 'held/'
 const ownPrefix = 'kept/'
-const wishPrefix = 'pending/'
 const recheckRow = 'doubted'
 /** The code point after the slash. */
 const after = (prefix: string) => `${prefix.slice(0, -1)}0`
 
-/** A group's key names the root of its last complete revision, and with this suffix that of a partly fetched one. */
+/** A group's key names the root of its last complete revision. With this suffix, any key names a partly fetched root. */
 const partialSuffix = '/partial'
 
 interface HoldingsDeps {
@@ -73,11 +65,7 @@ export class Holdings {
     }
     for (const [row, bytes] of this.#table.range({ from: ownPrefix, to: after(ownPrefix) }))
       this.#own.set(row.slice(ownPrefix.length), decodePin(bytes))
-    for (const [row, bytes] of this.#table.range({ from: wishPrefix, to: after(wishPrefix) })) {
-      const [key, pin, hadRoot] = decode(bytes) as [string, Uint8Array | null, boolean]
-      const id = row.slice(wishPrefix.length)
-      this.#interrupted.set(id, { key, id, before: pin ? decodePin(pin) : undefined, hadRoot })
-    }
+    for (const pending of pendingWishes(this.#table)) this.#interrupted.set(pending.id, pending)
   }
 
   /** Reads what the table has. What was about to be kept, or let go, when the process ended is not kept. */
@@ -87,7 +75,7 @@ export class Holdings {
     for (const key of gone) holdings.#own.delete(key)
     await deps.table.write(gone.map((key) => ({ delete: ownPrefix + key })))
     // Left over from a cluster that this peer has left.
-    for (const name of deps.named.names(groupPrefix))
+    for (const name of [...deps.named.names(groupPrefix), ...deps.named.names(pinPrefix)])
       if (!holdings.#held.has(name.replace(partialSuffix, ''))) await deps.named.keep(name, undefined)
     for (const pending of [...holdings.#interrupted.values()])
       if (!holdings.ownPin(pending.key)) await holdings.wishWritten(pending)
@@ -146,16 +134,28 @@ export class Holdings {
 
   /** The roots that keep what this peer has of it. */
   rootsOf({ key, cid, pin, wasHeld }: HeldPin): CID[] {
-    if (!pin.group) return wasHeld ? [cid] : []
+    if (!pin.group && wasHeld) return [cid]
     return [key, key + partialSuffix].flatMap((name) => this.#named.kept(name) ?? [])
   }
 
-  /** Keeps what has come of a group that cannot be completed now: some of it may exist nowhere else. */
-  keepPartial(held: HeldPin, root: CID): Promise<void> {
+  /**
+   * Keeps what has come of a copy that cannot be completed now: some of it may exist nowhere else. `alone`: of the last
+   * complete revision only the manifest is kept. False if this root is kept already.
+   */
+  keepPartial(held: HeldPin, root: CID, { alone = false } = {}): Promise<boolean> {
     return this.#rootTurns.run(held.key, async () => {
-      const name = held.key + partialSuffix
-      if (this.#held.get(held.key) === held && !this.#named.kept(name)?.equals(root)) await this.#named.keep(name, root)
+      const [name, complete] = [held.key + partialSuffix, this.#named.kept(held.key)]
+      if (this.#held.get(held.key) !== held) return false
+      const isNew = !this.#named.kept(name)?.equals(root)
+      if (isNew) await this.#named.keep(name, root)
+      if (alone && complete) await this.#named.keep(held.key, complete, { metadataOnly: true })
+      return isNew
     })
+  }
+
+  /** If so, blocks of the last complete revision may have been collected. */
+  hasPartial({ key }: Pick<HeldPin, 'key'>): boolean {
+    return this.#named.kept(key + partialSuffix) !== undefined
   }
 
   /** Every block below `root` is durable here. A group may have a newer manifest by now. */
@@ -163,7 +163,7 @@ export class Holdings {
     const { key } = held
     if (held.pin.group)
       await this.#rootTurns.run(key, () => this.#named.keep(key, root, { drops: key + partialSuffix }))
-    else await this.keepRoot(key, root)
+    else await this.keepRoot(key, root).then(() => this.#dropPartial(key))
     if (this.#held.get(key) !== held) return await this.#letGoOf(key, root)
     if (held.pin.group) this.#change(held, { verified: root, wasHeld: true })
     if (!root.equals(held.cid)) return
@@ -252,8 +252,7 @@ export class Holdings {
     const before = this.#own.get(key)
     this.#own.set(key, pin)
     try {
-      const row = pending && encode([key, pending.before ? encodePin(pending.before) : null, pending.hadRoot])
-      const more = pending && row ? [{ put: wishPrefix + pending.id, value: row }] : []
+      const more = pending ? [putPendingWish(pending)] : []
       await this.#table.write([{ put: ownPrefix + key, value: encodePin(pin) }, ...more])
     } catch (error) {
       // A wish that failed must not come back from memory.
@@ -280,7 +279,7 @@ export class Holdings {
   /** A wish has been written. */
   async wishWritten({ id }: PendingWish): Promise<void> {
     this.#interrupted.delete(id)
-    await this.#table.write([{ delete: wishPrefix + id }])
+    await this.#table.write([deletePendingWish(id)])
   }
 
   /** Takes back a wish that could not be written to the records: what was here before stays, and nothing more. */
@@ -297,7 +296,7 @@ export class Holdings {
     if (wishes.size === 0 && !hadRoot) await this.removeOwn(key)
     else if (wishes.size === 0) this.#own.delete(key)
     const rest: TableOperation = wishes.size > 0 ? { put: row, value: encodePin(left) } : { delete: row }
-    await this.#table.write([rest, { delete: wishPrefix + id }])
+    await this.#table.write([rest, deletePendingWish(id)])
   }
 
   /** Drops this peer's own copy, unless it is a holder. */
@@ -341,10 +340,15 @@ export class Holdings {
 
   #letGoOf(key: string, cid: CID): Promise<void> {
     return this.#rootTurns.run(key, async () => {
+      if (this.#held.has(key)) return
+      await this.#dropPartial(key)
       if (this.#held.has(key) || this.#own.has(key)) return
-      if (isGroupKey(key)) await this.#named.keep(key, undefined, { drops: key + partialSuffix })
-      else await this.#roots.remove(cid)
+      await (isGroupKey(key) ? this.#named.keep(key, undefined) : this.#roots.remove(cid))
     })
+  }
+
+  async #dropPartial(key: string): Promise<void> {
+    if (this.hasPartial({ key })) await this.#named.keep(key + partialSuffix, undefined)
   }
 
   #isPreferred({ group }: Pin): boolean {

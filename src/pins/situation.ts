@@ -104,11 +104,13 @@ function standingOf(
   const isNamed = holders.includes(peer)
   // A named holder lacks what was appended to a group after it went away.
   const mayHaveCopy = isNamed && (!group || proven?.includes(peer) || isConfirmed(driven, peer, nowMs))
+  // Holders of a damaged group take turns at the last free space, and each has some of it.
+  const mayHavePart = group !== undefined && !others && !group.placement.excluded.includes(peer)
   return {
     holds: isConfirmed(driven, peer, nowMs) && presence.seesPeer(peer),
     gone: presence.isGone(peer),
     left: presence.hasLeft(peer),
-    full: answer?.state === 'full' && !isOptimistic,
+    full: answer?.state === 'full' && !isOptimistic && !mayHavePart,
     unfit:
       (answer !== undefined && isUnfit(answer, nowMs, { isOptimistic, others })) ||
       presence.isUnresponsive(peer, { hasCopy: isNamed }) ||

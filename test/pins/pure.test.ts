@@ -346,7 +346,7 @@ test('what was about to be kept when the process ended is not kept, and no pin o
     add: async (cid: CID) => void roots.add(String(cid)),
     remove: async (cid: CID) => roots.delete(String(cid)),
   }
-  const open = () => Holdings.open({ table, roots: port, named: { names: () => [] } })
+  const open = () => Holdings.open({ table, roots: port, named: { names: () => [], kept() {} } })
   const pin: Pin = { cid, sizeBytes: 5, wishes: [], ended: [], holders: [] }
   await (await open()).addOwn(pinKey(block), pin)
   assert.deepEqual((await open()).ownKeys(), [])
@@ -362,7 +362,7 @@ test('what is held is as large as it was when it came, whatever is said of its s
     new MemoryTable(),
     { has: () => true, list: () => [], add: async () => {}, remove: async () => true },
   ]
-  const open = () => Holdings.open({ table, roots, named: { names: () => [] } })
+  const open = () => Holdings.open({ table, roots, named: { names: () => [], kept() {} } })
   const pin: Pin = { cid, sizeBytes: 5, wishes: [], ended: [], holders: [] }
   const holdings = await open()
   const held = await holdings.take(pinKey(block), pin)
@@ -376,7 +376,7 @@ test('a doubt about what is held outlives the process', async () => {
     new MemoryTable(),
     { has: () => true, list: () => [], add: async () => {}, remove: async () => true },
   ]
-  const open = () => Holdings.open({ table, roots, named: { names: () => [] } })
+  const open = () => Holdings.open({ table, roots, named: { names: () => [], kept() {} } })
   assert.equal((await open()).isRechecking, false)
   await (await open()).noteRecheck(true)
   assert.equal((await open()).isRechecking, true)

@@ -17,6 +17,8 @@ interface Work {
   added: readonly Entry[]
   /** Verified earlier, and gone since. */
   lost: readonly Entry[]
+  /** The verified revision lists blocks that this one does not, or lists them in another section. */
+  hasRemovals: boolean
 }
 
 /** `isDoubted`: the store has lost some block. Throws NO_ROOM, PIN_INVALID, and what fetching throws. */
@@ -37,11 +39,17 @@ export async function fetchGroup(
   let onBytes = (_bytes: number): void => {}
   const onProgress = (): void => onBytes(session.report().bytes)
   await using session = fetcher.session(root, lease, { hints: deps.hints(), background: true, signal, onProgress })
-  const { added, lost } = await workFor(deps, held, { session, root, isDoubted, isHere, signal })
+  const how = { session, root, isDoubted: isDoubted || holdings.hasPartial(held), isHere, signal }
+  const { added, lost, hasRemovals } = await workFor(deps, held, how)
   if (bytesOf(added) + bytesOf(lost) > sizeBytes) throw moreThanSaid(held)
   if (lost.length > 0) await deps.onIncomplete()
   const { here = [], absent = [] } = Object.groupBy(added, ({ cid }) => (isHere(cid) ? 'here' : 'absent'))
   const comingBytes = bytesOf(absent) + bytesOf(lost)
+  // Purged blocks must go even if the new ones never fit, and their space may be what those need.
+  if (hasRemovals && added.length + lost.length > 0 && (await holdings.keepPartial(held, root, { alone: true }))) {
+    deps.room.letGo()
+    deps.room.collect()
+  }
   using reservation = await roomFor(deps, held, { added, absentBytes: bytesOf(absent), lease, signal })
   if (!reservation) return
   const manifestBytes = session.report().bytes
@@ -61,7 +69,7 @@ export async function fetchGroup(
     throw error
   }
   if (!held.verified) held.readAtMs = deps.clock.monotonicMs()
-  if (held.isHeld && root.equals(held.cid)) return reservation.keep()
+  if (held.isHeld && root.equals(held.cid) && !holdings.hasPartial(held)) return reservation.keep()
   await holdings.complete(held, root)
   reservation.keep()
   if (held.pin.group?.rewrites) {
@@ -80,11 +88,13 @@ async function workFor(
   if (isDoubted && held.verified && !held.verified.equals(root))
     await readManifest(store, held.verified, { signal }).catch(() => holdings.unverify(held))
   const { verified } = held
-  const added = (await compareManifests(session, verified, root, { signal })).added.live
-  if (!isDoubted || !verified) return { added, lost: [] }
+  const difference = await compareManifests(session, verified, root, { signal })
+  const added = difference.added.live
+  const hasRemovals = Object.values(difference.removed).some(({ length }) => length > 0)
+  if (!isDoubted || !verified) return { added, lost: [], hasRemovals }
   const isAdded = new Set(added.map(({ cid }) => keyOfBlock(cid)))
   const { live } = await readManifest(session, root, { signal })
-  return { added, lost: live.filter(({ cid }) => !isHere(cid) && !isAdded.has(keyOfBlock(cid))) }
+  return { added, lost: live.filter(({ cid }) => !isHere(cid) && !isAdded.has(keyOfBlock(cid))), hasRemovals }
 }
 
 async function roomFor(
