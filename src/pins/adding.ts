@@ -8,7 +8,7 @@ import { PinsError } from './errors.ts'
 import { isUneven } from './groups/placement.ts'
 import type { SetBuilder } from './groups/set-builder.ts'
 import type { Parts } from './parts.ts'
-import { encodePin, type Pin, pinKey, pinOf, withLabel, withWish } from './pin.ts'
+import { encodePin, type Pin, pinKey, pinOf, type Wish, withLabel, withoutWishes, withWish } from './pin.ts'
 import type { PinRecord } from './ports.ts'
 import type { PinOptions } from './types.ts'
 
@@ -47,13 +47,19 @@ export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promi
     const set = built ? { ...built.set, stamp: (known?.set?.stamp ?? -1) + 1 } : known?.set
     // Only new pins, so that no copy moves; and only if every member would place them alike.
     const mayBalance = !known && !series && parts.upgrades.pending().length === 0
-    const pin = { ...wished(known), set, ...(mayBalance && isUneven(membership.view()) && { isBalanced: true }) }
+    const next = wished(known)
+    // Groups merge the wishes of their pin, so they would keep a replaced one unless it is on record as ended.
+    const isReplaced = ({ id }: Wish): boolean => !next.wishes.some((kept) => kept.id === id)
+    const { ended } = known?.set ? withoutWishes(known, isReplaced, time.nowMs()) : next
+    const pin = { ...next, ended, set, ...(mayBalance && isUneven(membership.view()) && { isBalanced: true }) }
+    built?.requireUnexpired()
     await records.put(key, encodePin(pin), { context: record.context, signal })
     const noted = (error: unknown) => log.debug(sentenceOf(error))
     if (pending) await holdings.wishWritten(pending).catch(noted)
     // If this fails, the pin's driver does it.
     if (pin.set) await parts.pinSets.align(pin, pin.set, { signal }).catch(noted)
     await holdings.notePlacement(key, pin).catch(noted)
+    if (built === streamed) streamed?.requireUnexpired()
     return pin
   } catch (error) {
     if (built !== streamed) await built?.abandon()

@@ -24,6 +24,7 @@ import {
   noteAnswer,
   noteRevision,
 } from './driven-pin.ts'
+import { hasExpiredWish, mayBeRemoved } from './expiry.ts'
 import { isGroupKey } from './groups/record.ts'
 import { type Upgrades, upgradeText } from './groups/upgrades.ts'
 import type { HolderProgress } from './messages.ts'
@@ -272,7 +273,7 @@ export class DriverWorker implements Worker {
         continue
       }
       const before = driven.pin
-      const isOver = before.wishes.some(({ expiresMs }) => expiresMs !== undefined && expiresMs <= nowMs)
+      const isOver = hasExpiredWish(this.#deps, before, nowMs)
       // Who is cut off may know an old record: written again, it would name those who were taken off it since.
       if (isOver && !mayEnd) this.#unsettled.add(key)
       else if (isOver) round.writes.push({ driven, pin: afterEnds(before, nowMs, this.#trashMs) })
@@ -352,7 +353,7 @@ export class DriverWorker implements Worker {
   /** Nobody wishes for it any more: everybody who may have it is told, and then it is nobody's. */
   #decideEnded(driven: DrivenPin, { releases, writes, removals }: Round): void {
     const { pin, key } = driven
-    const { presence, time } = this.#deps
+    const { presence } = this.#deps
     const all = new Set([...pin.holders, ...pin.ended.map(({ by }) => by), ...driven.answers.keys()])
     const left = [...all].filter((peer) => !driven.released.has(peer) && !presence.isGone(peer))
     for (const peer of left) if (presence.seesPeer(peer)) addTo(releases, peer, driven)
@@ -361,7 +362,7 @@ export class DriverWorker implements Worker {
       this.#unsettled.delete(key)
       driven.answers.clear()
       if (pin.holders.length > 0 || driven.isSplit) writes.push({ driven, pin: { ...pin, holders: [] } })
-      else if (pin.ended.every(({ atMs }) => time.nowMs() - atMs > times.removalsKeptMs)) removals.push(driven)
+      else if (mayBeRemoved(this.#deps, pin)) removals.push(driven)
     }
   }
 

@@ -23,6 +23,8 @@ export class Presence {
   /** Monotonic times of the first and the last request in a row that a member did not answer. */
   readonly #unresponsive = new Map<PeerId, { sinceMs: number; lastMs: number }>()
   #counted = { joined: 0, seen: 0 }
+  /** Monotonic time since when a member has been here. */
+  #hereSince = new Map<PeerId, number>()
 
   constructor(
     { membership, table, clock }: { membership: Membership; table: Table; clock: Clock },
@@ -40,6 +42,8 @@ export class Presence {
   /** Notes who has gone and who is back, and counts. */
   async update(): Promise<void> {
     this.#counted = this.#count()
+    const here = this.#membership.members().filter((member) => this.isHere(member))
+    this.#hereSince = new Map(here.map(({ peer }) => [peer, this.#hereSince.get(peer) ?? this.#clock.monotonicMs()]))
     const nowMs = Math.max(0, Math.round(this.#clock.nowMs()))
     for (const member of this.#membership.members()) {
       const { peer } = member
@@ -126,6 +130,12 @@ export class Presence {
   get seesMost(): boolean {
     const { joined, seen } = this.#counted
     return 2 * seen > joined
+  }
+
+  /** True if a member has left, or has been here for long enough to deliver what it wrote while it was cut off. */
+  isCaughtUp(peer: PeerId): boolean {
+    const hereMs = this.#clock.monotonicMs() - (this.#hereSince.get(peer) ?? Number.POSITIVE_INFINITY)
+    return this.hasLeft(peer) || hereMs >= times.pinsConfirmedMs
   }
 
   #count(): { joined: number; seen: number } {

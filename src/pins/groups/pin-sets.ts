@@ -29,8 +29,8 @@ import type { Presence } from '../presence.ts'
 import { allProve, type ProofDeps, pickOf } from '../proof.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import { isStuck } from './maintenance.ts'
-import { type GroupSet, keysOfSet, setOfKey } from './record.ts'
-import { SetBuilder, type SetBuilderDeps, type SetOptions, stagedWishId } from './set-builder.ts'
+import { type GroupSet, keysOfSet, setOfKey, stagedWishId } from './record.ts'
+import { SetBuilder, type SetBuilderDeps, type SetOptions } from './set-builder.ts'
 import { type GroupState, holdersOf, isReplicated, isUntracked } from './summary.ts'
 import type { Upgrades } from './upgrades.ts'
 import { hasAllBlocks, type WalkDeps, walkBlocks } from './walk.ts'
@@ -277,7 +277,7 @@ export class PinSets implements Worker {
 
   /** A group whose holders were all lost has lost its manifest too. The copy of the machine that added the pin replaces the set. */
   async #rebuild(key: string, signal: AbortSignal): Promise<void> {
-    const { records, holdings } = this.#deps
+    const { records, holdings, groups, membership } = this.#deps
     const own = holdings.ownPin(key)
     if (!own?.set) return
     const states = await this.states(own.set, { signal })
@@ -285,8 +285,10 @@ export class PinSets implements Worker {
     const pin = pinOf(await records.get(key, { signal }))
     if (pin) await holdings.notePlacement(key, pin)
     // A group that nobody reports on may only be out of reach.
-    const isBroken =
-      states.some(isStuck) || this.#deps.membership.members().every(({ peer }) => !this.#deps.groups.isAway(peer))
+    const isAnyAway = membership.members().some(({ peer }) => groups.isAway(peer))
+    let isBroken = !isAnyAway && states.some((state) => !state.pin?.wishes.length)
+    // New groups do not help with a lost block: holders ask this machine for it anyway.
+    for (const state of states.filter(isStuck)) isBroken ||= await groups.isManifestLost(state.pin!, { signal })
     if (pin?.set?.id === own.set.id && isWanted(pin) && isBroken)
       await this.#replace(key, pin, states.flatMap(holdersOf), signal)
   }

@@ -62,6 +62,9 @@ export const groupPrefix = 'group/'
 /** Sets of folders are named by the folder's ID, which has no dot. */
 export const pinSetPrefix = 'pin.'
 
+/** The wish that keeps the groups of an add until its pin is written. */
+export const stagedWishId = 'staged'
+
 export const prefixOfSet = (set: string): string => `${groupPrefix}${set}/`
 export const isGroupKey = (key: string): boolean => key.startsWith(groupPrefix)
 export const setOfKey = (key: string): string => key.slice(groupPrefix.length, key.lastIndexOf('/'))

@@ -6,16 +6,23 @@ import type { Random } from '../../base/random.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { BlockStore } from '../../core/ports.ts'
 import type { ClusterTime } from '../cluster-time.ts'
+import { PinsError } from '../errors.ts'
 import { type GroupPin, mergePins, type Wish, withoutWishes } from '../pin.ts'
 import { BlockIndex } from './block-index.ts'
 import type { Groups } from './groups.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import type { LocalGroups } from './local-groups.ts'
 import { buildManifest, bytesOf, type Entry, entryOf, noContents } from './manifest.ts'
-import { type GroupSet, type Kind, keysOfSet, type Placement, pinSetPrefix, prefixOfSet } from './record.ts'
+import {
+  type GroupSet,
+  type Kind,
+  keysOfSet,
+  type Placement,
+  pinSetPrefix,
+  prefixOfSet,
+  stagedWishId,
+} from './record.ts'
 import { type GroupState, isReplicated } from './summary.ts'
-
-export const stagedWishId = 'staged'
 
 export interface SetBuilderDeps {
   groups: Groups
@@ -92,6 +99,7 @@ export class SetBuilder {
     const { signal } = this.#options
     const { entries } = this.#open[kind]
     if (entries.length === 0) return
+    if (this.#groups === 0) this.#renewedAtMs = this.#deps.time.nowMs()
     this.#open[kind] = { entries: [], bytes: 0 }
     const { root, blocks } = buildManifest({ ...noContents, live: entries })
     using lease = store.lease('manifest')
@@ -132,6 +140,13 @@ export class SetBuilder {
     return states.filter((state) => !isReplicated(state))
   }
 
+  /** Throws NOT_KEPT if holders may have dropped some groups, because their wishes were not renewed in time. */
+  requireUnexpired(): void {
+    if (this.#groups === 0 || this.#deps.time.nowMs() - this.#renewedAtMs < groupTimes.stagedMs * 0.9) return
+    const why = 'the add stood still for a day, and the parts that were sent may have been deleted; add it again'
+    throw new PinsError('NOT_KEPT', why, { retryable: true })
+  }
+
   /** Ends the groups of a set that will not belong to a pin. What cannot be ended now expires. */
   async abandon(): Promise<void> {
     const { groups, local, time } = this.#deps
@@ -164,11 +179,13 @@ export class SetBuilder {
   async #renew(): Promise<void> {
     const { groups, time } = this.#deps
     if (time.nowMs() - this.#renewedAtMs < groupTimes.stagedMs / 4) return
-    this.#renewedAtMs = time.nowMs()
+    const atMs = time.nowMs()
     await groups.updateAll(
       keysOfSet(this.set),
       (pin) => mergePins(pin, { ...pin, wishes: [this.#wish()] }),
       this.#options,
     )
+    this.requireUnexpired()
+    this.#renewedAtMs = atMs
   }
 }
