@@ -16,7 +16,7 @@ import type { GroupPin } from '../../pins/pin.ts'
 import { encodeState } from '../map/encoding.ts'
 import type { State } from '../map/types.ts'
 import type { Keeps } from '../records.ts'
-import { OwnWrites } from './own-writes.ts'
+import { releaseOwnWrites } from './own-writes.ts'
 import type { ReplicatedFolder, ReplicationDeps } from './types.ts'
 import { Upkeep } from './upkeep.ts'
 
@@ -28,7 +28,6 @@ export class Grouping implements Worker {
   readonly #deps: ReplicationDeps
   readonly #set: LiveSet
   readonly #upkeep: Upkeep
-  readonly #ownWrites: OwnWrites
   /** The value of `state.authored` when the state was last covered. */
   #authored = 0
   /** Monotonic times since when the state has not been covered, and since when no other machine has appended. */
@@ -55,7 +54,6 @@ export class Grouping implements Worker {
     this.#set = set
     this.#isDeferred = folder.state.roots.whole !== undefined
     this.#upkeep = new Upkeep(folder, deps, set)
-    this.#ownWrites = new OwnWrites(folder.state.roots, set)
     folder.state.onChange(() => this.#wake())
     set.onChange = () => {
       if (this.#uncovered) this.#uncovered.quietMs = deps.clock.monotonicMs()
@@ -123,9 +121,10 @@ export class Grouping implements Worker {
     const written = state.roots.written().size > 0 ? await state.between(async () => state.roots.written()) : new Map()
     const coverMs = await this.#cover({ isAuthor: written.size > 0 && !this.#hasCovered, isRecovering }, signal)
     this.#hasCovered ||= coverMs === undefined
-    const nextMs = coverMs ?? (await this.#ownWrites.release(written, signal))
+    if (coverMs === undefined && written.size > 0 && this.#set.isCurrent)
+      await releaseOwnWrites({ roots: state.roots, set: this.#set }, written, { signal })
     const upkeepMs = await this.#upkeep.step({ isKeeper: this.#rank() === 0, signal })
-    return Math.min(nextMs, upkeepMs, this.#set.isCurrent ? upkeepMs : groupTimes.adoptMs)
+    return Math.min(coverMs ?? upkeepMs, upkeepMs, this.#set.isCurrent ? upkeepMs : groupTimes.adoptMs)
   }
 
   /** A holder that is away could not prove the first groups, and a spare member would fetch the whole folder in its place. */

@@ -108,6 +108,17 @@ export class LocalGroups implements Worker {
     })
   }
 
+  /** Keeps the blocks of a group that are here until others have proven it. */
+  markPending(key: string): Promise<void> {
+    return this.#turns.run(key, async () => {
+      const before = this.#all.get(key)
+      if (!before) return
+      const group = { ...before, isPending: true }
+      await this.#write(key, group)
+      this.#remember(key, group)
+    })
+  }
+
   drop(key: string): Promise<void> {
     return this.#turns.run(key, () => this.#drop(key))
   }
