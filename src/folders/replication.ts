@@ -1,5 +1,6 @@
 // Replication of one folder: the workers that put its blocks into groups, and what is proven about their copies.
 // It is the only part of an open folder that talks to the pins. replication/legacy.ts serves members of release e252ece.
+import type { CID } from 'multiformats/cid'
 import type { Replication } from '../api/pins.ts'
 import type { Abortable } from '../base/abort.ts'
 import { sleep } from '../base/clock.ts'
@@ -88,7 +89,7 @@ export class FolderReplication implements AsyncDisposable {
     const states = await this.#set.states(options)
     const isWorking = !opened.isView && !opened.isPaused
     const isCovered = (wasCovered && !this.#set.mayHaveShrunk) || (!isWorking && isSubject(states, cid))
-    const grouped = await this.#statusOf(states, isCovered, options)
+    const grouped = await this.#statusOf(states, isCovered ? cid : undefined, options)
     return legacy && !grouped.lost && legacy.copiesWithAway > grouped.copiesWithAway ? legacy : grouped
   }
 
@@ -96,12 +97,14 @@ export class FolderReplication implements AsyncDisposable {
     return this.#scope.close()
   }
 
-  async #statusOf(states: readonly GroupState[], isCovered: boolean, options: Abortable): Promise<Replication> {
+  async #statusOf(states: readonly GroupState[], covered: CID | undefined, options: Abortable): Promise<Replication> {
     const summary = summarize(states, this.#deps.copies())
     const { lost, isOutdated } = await this.#lostFiles.find(states, options)
     const unproven = { ...summary, copies: 0, copiesWithAway: 0, holders: [], ...(lost && { lost }) }
     if (lost?.files) return { ...unproven, state: 'unavailable' }
-    if (isCovered && !isOutdated) return { ...summary, ...(lost && { lost }) }
+    // The losses must be those of the same state.
+    if (covered && !isOutdated && (!lost || covered === this.#folder.state.cid))
+      return { ...summary, ...(lost && { lost }) }
     const why = this.#folder.options.isPaused
       ? 'it is paused here, and its last changes have no copies'
       : this.#grouping.failure
@@ -118,8 +121,7 @@ export class FolderReplication implements AsyncDisposable {
       const needed = Math.min(state.pin ? copiesOf(state.pin) : 0, state.report?.possible ?? 0) - Number(isHolder)
       return holdersOf(state).filter((peer) => peer !== self).length >= Math.max(1, needed)
     }
-    const missing = [...this.#set.missing.values()].flat()
-    const hasOnlyCopy = missing.some(({ cid }) => readable.has(cid) && !this.#set.groupOf(cid))
+    const hasOnlyCopy = this.#set.ungrouped().some((cid) => readable.has(cid))
     return (
       states.length > 0 && states.every(isHeld) && this.#grouping.isLoaded && !this.#set.mayHaveShrunk && !hasOnlyCopy
     )

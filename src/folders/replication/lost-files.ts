@@ -5,7 +5,7 @@ import type { LostFiles } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { Breaks } from '../../base/breaks.ts'
 import { incompleteFiles } from '../../files/read/incomplete.ts'
-import { lossesOf } from '../../pins/groups/availability.ts'
+import { type Losses, lossesOf } from '../../pins/groups/availability.ts'
 import { groupLimits, groupTimes } from '../../pins/groups/limits.ts'
 import type { LiveSet } from '../../pins/groups/live-set.ts'
 import { type GroupState, isDown } from '../../pins/groups/summary.ts'
@@ -14,7 +14,7 @@ import type { SharedState } from '../state.ts'
 
 export interface Found {
   lost: LostFiles | undefined
-  /** The folder or its groups have changed since it was found. */
+  /** The folder or its groups have changed since it was found, or a missing block has turned up and is in no group yet. */
   isOutdated: boolean
 }
 
@@ -24,7 +24,7 @@ const timeShare = 1 / 20
 export class LostFileFinder {
   readonly #state: SharedState
   readonly #set: LiveSet
-  #last: { signature: string; lost: LostFiles | undefined; atMs: number; tookMs: number } | undefined
+  #last: { signature: string; found: Found; atMs: number; tookMs: number } | undefined
 
   constructor(state: SharedState, set: LiveSet) {
     this.#state = state
@@ -47,15 +47,16 @@ export class LostFileFinder {
       last &&
       atMs - last.atMs < Math.max(isSame ? groupTimes.adoptMs : 0, last.tookMs > 50 ? last.tookMs / timeShare : 0)
     )
-      return { lost: last.lost, isOutdated: !isSame }
-    const lost = await this.#search(states, options)
-    this.#last = { signature, lost, atMs, tookMs: Math.min(groupTimes.adoptMs, clock.monotonicMs() - atMs) }
-    return { lost, isOutdated: false }
+      return { ...last.found, isOutdated: last.found.isOutdated || !isSame }
+    const losses = await lossesOf(this.#set.deps, states, options)
+    const missing = this.#set.ungrouped()
+    const gone = (await losses?.absent(missing)) ?? []
+    const found = { lost: losses && (await this.#search(losses, options)), isOutdated: gone.length < missing.length }
+    this.#last = { signature, found, atMs, tookMs: Math.min(groupTimes.adoptMs, clock.monotonicMs() - atMs) }
+    return found
   }
 
-  async #search(states: readonly GroupState[], options: Abortable): Promise<LostFiles | undefined> {
-    const losses = await lossesOf(this.#set.deps, states, options)
-    if (!losses) return undefined
+  async #search(losses: Losses, options: Abortable): Promise<LostFiles | undefined> {
     const lost: LostFiles = { files: 0, versions: 0, paths: [], away: losses.away }
     const paths: string[] = []
     const contents = this.#contents(this.#state.state.top, '', new Breaks(this.#set.deps.clock), options)

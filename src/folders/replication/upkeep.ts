@@ -8,7 +8,7 @@ import { times } from '../../core/times.ts'
 import { groupLimits, groupTimes } from '../../pins/groups/limits.ts'
 import type { LiveSet } from '../../pins/groups/live-set.ts'
 import { declareMissing, isSettled, isStuck, releaseRetired, retireUnused } from '../../pins/groups/maintenance.ts'
-import { basisOf, type Entry } from '../../pins/groups/manifest.ts'
+import { basisOf } from '../../pins/groups/manifest.ts'
 import { isReplicated } from '../../pins/groups/summary.ts'
 import { type GroupPin, isTrash } from '../../pins/pin.ts'
 import { invalid } from '../errors.ts'
@@ -91,20 +91,14 @@ export class Upkeep {
     const { readable, groups } = this.#set.deps
     const nowMs = this.#deps.clock.monotonicMs()
     if (nowMs < this.#dueMs.recover || this.#set.missing.size === 0) return false
-    const { here = [], elsewhere = [] } = Object.groupBy(this.#missing(), ({ cid }) =>
+    const { here = [], elsewhere = [] } = Object.groupBy(this.#set.ungrouped(), (cid) =>
       readable.has(cid) ? 'here' : 'elsewhere',
     )
     let isFound = false
-    for (const { cid } of here) isFound ||= await readable.get(cid, { signal }).then(Boolean, () => false)
+    for (const cid of here) isFound ||= await readable.get(cid, { signal }).then(Boolean, () => false)
     if (!isFound && nowMs >= this.#dueMs.probe) {
       this.#dueMs.probe = nowMs + groupTimes.maintainMs + elsewhere.length * groupTimes.compactMsPerBlock
-      isFound =
-        (
-          await groups.probe(
-            elsewhere.map(({ cid }) => cid),
-            { signal },
-          )
-        ).absent.length < elsewhere.length
+      isFound = (await groups.probe(elsewhere, { signal })).absent.length < elsewhere.length
     }
     if (!isFound) return false
     this.#dueMs.recover = nowMs + this.#pauseMs()
@@ -201,7 +195,7 @@ export class Upkeep {
     if (pinned.flat().length === 0) this.#dueMs.legacy += groupTimes.alignMs
     else if (
       (await this.#set.states({ signal })).every(isReplicated) &&
-      this.#missing().length === 0 &&
+      this.#set.ungrouped().length === 0 &&
       this.#set.covered?.equals(state.cid)
     )
       for (const id of ids) await releaseStatePins(this.#folder, this.#deps, id, { signal })
@@ -297,10 +291,6 @@ export class Upkeep {
       if (!basis || !isBasisOf(state.state, basis)) return false
     }
     return this.#set.isCurrent && this.#set.covered?.equals(state.cid) === true
-  }
-
-  #missing(): Entry[] {
-    return [...this.#set.missing.values()].flat().filter(({ cid }) => !this.#set.groupOf(cid))
   }
 
   #indexBytes(): number {

@@ -144,6 +144,11 @@ export class LiveSet implements Disposable {
     return this.#keys[this.#index?.get(cid) ?? unlisted] || undefined
   }
 
+  /** Blocks that are listed as missing, and in no group as live. Needs `sync`. */
+  ungrouped(): CID[] {
+    return [...this.missing.values()].flat().flatMap(({ cid }) => (this.groupOf(cid) ? [] : [cid]))
+  }
+
   /** Reads the manifests that have changed. One that nobody can give now stays as it was known. */
   async sync({ signal }: Abortable): Promise<void> {
     const { local, log } = this.deps
