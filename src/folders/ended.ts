@@ -7,7 +7,8 @@ import { times } from '../core/times.ts'
 import type { Pins } from '../pins/types.ts'
 import { FoldersError } from './errors.ts'
 import type { Definition, Ended, FolderRecords } from './records.ts'
-import { keptState, type StateDeps } from './state.ts'
+import type { StateDeps } from './state.ts'
+import { keptState } from './state-roots.ts'
 
 export interface EndedDeps {
   records: FolderRecords

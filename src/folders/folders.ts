@@ -8,17 +8,15 @@ import type { Random } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
 import { shellWord } from '../base/shell-word.ts'
 import { Turns, TurnsByKey } from '../base/turns.ts'
-import { WorkerLoop } from '../base/worker.ts'
-import type { BlockStore, Table, TableOperation } from '../core/ports.ts'
-import { directoryBlocks } from '../files/unixfs/directory.ts'
-import { defaultProfile } from '../files/unixfs/profiles.ts'
+import { runWorkers, WorkerLoop } from '../base/worker.ts'
+import type { Table, TableOperation } from '../core/ports.ts'
 import type { Pins } from '../pins/types.ts'
 import { DefinitionPoller } from './definition-poller.ts'
 import { type EndedDeps, EndedFolders } from './ended.ts'
 import { FoldersError } from './errors.ts'
 import { LeftFolders, notLeft, nowLeft } from './left.ts'
-import { includes } from './map/join.ts'
 import type { State } from './map/types.ts'
+import { MapRepair, type MapRepairDeps } from './map-repair.ts'
 import { OpenFolder, type OpenFolderDeps } from './open-folder.ts'
 import {
   type LocalOptions,
@@ -29,13 +27,15 @@ import {
   whereIs,
 } from './open-options.ts'
 import { deleteOpenRow, newWriter, openRows, putOpenRow } from './open-rows.ts'
-import { publishedStates } from './published.ts'
+import { currentRoot, currentTop } from './published.ts'
 import type { Definition } from './records.ts'
 import { retentionKey } from './retention.ts'
-import { keptState } from './state.ts'
+import { isStateLost, withoutState } from './start-over.ts'
+import { dropState, keptState } from './state-roots.ts'
 import { type FolderHandle, FolderViews } from './views.ts'
 
 export interface FoldersDeps extends OpenFolderDeps {
+  store: MapRepairDeps['store']
   /** Which folders are open here. */
   table: Table
   pins: OpenFolderDeps['pins'] & EndedDeps['pins'] & Pick<Pins, 'requireUpgraded'>
@@ -65,15 +65,14 @@ export class Folders implements AsyncDisposable {
     this.#views = this.#scope.use(new FolderViews(deps))
     this.ended = new EndedFolders(deps)
     this.#left = new LeftFolders(deps, this.#turns)
-    const leaving = new WorkerLoop({ worker: this.#left, clock, log })
-    leaving.start()
-    this.#scope.defer(() => leaving.stop())
+    runWorkers(this.#scope, deps, [this.#left])
     this.#scope.defer(() =>
       this.#turns.run(async () => {
         this.#isClosed = true
         await Promise.all(this.all().map((folder) => folder[Symbol.asyncDispose]()))
       }),
     )
+    runWorkers(this.#scope, deps, [this.#scope.use(new MapRepair(deps, this))])
     this.#scope.defer(() => this.#names.stop())
     this.#scope.defer(records.onFolder((folder) => this.heard(folder)))
   }
@@ -84,7 +83,8 @@ export class Folders implements AsyncDisposable {
     await folders.#views.recover()
     for (const one of openRows(deps.table)) {
       try {
-        folders.#open.set(one.name, await OpenFolder.open(deps, one, []))
+        const options = (await isStateLost(deps, one.id)) ? await withoutState(deps, one) : one
+        folders.#open.set(one.name, await OpenFolder.open(deps, options, []))
       } catch (error) {
         deps.log.warn(`the folder ${one.name}${whereIs(one)} is not open: ${sentenceOf(error)}`)
       }
@@ -164,31 +164,13 @@ export class Folders implements AsyncDisposable {
   }
 
   /** The UnixFS directory of a folder as it is now, open here or not; undefined if there is none. Throws FOLDER_PAUSED. */
-  async picture(name: string, options: Abortable = {}): Promise<CID | undefined> {
-    const open = this.get(name)
-    if (open && open.options.path === undefined && !open.state.cid) {
-      await open.catchUp(options.signal ?? new AbortController().signal)
-      // It was created, and nothing has been written yet.
-      if (!open.state.cid) return await storeEmptyDirectory(this.#deps.store, options)
-    }
-    return (await this.top(name, options))?.picture
+  picture(name: string, options: Abortable = {}): Promise<CID | undefined> {
+    return currentRoot(this.#deps, this, name, options)
   }
 
   /** The same with its map. */
-  async top(name: string, { signal = new AbortController().signal }: Abortable = {}): Promise<State['top']> {
-    const open = this.get(name)
-    const known = open ? undefined : await this.#deps.records.get(name, { signal })
-    if (!open && (!known || known.isEnded)) return undefined
-    const [first, ...others] = known ? await publishedStates(this.#deps, known.ids, { signal }) : []
-    let top = first?.top
-    // Concurrent states that no machine has merged yet are merged here.
-    if (open || (first && !others.every((other) => includes(first, other)))) {
-      using handle = await this.read(name, signal).catch(() => void signal.throwIfAborted())
-      top = handle?.folder.state.state.top ?? top
-    }
-    if (top) return top
-    const why = `nothing of the folder '${name}' is known yet: it is empty, is being read for the first time, or its machines are away`
-    throw new FoldersError('FOLDER_PAUSED', why, { retryable: true })
+  top(name: string, options: Abortable = {}): Promise<State['top']> {
+    return currentTop(this.#deps, this, name, options)
   }
 
   known(options: Abortable = {}): AsyncIterable<Definition> {
@@ -307,6 +289,23 @@ export class Folders implements AsyncDisposable {
     })
   }
 
+  /** Opens a folder again as a new writer without a state. Its files stay, and are compared with the states of others. */
+  startOver(folder: OpenFolder): Promise<void> {
+    const { name } = folder.options
+    return this.#exclusively(name, async () => {
+      if (this.get(name) !== folder || this.#isClosed) return
+      await folder[Symbol.asyncDispose]()
+      try {
+        await withoutState(this.#deps, folder.options, folder.disk)
+      } finally {
+        // The row says how far it came.
+        const row = openRows(this.#deps.table).find((row) => row.name === name)!
+        this.#open.delete(name)
+        this.#open.set(name, await OpenFolder.open(this.#deps, row, folder.ids))
+      }
+    })
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#scope.close()
   }
@@ -321,6 +320,7 @@ export class Folders implements AsyncDisposable {
     this.#requireFree(given)
     this.#requireRunning()
     const one = { ...given, name, writer: newWriter(machine(), random), author: undefined }
+    if (await isStateLost(this.#deps, one.id)) await dropState(this.#deps.store.pins, one.id)
     // First of all: what it takes in from its first moment on must be found again after a crash.
     await table.write([putOpenRow(one), notLeft(one.id)])
     try {
@@ -346,6 +346,7 @@ export class Folders implements AsyncDisposable {
       this.#open.set(options.name, opened)
       return opened
     }
+    await folder.state.storeRoot()
     await this.#deps.table.write([putOpenRow(next)])
     try {
       await folder[Symbol.asyncDispose]()
@@ -376,15 +377,6 @@ export class Folders implements AsyncDisposable {
   #requireFree(wish: Wish, except?: OpenFolder): void {
     for (const folder of this.all()) if (folder !== except) requireApart(wish, folder.options)
   }
-}
-
-async function storeEmptyDirectory(store: BlockStore, options: Abortable): Promise<CID> {
-  const [block] = directoryBlocks(defaultProfile, [])
-  using lease = store.lease('an empty folder')
-  await using writer = store.writer(lease)
-  await writer.put(block!)
-  await writer.flush(options)
-  return block!.cid
 }
 
 function unknown(name: string): FoldersError {

@@ -41,6 +41,8 @@ export class HeadSubscriber implements Worker {
   readonly #joined = new Map<PeerId, string>()
   /** By machine, the last state that `catchUp` could not get. Only the worker tries it again while the machine is away. */
   readonly #unavailable = new Map<PeerId, string>()
+  /** By former member, the monotonic time at which its state is looked for again. */
+  readonly #formerDueMs = new Map<PeerId, number>()
   /** Merges in progress, by state. */
   readonly #joining = new Map<string, SharedWork<void>>()
   #keptAtMs = Number.NEGATIVE_INFINITY
@@ -144,6 +146,10 @@ export class HeadSubscriber implements Worker {
     })
   }
 
+  #hasLeft(peer: PeerId): boolean {
+    return (this.#deps.membership.member(peer)?.state ?? 'left') === 'left'
+  }
+
   #isAway(peer: PeerId): boolean {
     return this.#deps.membership.member(peer)?.liveness !== 'alive'
   }
@@ -188,6 +194,7 @@ export class HeadSubscriber implements Worker {
       // The search for an absent machine's state is slow, and the first scan need not wait for it.
       if (this.#isAway(peer) && this.#folder.state.cid) this.#folder.arrival.complete()
       if (this.#joined.get(peer) === root.toString()) continue
+      if (clock.monotonicMs() < (this.#formerDueMs.get(peer) ?? 0) && this.#hasLeft(peer)) continue
       try {
         await this.#join(root, signal)
         this.#joined.set(peer, root.toString())
@@ -195,6 +202,7 @@ export class HeadSubscriber implements Worker {
         signal.throwIfAborted()
         this.#failure = `what ${machine} has told cannot be had now: ${sentenceOf(error)}`
         log.debug(this.#failure)
+        if (this.#hasLeft(peer)) this.#formerDueMs.set(peer, clock.monotonicMs() + folderLimits.formerHeadMs)
       }
     }
     if (this.#failure || this.#heads.size === 0) await this.#joinKept(signal)

@@ -19,7 +19,8 @@ import { invalid } from './errors.ts'
 import { includes } from './map/join.ts'
 import type { FolderRecords } from './records.ts'
 import { compactionKey } from './replication/upkeep.ts'
-import { dropState, keptState, readState, type StateDeps } from './state.ts'
+import { readState, type StateDeps } from './state.ts'
+import { dropState, keptState } from './state-roots.ts'
 
 const left = row('left folder', {
   id: text('id', limits.folderWriterCharactersMax),

@@ -5,6 +5,8 @@ export const folderLimits = {
   subpathsMax: 1_000,
   /** How long a read or write waits for the state of an absent machine, if it has another state to go on with. */
   absentHeadMs: 3_000,
+  /** How often the last state of a former member is looked for. It may have been lost with that machine. */
+  formerHeadMs: 3_600_000,
   /** How long a write waits for its head to be published. The write is durable either way. */
   publishMs: 2_000,
   /** A view outlives its last read by this long, so that a series of commands fetches the file list once. */

@@ -21,8 +21,9 @@ import type { Head } from './records.ts'
 import type { ReplicationDeps } from './replication/types.ts'
 import { FolderReplication } from './replication.ts'
 import { Retention, type RetentionDeps } from './retention.ts'
-import { keptState, SharedState, type StateDeps } from './state.ts'
+import { SharedState, type StateDeps } from './state.ts'
 import { StateLookup } from './state-lookup.ts'
+import { keptState } from './state-roots.ts'
 import type { DiskOptions, FolderDisk, FolderState } from './types.ts'
 
 export interface OpenFolderDeps extends Omit<StateDeps, 'sources' | 'isSafe'>, ReplicationDeps, RetentionDeps {

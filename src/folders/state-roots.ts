@@ -7,6 +7,8 @@ import type { GcRoots } from '../store/gc-roots.ts'
 import type { Keeps } from './records.ts'
 import type { Item } from './types.ts'
 
+type Roots = Pick<GcRoots, 'keep' | 'kept' | 'names'>
+
 export interface RootsOptions {
   /** Of the folder. */
   id: string
@@ -18,12 +20,12 @@ export interface RootsOptions {
 
 export class StateRoots {
   readonly keeps: Keeps
-  readonly #pins: Pick<GcRoots, 'keep' | 'kept' | 'names'>
+  readonly #pins: Roots
   readonly #names: Record<'state' | 'whole' | 'next' | 'done' | 'written', string>
   readonly #scope: { metadataOnly: boolean }
   #isAdapted = false
 
-  constructor(pins: Pick<GcRoots, 'keep' | 'kept' | 'names'>, { id, writer, keeps = 'all' }: RootsOptions) {
+  constructor(pins: Roots, { id, writer, keeps = 'all' }: RootsOptions) {
     this.#pins = pins
     this.keeps = keeps
     this.#scope = { metadataOnly: this.keeps !== 'all' }
@@ -121,4 +123,14 @@ export class StateRoots {
     await this.release([...this.written().keys(), this.#names.whole])
     await this.release([this.#names.state])
   }
+}
+
+/** The last state of a folder that is or was open here. */
+export function keptState(pins: Roots, id: string): CID | undefined {
+  return new StateRoots(pins, { id, writer: '' }).state
+}
+
+/** All of it may be collected: it must not be open. */
+export async function dropState(pins: Roots, id: string): Promise<void> {
+  await new StateRoots(pins, { id, writer: '' }).drop()
 }

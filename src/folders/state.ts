@@ -108,7 +108,7 @@ export class SharedState implements FolderState {
 
   /** Throws FOLDER_INVALID, and what reading the store throws. */
   static async open(deps: StateDeps, options: StateOptions): Promise<SharedState> {
-    const cid = keptState(deps.store.pins, options.id)
+    const cid = new StateRoots(deps.store.pins, options).state
     return new SharedState(deps, options, cid, cid ? await readState(deps.store, cid) : emptyState)
   }
 
@@ -215,6 +215,17 @@ export class SharedState implements FolderState {
     return this.#change(options, async (deps) => {
       await this.roots.adapt()
       return { state: await this.#upgraded(deps, 0), result: undefined }
+    })
+  }
+
+  /** Writes the block of the present state again, if it has rotted. */
+  storeRoot(): Promise<void> {
+    return this.#change({}, async ({ writer }) => {
+      if (this.#cid && !(await this.#deps.store.get(this.#cid).catch(() => undefined))) {
+        await writer.put(Block.of(codecs.dagCbor, encodeState(this.#state)))
+        await writer.flush()
+      }
+      return { state: this.#state, result: undefined }
     })
   }
 
@@ -379,14 +390,4 @@ export class SharedState implements FolderState {
 
 export async function readState(reader: BlockReader, cid: CID, options: Abortable = {}): Promise<State> {
   return decodeState((await reader.get(cid, options)).bytes)
-}
-
-/** The last state of a folder that is or was open here. */
-export function keptState(pins: StateDeps['store']['pins'], id: string): CID | undefined {
-  return new StateRoots(pins, { id, writer: '' }).state
-}
-
-/** All of it may be collected: it must not be open. */
-export async function dropState(pins: StateDeps['store']['pins'], id: string): Promise<void> {
-  await new StateRoots(pins, { id, writer: '' }).drop()
 }

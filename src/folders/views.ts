@@ -6,7 +6,7 @@ import { FoldersError } from './errors.ts'
 import { folderLimits } from './limits.ts'
 import { OpenFolder, type OpenFolderDeps, viewStateId } from './open-folder.ts'
 import type { Definition } from './records.ts'
-import { dropState } from './state.ts'
+import { dropState } from './state-roots.ts'
 
 /** A folder that stays readable until this is disposed of. */
 export interface FolderHandle extends Disposable {

@@ -173,6 +173,11 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     return this.#catalog.knowsHeld ? this.#catalog.counts.heldBytes : undefined
   }
 
+  /** True from the loss of a block until a garbage collection finds that no root needs it. */
+  get hasLosses(): boolean {
+    return this.#catalog.losses(undefined, 1).length > 0
+  }
+
   get lostBytes(): number {
     return this.#catalog.counts.lostBytes
   }

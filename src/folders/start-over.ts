@@ -1,0 +1,42 @@
+// Gives up a folder's state on this machine when it cannot be read any more. The machine goes on as if the folder had been
+// closed and opened again over the same files: as a new writer, since the lost state may have counted further than others know.
+import { codeOf } from '../base/errors.ts'
+import type { Log } from '../base/log.ts'
+import type { Random } from '../base/random.ts'
+import type { Table } from '../core/ports.ts'
+import { Memory } from './disk/known.ts'
+import type { OpenFolderOptions } from './open-options.ts'
+import { newWriter, putOpenRow } from './open-rows.ts'
+import { readState, type StateDeps } from './state.ts'
+import { dropState, keptState, StateRoots } from './state-roots.ts'
+import type { FolderDisk } from './types.ts'
+
+interface Deps extends Pick<StateDeps, 'store'> {
+  table: Table
+  machine: () => string
+  random: Random
+  log: Log
+}
+
+/** True if the block of the state that is kept here has rotted, so that the folder cannot be opened with it. */
+export async function isStateLost({ store }: Deps, id: string): Promise<boolean> {
+  const cid = keptState(store.pins, id)
+  const failure = cid && (await readState(store, cid).then(() => undefined, codeOf))
+  return failure === 'NOT_FOUND' || failure === 'CORRUPT'
+}
+
+/** Returns the options with which to open it again. `disk`: its directory, if the folder was open. */
+export async function withoutState(
+  { store, table, machine, random, log }: Deps,
+  before: OpenFolderOptions,
+  disk?: FolderDisk,
+): Promise<OpenFolderOptions> {
+  log.warn(`the file list of the folder '${before.name}' is damaged here; it is taken from the other machines again`)
+  const after = { ...before, writer: newWriter(machine(), random), author: undefined }
+  await new StateRoots(store.pins, before).leaveDisk()
+  // The row changes before the state: with its old index and an earlier state, the disk would take its newer files for deleted ones.
+  await table.write([putOpenRow(after)])
+  await dropState(store.pins, before.id)
+  await (disk?.forget() ?? new Memory(table, before.writer).clear())
+  return after
+}
