@@ -170,8 +170,21 @@ function isBefore(a: Event, b: Event): boolean {
   return a.dueMs < b.dueMs || (a.dueMs === b.dueMs && a.order < b.order)
 }
 
+const turns = { waiting: [] as (() => void)[], scheduled: 0 }
+/** Node drains microtasks between two immediates, so one pass of the event loop can serve this many turns. */
+const turnsPerPass = 64
+
 function turn(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve))
+  return new Promise((resolve) => {
+    if (turns.waiting.push(resolve) <= turns.scheduled) return
+    turns.scheduled += turnsPerPass
+    for (let count = 0; count < turnsPerPass; count++) setImmediate(nextTurn)
+  })
+}
+
+function nextTurn(): void {
+  turns.scheduled--
+  turns.waiting.shift()?.()
 }
 
 interface PeerTimer {

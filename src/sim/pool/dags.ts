@@ -24,6 +24,8 @@ export class Dags {
   readonly #map: Nodes
   /** What people call a block in a history. */
   readonly names = new Map<string, string>()
+  /** Keys of the blocks of pins that have links. */
+  readonly linking = new Set<string>()
 
   constructor(peers: readonly Peer[]) {
     this.#peers = peers
@@ -35,6 +37,11 @@ export class Dags {
   /** True for a block of a file or a pin, and false for metadata. */
   isContent(cid: CID): boolean {
     return this.names.has(keyOfBlock(cid))
+  }
+
+  /** True for a block of a file or a pin that has no links. */
+  isLeaf(cid: CID): boolean {
+    return this.isContent(cid) && !this.linking.has(keyOfBlock(cid))
   }
 
   nameOf(cid: CID): string {

@@ -90,7 +90,7 @@ export class Ending {
       for (const [at, folder] of folders.entries()) this.#directory(users[at]!, folder!)
     const statuses = await Promise.all(users.map((peer, at) => claims.ofFolder(peer, folders[at]!)))
     const keeps = (peer: Peer) => peer.run!.program!.folder?.state.roots.keeps
-    const whole = this.#members.filter((peer) => keeps(peer) === 'all')
+    const whole = this.#members.filter((peer) => keeps(peer) === 'all' && !peer.run!.program!.isLeaving)
     const able = this.#members.filter((peer) => keeps(peer) !== 'files' && this.#hasRoom(peer))
     const wanted = statuses[0]!.wanted
     this.#replicated('the folder', blocks, { wanted, able: [...whole, ...able] })
@@ -194,9 +194,10 @@ export class Ending {
     }
   }
 
-  /** For any group, and its manifest. */
+  /** For any group, and its manifest. A member that cannot finish leaving a full cluster takes no new copies. */
   #hasRoom({ capacity, run }: Peer): boolean {
-    return capacity - run!.program!.pins.summary().heldBytes >= 1.25 * this.#deps.groupBytes
+    const { isLeaving, pins } = run!.program!
+    return !isLeaving && capacity - pins.summary().heldBytes >= 1.25 * this.#deps.groupBytes
   }
 
   #stores(): void {
@@ -204,7 +205,10 @@ export class Ending {
     const all = [...workload.texts.map(({ block }) => block), ...workload.pinned.flatMap(({ blocks }) => blocks)]
     const blocks = [...new Map(all.map((block) => [keyOfBlock(block.cid), block]))]
     // A store that has lost a wanted node for good cannot tell what was below it, and so keeps all that it had then.
-    const lostNodes = [...this.#wanted.values()].filter(
+    const manifests = this.#members.flatMap(({ run }) =>
+      run!.program!.pinManifests.flatMap((cid) => dags.blocksOf(cid)),
+    )
+    const lostNodes = [...this.#wanted.values(), ...manifests].filter(
       (cid) => cid.code !== codecs.raw && ledger.holdersOf(cid).length === 0,
     )
     const blind = new Set(lostNodes.flatMap((cid) => ledger.losersOf(cid)))

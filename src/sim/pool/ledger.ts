@@ -16,7 +16,7 @@ const catchUpMs = 60_000
 
 interface Loss {
   peer: Peer
-  /** `left`: the member took its disk away in good order. */
+  /** `left`: the member took its disk away, or gave up its copy, in good order. */
   kind: 'destroyed' | 'left'
   /** Cluster time from which it can be noticed; undefined for rot that no scrub has read yet. */
   sinceMs: number | undefined
@@ -75,6 +75,12 @@ export class Ledger {
     return held
   }
 
+  /** A machine that becomes lean or partial gives up its copies of the folder, as one that leaves does. */
+  giveUp(peer: Peer, cids: readonly CID[]): void {
+    const held = cids.filter((cid) => peer.disk.blocks.holds(cid))
+    this.#add(held, { peer, kind: 'left', sinceMs: this.#nowMs }, this.#cluster.time.nowMs)
+  }
+
   /** Runs a scrub. Rot from before its start can be noticed from its end. */
   async scrub(peer: Peer, program: PoolProgram): Promise<void> {
     const unread = this.#losses.filter((loss) => loss.peer === peer && loss.sinceMs === undefined)
@@ -107,9 +113,9 @@ export class Ledger {
     return this.#byBlock.get(keyOfBlock(cid)) ?? []
   }
 
-  #add(cids: readonly CID[], what: Omit<Loss, 'untilMs'>): void {
+  #add(cids: readonly CID[], what: Omit<Loss, 'untilMs'>, untilMs = Number.POSITIVE_INFINITY): void {
     if (cids.length === 0) return
-    const loss = { ...what, untilMs: Number.POSITIVE_INFINITY }
+    const loss = { ...what, untilMs }
     this.#losses.push(loss)
     for (const cid of cids) this.#byBlock.set(keyOfBlock(cid), [...this.#lossesOf(cid), loss])
   }

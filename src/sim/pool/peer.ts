@@ -8,7 +8,7 @@ import { planMove } from '../../folders/move.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { LocalOptions } from '../../folders/open-options.ts'
 import { leaveCluster } from '../../node/membership.ts'
-import { groupPrefix } from '../../pins/groups/record.ts'
+import { groupPrefix, pinSetPrefix } from '../../pins/groups/record.ts'
 import { pinPrefix } from '../../pins/pin.ts'
 import type { Pins } from '../../pins/types.ts'
 import type { MachinePorts } from '../cluster.ts'
@@ -47,6 +47,11 @@ export class PoolProgram implements Leaving {
     return this.#peer.components.members.view().epoch
   }
 
+  get isLeaving(): boolean {
+    const { members } = this.#peer.components
+    return members.member(members.self)?.state === 'leaving'
+  }
+
   get folder(): OpenFolder | undefined {
     return this.#peer.folders.get(name)
   }
@@ -56,6 +61,12 @@ export class PoolProgram implements Leaving {
     const isOfPool = (key: string): boolean => key.startsWith(groupPrefix) || key.startsWith(pinPrefix)
     const records = [...this.#peer.components.records.local()]
     return records.flatMap(({ key, context }) => (isOfPool(key) ? [`${key} at ${context}`] : []))
+  }
+
+  /** The manifests of the groups of pins that it holds. */
+  get pinManifests(): CID[] {
+    const { pins } = this.#peer.store
+    return pins.names(groupPrefix + pinSetPrefix).map((name) => pins.kept(name)!)
   }
 
   /** True if the store can serve the block, from a user's file if need be. */

@@ -211,9 +211,9 @@ class PoolModel extends Model<PoolProgram, PoolOperation> {
   async #round(skipMs: number): Promise<string[]> {
     const { ledger, dags } = this.#deps
     const { time } = this.cluster
-    // Manifests come and go while a full member is asked again, so only content counts.
+    // A full member that is asked again fetches manifests and nodes to size them, so only leaves count.
     const stateOf = ({ disk, run }: Peer): Set<string> => {
-      const content = disk.blocks.held().flatMap((cid) => (dags.isContent(cid) ? [dags.nameOf(cid)] : []))
+      const content = disk.blocks.held().flatMap((cid) => (dags.isLeaf(cid) ? [dags.nameOf(cid)] : []))
       return new Set([...content, ...run!.program!.recordVersions])
     }
     const before = new Map(this.members().map((peer) => [peer, stateOf(peer)]))

@@ -138,6 +138,9 @@ export class PoolWorkload extends Clients<PoolProgram, PoolOperation> {
     const role = pick(this.#deps.random, ['whole', 'lean', 'partial'] as const)
     machine.wasLean ||= isLean(role)
     void this.#run(peer, `becomes ${role}`, async (program) => {
+      const { ledger, dags } = this.#deps
+      const { cid, roots } = program.folder?.state ?? {}
+      if (cid && roots?.keeps === 'all' && isLean(role)) ledger.giveUp(peer, dags.blocksOf(cid))
       await program.configure(role)
       machine.role = role
     })
@@ -161,6 +164,7 @@ export class PoolWorkload extends Clients<PoolProgram, PoolOperation> {
     const dag = this.#content.make(random.unit() < 0.6 ? { leavesMost: largeLeavesMost } : {})
     for (const [at, { cid }] of dag.blocks.entries())
       if (!dags.names.has(keyOfBlock(cid))) dags.names.set(keyOfBlock(cid), `block ${at} of ${dag.name}`)
+    for (const { cid } of dag.blocks) if (cid.code !== codecs.raw) dags.linking.add(keyOfBlock(cid))
     this.pinned.push({ ...dag, wasUnpinned: false, isAcknowledged: false, offloaders: new Set() })
     return this.pinned.at(-1)!
   }

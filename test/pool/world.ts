@@ -1,0 +1,86 @@
+// The peers of the pool simulation under a script: virtual time, simulated disks, and only the faults that a test asks for.
+import assert from 'node:assert/strict'
+import { seededRandom } from '../../src/base/random.ts'
+import { Block, codecs } from '../../src/core/block.ts'
+import { Cluster } from '../../src/sim/cluster.ts'
+import { UserDisk } from '../../src/sim/folders/user-disk.ts'
+import { ContentMaker, leafMostBytes } from '../../src/sim/pins/content.ts'
+import { PoolProgram } from '../../src/sim/pool/peer.ts'
+
+export const hourMs = 3_600_000
+export const dayMs = 24 * hourMs
+
+/** A file of one block. */
+export function fileOf(name, sizeBytes = 30_000) {
+  const text = `${name} `.padEnd(sizeBytes, '.')
+  const block = Block.of(codecs.raw, Buffer.from(text))
+  return { text, block, bytes: block.bytes, cid: block.cid }
+}
+
+/** Content with different leaves, and a size between the two. */
+export function contentOf(leastBytes, mostBytes) {
+  for (let seed = 1; ; seed++) {
+    const dag = new ContentMaker(seededRandom(seed)).make({ leavesMost: 30 })
+    if (dag.blocks.length > 3 && dag.sizeBytes >= leastBytes && dag.sizeBytes <= mostBytes) return dag
+  }
+}
+
+/** `machines`: the role and capacity of each. The first shares the folder, unless it is a holder. */
+export async function worldOf(machines, { copies = 3 } = {}) {
+  const disks = new Map()
+  const start = (ports) => {
+    const disk = disks.get(ports.name) ?? new UserDisk(ports, new Map(), { isPlain: true })
+    disks.set(ports.name, disk)
+    disk.attach(ports)
+    return PoolProgram.start(ports, { copies, graceMs: 40_000, trashMs: 60_000, groupBytes: leafMostBytes, disk })
+  }
+  const log = { debug() {}, info() {}, warn() {}, error() {} }
+  const cluster = new Cluster({ start, log: () => log }, { seed: 1, zones: 1 })
+  const { time, fabric } = cluster
+  const call = (promise) => time.until(promise, 600_000)
+  const add = async ({ capacity }) => {
+    const peer = cluster.add(capacity === undefined ? {} : { capacity })
+    await cluster.startAll([peer])
+    return {
+      peer,
+      disk: disks.get(peer.name),
+      get program() {
+        return peer.run.program
+      },
+      holds: (cid) => peer.disk.blocks.holds(cid),
+      rot: (cids) => peer.disk.blocks.lose(cids),
+      cutOff() {
+        fabric.unplugged.add(peer.machine)
+        fabric.changed()
+      },
+    }
+  }
+  const all = []
+  for (const machine of machines) all.push(await add(machine))
+  assert.ok(await time.run(600_000, () => new Set(all.map(({ program }) => program.epoch)).size === 1))
+  for (const [at, { role = 'holder' }] of machines.entries())
+    if (role !== 'holder') await call(all[at].program.open(role, at === 0 ? { keepMs: 30 * dayMs } : {}))
+  await time.run(15_000)
+  /** Skips time, lets the work that has become due run, and collects garbage. */
+  const pass = async (skipMs = 0, times = 1) => {
+    for (let count = 0; count < times; count++) {
+      cluster.skip(skipMs)
+      await time.run(40_000)
+      await call(Promise.all(cluster.running().map(({ run }) => run.program.collect())))
+    }
+  }
+  return Object.assign(all, {
+    cluster,
+    call,
+    pass,
+    add,
+    holders: (cid) => all.filter((machine) => machine.holds(cid)).length,
+    reconnect() {
+      fabric.unplugged.clear()
+      fabric.changed()
+    },
+    [Symbol.dispose]() {
+      for (const peer of cluster.peers) cluster.crash(peer, { power: true })
+    },
+  })
+}
