@@ -47,6 +47,12 @@ export type Rotated = TypeOf<typeof rotated>
 
 const who = object({ peerId: text<PeerId>() })
 
+const left = object({
+  peerId: text<PeerId>(),
+  short: optional(count('pins and folders for which too few members are left to hold all wanted copies')),
+})
+export type Left = TypeOf<typeof left>
+
 export const clusterOperations = {
   peers: operation({
     path: 'peers',
@@ -80,7 +86,7 @@ export const clusterOperations = {
     path: 'leave',
     summary: 'Hand off all data and leave the cluster',
     allows: 'manage',
-    result: who,
+    result: left,
   }),
   forget: operation({
     path: 'forget',

@@ -132,11 +132,13 @@ export class Output {
 
   #line(progress: Progress, nowMs: number): string {
     const { phase, done, total, unit, note } = progress
-    const show = (value: number) => (unit === 'bytes' ? formatSize(value) : `${value} ${unit}`)
+    const show = (value: number) =>
+      unit === 'bytes' ? formatSize(value) : `${value} ${value === 1 ? unit.slice(0, -1) : unit}`
     const perSecond = ((done - this.#phaseStartDone) * 1000) / Math.max(nowMs - this.#phaseStartedMs, 1)
     const amount = total === undefined || total === 0 ? (done > 0 ? show(done) : '') : `${show(done)} of ${show(total)}`
     const known = perSecond > 0 && nowMs - this.#phaseStartedMs > 1000
-    const rate = known ? (unit === 'bytes' ? `${formatSize(perSecond)}/s` : `${Math.round(perSecond)}/s`) : ''
+    const rate =
+      known && unit !== 'peers' ? (unit === 'bytes' ? `${formatSize(perSecond)}/s` : `${Math.round(perSecond)}/s`) : ''
     const left =
       known && total !== undefined && total > done ? `${formatTime(((total - done) / perSecond) * 1000)} left` : ''
     return [phase, amount, rate, left, note].filter(Boolean).join(' · ')

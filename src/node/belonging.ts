@@ -1,7 +1,7 @@
 // The online part of a peer, and the cluster that it belongs to. Joining, leaving and replacing the secret take turns, and the
 // online part is opened anew with what they leave: when that fails, all is put back and opened as it was; and when even that
 // fails it is tried again until it works, so that a peer which runs is never offline for good.
-import type { Joined, Rotated } from '../api/cluster.ts'
+import type { Joined, Left, Rotated } from '../api/cluster.ts'
 import type { LongOptions } from '../api/operation.ts'
 import { type Abortable, linkedController } from '../base/abort.ts'
 import { sleep } from '../base/clock.ts'
@@ -109,9 +109,15 @@ export class Belonging implements AsyncDisposable {
   }
 
   /** Others may have their turn while everything is handed off. Throws NO_MEMBER, NO_HEIR. */
-  async leave({ signal, onProgress }: LongOptions): Promise<{ peerId: PeerId }> {
+  async leave({ signal, onProgress }: LongOptions): Promise<Left> {
     const online = this.need()
     const components = requireMember(online.components)
+    const peerId = components.members.self
+    // Only for the report: leaving does not depend on it.
+    const short = await components.pins.preview({ kind: 'leave', peer: peerId }, { signal }).then(
+      ({ short }) => short,
+      () => 0,
+    )
     const { controller, detach } = linkedController(signal)
     const onClose = () => controller.abort(this.#session.signal.reason)
     const session = this.#session.signal
@@ -135,7 +141,7 @@ export class Belonging implements AsyncDisposable {
       })
       if (failure) throw failure
       this.#online?.collectSoon()
-      return { peerId: components.members.self }
+      return { peerId, ...(short > 0 && { short }) }
     })
   }
 

@@ -2,7 +2,7 @@
 // the components. Content operations hold a lease, so that gc never takes what they are working on.
 
 import type { CID } from 'multiformats/cid'
-import type { Joined, MemberInfo, PeerConnection, Rotated, RotateOptions } from '../api/cluster.ts'
+import type { Joined, Left, MemberInfo, PeerConnection, Rotated, RotateOptions } from '../api/cluster.ts'
 import type {
   Added,
   AddOptions,
@@ -245,7 +245,7 @@ export class LocalPeer implements Peer {
     return Object.fromEntries(this.machineNames)
   }
 
-  leave(options: LongOptions = {}): Promise<{ peerId: PeerId }> {
+  leave(options: LongOptions = {}): Promise<Left> {
     return this.#operations.run(options, (signal) => this.#belonging.leave({ ...options, signal }))
   }
 

@@ -169,7 +169,7 @@ function copiesCheck({ replicas, waiting }: SafetyFacts): CheckResult {
     )
   }
   if (underReplicated > 0)
-    return well('copies', `of the ${driven} pins that this peer looks after ${underReplicated} are being copied`)
+    return well('copies', `${counted(underReplicated)} being copied, of ${driven} that this peer looks after`)
   return well('copies', 'all that is kept has its copies')
 }
 

@@ -200,7 +200,8 @@ function whyNot(
   const full = holders.filter(({ state }) => state === 'full').length
   if (isTooLarge) return tooLarge(pin, driver)
   if (full > 0) {
-    const why = `${full} ${full === 1 ? 'member has' : 'members have'} no room for it; raise 'capacity' on some machines, add one, or unpin what is not needed`
+    const unused = pin.wishes.some(({ offload }) => offload) ? ', and the machine that offloaded it is not used' : ''
+    const why = `${full} ${full === 1 ? 'member has' : 'members have'} no room for it${unused}; raise 'capacity' on some machines, add one, or unpin what is not needed`
     return { cause: 'room', why }
   }
   const seen = plan.target.filter((peer) => presence.seesPeer(peer)).length

@@ -28,6 +28,10 @@ export const registerMembers: Register = (parent) => {
     action: onPeer(async ({ peer, output, signal }) => {
       const left = await peer.leave({ signal, onProgress: output.progress })
       await output.result(left, 'left: all that this peer kept for others is with them')
+      if (left.short)
+        output.say(
+          `too few members remain for all wanted copies of ${left.short === 1 ? '1 pin or folder' : `${left.short} pins and folders`}; run 'potluck invite' on one of them to add a machine`,
+        )
     }),
   })
   define(parent, {

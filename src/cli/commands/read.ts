@@ -60,7 +60,9 @@ const registerGet: Register = (parent) =>
             output.say('what has come stays: the same command goes on from there')
         })
       const sources = Object.keys(got.sources).length
-      const from = sources === 0 ? 'all of it was here' : `from ${sources} ${sources === 1 ? 'peer' : 'peers'}`
+      const received = Object.values(got.sources).reduce((sum, bytes) => sum + bytes, 0)
+      const part = received < got.size / 2 ? `${formatSize(received)} of it ` : ''
+      const from = sources === 0 ? 'all of it was here' : `${part}from ${sources} ${sources === 1 ? 'peer' : 'peers'}`
       const rate = got.seconds > 0 ? `, ${formatSize(got.size / got.seconds)}/s` : ''
       await output.result(
         got,

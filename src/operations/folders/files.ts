@@ -183,6 +183,11 @@ function pathOf(file = ''): string[] {
 function newPath(file: string): string[] {
   const names = pathOf(file)
   if (names.length === 0) throw new NodeError('REQUEST_INVALID', 'say what the file shall be called')
+  if (names.includes('..'))
+    throw new FilesError(
+      'NAME_INVALID',
+      `a path in a folder starts at its top and cannot contain '..': ${JSON.stringify(file)}`,
+    )
   for (const name of names) requireEntryName(name, platform.name)
   return names
 }

@@ -9,7 +9,7 @@ import { Icon } from '../parts/icon.js'
 import { isAway, nameOf, Ring, zonesOf } from '../parts/ring.js'
 import { ask } from '../peer.js'
 import { to } from '../place.js'
-import { freeBytes, roomBytes } from '../space.js'
+import { freeBytes } from '../space.js'
 import { agoText, capital, compareNames, counted, rateText, sentence, sizeText, spanText } from '../words.js'
 
 export function Home() {
@@ -173,10 +173,7 @@ function Space() {
 }
 
 function spaceText(member) {
-  const { capacity, used } = member
-  if (capacity === 0) return 'gives no space'
-  const room = roomBytes(member)
-  return (used ?? 0) < room / 100 ? `${sizeText(freeBytes(member))} free` : `${sizeText(used)} of ${sizeText(room)}`
+  return member.capacity === 0 ? 'gives no space' : `${sizeText(freeBytes(member))} free`
 }
 
 /** Pointing at a folder shows in the ring which machines have all of it. */
