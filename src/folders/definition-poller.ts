@@ -28,9 +28,9 @@ export class DefinitionPoller implements Worker {
     const all = this.#folders.all()
     for (const folder of all) {
       const { name } = folder.options
-      const known = await this.#records.get(name, { signal })
+      const known = await this.#records.find(name, { signal })
       // What was known before it was shared anew would close it.
-      if (this.#folders.get(name) !== folder) continue
+      if (this.#folders.get(name) !== folder || known === 'unreached') continue
       if (known) this.#folders.heard(known)
       else if (!folder.isKnown) folder.isKnown = false
     }

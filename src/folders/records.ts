@@ -112,6 +112,12 @@ export class FolderRecords {
     return definitionOf(await this.#records.get(keyOf(name), options))
   }
 
+  /** The same, and `unreached` if too few members answered to tell that it does not exist. */
+  async find(name: string, options: Abortable = {}): Promise<Definition | 'unreached' | undefined> {
+    const found = await this.#records.get(keyOf(name), options)
+    return found.stale && found.siblings.length === 0 ? 'unreached' : definitionOf(found)
+  }
+
   /**
    * In place of what had been read of it. What others have shared under this name meanwhile stays beside it: a folder whose id is
    * gone would be closed where it is open.
@@ -172,8 +178,8 @@ export class FolderRecords {
 
   /** True if the folder does not have this ID. Undefined if too few members answered to tell. */
   async lacksId(name: string, id: string, options: Abortable = {}): Promise<boolean | undefined> {
-    const found = await this.#records.get(keyOf(name), options)
-    return found.stale && found.siblings.length === 0 ? undefined : !definitionOf(found)?.ids.includes(id)
+    const found = await this.find(name, options)
+    return found === 'unreached' ? undefined : !found?.ids.includes(id)
   }
 
   /** What all machines say that have it open. */

@@ -9,6 +9,7 @@ import type { StepResult, Worker } from '../base/worker.ts'
 import { basicMachineName } from '../core/input/names.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
+import type { Table, TableOperation } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { isMachineName } from '../home/config.ts'
 import type { Members } from '../members/members.ts'
@@ -17,11 +18,14 @@ import type { Found, Records } from '../records/types.ts'
 export interface MachinesDeps {
   members: Pick<Members, 'self' | 'standing' | 'members' | 'onChange'>
   records: Pick<Records, 'get' | 'put' | 'list' | 'watch'>
+  /** Keeps the names for when the owners of their records are away. */
+  table: Table
 }
 
 export const machinePrefix = 'machine/'
 /** Older releases ignore a name with punctuation, so the main record has it without, and a second one has all of it. */
 const fullSuffix = '/full'
+const nameRow = 'name/'
 
 /** What machines are called. */
 export type MachineNames = ReadonlyMap<PeerId, string>
@@ -42,7 +46,7 @@ export class Machines implements Worker {
   constructor(deps: MachinesDeps, { name }: { name: string }) {
     this.#deps = deps
     this.#own = name
-    this.#names = new Map([[deps.members.self, name]])
+    this.#names = new Map([...storedNames(deps.table), [deps.members.self, name]])
     this.names = this.#names
     this.#stops = [
       deps.records.watch(machinePrefix, (found) => this.#take(found)),
@@ -69,8 +73,10 @@ export class Machines implements Worker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { members } = this.#deps
     if (members.standing !== 'member') return { next: 'later', delayMs: times.machineNamesMostMs }
+    await this.#store()
     await this.#tell(signal)
     await this.#read(signal)
+    await this.#store()
     // A machine that has just come tells its name in a moment; one of an older release never does.
     const isComplete = this.#isComplete()
     this.#looksInVain = isComplete ? 0 : this.#looksInVain + 1
@@ -128,7 +134,20 @@ export class Machines implements Worker {
       if (!this.#isMember(peer)) return
       if (!this.#isMember(other)) this.#names.delete(other)
     }
+    if (this.#names.get(peer) !== name) this.#wake()
     this.#names.set(peer, name)
+  }
+
+  async #store(): Promise<void> {
+    const { table } = this.#deps
+    const stored = storedNames(table)
+    const changes: TableOperation[] = [
+      ...stored.keys().flatMap((peer) => (this.#names.has(peer) ? [] : [{ delete: nameRow + peer }])),
+      ...[...this.#names].flatMap(([peer, name]) =>
+        stored.get(peer) === name ? [] : [{ put: nameRow + peer, value: Buffer.from(name) }],
+      ),
+    ]
+    if (changes.length > 0) await table.write(changes)
   }
 
   /** A full name that does not match the basic one is left over from before a rename. */
@@ -141,6 +160,11 @@ export class Machines implements Worker {
   #isMember(peer: PeerId): boolean {
     return this.#deps.members.members().some((member) => member.peer === peer && member.state !== 'left')
   }
+}
+
+function storedNames(table: Table): Map<PeerId, string> {
+  const rows = table.range({ from: nameRow, to: 'name0' })
+  return new Map(Array.from(rows, ([row, name]) => [row.slice(nameRow.length) as PeerId, bytesToString(name)]))
 }
 
 /** Who is called what by a record; undefined if another machine wrote it. */

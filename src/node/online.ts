@@ -120,7 +120,7 @@ export async function openOnline(deps: OnlineDeps, config: Config): Promise<Onli
   // Work that needs the host or the disk, and so is none of the components'.
   const scrub = new Scrub({ store, table: store.table('scrub'), clock, log, onRot: () => components.pins.mend() })
   const missing = new MissingFiles({ store, log, onMissing: () => components.pins.mend() })
-  const machines = scope.use(new Machines(components, config))
+  const machines = scope.use(new Machines({ ...components, table: store.table(clusterTables.members) }, config))
   const answer = answerTries({ fetch: fetchLate, clock })
   const linkTries = scope.use(await components.openCalls({ protocol: tryProtocol, answer }))
   const kept = announceKept(store.pins, components.announcer)

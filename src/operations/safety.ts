@@ -32,6 +32,7 @@ export interface FolderCopies {
   lost?: LostFiles | undefined
   /** This machine keeps no copy that counts: the folder is lean or partial here, or has no directory. */
   isSparse?: boolean
+  hasDirectory?: boolean
   /** What does not get from this disk into the folder has no copies at all. */
   disk?: Pick<DiskStatus, 'state' | 'failure' | 'problems' | 'pending' | 'localChanges'>
 }
@@ -107,7 +108,7 @@ function safetyOfShared(facts: SafetyFacts): CheckResult {
   if (single)
     return ill(
       'copies',
-      `the folder ${single.name} has ${single.copies === 0 ? 'no proven copy' : 'only one proven copy'}: the files on this machine do not count, because an edit destroys them`,
+      `the folder ${single.name} has ${single.copies === 0 ? 'no proven copy' : 'only one proven copy'}${single.hasDirectory === false ? '' : ': the files on this machine do not count, because an edit destroys them'}`,
       single.is === 'awaited'
         ? "start the machines that are away: 'potluck members' shows them"
         : "let another machine join with 'potluck invite', or keep all of the folder on one that is not lean",

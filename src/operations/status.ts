@@ -92,7 +92,8 @@ async function safetyFacts(
   }: OpenFolder): Promise<FolderCopies> => {
     const isExpected = others.some(({ peer }) => pins.awayMs(peer) > 0 && pins.awayMs(peer) < times.folderAwayMs)
     const copies = copiesOfFolder(name, await replication.status(options), { isExpected })
-    return { ...copies, isSparse: state.roots.keeps !== 'all', disk: disk.status() }
+    const { keeps } = state.roots
+    return { ...copies, isSparse: keeps !== 'all', hasDirectory: keeps !== 'nothing', disk: disk.status() }
   }
   const { down, ...waiting } = await pins.waiting({ ...options, except: open.flatMap(({ ids }) => ids) })
   const lost = down ? await lostContent({ components, folders }, down, options) : []

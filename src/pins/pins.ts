@@ -16,7 +16,7 @@ import { addPin } from './adding.ts'
 import { askDrivers, tooLarge } from './driver-report.ts'
 import { PinsError } from './errors.ts'
 import { pinsCalled, previewAll } from './every-pin.ts'
-import { type Losses, lossesOf } from './groups/availability.ts'
+import { type Losses, lossesOf, probedLosses } from './groups/availability.ts'
 import type { Pool } from './groups/pool.ts'
 import { groupPrefix, isGroupKey, isOfPin, pinSetPrefix, setOfKey } from './groups/record.ts'
 import { infoOfSet } from './groups/set-info.ts'
@@ -132,8 +132,7 @@ class OpenPins implements Pins {
     const { pin, info, states } = (await this.#look(cid, options)) ?? {}
     if (states) return await lossesOf(this.#parts, states, options)
     if (!pin || info?.held !== 0 || (info.state === 'copying' && !pin.proven?.length)) return undefined
-    const away = [...new Set([...pin.holders, ...pin.wishes.map(({ by }) => by)])].filter((peer) => groups.isAway(peer))
-    return { away, absent: async (blocks) => (await groups.probe(blocks, options)).absent }
+    return probedLosses(groups, [...pin.holders, ...pin.wishes.map(({ by }) => by)], options)
   }
 
   async outlook(cid: CID, { signal }: Abortable = {}): Promise<PinInfo | undefined> {

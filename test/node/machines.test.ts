@@ -7,6 +7,7 @@ import type { PeerId } from '../../src/core/peer.ts'
 import { Machines, type MachinesDeps, machinePrefix } from '../../src/node/machines.ts'
 import type { Found } from '../../src/records/types.ts'
 import { newPeerId } from '../twins/dht.ts'
+import { MemoryTable } from '../twins/table.ts'
 
 const random = seededRandom(1)
 const [laptop, attic] = [newPeerId(random), newPeerId(random)]
@@ -57,7 +58,10 @@ function machine(
     members: () => peers.map((peer) => ({ peer, state: 'joined' }) as Member),
     onChange,
   }
-  return new Machines({ members: members as MachinesDeps['members'], records: records.seenBy(self) }, { name })
+  return new Machines(
+    { members: members as MachinesDeps['members'], records: records.seenBy(self), table: new MemoryTable() },
+    { name },
+  )
 }
 
 test('each tells its name once, and learns those of the others at once or with its next look', async () => {

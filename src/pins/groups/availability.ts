@@ -26,7 +26,7 @@ export async function lossesOf(
   const { down = [], healthy = [] } = Object.groupBy(states, (state) => (isDown(state) ? 'down' : 'healthy'))
   const damaged = [...down, ...healthy.filter(({ pin }) => pin?.group.missing)]
   const peers = damaged.flatMap(({ pin }) => (pin ? [...pin.holders, ...pin.wishes.map(({ by }) => by)] : []))
-  const away = sortedPeers(peers.filter((peer) => groups.isAway(peer)))
+  const { away, absent } = probedLosses(groups, sortedPeers(peers), options)
   const contentsOf = async ({ pin }: GroupState): Promise<Contents | undefined> => {
     const contents = pin && (await groups.contents(pin, options))
     return contents === 'lost' ? undefined : contents
@@ -37,27 +37,23 @@ export async function lossesOf(
     const contents = await contentsOf(state)
     areManifestsKnown &&= contents !== undefined
     const suspects = [...(contents?.missing ?? []), ...(down.includes(state) ? (contents?.live ?? []) : [])]
-    for (const cid of (
-      await groups.probe(
-        suspects.map(({ cid }) => cid),
-        options,
-      )
-    ).absent)
-      gone.set(cid)
+    for (const cid of await absent(suspects.map(({ cid }) => cid))) gone.set(cid)
   }
   if (areManifestsKnown)
     return gone.size === 0 ? undefined : { away, absent: async (blocks) => blocks.filter((cid) => gone.has(cid)) }
   // A manifest was lost with its group: any block that no healthy group lists may have been in it.
   const held = new BlockIndex(random)
   for (const state of healthy) for (const { cid } of (await contentsOf(state))?.live ?? []) held.set(cid)
-  return {
-    away,
-    absent: async (blocks) =>
-      (
-        await groups.probe(
-          blocks.filter((cid) => !held.has(cid)),
-          options,
-        )
-      ).absent,
+  return { away, absent: (blocks) => absent(blocks.filter((cid) => !held.has(cid))) }
+}
+
+/** Asks all members for each block. `away` begins with those of `peers` that are away, and gains members that do not answer. */
+export function probedLosses(groups: Groups, peers: Iterable<PeerId>, options: Abortable): Losses {
+  const away = [...new Set(peers)].filter((peer) => groups.isAway(peer))
+  const absent = async (blocks: readonly CID[]): Promise<CID[]> => {
+    const { absent, silent } = await groups.probe(blocks, options)
+    if (absent.length > 0) away.push(...silent.filter((peer) => !away.includes(peer)))
+    return absent
   }
+  return { away, absent }
 }

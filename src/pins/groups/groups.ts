@@ -37,6 +37,8 @@ export interface Probed {
   absent: CID[]
   /** False if a member that is here did not answer. */
   isComplete: boolean
+  /** Those members. */
+  silent: PeerId[]
 }
 
 export class Groups {
@@ -129,7 +131,7 @@ export class Groups {
   ): Promise<Probed> {
     const { membership, presence, peers, readable, clock } = this.#deps
     let absent = blocks.filter((cid) => !readable.has(cid))
-    let isComplete = true
+    const silent = new Set<PeerId>()
     const members = new Set([...first, ...membership.members().map(({ peer }) => peer)])
     for (const peer of members) {
       if (peer === membership.self || !presence.seesPeer(peer)) continue
@@ -140,12 +142,12 @@ export class Groups {
           signal,
         }).catch(() => undefined)
         signal?.throwIfAborted()
-        if (!answer) isComplete = false
+        if (!answer) silent.add(peer)
         left.push(...some.filter((_, at) => answer?.present[at] !== 1))
       }
       absent = left
     }
-    return { absent, isComplete: isComplete || absent.length === 0 }
+    return { absent, isComplete: silent.size === 0 || absent.length === 0, silent: [...silent] }
   }
 
   /** Runs work that reads a group's manifest, from the store or from others. Undefined if nobody has its root. */

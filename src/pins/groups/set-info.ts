@@ -2,13 +2,14 @@
 // Pure: the least-replicated group gives its copies, and each member's place is the sum of its groups.
 import type { PinInfo } from '../../api/pins.ts'
 import type { Membership } from '../../core/ports.ts'
+import type { Holdings } from '../holdings.ts'
 import { copiesOf, type Pin } from '../pin.ts'
 import type { Presence } from '../presence.ts'
 import { infoOf } from '../status.ts'
 import { type GroupState, holdersOf, placesOf, summarize } from './summary.ts'
 
 export function infoOfSet(
-  deps: { membership: Membership; presence: Presence },
+  deps: { membership: Membership; presence: Presence; holdings: Pick<Holdings, 'get'> },
   pin: Pin,
   states: readonly GroupState[],
 ): PinInfo {
@@ -27,12 +28,16 @@ export function infoOfSet(
     replication.state === 'safe' ? (states.find(({ report }) => report?.why)?.report ?? {}) : replication
   // During a conversion the whole copies are still there.
   const whole = pin.proven?.filter((peer) => pin.holders.includes(peer) && deps.presence.seesPeer(peer)) ?? []
-  const held = Math.max(replication.copies, whole.length)
+  // The drivers of some groups may all be away.
+  const isHeldHere = ({ key, report }: GroupState): boolean => !report && deps.holdings.get(key)?.isHeld === true
+  const isComplete = states.length > 0 && states.every((state) => holdersOf(state).length > 0 || isHeldHere(state))
+  const held = Math.max(replication.copies, whole.length, Number(isComplete))
+  const here = states.some(isHeldHere) ? [membership.self] : []
   const { why: _, ...info } = infoOf(deps, { ...pin, holders: [] }, undefined)
   return {
     ...info,
     held,
-    holders: [...new Set([...whole, ...states.flatMap(holdersOf)])].sort(),
+    holders: [...new Set([...whole, ...here, ...states.flatMap(holdersOf)])].sort(),
     state: held >= copies ? 'held' : isMoving ? 'copying' : 'waiting',
     ...(why !== undefined && { why }),
     ...(cause && { cause }),
