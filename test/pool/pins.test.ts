@@ -1,6 +1,7 @@
 // Grouped and damaged pins over days and months of virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { pinKey } from '../../src/pins/pin.ts'
 import { contentOf, dayMs, hourMs, worldOf } from './world.ts'
 
 const large = contentOf(130_000, 200_000)
@@ -39,6 +40,18 @@ test('the record of a removed pin stays until an absent member is back', async (
   await world.pass()
   await world.pass(2 * hourMs, 2)
   assert.notEqual(records(owner), ended)
+})
+
+test('groups that outlive the deleted record of their pin are released', async () => {
+  using world = await worldOf([{}, {}, {}])
+  const [{ program }] = world
+  await world.call(program.stream(large, 2))
+  await world.pass(0, 2)
+  assert.equal(stored(world, large), large.blocks.length)
+  using set = program.pins.pool.open('unused')
+  await world.call(set.deps.records.remove(pinKey(large.root)))
+  await world.pass(hourMs, 4)
+  assert.equal(stored(world, large), 0)
 })
 
 test('an offloading add that stood still for days fails, and pins nothing', async () => {

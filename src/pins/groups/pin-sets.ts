@@ -234,19 +234,27 @@ export class PinSets implements Worker {
     await groups.update(key, (now) => now && { ...now, holders: [], proven: [] }, { signal })
   }
 
-  /** The pin's record may be lost, may have been rewritten by an earlier release, or may name a newer set. */
+  /** The pin's record may be lost or deleted, may have been rewritten by an earlier release, or may name a newer set. */
   async #checkParent(group: GroupPin, signal: AbortSignal): Promise<void> {
-    const { records, groups, time } = this.#deps
+    const { records, groups, time, presence } = this.#deps
     const set = group.group.set!
+    const end = (): Promise<void> =>
+      groups.updateAll(keysOfSet(set), (one) => withoutWishes(one, () => true, time.nowMs()), { signal })
     const key = pinKey(CID.parse(group.group.subject!))
     const record = await records.get(key, { ownersOnly: true, signal })
     const pin = pinOf(record)
-    if (record.stale || (!pin && (record.siblings.length > 0 || record.acks < record.wanted))) return
+    if (record.stale || (!pin && record.acks < record.wanted)) return
+    if (!pin && record.siblings.length > 0) {
+      // The group was restored from a holder after its pin had ended, unless a new add of it is still on its way.
+      const isDeleted = record.siblings.every(({ value }) => !value)
+      if (isDeleted && group.wishes.every(({ by }) => presence.isCaughtUp(by))) await end()
+      return
+    }
     if (!pin) return void (await groups.update(key, (now) => now ?? parentOf(group), { signal }))
     if (pin.set?.id === set.id) return
     if (!pin.set || !(await this.states(pin.set, { signal })).every(isReplicated))
       return await this.align(pin, set, { signal })
-    await groups.updateAll(keysOfSet(set), (one) => withoutWishes(one, () => true, time.nowMs()), { signal })
+    await end()
   }
 
   /** Large pins that are whole here, where this peer is the first that has them. */
