@@ -117,7 +117,9 @@ export class MapRepair implements Worker, Disposable {
   }
 
   async #hasSoundState(folder: OpenFolder, signal: AbortSignal): Promise<boolean> {
-    const kept = await this.#deps.records.kept(folder.ids, { signal })
+    // A state in the groups may be much older. Only a complete directory still has what was written since.
+    const { path, only } = folder.options
+    const kept = path !== undefined && !only ? await this.#deps.records.kept(folder.ids, { signal }) : []
     for (const root of [...folder.others.map((head) => head.root), ...kept.reverse()])
       if ((await this.#fetchMap(folder, root, signal))?.length === 0) return true
     return false

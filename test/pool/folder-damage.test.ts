@@ -89,6 +89,22 @@ test('a damaged file list is not given up while an absent member may have the re
   assert.ok(anna.holds(state.state.top.names))
 })
 
+test('a folder without a directory is not set back to an older state because of one lost node', async () => {
+  using world = await worldOf([{ role: 'bare' }, { role: 'bare' }])
+  const [anna, ben] = world
+  await world.call(ben.program.put('old', secret.bytes))
+  await world.pass()
+  await world.call(anna.program.put('first', first.bytes))
+  await world.call(anna.program.put('d/second', second.bytes))
+  await world.cluster.time.run(5_000)
+  const { nodes, state } = anna.program.folder.state
+  const rows = new Map(await nodes.rows(state.top.names))
+  for (const machine of world) machine.rot([rows.get('d').below.names])
+  for (const { program } of world) await world.call(program.scrub())
+  await world.pass(0, 2)
+  for (const { program } of world) assert.equal(program.folder.state.state.top.files, 3)
+})
+
 test('a folder is not safe while a block that was missing has only just turned up', async () => {
   using world = await worldOf([{ role: 'bare' }, {}, {}])
   const [anna, ben] = world
