@@ -32,7 +32,8 @@ test('a machine with the folder open gets back an earlier version whose blocks i
 
 test('a lean folder larger than every member is spread, and its own files never count as a copy', async () => {
   const small = { capacity: 20 * MiB, copies: 2 }
-  await using machines = await clusterOf([{ copies: 2 }, small, small, small, small])
+  // The laptop gives no space, so it owns no records, and stopping it and one holder loses one copy of everything.
+  await using machines = await clusterOf([{ capacity: 0, copies: 2 }, small, small, small, small])
   const [laptop, ...holders] = machines
   for (let at = 1; at <= 14; at++) laptop.write(`films/${at}.mov`, bytesOf(2 * MiB, at))
   await laptop.peer.folders.share(laptop.at('films'), { lean: true })
