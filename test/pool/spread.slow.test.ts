@@ -40,6 +40,8 @@ test('after too many losses the status names the files that are gone, and the ot
   for (const [at, name] of names.entries()) adder.write(`photos/${name}`, bytesOf(1.5 * MiB, at + 1))
   const { cid } = await adder.peer.add(adder.at('photos'), { copies: 1, offload: true })
   assert.equal((await adder.peer.status(cid)).lost, undefined)
+  // By chance a member may have got no group.
+  holders.sort((a, b) => b.blockBytes() - a.blockBytes())
   await holders[0].stop()
   await sees(adder, 4)
   await eventually('the loss is noticed', async () => (await adder.peer.status(cid)).lost !== undefined)
