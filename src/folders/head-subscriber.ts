@@ -68,11 +68,11 @@ export class HeadSubscriber implements Worker {
   }
 
   /** Who has closed the folder says nothing of it: what comes from now on is not there. */
-  heard(peer: PeerId, head: Head | undefined): void {
+  heard(peer: PeerId, head: Head | undefined, wake = this.#wake): void {
     if (peer === this.#deps.membership.self) return
     if (head) this.#heads.set(peer, head)
     else this.#heads.delete(peer)
-    if (!this.#folder.options.isPaused) this.#wake()
+    if (!this.#folder.options.isPaused) wake()
   }
 
   askSoon(): void {
@@ -80,17 +80,17 @@ export class HeadSubscriber implements Worker {
     this.#wake()
   }
 
-  async ask(signal: AbortSignal): Promise<void> {
+  async ask(signal: AbortSignal, wake = this.#wake): Promise<void> {
     const { records } = this.#deps
     const silent = new Set(this.#heads.keys())
     for (const id of this.#ids)
       for (const head of await records.heads(id, { signal })) {
         silent.delete(head.peer)
-        this.heard(head.peer, head)
+        this.heard(head.peer, head, wake)
       }
     // Who cannot be asked now may have it open all the same.
     for (const peer of silent)
-      for (const id of this.#ids) if (await records.hasClosed(id, peer, { signal })) this.heard(peer, undefined)
+      for (const id of this.#ids) if (await records.hasClosed(id, peer, { signal })) this.heard(peer, undefined, wake)
     await this.#folder.retention.refresh(this.#ids, { signal })
   }
 
@@ -169,7 +169,8 @@ export class HeadSubscriber implements Worker {
     const isExpected =
       this.#folder.others.length > 0 || (await this.#deps.records.kept(this.#ids, { signal })).length > 0
     if (arrival.afterRound({ hasState: state.cid !== undefined, isExpected })) return result
-    this.#isAskDue = true
+    // Reading heads wakes this worker, so reading them again at once would never end.
+    this.#isAskDue ||= this.#heads.size === 0
     this.#keptAtMs = Number.NEGATIVE_INFINITY
     return { next: 'later', delayMs: isExpected ? times.folderAgainMs : times.folderFirstStateMs }
   }
@@ -178,6 +179,7 @@ export class HeadSubscriber implements Worker {
     const { clock, log } = this.#deps
     // News may have been missed: while somebody seems to lack something it is asked more often.
     const isCalm = () =>
+      (this.#folder.arrival.isComplete || this.#formerDueMs.size === 0) &&
       this.#folder.others.every(
         ({ root, files, keeps }) => keeps === 'nothing' || (files === 0 && `${root}` === this.#folder.state.root),
       )
@@ -186,7 +188,12 @@ export class HeadSubscriber implements Worker {
       clock.monotonicMs() - this.#askedAtMs >= (isCalm() ? times.folderHeadsEveryMs : times.folderAgainMs)
     ) {
       this.#isAskDue = false
-      await this.ask(signal)
+      // A step that woke its own worker and then failed would be repeated without a pause.
+      let isHeard = false
+      await this.ask(signal, () => {
+        isHeard = true
+      })
+      if (isHeard) this.#wake()
       this.#askedAtMs = clock.monotonicMs()
     }
     this.#failure = undefined
@@ -205,7 +212,7 @@ export class HeadSubscriber implements Worker {
         if (this.#hasLeft(peer)) this.#formerDueMs.set(peer, clock.monotonicMs() + folderLimits.formerHeadMs)
       }
     }
-    if (this.#failure || this.#heads.size === 0) await this.#joinKept(signal)
+    if (this.#failure || this.#heads.size === 0 || !this.#folder.state.cid) await this.#joinKept(signal)
     return { next: 'later', delayMs: this.#failure || !isCalm() ? times.folderAgainMs : times.folderHeadsEveryMs }
   }
 
