@@ -20,6 +20,7 @@ export type CoreErrorCode =
   | 'IPNS_INVALID'
   | 'NOT_TAKEN'
   | 'REF_INVALID'
+  | 'ROLE_REFUSED'
   | 'SIZE_INVALID'
   | 'STREAM_BROKEN'
   | 'TIME_INVALID'

@@ -38,6 +38,7 @@ const head = map('head', {
   /** Absent in releases that cannot change a folder's retention period. */
   readsRetention: maybe(flag),
   keeps: maybe(word<Keeps>('kind of copy', ['all', 'files', 'nothing'])),
+  grouped: maybe(cid('CID')),
 })
 
 const retention = map('retention', { keepMs: count('time'), atMs: count('time') })
@@ -87,6 +88,8 @@ export interface Head {
   readsRetention?: boolean | undefined
   /** Absent in releases without groups, which keep everything. */
   keeps?: Keeps | undefined
+  /** Of a private folder: the last state that is completely in groups. Only that can be fetched. */
+  grouped?: CID | undefined
 }
 
 /** The version of a record that nobody has written. */
@@ -199,7 +202,7 @@ export class FolderRecords {
     const put = async (context: string | undefined) => {
       const written = await this.#records.put(
         key,
-        heads.encode({ trouble: undefined, keeps: undefined, readsRetention: true, ...head }),
+        heads.encode({ trouble: undefined, keeps: undefined, grouped: undefined, readsRetention: true, ...head }),
         {
           ...options,
           ...(context && { context }),

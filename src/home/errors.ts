@@ -125,6 +125,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   IPNS_EXPIRED: [notFound, 404],
   IPNS_INVALID: [failed, 422],
   REF_INVALID: [usage, 400],
+  ROLE_REFUSED: [refused, 403],
   SIZE_INVALID: [usage, 400],
   TIME_INVALID: [usage, 400],
 

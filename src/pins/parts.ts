@@ -57,7 +57,7 @@ export async function openParts(
   const [{ self }, named] = [membership, store.pins]
   const onLetGo = (): void => deps.onLetGo()
   const time = new ClusterTime(clock)
-  const presence = new Presence({ membership, table, clock }, options)
+  const presence = new Presence(deps, options)
   const holdings = await Holdings.open({ table, roots, named, self })
   const room = new Room({ store, holdings, diskFreeBytes, collect: onLetGo }, options)
   scope.defer(store.countHeld(() => room.count()))

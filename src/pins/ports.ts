@@ -18,6 +18,7 @@ import type {
   Membership,
   Table,
 } from '../core/ports.ts'
+import type { Rights } from '../core/rights.ts'
 import type { Cause } from './messages.ts'
 
 /** A record as pins see it: the values that were written at the same time, and the version that they make. */
@@ -75,6 +76,10 @@ export type Measured = BlockReader & Pick<BlockStore, 'sizeOf'>
 
 export interface PinsDeps {
   membership: Membership
+  /** Default: everybody is an admin. */
+  rights?: Rights
+  /** Members of which a majority may repair, even if it is no majority of all. */
+  standby?: (peer: PeerId) => boolean
   records: PinRecords
   store: BlockStore & Losses & HeldBytes & { readonly pins: NamedRoots }
   /** The store, and blocks that are only in the user's files. Default: the store. */

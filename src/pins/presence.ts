@@ -11,10 +11,19 @@ import { times } from '../core/times.ts'
 const prefix = 'away/'
 const prefixEnd = 'away0'
 
+interface PresenceDeps {
+  membership: Membership
+  table: Table
+  clock: Clock
+  /** See `PinsDeps.standby`. */
+  standby?: ((peer: PeerId) => boolean) | undefined
+}
+
 export class Presence {
   readonly #membership: Membership
   readonly #table: Table
   readonly #clock: Clock
+  readonly #standby: (peer: PeerId) => boolean
   /** A member that is away for longer is replaced. */
   graceMs: number
   /** Wall time since when a member has been away. */
@@ -26,13 +35,11 @@ export class Presence {
   /** Monotonic time since when a member has been here. */
   #hereSince = new Map<PeerId, number>()
 
-  constructor(
-    { membership, table, clock }: { membership: Membership; table: Table; clock: Clock },
-    { graceMs }: { graceMs: number },
-  ) {
+  constructor({ membership, table, clock, standby = () => false }: PresenceDeps, { graceMs }: { graceMs: number }) {
     this.#membership = membership
     this.#table = table
     this.#clock = clock
+    this.#standby = standby
     this.graceMs = graceMs
     this.#openedAtMs = clock.monotonicMs()
     for (const [row, bytes] of table.range({ from: prefix, to: prefixEnd }))
@@ -140,7 +147,9 @@ export class Presence {
 
   #count(): { joined: number; seen: number } {
     const joined = this.#membership.members().filter(({ state }) => state === 'joined')
-    return { joined: joined.length, seen: joined.filter((member) => this.#isSeen(member)).length }
+    const among = (some: Member[]) => ({ joined: some.length, seen: some.filter((one) => this.#isSeen(one)).length })
+    const [all, standby] = [among(joined), among(joined.filter(({ peer }) => this.#standby(peer)))]
+    return 2 * all.seen <= all.joined && 2 * standby.seen > standby.joined ? standby : all
   }
 
   // Whoever is cut off notices that at first only by doubts; and one that has just started takes everybody for alive.

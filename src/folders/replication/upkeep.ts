@@ -8,7 +8,6 @@ import { times } from '../../core/times.ts'
 import { groupLimits, groupTimes } from '../../pins/groups/limits.ts'
 import type { LiveSet } from '../../pins/groups/live-set.ts'
 import { declareMissing, isSettled, isStuck, releaseRetired, retireUnused } from '../../pins/groups/maintenance.ts'
-import { basisOf } from '../../pins/groups/manifest.ts'
 import { isReplicated } from '../../pins/groups/summary.ts'
 import { type GroupPin, isTrash } from '../../pins/pin.ts'
 import { invalid } from '../errors.ts'
@@ -158,11 +157,13 @@ export class Upkeep {
 
   /** A machine may be lost after its change was grouped and before anybody saw its head. The change is taken from the group. */
   async #joinSubjects(signal: AbortSignal): Promise<void> {
-    const { store, log } = this.#deps
+    // Group records are not signed by a writer, so the states of a private folder come from heads alone.
+    if (this.#set.isSealed) return
+    const { log } = this.#deps
     const { state } = this.#folder
     for (const [key, { cid, group }] of [...this.#set.records]) {
       if (!group.subject || this.#joined.get(key) === cid) continue
-      const basis = await basisOf(store, CID.parse(cid), { signal }).catch(() => undefined)
+      const basis = await this.#set.basisOf(CID.parse(cid), { signal }).catch(() => undefined)
       const subject = CID.parse(group.subject)
       try {
         if (!basis) continue
@@ -278,7 +279,7 @@ export class Upkeep {
    * then. So the rewritten groups must be with their holders first, and the records read afterwards must hold no news.
    */
   async #hasHeardWriters(signal: AbortSignal): Promise<boolean> {
-    const { pins, clock, store } = this.#deps
+    const { pins, clock } = this.#deps
     const { others, state } = this.#folder
     // A machine that keeps no content of its own may be cut off together with some holders.
     const isAwaited = (peer: PeerId): boolean => pins.awayMs(peer) > 0 && pins.awayMs(peer) < times.folderAwayMs
@@ -287,7 +288,7 @@ export class Upkeep {
     await this.#set.refresh({ signal })
     for (const { cid, label, group } of this.#set.records.values()) {
       if (group.kind !== 'index' || clock.nowMs() - (label?.atMs ?? 0) > times.folderAwayMs) continue
-      const basis = await basisOf(store, CID.parse(cid), { signal }).catch(() => undefined)
+      const basis = await this.#set.basisOf(CID.parse(cid), { signal }).catch(() => undefined)
       if (!basis || !isBasisOf(state.state, basis)) return false
     }
     return this.#set.isCurrent && this.#set.covered?.equals(state.cid) === true

@@ -2,40 +2,35 @@
 // operation, and returns the shapes of the API.
 
 import { stat } from 'node:fs/promises'
-import { basename, join, sep } from 'node:path'
-import type { FolderChange, FolderInfo } from '../../api/folders.ts'
+import { basename, sep } from 'node:path'
+import type { FolderInfo } from '../../api/folders.ts'
 import type { PeerFolders } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Random } from '../../base/random.ts'
 import { folderName } from '../../core/input/names.ts'
-import { limits } from '../../core/limits.ts'
 import type { BlockReader } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { describeDuration } from '../../core/units.ts'
 import { discardingWriter } from '../../files/add/add.ts'
 import { FilesError } from '../../files/errors.ts'
-import { resolvePath } from '../../files/read/resolve.ts'
 import { futurePath, realPath } from '../../files/system/disk.ts'
-import { type WriteOptions, writeTo } from '../../files/write/write.ts'
+import type { WriteOptions } from '../../files/write/write.ts'
 import type { Cost } from '../../folders/cost.ts'
 import type { Folders } from '../../folders/folders.ts'
 import { attributesBelow } from '../../folders/map/attributes.ts'
-import type { Change } from '../../folders/map/changes.ts'
 import { originalOf } from '../../folders/map/conflict-names.ts'
-import { changedSince, changesIn } from '../../folders/map/history.ts'
 import { Nodes } from '../../folders/map/nodes.ts'
-import type { RestoreOptions } from '../../folders/map/restore.ts'
-import type { Directory } from '../../folders/map/types.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { type FolderStatus, statusOfFolder } from '../../folders/status.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Home } from '../../home/home.ts'
 import { isName } from '../../records/names.ts'
 import { almostCid } from '../refs.ts'
-import { requireChoice, requireFlag, requireTime, withFolderArguments } from './arguments.ts'
+import { requireChoice, requireFlag, withFolderArguments } from './arguments.ts'
 import { folderChecks, shownChecks } from './checks.ts'
 import { requireReplicated } from './copies.ts'
-import { type FolderFilesDeps, folderFiles, writable } from './files.ts'
+import { type FolderFilesDeps, folderFiles } from './files.ts'
+import { changeOf, folderHistory, timeOf } from './history.ts'
 import { localOptions, readSelection, selectionIn, withDirectory } from './local-options.ts'
 
 export interface PeerFoldersDeps extends FolderFilesDeps {
@@ -141,7 +136,7 @@ function folderMethods(deps: PeerFoldersDeps): PeerFolders {
           yield disk ? { ...status, disk: onDisk(await folder.state.cost({ signal }), status.extra) } : status
         }
       }),
-    ...histories(deps),
+    ...folderHistory(deps),
     ...folderChecks(deps, statusOf),
     ...folderFiles(deps),
     ...localOptions(deps),
@@ -162,75 +157,6 @@ function folderMethods(deps: PeerFoldersDeps): PeerFolders {
   }
 }
 
-/** What a folder was before, and the way back. */
-function histories({
-  random,
-  operations,
-  needFolders,
-}: PeerFoldersDeps): Pick<PeerFolders, 'versions' | 'diff' | 'restore' | 'purge'> {
-  return {
-    versions: (name, file, { most = limits.folderVersionsShown, ...options } = {}) =>
-      operations.stream(options, async function* (signal) {
-        using handle = await needFolders().read(name, signal)
-        const { nodes, state } = handle.folder.state
-        const found = await changesIn(nodes, state.top, { most, names: namesOf(file) })
-        yield* found.map(changeOf)
-      }),
-    diff: (name, sinceMs, options = {}) =>
-      operations.stream(options, async function* (signal) {
-        using handle = await needFolders().read(name, signal)
-        const { nodes, state } = handle.folder.state
-        requireTime('sinceMs', sinceMs)
-        for await (const change of changedSince(nodes, state.top, sinceMs)) yield changeOf(change)
-      }),
-    restore: (name, atMs, { file, output, deletedOnly, ...options } = {}) =>
-      operations.run(options, async (signal) => {
-        requireTime('atMs', atMs)
-        const names = namesOf(file)
-        if (output === undefined) return await restoreInPlace(needFolders(), name, { names, atMs, deletedOnly, signal })
-        using handle = await needFolders().read(name, signal)
-        const { folder } = handle
-        const write = async (top: Directory) => {
-          const { reader, nodes } = folder.state
-          const { cid } = await resolvePath(reader, { root: top.picture, path: names }, { signal })
-          await folder.state.bring(cid, { signal })
-          const asItWas = { preserveMode: true, preserveMtime: true, attributesAt: attributesBelow(nodes, top, names) }
-          return await writeTo({ reader, random }, cid, output, { ...asItWas, signal })
-        }
-        const { path, files } = await folder.state.picture(atMs, write, { signal })
-        return { name, path, files }
-      }),
-    purge: (name, file, options = {}) =>
-      operations.run(options, (signal) =>
-        needFolders().write(name, signal, async ({ state }) => {
-          await changesIn(state.nodes, state.state.top, { most: 1, names: namesOf(file) })
-          return { name, file, versions: await state.purge(namesOf(file), { signal }) }
-        }),
-      ),
-  }
-}
-
-async function restoreInPlace(
-  folders: Folders,
-  typed: string,
-  { names, atMs, ...how }: RestoreOptions & { names: string[]; atMs: number; signal: AbortSignal },
-): ReturnType<PeerFolders['restore']> {
-  const { state, disk, options, files } = await folders.write(typed, how.signal, async (folder) => {
-    const { state, disk, options } = writable(folder)
-    return { state, disk, options, files: await state.restore(names, atMs, how) }
-  })
-  const { name, path, mode, only, lean } = options
-  const restored = { name, path: path === undefined ? [name, ...names].join('/') : join(path, ...names), files }
-  if (names.length === 0 && (await disk.wasRemoved?.())) {
-    // Opened anew, it knows nothing of what lay there, and takes nothing for deleted. Nobody may interrupt it half-way.
-    await folders.close(name)
-    await folders.join({ name, path, mode, only, lean })
-    return { ...restored, files: state.state.top?.files ?? 0 }
-  }
-  const { why } = disk.status()
-  return why === undefined ? restored : { ...restored, note: `nothing is written here for now: ${why}` }
-}
-
 /** For `get` of a REF that leads into a shared folder: where its permissions and times are. Undefined for any other. */
 export async function attributesOfRef(
   folders: Folders | undefined,
@@ -241,11 +167,6 @@ export async function attributesOfRef(
   const name = names.slice(0, Math.max(0, names.length - path.length)).join('/')
   const top = isName(name) && !almostCid.test(name) ? await folders?.top(name, { signal }) : undefined
   return top && attributesBelow(new Nodes({ reader, writer: discardingWriter }, { signal }), top, path)
-}
-
-/** `a/b/`, as shells complete it, and `./a/b` too. */
-function namesOf(file: string | undefined): string[] {
-  return (file ?? '').split('/').filter((name) => name !== '' && name !== '.')
 }
 
 /** Takes a path without links: with them, one folder has many. */
@@ -329,14 +250,4 @@ function shown({
 
 function onDisk({ sharedBytes, copiedBytes, versionsBytes }: Cost, extraBytes: number): FolderInfo['disk'] {
   return { shared: sharedBytes, besides: copiedBytes + versionsBytes + extraBytes, versions: versionsBytes }
-}
-
-function changeOf({ what, atMs, sizeBytes, cid, ...change }: Change): FolderChange {
-  return { ...change, change: what, at: timeOf(atMs), size: sizeBytes, cid: cid?.toString() ?? null }
-}
-
-const lastDateMs = 8.64e15
-
-function timeOf(atMs: number): string {
-  return new Date(Math.min(atMs, lastDateMs)).toISOString()
 }

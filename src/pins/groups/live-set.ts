@@ -14,6 +14,7 @@ import { groupLimits } from './limits.ts'
 import {
   appendToManifest,
   type Built,
+  basisOf,
   buildManifest,
   bytesOf,
   type Contents,
@@ -174,6 +175,21 @@ export class LiveSet implements Disposable {
   async contents(key: string, options: Abortable): Promise<(Contents & { basis: Uint8Array }) | undefined> {
     const local = this.deps.local.get(key)
     return local && (await readManifest(this.deps.store, CID.parse(local.pin.cid), options))
+  }
+
+  /** True for the groups of a private folder. */
+  get isSealed(): boolean {
+    return false
+  }
+
+  /** The basis of a manifest that is here. */
+  basisOf(manifest: CID, options: Abortable): Promise<Uint8Array> {
+    return basisOf(this.deps.store, manifest, options)
+  }
+
+  /** The state that a group's subject names. `earlier`: manifests that may list its blocks, besides the current ones. */
+  async stateOf(subject: CID, _earlier: readonly CID[], _options: Abortable): Promise<CID> {
+    return subject
   }
 
   /** Appends as many of the entries as fit into one group, and returns how many. Live blocks must be here. */
