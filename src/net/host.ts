@@ -12,6 +12,7 @@ import { runWorkers, type WorkerLoop } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId, PeerInfo } from '../core/peer.ts'
 import type { Admission, Network, Signer, Table } from '../core/ports.ts'
+import type { Envelopes } from '../core/rights.ts'
 import { times } from '../core/times.ts'
 import { bareAddress, dialableAddresses, parseAddress, peerOfAddress, withoutLoopback } from './addresses.ts'
 import { AutoDialer } from './connections/auto-dial.ts'
@@ -19,6 +20,8 @@ import { closeIdleConnections } from './connections/close-idle.ts'
 import { limitConnections } from './connections/limit.ts'
 import { Libp2pDht } from './dht/dht.ts'
 import { SelfLookup } from './dht/self-lookup.ts'
+import type { Door } from './door/door.ts'
+import { envelopesOf } from './envelopes.ts'
 import { NetError } from './errors.ts'
 import { listenFailure } from './failures.ts'
 import { GossipBroadcast } from './gossip/broadcast.ts'
@@ -89,6 +92,9 @@ export interface Host extends AsyncDisposable {
   readonly dht: Libp2pDht
   readonly broadcast: GossipBroadcast
   readonly signer: Signer
+  readonly envelopes: Envelopes
+  /** Services for machines that have no cluster key. */
+  readonly door: Pick<Door, 'handle'>
   readonly admission: Admission
   /** What opens the index of a hub: the first is current, all of them do. Undefined in the open network, where none is needed. */
   hubTokens(): string[] | undefined
@@ -125,8 +131,7 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
   scope.defer(() => datastore.flush())
   const signer = new Ed25519Signer(options.identity)
   const created = await createNode({ ...deps, datastore, signer }, { ...options, keyring })
-  const { node, gossip, dhts } = created
-  const { ownCopy } = created
+  const { node, gossip, dhts, ownCopy } = created
   const network = new Libp2pNetwork({ node, ownCopy, clock, log })
   const dht = new Libp2pDht({ node, network, networks: dhts, datastore, clock, log })
   scope.defer(() => stopNode(node, clock, log))
@@ -165,6 +170,8 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
     dht,
     broadcast,
     signer,
+    envelopes: envelopesOf(options.identity, deps.random),
+    door: created.door,
     admission: keyring ?? noAdmission,
     hubTokens: () => keyring?.hubTokens(),
     findPeer: (peer, options) => findPeer(node, peer, options),

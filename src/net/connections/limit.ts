@@ -76,11 +76,16 @@ export function limitConnections(
 export class Handshakes {
   /** With the site that each comes from, oldest first. */
   readonly #waiting = new Map<Pick<MultiaddrConnection, 'abort'>, string>()
+  readonly #most: number
+
+  constructor(most: number = limits.handshakesMax) {
+    this.#most = most
+  }
 
   /** When there are too many, closes the oldest from the site that has most. Call the result when the handshake ends. */
   enter(socket: Pick<MultiaddrConnection, 'abort' | 'remoteAddr'>): () => void {
     this.#waiting.set(socket, siteOf(socket.remoteAddr))
-    if (this.#waiting.size > limits.handshakesMax) {
+    if (this.#waiting.size > this.#most) {
       const sites = [...Map.groupBy(this.#waiting, ([, site]) => site).values()]
       const [[oldest]] = sites.sort((a, b) => b.length - a.length)[0]! as [[Pick<MultiaddrConnection, 'abort'>, string]]
       this.#waiting.delete(oldest)

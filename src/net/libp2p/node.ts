@@ -18,6 +18,7 @@ import type { DhtNetwork } from '../dht/dht.ts'
 import { skipRepeatedPeers } from '../dht/repeated-peers.ts'
 import { limitRoutingTable } from '../dht/routing-table.ts'
 import { ipnsValidator } from '../dht/values.ts'
+import { Door } from '../door/door.ts'
 import { peerIdOf, privateKeyOf } from '../identity.ts'
 import { OwnCopy } from '../own-copy.ts'
 import type { CircuitTransport } from '../relay/transport.ts'
@@ -57,6 +58,7 @@ export interface Node {
   components: Libp2pComponents
   tcp: TcpTransport
   ownCopy: OwnCopy
+  door: Door
   /** Where others have reached this peer; after a change `announce` tells everybody. */
   confirmed: Multiaddr[]
   announce(): Promise<void>
@@ -71,7 +73,8 @@ export async function createNode(
   const { identity, listen, keyring, mdns: findByMdns, upnp = false, announce = [], version = 'unreleased' } = options
   const { datastore } = deps
   const kads = keyring ? privateKads : openKads
-  const tcp = new TcpTransport(deps)
+  const door = new Door(deps, identity)
+  const tcp = new TcpTransport({ ...deps, door })
   const ownCopy = new OwnCopy(deps, identity)
   const order: DialOrder = new DialOrder({ clock: deps.clock, isConnected: (peer) => transports.isConnected(peer) })
   const transports = createTransports(
@@ -123,6 +126,7 @@ export async function createNode(
     components,
     tcp,
     ownCopy,
+    door,
     confirmed: transports.confirmed,
     announce: () => pushAddresses(node as unknown as Libp2p),
     announceOnly: (addresses) => {

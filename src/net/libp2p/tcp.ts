@@ -16,6 +16,7 @@ import type { Random } from '../../base/random.ts'
 import { limits } from '../../core/limits.ts'
 import { tcpEndpoint } from '../addresses.ts'
 import { Handshakes } from '../connections/limit.ts'
+import type { Door } from '../door/door.ts'
 import { NetError } from '../errors.ts'
 import { dialOver } from './internals.ts'
 import { secureOptimistically } from './optimistic-negotiation.ts'
@@ -29,12 +30,14 @@ const ports = { first: 49_152, count: 11_848 }
 
 export class TcpTransport {
   readonly #random: Random
+  readonly #door: Pick<Door, 'intercept'> | undefined
   readonly #ports = new WeakMap<Connection, number>()
   readonly #handshakes = new Handshakes()
   #components: Components | undefined
   #tcp: Transport | undefined
 
-  constructor(deps: { random: Random }) {
+  constructor(deps: { random: Random; door?: Pick<Door, 'intercept'> }) {
+    this.#door = deps.door
     this.#random = deps.random
   }
 
@@ -46,7 +49,7 @@ export class TcpTransport {
     // The original, with other dials: libp2p knows transports by their symbols.
     const transport: Transport = Object.create(plain)
     transport.createListener = (options) =>
-      plain.createListener({ ...options, upgrader: this.#limitingHandshakes(withFewerRoundTrips(options.upgrader)) })
+      plain.createListener({ ...options, upgrader: withFewerRoundTrips(this.#limitingHandshakes(options.upgrader)) })
     transport.dial = (to, options) => this.#dial(to, options)
     return transport
   }
@@ -94,7 +97,7 @@ export class TcpTransport {
     const upgradeInbound = async (socket: MultiaddrConnection, options: UpgraderOptions) => {
       const leave = this.#handshakes.enter(socket)
       try {
-        await upgrader.upgradeInbound(socket, options)
+        if (!(await this.#door?.intercept(socket))) await upgrader.upgradeInbound(socket, options)
       } finally {
         leave()
       }
