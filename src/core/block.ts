@@ -31,9 +31,18 @@ export class CoreError extends CodedError<CoreErrorCode> {}
 export const codecs = { cbor: 0x51, raw: 0x55, dagPb: 0x70, dagCbor: 0x71, dagJson: 0x0129, json: 0x0200 } as const
 
 export const sha256Code = 0x12
+/**
+ * SHA-256 under a multihash code of the private-use range. It names encrypted blocks and their manifests, so no plain block can be
+ * asked for as one of them.
+ */
+export const sealedCode = 0x300001
+/** A local secret followed by SHA-256. It names the plaintext of a private folder in the store, so nobody else can ask for it. */
+export const hiddenCode = 0x300002
 const identityCode = 0x00
 const hashNames = new Map([
   [sha256Code, 'sha256'],
+  [sealedCode, 'sha256'],
+  [hiddenCode, 'sha256'],
   [0x13, 'sha512'],
   [0x14, 'sha3-512'],
   [0x15, 'sha3-384'],
@@ -100,6 +109,10 @@ export class Block {
   }
 }
 
+export function isSealed({ multihash }: CID): boolean {
+  return multihash.code === sealedCode
+}
+
 /** The digest by multihash code; undefined for hashes that we do not know. */
 export function digestOf(code: number, bytes: Uint8Array): Uint8Array | undefined {
   if (code === identityCode) return bytes.byteLength <= limits.identityBytesMax ? bytes : undefined
@@ -114,7 +127,7 @@ export function matches(cid: CID, bytes: Uint8Array): boolean {
   // A digest shorter than its hash is a truncation, which would make forgery cheap: it equals nothing.
   return code === identityCode
     ? sameBytes(bytes, digest)
-    : hash(hashNames.get(code)!, bytes, 'binary') === textOf(digest)
+    : hash(hashNames.get(code)!, bytes, 'binary') === textOf(code === hiddenCode ? digest.subarray(-32) : digest)
 }
 
 /** Throws HASH_UNSUPPORTED unless we can check blocks of this CID. */
@@ -142,7 +155,9 @@ export function impliedBytes(cid: CID): Uint8Array | undefined {
   const { code, digest } = cid.multihash
   if (code === identityCode) return digest
   const ofNothing = digestsOfNothing.get(code)
-  return ofNothing && ofNothing[0] === digest[0] && sameBytes(ofNothing, digest) ? nothing : undefined
+  return ofNothing && code < sealedCode && ofNothing[0] === digest[0] && sameBytes(ofNothing, digest)
+    ? nothing
+    : undefined
 }
 
 export function sha256(bytes: Uint8Array): Uint8Array {

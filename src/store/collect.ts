@@ -49,6 +49,18 @@ export interface Leased {
   collection: number
 }
 
+/** Begins the counts of all who hold something in the store; undefined if nobody does. */
+export function jointCount(counters: Iterable<() => HeldCount>): HeldCount | undefined {
+  const counts = Array.from(counters, (begin) => begin())
+  if (counts.length <= 1) return counts[0]
+  return {
+    isHeld: (root) => counts.some((count) => count.isHeld(root)),
+    done: () => {
+      for (const count of counts) count.done()
+    },
+  }
+}
+
 /** Collects once. It can be stopped at any moment. */
 export async function collect(
   deps: CollectDeps,

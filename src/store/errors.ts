@@ -68,3 +68,7 @@ function isFull(directory: string): boolean {
     return false
   }
 }
+
+export function notFound(cid: CID): StoreError {
+  return new StoreError('NOT_FOUND', `block ${cid} is not in this store`)
+}

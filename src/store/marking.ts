@@ -10,6 +10,8 @@ import { codeOf } from '../base/errors.ts'
 import { type Block, codecs, impliedBytes } from '../core/block.ts'
 import type { BlockReader, LinksOf } from '../core/ports.ts'
 import type { Reporting } from '../core/progress.ts'
+import { hide, secretIn } from '../core/sealed.ts'
+import type { Aliases } from './aliases.ts'
 import type { Catalog } from './catalog.ts'
 import type { Root } from './gc-roots.ts'
 import { storeLimits } from './limits.ts'
@@ -19,6 +21,7 @@ export interface MarkingDeps {
   catalog: Catalog
   reader: BlockReader
   linksOf: LinksOf
+  aliases?: Pick<Aliases, 'get'>
 }
 
 /** How a node has been walked. A walk sets its own flag and those of the walks that it makes unnecessary. */
@@ -66,6 +69,7 @@ export class Marking {
     const waiting = [root.cid]
     for (let cid = waiting.pop(); cid; cid = waiting.pop()) {
       if (++this.#steps % storeLimits.collectBatchBlocks === 0) await this.#pause()
+      if (this.#isReplaced(cid, waiting)) continue
       const key = cid.multihash.bytes
       const isLeaf = cid.code === codecs.raw || !root.recursive
       if (!isLeaf && (this.#nodes.set(key, flags) & flags) === flags) continue
@@ -76,6 +80,14 @@ export class Marking {
       else if (!(await this.#expand(cid, root, waiting))) isComplete = false
     }
     return isComplete
+  }
+
+  /** A sealed block keeps its plaintext. Its ciphertext is not needed while the store has a copy of that. */
+  #isReplaced(cid: CID, waiting: CID[]): boolean {
+    const hidden = this.#deps.aliases?.get(cid)?.hidden
+    if (!hidden) return false
+    waiting.push(hidden)
+    return (this.#deps.catalog.entry(hidden.multihash.bytes)?.kind ?? 'reference') !== 'reference'
   }
 
   async #expand(cid: CID, root: Root, waiting: CID[]): Promise<boolean> {
@@ -95,7 +107,9 @@ export class Marking {
     }
     try {
       const skipRaw = root.metadataOnly === true
-      for (const link of linksOf(block, { skipRaw })) if (!skipRaw || link.code !== codecs.raw) waiting.push(link)
+      const secret = secretIn(cid)
+      for (const link of linksOf(block, { skipRaw }))
+        if (!skipRaw || link.code !== codecs.raw) waiting.push(secret ? hide(link, secret) : link)
       return true
     } catch {
       // Nothing can have been fetched through a block that cannot be decoded.

@@ -25,12 +25,13 @@ import type {
 } from '../core/ports.ts'
 import type { Reporting } from '../core/progress.ts'
 import { adoptFiles } from './adopt.ts'
+import { Aliases } from './aliases.ts'
 import { type BlockFiles, cloneName, DiskFiles, makeBlocksFolder } from './block-files.ts'
 import { Cache } from './cache.ts'
 import { Catalog, type Listed } from './catalog.ts'
-import { type Collected, collect } from './collect.ts'
+import { type Collected, collect, jointCount } from './collect.ts'
 import { type Entry, isSameCopy } from './entry.ts'
-import { referenceChanged, StoreError, writeError } from './errors.ts'
+import { notFound, referenceChanged, StoreError, writeError } from './errors.ts'
 import { type Garbage, GarbageEstimate } from './garbage.ts'
 import { GcRoots } from './gc-roots.ts'
 import { StoreLease } from './lease.ts'
@@ -76,6 +77,7 @@ export async function openStore(deps: StoreDeps, { directory }: { directory: str
 export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   readonly pins: GcRoots
   readonly cache: Cache
+  readonly aliases: Aliases
   readonly references: StoreReferences
   /** Also has the blocks that only have a location in a user's file, which the store itself does not count. */
   readonly readable: BlockStore
@@ -90,7 +92,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   #collecting: Promise<unknown> = Promise.resolve()
   #tidying: Promise<void> | undefined
   readonly #closing = new AbortController()
-  #countHeld: (() => HeldCount) | undefined
+  readonly #counters = new Set<() => HeldCount>()
 
   constructor(
     deps: { clock: Clock; linksOf: LinksOf; userFiles?: UserFiles | undefined },
@@ -102,6 +104,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     this.#passing = new PassingReader({ catalog, files, clock: deps.clock })
     this.#linksOf = deps.linksOf
     this.cache = new Cache(catalog)
+    this.aliases = new Aliases(this.table('aliases'))
     this.#garbage = new GarbageEstimate(catalog)
     this.pins = new GcRoots({ catalog, clock: deps.clock })
     this.references = new StoreReferences({ catalog, clock: deps.clock, userFiles: deps.userFiles ?? diskUserFiles })
@@ -188,10 +191,8 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   }
 
   countHeld(begin: () => HeldCount): () => void {
-    this.#countHeld = begin
-    return () => {
-      this.#countHeld = undefined
-    }
+    this.#counters.add(begin)
+    return () => void this.#counters.delete(begin)
   }
 
   lease(reason: string, { isHeld = false, isCache = false }: LeaseOptions = {}): Lease {
@@ -222,13 +223,14 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
       catalog: this.#catalog,
       files: this.#files,
       pins: this.pins,
+      aliases: this.aliases,
       reader: this,
       linksOf: this.#linksOf,
       oldestLease: () => this.#oldestLease(),
     }
     return this.#alone(async () => {
       await adoptOrphans(deps, options)
-      const count = this.#countHeld?.()
+      const count = jointCount(this.#counters)
       const { blocks, bytes, kept, incomplete } = await this.#garbage.collect(() =>
         collect({ ...deps, count }, options),
       )
@@ -391,8 +393,4 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   #tellLost(cid: CID): void {
     for (const listener of this.#lossListeners) listener(cid)
   }
-}
-
-function notFound(cid: CID): StoreError {
-  return new StoreError('NOT_FOUND', `block ${cid} is not in this store`)
 }

@@ -1,0 +1,136 @@
+// The store as one private folder sees it. Its blocks are kept under hidden names that contain a secret of this machine, so the
+// exchange, the gateway and pins cannot find them by their CIDs. Everything else works as for a plain folder: clones, references
+// to the user's files, repair and garbage collection. Sealed CIDs pass through unchanged.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { sameBytes } from '../../base/bytes.ts'
+import { Block, isSealed, type LentMemory } from '../../core/block.ts'
+import type { BlockStore, BlockWriter, Lease, LeaseOptions, Passing, References } from '../../core/ports.ts'
+import { hide, reveal, secretIn } from '../../core/sealed.ts'
+import type { GcRoots } from '../../store/gc-roots.ts'
+import type { Store } from '../../store/open.ts'
+
+class HiddenBlocks implements BlockStore {
+  readonly hide: (cid: CID) => CID
+  readonly #store: BlockStore
+  readonly #sealed: BlockStore
+
+  constructor(store: BlockStore, sealed: BlockStore, secret: Uint8Array) {
+    this.#store = store
+    this.#sealed = sealed
+    this.hide = (cid) => hide(cid, secret)
+  }
+
+  has(cid: CID): boolean {
+    return this.sizeOf(cid) !== undefined
+  }
+
+  sizeOf(cid: CID): number | undefined {
+    return this.#storeOf(cid).sizeOf(this.hide(cid))
+  }
+
+  isReference(cid: CID): boolean {
+    return this.#storeOf(cid).isReference?.(this.hide(cid)) === true
+  }
+
+  async get(cid: CID, options?: Abortable & Passing): Promise<Block> {
+    const { bytes, memory } = await this.#read(cid, (store, name) => store.get(name, options))
+    return Block.known(cid, bytes, memory)
+  }
+
+  unverified(cid: CID, options?: Abortable): Promise<Uint8Array> {
+    return this.#read(cid, (store, name) => store.unverified(name, options))
+  }
+
+  async lendUnverified(cid: CID): Promise<LentMemory | undefined> {
+    return await this.#storeOf(cid).lendUnverified?.(this.hide(cid))
+  }
+
+  lease(reason: string, options?: LeaseOptions): Lease {
+    return this.#store.lease(reason, options)
+  }
+
+  writer(lease: Lease): BlockWriter {
+    const writer = this.#store.writer(lease)
+    const hidden = ({ cid, bytes, memory }: Block): Block => Block.known(this.hide(cid), bytes, memory)
+    const { lend, clone, putCloned, putLocation } = writer
+    return {
+      put: (block, options) => writer.put(hidden(block), options),
+      putReference: (block, reference, options) => writer.putReference(hidden(block), reference, options),
+      touch: (cid) => writer.touch(this.hide(cid)),
+      flush: (options) => writer.flush(options),
+      ...(lend && { lend: lend.bind(writer) }),
+      ...(clone && { clone: clone.bind(writer) }),
+      ...(putCloned && { putCloned: (cid, ...rest) => putCloned.call(writer, this.hide(cid), ...rest) }),
+      ...(putLocation && { putLocation: (cid, ...rest) => putLocation.call(writer, this.hide(cid), ...rest) }),
+      [Symbol.asyncDispose]: () => writer[Symbol.asyncDispose](),
+    }
+  }
+
+  #storeOf(cid: CID): BlockStore {
+    return isSealed(cid) ? this.#sealed : this.#store
+  }
+
+  /** An error must not show the hidden name: it is passed on to other readers. */
+  async #read<T>(cid: CID, read: (store: BlockStore, name: CID) => Promise<T>): Promise<T> {
+    const name = this.hide(cid)
+    try {
+      return await read(this.#storeOf(cid), name)
+    } catch (error) {
+      if (error instanceof Error && error.message.includes(name.toString()))
+        error.message = error.message.replaceAll(name.toString(), cid.toString())
+      throw error
+    }
+  }
+}
+
+export class HiddenStore extends HiddenBlocks {
+  readonly readable: BlockStore
+  readonly pins: Pick<GcRoots, 'keep' | 'kept' | 'names'>
+  readonly references: References
+  readonly #store: Store
+  readonly #secret: Uint8Array
+
+  /** `sealed`: the views of the store, and of what is readable, that make ciphertext. */
+  constructor(store: Store, sealed: { store: BlockStore; readable: BlockStore }, secret: Uint8Array) {
+    super(store, sealed.store, secret)
+    const { pins, references } = store
+    this.#store = store
+    this.#secret = secret
+    this.readable = new HiddenBlocks(store.readable, sealed.readable, secret)
+    this.pins = {
+      keep: (name, cid, options) => pins.keep(name, cid && this.hide(cid), options),
+      kept(name) {
+        const cid = pins.kept(name)
+        return cid && reveal(cid)
+      },
+      names: (prefix) => pins.names(prefix),
+    }
+    this.references = {
+      add: (files) =>
+        references.add(
+          files.map((file) => ({ ...file, blocks: file.blocks.map((one) => ({ ...one, cid: this.hide(one.cid) })) })),
+        ),
+      move: (from, to) => references.move(from, to),
+      forget: (paths) => references.forget(paths),
+      hasFile: (path) => references.hasFile(path),
+      pathsOf: (cid) => references.pathsOf(this.hide(cid)),
+      tidy: (options) => references.tidy(options),
+    }
+  }
+
+  get hasLosses(): boolean {
+    return this.#store.hasLosses
+  }
+
+  sharesBytes(cid: CID): boolean {
+    return this.#store.sharesBytes(this.hide(cid))
+  }
+
+  onLost(listener: (cid: CID) => void): () => void {
+    return this.#store.onLost((cid) => {
+      const secret = secretIn(cid)
+      if (secret ? sameBytes(secret, this.#secret) : isSealed(cid)) listener(reveal(cid))
+    })
+  }
+}

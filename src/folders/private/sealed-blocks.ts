@@ -1,0 +1,107 @@
+// The store as other machines see it once there are private folders. Sealed blocks that have an alias are encrypted from the
+// stored plaintext when they are read, so a reader holds, serves and proves ciphertext without storing it a second time. Hidden
+// plaintext does not exist in this view.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { Block, hiddenCode, isSealed, type LentMemory } from '../../core/block.ts'
+import type { BlockStore, BlockWriter, Lease, LeaseOptions, Passing } from '../../core/ports.ts'
+import { type FolderKey, sealingBytes } from '../../core/sealed.ts'
+import type { Aliases } from '../../store/aliases.ts'
+import { StoreError } from '../../store/errors.ts'
+
+export interface SealedBlocksDeps {
+  store: BlockStore
+  aliases: Aliases
+  keyOf: (id: string) => FolderKey | undefined
+}
+
+export class SealedBlocks implements BlockStore {
+  readonly #deps: SealedBlocksDeps
+  readonly #isSealedOnly: boolean
+
+  /** `sealedOnly`: plain blocks do not exist in it either. */
+  constructor(deps: SealedBlocksDeps, { sealedOnly }: { sealedOnly: boolean }) {
+    this.#deps = deps
+    this.#isSealedOnly = sealedOnly
+  }
+
+  has(cid: CID): boolean {
+    return this.sizeOf(cid) !== undefined
+  }
+
+  sizeOf(cid: CID): number | undefined {
+    if (!this.#isVisible(cid)) return undefined
+    const source = this.sourceOf(cid)
+    const sizeBytes = this.#deps.store.sizeOf(source?.hidden ?? cid)
+    return source && sizeBytes !== undefined ? sizeBytes + sealingBytes : sizeBytes
+  }
+
+  isReference(cid: CID): boolean {
+    return this.#deps.store.isReference?.(this.sourceOf(cid)?.hidden ?? cid) === true
+  }
+
+  async get(cid: CID, options: Abortable & Passing = {}): Promise<Block> {
+    this.#requireVisible(cid)
+    const source = this.sourceOf(cid)
+    if (!source) return await this.#deps.store.get(cid, options)
+    // Verified plaintext: other bytes must never be encrypted under this block's key.
+    const plain = await this.#deps.store.get(source.hidden, { ...options, isPassing: true }).catch((error: unknown) => {
+      options.signal?.throwIfAborted()
+      throw new StoreError('NOT_FOUND', `block ${cid} cannot be made here any more`, { cause: error })
+    })
+    try {
+      return Block.known(cid, source.key.seal(plain.bytes, source.hidden.multihash.digest.subarray(-32)))
+    } finally {
+      plain.memory?.letGo()
+    }
+  }
+
+  async unverified(cid: CID, options?: Abortable): Promise<Uint8Array> {
+    this.#requireVisible(cid)
+    return this.sourceOf(cid) ? (await this.get(cid, options)).bytes : await this.#deps.store.unverified(cid, options)
+  }
+
+  async lendUnverified(cid: CID): Promise<LentMemory | undefined> {
+    return this.#isVisible(cid) && !this.sourceOf(cid) ? await this.#deps.store.lendUnverified?.(cid) : undefined
+  }
+
+  lease(reason: string, options?: LeaseOptions): Lease {
+    return this.#deps.store.lease(reason, options)
+  }
+
+  writer(lease: Lease): BlockWriter {
+    const { store, aliases } = this.#deps
+    const writer = store.writer(lease)
+    let hasAliases = false
+    return {
+      lend: (sizeBytes) => writer.lend?.(sizeBytes),
+      put: (block, options) => writer.put(block, options),
+      putReference: (block, reference, options) => writer.putReference(block, reference, options),
+      touch: (cid) => {
+        const source = this.sourceOf(cid)
+        hasAliases ||= source !== undefined
+        return this.#isVisible(cid) && writer.touch(source?.hidden ?? cid)
+      },
+      flush: async (options) => {
+        await (hasAliases ? Promise.all([writer.flush(options), aliases.flush()]) : writer.flush(options))
+      },
+      [Symbol.asyncDispose]: () => writer[Symbol.asyncDispose](),
+    }
+  }
+
+  /** The plaintext from which a block is made; undefined if the store has the block itself, or no way to make it. */
+  sourceOf(cid: CID): { hidden: CID; key: FolderKey } | undefined {
+    const { store, aliases, keyOf } = this.#deps
+    const alias = isSealed(cid) && !store.has(cid) ? aliases.get(cid) : undefined
+    const key = alias && keyOf(alias.keyId)
+    return key && { hidden: alias.hidden, key }
+  }
+
+  #isVisible(cid: CID): boolean {
+    return this.#isSealedOnly ? isSealed(cid) : cid.multihash.code !== hiddenCode
+  }
+
+  #requireVisible(cid: CID): void {
+    if (!this.#isVisible(cid)) throw new StoreError('NOT_FOUND', `block ${cid} is not in this store`)
+  }
+}

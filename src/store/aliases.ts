@@ -1,0 +1,80 @@
+// Which sealed blocks this machine can make from plaintext that it stores. A reader of a private folder keeps only the plaintext,
+// under hidden names, and encrypts it when another machine asks. Each alias was checked against the ciphertext when it was added.
+// Garbage collection follows aliases, so a manifest keeps the plaintext of the blocks that it lists.
+import { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
+import { codecs, isSealed } from '../core/block.ts'
+import { limits } from '../core/limits.ts'
+import type { Table, TableOperation } from '../core/ports.ts'
+import { sealedCid } from '../core/sealed.ts'
+
+export interface Alias {
+  /** A raw CID. */
+  hidden: CID
+  keyId: string
+}
+
+const keyIdBytes = 12
+
+export class Aliases {
+  readonly #table: Table
+  /** Added, and not durable yet. */
+  readonly #waiting = new Map<string, Alias>()
+  #writing: Promise<void> | undefined
+
+  constructor(table: Table) {
+    this.#table = table
+  }
+
+  get(sealed: CID): Alias | undefined {
+    if (!isSealed(sealed) || sealed.code !== codecs.raw) return undefined
+    const row = rowOf(sealed)
+    const value = this.#waiting.has(row) ? undefined : this.#table.get(row)
+    return value ? decode(value) : this.#waiting.get(row)
+  }
+
+  /** Visible at once, and durable after `flush`. */
+  add(sealed: CID, alias: Alias): void {
+    if (this.get(sealed)?.hidden.equals(alias.hidden)) return
+    this.#waiting.set(rowOf(sealed), alias)
+    if (this.#waiting.size >= limits.tableBatchMax) this.flush().catch(() => {})
+  }
+
+  async flush(): Promise<void> {
+    const rows = [...this.#waiting.keys()]
+    while (rows.some((row) => this.#waiting.has(row))) {
+      this.#writing ??= this.#write().finally(() => {
+        this.#writing = undefined
+      })
+      await this.#writing
+    }
+  }
+
+  /** Safe while aliases come and go. */
+  *all(): Generator<[sealed: CID, alias: Alias]> {
+    for (const [row, value] of this.#table.range({})) yield [sealedCid(Buffer.from(row, 'base64url')), decode(value)]
+  }
+
+  async remove(sealed: readonly CID[]): Promise<void> {
+    await this.#table.write(sealed.map((cid) => ({ delete: rowOf(cid) })))
+  }
+
+  async #write(): Promise<void> {
+    const some = [...this.#waiting.entries().take(limits.tableBatchMax)]
+    const put = ([row, { hidden, keyId }]: [string, Alias]): TableOperation => ({
+      put: row,
+      value: Buffer.concat([Buffer.from(keyId, 'base64url'), hidden.multihash.bytes]),
+    })
+    await this.#table.write(some.map(put))
+    for (const [row] of some) this.#waiting.delete(row)
+  }
+}
+
+function rowOf({ multihash }: CID): string {
+  return Buffer.from(multihash.digest).toString('base64url')
+}
+
+function decode(value: Uint8Array): Alias {
+  const hidden = CID.createV1(codecs.raw, Digest.decode(new Uint8Array(value.subarray(keyIdBytes))))
+  return { hidden, keyId: Buffer.from(value.subarray(0, keyIdBytes)).toString('base64url') }
+}
