@@ -26,13 +26,7 @@ export function membersOnly(
     }
   }
   return {
-    self: network.self,
-    addresses: () => network.addresses(),
-    connected: () => network.connected(),
-    connect: (target, options) => network.connect(target, options),
-    open: (peer, protocols, options) => network.open(peer, protocols, options),
-    onPeer: (listen) => network.onPeer(listen),
-    onDirect: (listen) => network.onDirect(listen),
+    ...delegating(network),
     handle: async (protocol, options, handler) => {
       if (!admission.proof()) return async () => {}
       return await network.handle(protocol, options, async (channel: Channel) => {
@@ -40,5 +34,36 @@ export function membersOnly(
         await handler(channel)
       })
     },
+  }
+}
+
+/** The same network without some peers: it neither opens streams to them nor takes theirs. */
+export function restricted(network: Network, isAllowed: (peer: PeerId) => boolean): Network {
+  const requireAllowed = (peer: PeerId): void => {
+    if (!isAllowed(peer)) throw new CoreError('NOT_ADMITTED', `the role of ${peer} does not allow this protocol`)
+  }
+  return {
+    ...delegating(network),
+    open: async (peer, protocols, options) => {
+      requireAllowed(typeof peer === 'string' ? peer : peer.peer)
+      return await network.open(peer, protocols, options)
+    },
+    handle: (protocol, options, handler) =>
+      network.handle(protocol, options, async (channel: Channel) => {
+        requireAllowed(channel.peer)
+        await handler(channel)
+      }),
+  }
+}
+
+function delegating(network: Network): Omit<Network, 'handle'> {
+  return {
+    self: network.self,
+    addresses: () => network.addresses(),
+    connected: () => network.connected(),
+    connect: (target, options) => network.connect(target, options),
+    open: (peer, protocols, options) => network.open(peer, protocols, options),
+    onPeer: (listen) => network.onPeer(listen),
+    onDirect: (listen) => network.onDirect(listen),
   }
 }

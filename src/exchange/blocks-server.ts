@@ -28,6 +28,8 @@ const answerBytes = 256
 
 export interface ServingDeps {
   store: BlockStore
+  /** Undefined for a block that this peer is not served. Default: the store's. */
+  sizeOf?: BlockStore['sizeOf']
   clock: Clock
   held: Held
   upload: Pick<Throttle, 'bytesPerSecond'>
@@ -47,7 +49,7 @@ export async function serveBlocks(channel: Channel, deps: ServingDeps): Promise<
     if (question === 'want') return await sendBlocks(cids, deps, answers, loans)
     for (const cid of cids) {
       await answers.reserve()
-      await answers.add(0, head(deps.store.sizeOf(cid)))
+      await answers.add(0, head(sizeFor(deps, cid)))
     }
   }
   try {
@@ -64,12 +66,8 @@ export async function serveBlocks(channel: Channel, deps: ServingDeps): Promise<
   }
 }
 
-async function sendBlocks(
-  cids: Iterable<CID>,
-  { store, upload, onSent }: ServingDeps,
-  answers: Answers,
-  loans: Loans,
-): Promise<void> {
+async function sendBlocks(cids: Iterable<CID>, deps: ServingDeps, answers: Answers, loans: Loans): Promise<void> {
+  const { upload, onSent } = deps
   const ahead: { size: number | undefined; bytes: Promise<Uint8Array | undefined> }[] = []
   const read = (cid: CID, size: number | undefined) => {
     // What cannot be read any more is missing, for whatever reason.
@@ -83,7 +81,7 @@ async function sendBlocks(
     if (bytes) onSent(bytes.byteLength)
   }
   for (const cid of cids) {
-    const size = store.sizeOf(cid)
+    const size = sizeFor(deps, cid)
     if (ahead.length === together) await sendFirst()
     let hasRoom = answers.tryReserve(size)
     for (; !hasRoom && ahead.length > 0; hasRoom = answers.tryReserve(size)) await sendFirst()
@@ -94,6 +92,10 @@ async function sendBlocks(
     await answers.taken()
   }
   while (ahead.length > 0) await sendFirst()
+}
+
+function sizeFor({ store, sizeOf }: ServingDeps, cid: CID): number | undefined {
+  return sizeOf ? sizeOf(cid) : store.sizeOf(cid)
 }
 
 function head(sizeBytes: number | undefined): Uint8Array {

@@ -4,7 +4,9 @@ import { type Abortable, withDeadline } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import { Scope } from '../base/scope.ts'
+import { isSealed } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
+import { restricted } from '../core/members-only.ts'
 import type { PeerId, PeerInfo } from '../core/peer.ts'
 import type {
   BlockStore,
@@ -39,6 +41,8 @@ export interface ExchangeDeps {
   findProviders: FindProviders
   /** The members that are believed to be running. A fetch asks them for blocks that none of its suppliers has. */
   members?: () => readonly PeerInfo[]
+  /** True for a storage machine. It is served only encrypted blocks, and asked for no others. */
+  isBlind?: (peer: PeerId) => boolean
   clock: Clock
   log: Log
 }
@@ -78,10 +82,21 @@ export async function openExchange(given: ExchangeDeps, options: ExchangeOptions
   const onSent = (bytes: number) => {
     status.bytesSent += bytes
   }
-  const bitswap = scope.use(await Bitswap.open({ ...deps, held, onSent: (_peer, bytes) => onSent(bytes) }))
-  const serving = { ...deps, held, onSent }
+  const { isBlind = () => false } = given
+  const bitswap = scope.use(
+    await Bitswap.open({
+      ...deps,
+      network: restricted(network, (peer) => !isBlind(peer)),
+      held,
+      onSent: (_peer, bytes) => onSent(bytes),
+    }),
+  )
+  const serving = (peer: PeerId) => {
+    const sizeOf = (cid: CID) => (isBlind(peer) && !isSealed(cid) ? undefined : deps.store.sizeOf(cid))
+    return { ...deps, held, onSent, sizeOf }
+  }
   const handling = { streamsMax: limits.blocksStreamsMax }
-  scope.defer(await network.handle(blocksProtocol, handling, (channel) => serveBlocks(channel, serving)))
+  scope.defer(await network.handle(blocksProtocol, handling, (channel) => serveBlocks(channel, serving(channel.peer))))
   const pacing = new Pacing(deps, { bytesPerSecond: options.backgroundRate })
   return new Exchange({ ...deps, pacing }, bitswap, status, scope.move())
 }
@@ -115,9 +130,13 @@ export class Exchange implements Fetcher, AsyncDisposable {
       store,
       writer: lease ? store.writer(lease) : forgetful(store),
       linksOf,
-      findProviders,
-      members,
-      connect: (provider: PeerInfo, events: SupplierEvents, more: Abortable) => this.#connect(provider, events, more),
+      // Encrypted blocks are not announced.
+      findProviders: isSealed(root) ? async function* () {} : findProviders,
+      members: () => members().filter(({ peer }) => this.#mayAsk(peer, root)),
+      connect: async (provider: PeerInfo, events: SupplierEvents, more: Abortable) => {
+        if (!this.#mayAsk(provider.peer, root)) throw new ExchangeError('CLOSED', 'it stores only encrypted blocks')
+        return await this.#connect(provider, events, more)
+      },
       pacing,
       clock,
       log,
@@ -128,7 +147,8 @@ export class Exchange implements Fetcher, AsyncDisposable {
   /** Connected peers that say they have a block, as they answer. */
   async *askConnected(cid: CID, { signal }: Abortable = {}): AsyncGenerator<PeerInfo> {
     const { network, clock } = this.#deps
-    const asked = network.connected().slice(0, limits.askedPeersMax)
+    const able = network.connected().filter(({ peer }) => this.#mayAsk(peer, cid))
+    const asked = able.slice(0, limits.askedPeersMax)
     const answers = new Map<PeerId, Promise<{ peer: Connected; has: boolean }>>()
     for (const peer of asked) {
       const question = withDeadline(clock, times.askMs, `asking ${peer.peer}`, (each) => this.#ask(peer, cid, each), {
@@ -156,6 +176,12 @@ export class Exchange implements Fetcher, AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.#scope.close()
+  }
+
+  /** A storage machine must not learn a plain CID, and has no use for plain content. */
+  #mayAsk(peer: PeerId, cid: CID): boolean {
+    const { isBlind, network } = this.#deps
+    return isSealed(cid) || !(isBlind?.(peer) || isBlind?.(network.self))
   }
 
   async #ask(peer: Connected, cid: CID, signal: AbortSignal): Promise<boolean> {

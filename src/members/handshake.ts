@@ -92,6 +92,13 @@ export class Handshakes implements Worker {
     this.#wake()
   }
 
+  /** Peers that were refused may have been admitted since. Those that are not admitted any more must start over. */
+  retryAll(): void {
+    for (const peer of this.#proven.keys()) if (!this.#deps.memberList.isAdmitted(peer)) this.#proven.delete(peer)
+    this.#tries.clear()
+    this.#wake()
+  }
+
   /** The peer is to prove itself anew: it does not know us, or is forgotten. */
   requireProof(peer: PeerId): void {
     this.#proven.delete(peer)

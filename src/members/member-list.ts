@@ -10,6 +10,7 @@ import { limits } from '../core/limits.ts'
 import type { Claim, View } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Signer, Table } from '../core/ports.ts'
+import type { Rights } from '../core/rights.ts'
 import { times } from '../core/times.ts'
 import { type ClaimEntry, decodeEntry, type Entry, idOf, isGenuine, signClaim, signNotice } from './claim.ts'
 import { Duplicates, outbidBy } from './duplicates.ts'
@@ -17,7 +18,14 @@ import { MembersError } from './errors.ts'
 import { changesView, claimsOf, digestOf, type EntryMap, isNews, merge, viewOf } from './merge.ts'
 import { sentenceOfTrouble, usedTwice } from './problems.ts'
 
+/** What the ledger says about members once roles are in use. It then overrides the list. */
+export interface Admissions extends Pick<Rights, 'hasRoles' | 'roleOf' | 'wasAdmin' | 'onChange'> {
+  standingOf(peer: PeerId): string | undefined
+  assign(peer: PeerId, standing: 'forgotten'): Promise<void>
+}
+
 export interface MemberListDeps {
+  admissions?: Admissions
   signer: Signer
   table: Table
   clock: Clock
@@ -88,7 +96,7 @@ export class MemberList {
 
   /** The same object until it changes. */
   get view(): View {
-    this.#view ??= viewOf(this.#entries)
+    this.#view ??= viewOf(this.#admitted())
     return this.#view
   }
 
@@ -110,16 +118,44 @@ export class MemberList {
 
   claimOf(peer: PeerId): Claim | undefined {
     const entry = this.#entries.get(peer)
-    return entry?.kind === 'claim' ? entry.claim : undefined
+    return entry?.kind === 'claim' && this.isAdmitted(peer) ? entry.claim : undefined
   }
 
   isForgotten(peer: PeerId): boolean {
-    return this.#entries.get(peer)?.kind === 'forgotten'
+    return this.#entries.get(peer)?.kind === 'forgotten' || this.#deps.admissions?.standingOf(peer) === 'forgotten'
+  }
+
+  /** False for a peer whose claim does not count. This peer's own does until it is forgotten, so that it can be admitted again. */
+  isAdmitted(peer: PeerId): boolean {
+    const { admissions, signer } = this.#deps
+    if (!admissions?.hasRoles) return true
+    return peer === signer.self ? !this.isForgotten(peer) : admissions.roleOf(peer) !== undefined
+  }
+
+  /** To be called when the ledger has changed. True if the view has. */
+  readmit(): boolean {
+    const before = this.view
+    this.#hold(this.#entries, { view: true })
+    if (this.view.epoch === before.epoch) this.#view = before
+    return this.view !== before
+  }
+
+  #admitted(): EntryMap {
+    if (!this.#deps.admissions?.hasRoles) return this.#entries
+    return new Map([...this.#entries].filter(([peer]) => this.isAdmitted(peer)))
+  }
+
+  /** With roles, members are forgotten in the ledger. Only the notices of admins from before that still travel. */
+  #isAllowed({ kind, peer, author }: Entry): boolean {
+    const { admissions } = this.#deps
+    if (!admissions?.hasRoles) return true
+    if (kind === 'claim') return admissions.standingOf(peer) !== undefined
+    return admissions.roleOf(peer) === undefined && admissions.wasAdmin(author, 0)
   }
 
   /** Sorted by PeerId; the same object until the list changes. */
   claims(): readonly ClaimEntry[] {
-    this.#claims ??= claimsOf(this.#entries)
+    this.#claims ??= claimsOf(this.#admitted())
     return this.#claims
   }
 
@@ -136,6 +172,7 @@ export class MemberList {
           if (!this.#entries.has(entry.peer)) this.#noRoom(entry)
           continue
         }
+        if (!this.#isAllowed(entry)) continue
         this.#genuine(entry)
         if (entry.kind === 'claim' && entry.peer === this.#deps.signer.self) this.#meetPast(entry.claim)
         else entries.push(entry)
@@ -166,8 +203,9 @@ export class MemberList {
     if (peer === signer.self)
       throw new MembersError('FORGET_SELF', 'a member cannot forget itself: leave the cluster, or forget it elsewhere')
     if (this.isForgotten(peer)) return
-    if (!this.#entries.has(peer))
+    if (!this.#entries.has(peer) && !this.#deps.admissions?.standingOf(peer))
       throw new MembersError('MEMBER_UNKNOWN', `${peer} is no member of this cluster; 'members' lists them`)
+    if (this.#deps.admissions?.hasRoles) return await this.#deps.admissions.assign(peer, 'forgotten')
     const notice = signNotice(signer, peer)
     await table.write([{ put: prefix + peer, value: notice.bytes }])
     this.#take([notice], undefined)

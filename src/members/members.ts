@@ -20,7 +20,7 @@ import { times } from '../core/times.ts'
 import { type ClaimEntry, isZone } from './claim.ts'
 import { MembersError } from './errors.ts'
 import { Handshakes } from './handshake.ts'
-import { claimedAddresses, MemberList, type OnNews } from './member-list.ts'
+import { type Admissions, claimedAddresses, MemberList, type OnNews } from './member-list.ts'
 import { protocol, type Request, requests, rumours, topic } from './messages.ts'
 import { Probing } from './probing.ts'
 import { otherSecret, sentenceOfTrouble, usedTwice } from './problems.ts'
@@ -31,6 +31,7 @@ export interface MembersDeps {
   broadcast: Broadcast
   signer: Signer
   admission: Admission
+  admissions?: Admissions
   /** What is known of the members of this cluster; another cluster needs another table. */
   table: Table
   clock: Clock
@@ -62,6 +63,8 @@ export interface Members extends Membership, AsyncDisposable {
   /** Gone, until the next start with this identity. Throws NOT_JOINED. */
   finishLeave(): Promise<void>
   isForgotten(peer: PeerId): boolean
+  /** Those that were forgotten while the cluster had no roles. */
+  formerPeers(): PeerId[]
   /** What is wrong with this peer itself and only people can mend. */
   readonly trouble: Trouble | undefined
   /** To be told each time that another machine has answered with the identity of this peer, and where. */
@@ -156,6 +159,7 @@ class ClusterMembers implements Members {
     )
     scope.defer(() => this.#probing.close())
     scope.defer(network.onPeer((event) => this.#onPeer(event)))
+    if (this.#deps.admissions) scope.defer(this.#deps.admissions.onChange(() => this.#readmit()))
     // A hub passes gossip on only if it listens; it must not read this.
     if (admission.proof()) scope.defer(broadcast.subscribe(topic, ({ from, bytes }) => this.#onGossip(from, bytes)))
     const opened = scope.move()
@@ -169,7 +173,7 @@ class ClusterMembers implements Members {
 
   member(peer: PeerId): Member | undefined {
     const entry = this.#memberList.entries.get(peer)
-    return entry?.kind === 'claim' ? this.#memberOf(entry) : undefined
+    return entry?.kind === 'claim' && this.#memberList.isAdmitted(peer) ? this.#memberOf(entry) : undefined
   }
 
   view(): View {
@@ -177,7 +181,8 @@ class ClusterMembers implements Members {
   }
 
   proven(peer: PeerId): boolean {
-    return this.#memberList.own !== undefined && this.#handshakes.proven(peer) && !this.#memberList.isForgotten(peer)
+    const list = this.#memberList
+    return list.own !== undefined && this.#handshakes.proven(peer) && !list.isForgotten(peer) && list.isAdmitted(peer)
   }
 
   claims(): Uint8Array[] {
@@ -205,6 +210,10 @@ class ClusterMembers implements Members {
     return this.#memberList.isForgotten(peer)
   }
 
+  formerPeers(): PeerId[] {
+    return [...this.#memberList.entries.values()].flatMap(({ kind, peer }) => (kind === 'forgotten' ? [peer] : []))
+  }
+
   get trouble(): Trouble | undefined {
     const refusing = this.#memberList.claims().find(({ peer }) => this.#handshakes.hasOtherSecret(peer))
     const isOut = refusing !== undefined && this.#handshakes.provenPeers().length === 0
@@ -223,7 +232,8 @@ class ClusterMembers implements Members {
     const { own } = this.#memberList
     if (this.standing === 'none') return 'this peer relays for a cluster and is no member of it'
     if (this.standing === 'forgotten') {
-      const by = this.#memberList.entries.get(this.self)?.author
+      const entry = this.#memberList.entries.get(this.self)
+      const by = entry?.kind === 'forgotten' ? entry.author : 'an admin'
       return `this peer was forgotten by ${by} and is no member any more; 'potluck join LINE' brings this machine back as a new one`
     }
     if (own?.state === 'left') return 'this peer has left its cluster; it joins again when it is started again'
@@ -289,7 +299,7 @@ class ClusterMembers implements Members {
   }
 
   #onGossip(from: PeerId, bytes: Uint8Array): void {
-    if (!this.#memberList.own || this.#memberList.isForgotten(from)) return
+    if (!this.#memberList.own || this.#memberList.isForgotten(from) || !this.#memberList.isAdmitted(from)) return
     try {
       this.#probing.hear(rumours.decode(bytes))
     } catch (error) {
@@ -317,6 +327,14 @@ class ClusterMembers implements Members {
     // Who makes news, or hears of somebody from himself, tells everybody: others pass it on with their probes.
     const first = entries.filter(({ author, peer }) => author === this.self || peer === by)
     if (this.#calls && first.length > 0) this.#probing.publish(first)
+    this.#changed({ view })
+  }
+
+  #readmit(): void {
+    if (!this.#deps.admissions?.hasRoles) return
+    const view = this.#memberList.readmit()
+    this.#probing.feedRoster()
+    this.#handshakes.retryAll()
     this.#changed({ view })
   }
 

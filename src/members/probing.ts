@@ -92,7 +92,7 @@ export class Probing implements Worker {
   listChanged(news: Entry[], { isTold }: { isTold: (entry: Entry) => boolean }): void {
     const { memberList } = this.#deps
     for (const entry of news) if (isTold(entry)) this.#rumours.addEntry(entry)
-    if (news.some(({ peer }) => peer === this.#self)) this.#feedRoster()
+    if (news.some(({ peer }) => peer === this.#self)) this.feedRoster()
     else if (isOn(memberList.own)) for (const { peer } of news) this.#feedMember(peer)
   }
 
@@ -155,7 +155,7 @@ export class Probing implements Worker {
   }
 
   /** Whom to watch, now that this peer itself is in or out. */
-  #feedRoster(): void {
+  feedRoster(): void {
     const { memberList } = this.#deps
     const { own } = memberList
     const watched = isOn(own) ? memberList.claims().filter(({ peer, claim }) => peer !== this.#self && isOn(claim)) : []

@@ -7,24 +7,32 @@ import { Scope } from '../base/scope.ts'
 import type { WorkerLoop } from '../base/worker.ts'
 import { runWorkers } from '../base/worker.ts'
 import { membersOnly } from '../core/members-only.ts'
+import type { PeerId } from '../core/peer.ts'
 import type { BlockStore, Dht, FindProviders, LinksOf, Table } from '../core/ports.ts'
+import type { Envelopes } from '../core/rights.ts'
 import { type Exchange, openExchange } from '../exchange/exchange.ts'
+import { SealedBlocks } from '../folders/private/sealed-blocks.ts'
 import type { Members } from '../members/members.ts'
 import { openPins } from '../pins/pins.ts'
 import type { PinsDeps, Roots } from '../pins/ports.ts'
 import type { Pins } from '../pins/types.ts'
 import { Names } from '../records/names.ts'
 import type { Records } from '../records/types.ts'
+import { FolderKeys } from '../rights/keys.ts'
+import type { Ledger } from '../rights/ledger.ts'
 import { type Announcer, openAnnouncer } from '../routing/announcer.ts'
 import { providerSearch } from '../routing/find.ts'
 import type { HubIndex } from '../routing/hub-index.ts'
 import { Ipns } from '../routing/ipns.ts'
+import type { Aliases } from '../store/aliases.ts'
 import { type ClusterComponents, type ClusterOptions, type ClusterPorts, openCluster } from './cluster.ts'
 import { announced, providing } from './roots.ts'
+import { type Vault, VaultOpener } from './vault.ts'
 
 export interface Ports extends ClusterPorts {
   dht: Dht
-  store: PinsDeps['store']
+  store: PinsDeps['store'] & { readonly aliases: Aliases }
+  envelopes: Envelopes
   /** Free bytes on the store's disk. */
   diskFreeBytes?: () => Promise<number>
   /** What is served and read, if that is more than what the store keeps. */
@@ -70,7 +78,19 @@ export interface Components extends AsyncDisposable {
   readonly findProviders: FindProviders
   /** The same without asking hubs: what a hub answers with, or two that know each other would ask in circles. */
   readonly findHere: FindProviders
+  /** Everybody, storage machines included. */
   readonly members: Members
+  readonly ledger: Ledger
+  readonly keys: FolderKeys
+  /** The sealed blocks of the store, and of what is readable. */
+  readonly sealed: Record<'store' | 'readable', SealedBlocks>
+  /** Other settings from now on, for pins and the vault. */
+  changePins: Pins['change']
+  readonly circles: ClusterComponents['circles']
+  /** The records and pins of private folders; undefined while the ledger is empty. */
+  vault(): Vault | undefined
+  /** The same, once they are open. The ledger must not be empty. */
+  openVault(): Promise<Vault>
   readonly records: Records
   readonly pins: Pins
   /** What the store keeps, announced. */
@@ -84,28 +104,24 @@ export interface Components extends AsyncDisposable {
 
 /** Wires an online peer and starts its background work. */
 export async function assemble(ports: Ports, settings: Settings): Promise<Components> {
-  const { network, dht, store, tables, linksOf, clock, random, log } = ports
+  const { network, dht, tables, clock, random, log } = ports
   await using scope = new Scope()
   const cluster = scope.use(await openCluster(ports, settings))
-  const { members, records } = cluster
-  const trusted = settings.private ? membersOnly(network, { ...ports, membership: members }) : network
-  // The exchange looks for providers, and looking for providers asks the exchange's connected peers, and the pins, which
-  // fetch through the exchange.
-  // Members answer members alone: a hub would wait for them in vain.
-  const mayAsk = () => !settings.private || members.standing === 'member'
-  const askConnected = (cid: CID, options?: Abortable) => (mayAsk() ? exchange.askConnected(cid, options) : nobody())
-  const holders = (cid: CID, options?: Abortable) => pins.holders(cid, options)
-  const ways = { self: network.self, network, store, dht, holders, askConnected, clock, log }
-  const findHere = providerSearch(ways)
-  const findProviders = providerSearch({ ...ways, hubs: ports.hubs })
-  const running = () =>
-    mayAsk() ? members.members().filter(({ state, liveness }) => state !== 'left' && liveness !== 'dead') : []
-  const exchange = scope.use(
-    await openExchange(
-      { network: trusted, store: ports.readable ?? store, linksOf, findProviders, members: running, clock, log },
-      settings,
-    ),
+  const { members, ledger, circles, records } = cluster
+  const keys = scope.use(new FolderKeys({ ...ports, ledger, self: network.self }))
+  const viewOf = (store: BlockStore, sealedOnly: boolean): SealedBlocks =>
+    new SealedBlocks({ store, aliases: ports.store.aliases, keyOf: (id) => keys.byId(id) }, { sealedOnly })
+  const { readable = ports.store } = ports
+  const sealed = { store: viewOf(ports.store, true), readable: viewOf(readable, true) }
+  const { exchange, findHere, findProviders } = await openFetching(
+    { ...ports, readable: viewOf(readable, false) },
+    settings,
+    {
+      ...cluster,
+      holders: (cid, options) => pins.holders(cid, options),
+    },
   )
+  scope.use(exchange)
   const announcer = await openAnnouncer({
     dht,
     table: tables.announcements,
@@ -116,11 +132,14 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
   })
   const ipns = new Ipns({ dht, table: tables.ipns, signer: ports.signer, clock, log })
   const roots = announced(ports.roots, announcer)
-  const kept = { ...ports, membership: members, records, roots, fetcher: exchange, table: tables.pins }
+  const kept = { ...ports, ...circles.readable, records, roots, fetcher: exchange, table: tables.pins }
   const deps = { ...kept, openCalls: cluster.openCalls, provide: providing(ports.roots, announcer) }
-  const pins = scope.use(await openPins(ports.spoil?.(deps) ?? deps, settings))
+  const pins: Pins = scope.use(await openPins(ports.spoil?.(deps) ?? deps, settings))
+  const vault = scope.use(
+    await VaultOpener.open({ ...ports, ledger, sealed, circle: circles.vault, fetcher: exchange }, settings),
+  )
   const loops = [
-    ...runWorkers(scope, ports, [announcer.worker, announcer.newRoots, ipns, ...pins.workers]),
+    ...runWorkers(scope, ports, [announcer.worker, announcer.newRoots, ipns, ...pins.workers, keys]),
     ...cluster.loops,
   ]
   const names = new Names({ records })
@@ -131,6 +150,16 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
     findProviders,
     findHere,
     members,
+    ledger,
+    circles,
+    keys,
+    sealed,
+    changePins(changed) {
+      pins.change(changed)
+      vault.change(changed)
+    },
+    vault: () => vault.opened,
+    openVault: () => vault.need(),
     records,
     pins,
     roots,
@@ -140,6 +169,33 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
     openCalls: cluster.openCalls,
     [Symbol.asyncDispose]: () => closing.close(),
   }
+}
+
+async function openFetching(
+  ports: Ports,
+  settings: Settings,
+  { members, ledger, holders }: Pick<ClusterComponents, 'members' | 'ledger'> & Pick<Pins, 'holders'>,
+): Promise<Pick<Components, 'exchange' | 'findHere' | 'findProviders'>> {
+  const { network, dht, store, linksOf, clock, log } = ports
+  const trusted = settings.private ? membersOnly(network, { ...ports, membership: members }) : network
+  // The exchange looks for providers, and looking for providers asks the exchange's connected peers, and the pins, which
+  // fetch through the exchange.
+  // Members answer members alone: a hub would wait for them in vain.
+  const mayAsk = () => !settings.private || members.standing === 'member'
+  const askConnected = (cid: CID, options?: Abortable) => (mayAsk() ? exchange.askConnected(cid, options) : nobody())
+  const ways = { self: network.self, network, store, dht, holders, askConnected, clock, log }
+  const findHere = providerSearch(ways)
+  const findProviders = providerSearch({ ...ways, hubs: ports.hubs })
+  const running = () =>
+    mayAsk() ? members.members().filter(({ state, liveness }) => state !== 'left' && liveness !== 'dead') : []
+  // A stream stays open when its peer loses its role.
+  const isBlind = (peer: PeerId) => ledger.hasRoles && (ledger.roleOf(peer) ?? 'storage') === 'storage'
+  const served = { network: trusted, store: ports.readable ?? store, isBlind }
+  const exchange: Exchange = await openExchange(
+    { ...served, linksOf, findProviders, members: running, clock, log },
+    settings,
+  )
+  return { exchange, findHere, findProviders }
 }
 
 async function* nobody(): AsyncGenerator<never> {}

@@ -6,13 +6,19 @@ import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
 import { runWorkers, type WorkerLoop } from '../base/worker.ts'
+import { CoreError } from '../core/block.ts'
 import { openCalls } from '../core/calls/calls.ts'
-import { membersOnly } from '../core/members-only.ts'
-import type { Admission, AnswerCall, Broadcast, Network, Signer, Table } from '../core/ports.ts'
+import { membersOnly, restricted } from '../core/members-only.ts'
+import type { PeerId } from '../core/peer.ts'
+import type { Admission, AnswerCall, Broadcast, Calls, Network, Signer, Table } from '../core/ports.ts'
 import { type Members, openMembers } from '../members/members.ts'
 import { openRecords } from '../records/records.ts'
 import { type Rules, realRules } from '../records/rules.ts'
-import type { Records } from '../records/types.ts'
+import type { Permits, Records } from '../records/types.ts'
+import { Ledger, type LedgerLinks } from '../rights/ledger.ts'
+import { permitsReadable } from '../rights/permits.ts'
+import { LedgerSync, ledgerProtocol } from '../rights/sync.ts'
+import { type Circle, openCircles } from './circles.ts'
 
 export interface ClusterPorts {
   network: Network
@@ -38,7 +44,11 @@ export interface ClusterOptions {
 }
 
 export interface ClusterComponents extends AsyncDisposable {
+  /** Everybody, storage machines included. */
   readonly members: Members
+  readonly ledger: Ledger
+  /** Those who take part in readable records and pins, and those who take part in encrypted ones. */
+  readonly circles: Record<'readable' | 'vault', Circle>
   readonly records: Records
   readonly loops: readonly WorkerLoop[]
   /** Opens the requests of a protocol that answers members alone. */
@@ -50,16 +60,15 @@ export async function openCluster(ports: ClusterPorts, options: ClusterOptions):
   await using scope = new Scope()
   const { copies, isInvited } = options
   const opened = scope.use(await openMembership(ports, options))
-  const { members } = opened
+  const { members, ledger, circles } = opened
   const rules = ports.rules?.(realRules) ?? realRules
-  const openCalls = callsOf({
-    ...ports,
-    network: membersOnly(ports.network, { ...ports, membership: members }),
-  })
+  const { membership } = circles.readable
+  const openCalls = callsAmong(ports, circles.readable)
   const deps = {
     ...ports,
     rules,
-    membership: members,
+    membership,
+    permits: (write: Parameters<Permits>[0]) => permitsReadable(ledger, write),
     table: ports.tables.records,
     clusterTable: ports.tables.members,
     openCalls,
@@ -67,20 +76,80 @@ export async function openCluster(ports: ClusterPorts, options: ClusterOptions):
   const records = scope.use(await openRecords(deps, { copies, isInvited }))
   const loops = [...opened.loops, ...runWorkers(scope, ports, records.workers)]
   const closing = scope.move()
-  return { members, records, loops, openCalls, [Symbol.asyncDispose]: () => closing.close() }
+  return { members, ledger, circles, records, loops, openCalls, [Symbol.asyncDispose]: () => closing.close() }
 }
 
-/** The members alone. */
+/** The members and their rights alone. */
 export async function openMembership(
   ports: Omit<ClusterPorts, 'rules'>,
   { zone, capacity }: Pick<ClusterOptions, 'zone' | 'capacity'>,
-): Promise<Pick<ClusterComponents, 'members' | 'loops'> & AsyncDisposable> {
+): Promise<Pick<ClusterComponents, 'members' | 'ledger' | 'circles' | 'loops'> & AsyncDisposable> {
   await using scope = new Scope()
-  const deps = { ...ports, table: ports.tables.members, openCalls: callsOf(ports) }
-  const members = scope.use(await openMembers(deps, { zone, capacity }))
-  const loops = runWorkers(scope, ports, members.workers)
+  const { network, tables } = ports
+  const ledger = new Ledger({ ...ports, table: tables.members })
+  const admission: Admission = {
+    proof: (to) => ports.admission.proof(to),
+    // Noise has proven the identity and the network key. The proof is checked first all the same, since the keyring notes it.
+    proves: (peer, proof) =>
+      (ports.admission.proves(peer, proof) || ledger.hasRoles) && ledger.roleOf(peer) !== undefined,
+  }
+  const deps = { ...ports, admission, admissions: ledger, table: tables.members, openCalls: callsOf(ports) }
+  let calls: Calls | undefined
+  let members: Members | undefined
+  const onOutdated = (): void => circles.vault.refresh()
+  const membership = { proven: (peer: PeerId) => members?.proven(peer) === true }
+  const sync = new LedgerSync({ ...ports, ledger, membership, calls: () => calls!, onOutdated })
+  // Before the members: a peer that is proven and does not speak it counts as outdated.
+  if (admission.proof())
+    calls = scope.use(
+      await deps.openCalls({ protocol: ledgerProtocol, answer: (bytes, from) => sync.answer(bytes, from) }),
+    )
+  members = scope.use(await openMembers(deps, { zone, capacity }))
+  const circles = scope.use(openCircles({ members, ledger, sync, log: ports.log }))
+  ledger.links = linksOf(members, sync)
+  scope.defer(network.onPeer(({ peer }) => sync.reset(peer)))
+  scope.defer(ledger.onChange(() => sync.wake()))
+  scope.defer(members.onChange(() => ledger.isEmpty || sync.wake()))
+  const loops = runWorkers(scope, ports, [...members.workers, ...(calls ? [sync] : [])])
   const closing = scope.move()
-  return { members, loops, [Symbol.asyncDispose]: () => closing.close() }
+  return { members, ledger, circles, loops, [Symbol.asyncDispose]: () => closing.close() }
+}
+
+function linksOf(members: Members, sync: LedgerSync): LedgerLinks {
+  const peersIn = (hasLeft: boolean): PeerId[] =>
+    members.members().flatMap(({ peer, state }) => ((state === 'left') === hasLeft ? [peer] : []))
+  return {
+    roster: () => ({ present: peersIn(false), former: [...peersIn(true), ...members.formerPeers()] }),
+    syncWith: (peer, options) => sync.syncWith(peer, options),
+    push: () => sync.push(),
+  }
+}
+
+/** Opens the calls of a protocol that only the members of a circle speak. */
+export function callsAmong(
+  ports: Pick<ClusterPorts, 'network' | 'admission' | 'clock' | 'log'>,
+  { membership, includes }: Circle,
+): ReturnType<typeof callsOf> {
+  const network = membersOnly(restricted(ports.network, includes), { ...ports, membership })
+  const open = callsOf({ ...ports, network })
+  return async ({ protocol, answer }) => {
+    // A stream stays open across a change of roles.
+    const requireIncluded = (peer: PeerId): void => {
+      if (!includes(peer)) throw new CoreError('NOT_ADMITTED', `the role of ${peer} does not allow this protocol`)
+    }
+    const checked: AnswerCall = async (request, from, options) => {
+      requireIncluded(from)
+      return await answer(request, from, options)
+    }
+    const calls = await open({ protocol, answer: checked })
+    return {
+      call: async (peer, request, options) => {
+        requireIncluded(peer)
+        return await calls.call(peer, request, options)
+      },
+      [Symbol.asyncDispose]: () => calls[Symbol.asyncDispose](),
+    }
+  }
 }
 
 /** Opens the calls of a protocol over the network. */

@@ -155,13 +155,13 @@ async function changeParts({ host, hubs, components, machines, collecting }: Cha
   machines.rename(config.name)
   collecting.capacity = config.capacity
   components.records.change(config)
-  components.pins.change(keepingOf(config))
+  components.changePins(keepingOf(config))
   components.exchange.change(ratesOf(config))
   await components.members.move(config)
 }
 
-function portsOf({ network, dht, broadcast, signer, admission }: Host) {
-  return { network, dht, broadcast, signer, admission }
+function portsOf({ network, dht, broadcast, signer, admission, envelopes }: Host) {
+  return { network, dht, broadcast, signer, admission, envelopes }
 }
 
 /** How this machine keeps copies for others. */

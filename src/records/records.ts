@@ -55,7 +55,7 @@ async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvite
   opening.defer(() =>
     dots.close().catch((error) => log.warn(`the store was not closed in order: ${sentenceOf(error)}`)),
   )
-  const verifier = new Verifier(signer)
+  const verifier = new Verifier(signer, deps.permits)
   const replica = new Replica({ table, dots, rings, rules, verifier, clock })
   const acceptor = new Acceptor({ table, replica, verifier })
   const readiness = new Readiness({ membership, table, clock }, { isInvited })
@@ -133,7 +133,8 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
     }),
   )
   const all = { ...components, coordinator, handOff, catchUp, reconfigurer, layoutWorker }
-  const workers = [hints, antiEntropy, handOff, new TombstoneCollector(components), catchUp, layoutWorker]
+  const voting = options.isAvailableOnly ? [] : [layoutWorker]
+  const workers = [hints, antiEntropy, handOff, new TombstoneCollector(components), catchUp, ...voting]
   return new OpenRecords({ ...all, strict: new StrictOperations(all), workers }, opening.move())
 }
 

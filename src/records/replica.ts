@@ -121,7 +121,10 @@ export class Replica {
   merge(key: string, bytes: Uint8Array, missing: readonly PeerId[] = []): Promise<Stored> {
     return this.#change(key, missing, (set) => {
       const other = decodeSet(key, bytes)
-      for (const { write } of other.siblings) if (!knows(set, write.id)) this.#deps.verifier.check(write)
+      const news = other.siblings.filter(({ write }) => !knows(set, write.id))
+      // An error would keep all keys after this one from being compared.
+      if (!news.every(({ write }) => this.#deps.verifier.permits(write))) return set
+      for (const { write } of news) this.#deps.verifier.check(write)
       return this.#deps.rules.merge(set, other)
     })
   }
@@ -247,6 +250,7 @@ export class Replica {
       const before = this.#setOf(key, rows)
       const set = await decide(before, partition)
       const bytes = encodeSet(set)
+      if (set === emptySet) return { set, bytes }
       if (!isOwner && !rows.stoodIn) this.#requireStandInRoom()
       const operations = this.hints.operations(key, missing)
       const old = isOwner ? rows.owned : rows.stoodIn

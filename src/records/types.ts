@@ -9,7 +9,12 @@ import type { PeerId } from '../core/peer.ts'
 import type { AnswerCall, Broadcast, Calls, Membership, Signer, Table } from '../core/ports.ts'
 import type { Rules } from './rules.ts'
 
+/** Whether the author of a write had the right to it. A removal has no value. */
+export type Permits = (write: { key: string; value: Uint8Array | undefined; author: PeerId; atMs: number }) => boolean
+
 export interface RecordsDeps {
+  /** Default: every member may write every key. */
+  permits?: Permits
   membership: Membership
   table: Table
   /** For state that must not follow this peer into another cluster. Default: `table`. */
@@ -29,6 +34,8 @@ export interface RecordsOptions {
   copies: number
   /** True if this peer was invited by others: until it has heard of them it does not know who owns what. */
   isInvited: boolean
+  /** Nobody uses strict operations, so no voters are elected. */
+  isAvailableOnly?: boolean
 }
 
 /** How many answers a call waits for; `quorum` is more than half of the owners. */

@@ -8,20 +8,24 @@ import type { Signer } from '../core/ports.ts'
 import { decodeSignedWrite } from './encoding.ts'
 import { invalid } from './errors.ts'
 import { rootOf, signedBytes } from './signatures.ts'
+import type { Permits } from './types.ts'
 import type { Write } from './version.ts'
 
 export class Verifier {
+  readonly permits: Permits
   readonly #signer: Signer
   readonly #verified = new Lru<string, true>(limits.recordVerdictsMax)
   /** Signatures that are good for what they are about, by author: of writes that were signed together the first is checked. */
   readonly #signatures = new Lru<string, string>(limits.recordVerdictsMax)
 
-  constructor(signer: Signer) {
+  constructor(signer: Signer, permits: Permits = () => true) {
     this.#signer = signer
+    this.permits = permits
   }
 
-  /** Throws RECORD_INVALID unless the author signed this write. */
+  /** Throws RECORD_INVALID unless the author signed this write, and had the right to. */
   check(write: Write): void {
+    if (!this.permits(write)) throw invalid('a write that the role of its author does not allow')
     const hash = sha256Text(write.bytes)
     if (this.#verified.get(hash)) return
     const [body, signature, path] = decodeSignedWrite(write.bytes)

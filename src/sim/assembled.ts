@@ -8,6 +8,7 @@ import { assemble, type Components, type Ports, type Settings } from '../node/as
 import { rootsOf } from '../node/roots.ts'
 import type { Store } from '../store/open.ts'
 import type { MachinePorts } from './cluster.ts'
+import { simulatedEnvelopes } from './proofs.ts'
 
 export interface PeerOptions
   extends Pick<Settings, 'copies' | 'graceMs' | 'trashMs' | 'groupBytes'>,
@@ -51,6 +52,7 @@ export function assemblePeer(ports: MachinePorts, store: Store, options: PeerOpt
     {
       ...ports,
       dht: noDht,
+      envelopes: simulatedEnvelopes(ports.signer.self),
       store,
       readable: store.readable,
       tables,

@@ -4,6 +4,8 @@
 import { sha256 } from '../core/block.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Admission, Signer } from '../core/ports.ts'
+import type { Envelopes } from '../core/rights.ts'
+import { FolderKey } from '../core/sealed.ts'
 
 /** As long as a real signature, so that bytes on the wire are counted right. */
 const signatureBytes = 64
@@ -21,6 +23,15 @@ export function simulatedAdmission(self: PeerId, secret: string | undefined): Ad
   return {
     proof: () => (secret === undefined ? undefined : proofOf(self, secret)),
     proves: (peer, proof) => secret !== undefined && Buffer.compare(proofOf(peer, secret), proof) === 0,
+  }
+}
+
+/** Only the port of the recipient opens an envelope, and its bytes do not show the plaintext. */
+export function simulatedEnvelopes(self: PeerId): Envelopes {
+  const keyOf = (peer: PeerId, context: Uint8Array): FolderKey => new FolderKey(signatureOf(peer, context))
+  return {
+    seal: (to, plain, context) => keyOf(to, context).seal(plain),
+    open: (sealed, context) => keyOf(self, context).open(sealed)?.plain,
   }
 }
 

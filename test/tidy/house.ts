@@ -62,6 +62,7 @@ const house: Record<string, Room> = {
     'node:os',
   ]),
   members: component(['@ipld/dag-cbor']),
+  rights: component([]),
   routing: component(['@ipld/dag-cbor'], ['api', 'base', 'core']),
   exchange: component(['@ipld/dag-cbor']),
   records: component(['@ipld/dag-cbor'], ['api', 'base', 'core', 'placement']),

@@ -13,8 +13,9 @@ import type { PinRecords } from '../ports.ts'
 import type { Presence } from '../presence.ts'
 import { groupTimes } from './limits.ts'
 
-/** What this release understands; later releases raise it. */
-export const poolLevel = 1
+/** What a release understands; later releases raise it. */
+const levels = { groups: 1, roles: 2 }
+export const poolLevel = levels.roles
 /** Of a member's record, and of the local row that remembers it. */
 const prefix = 'level/'
 
@@ -81,25 +82,34 @@ export class Upgrades implements Worker {
     if (pending.length > 0) throw new PinsError('UPGRADE_NEEDED', upgradeText(feature, pending))
   }
 
+  /** The same for roles and private folders. */
+  async requireRoles(feature: string, { signal }: Abortable = {}): Promise<void> {
+    await Promise.all(this.#pendingMembers(levels.roles).map((member) => this.#ask(member, signal)))
+    const pending = this.#pendingMembers(levels.roles).map(({ peer }) => peer)
+    if (pending.length > 0) throw new PinsError('UPGRADE_NEEDED', upgradeText(feature, pending))
+  }
+
   async step(signal: AbortSignal): Promise<StepResult> {
     const { records, membership, table } = this.#deps
     await Promise.all(this.#pendingMembers().map((member) => this.#ask(member, signal)))
     const key = prefix + membership.self
-    if (!table.get(key) && membership.member(membership.self)) {
+    if (levelOf(table.get(key)) < poolLevel && membership.member(membership.self)) {
       const { siblings, context } = await abortable(records.get(key, { signal }), signal)
       const level = Uint8Array.of(poolLevel)
-      if (!siblings.some(isLevel)) await records.put(key, level, { context, signal })
+      if (!siblings.some(({ value }) => levelOf(value) >= poolLevel)) await records.put(key, level, { context, signal })
       await table.write([{ put: key, value: level }])
     }
     const waits = { firstMs: groupTimes.upgradesFirstMs, mostMs: groupTimes.upgradesMostMs }
     return { next: 'later', delayMs: this.pending().length > 0 ? backOffMs(++this.#attempts, waits) : waits.mostMs }
   }
 
-  #pendingMembers(): Member[] {
+  #pendingMembers(level = levels.groups): Member[] {
     const { membership, table } = this.#deps
     return membership
       .members()
-      .filter(({ peer, state }) => state !== 'left' && peer !== membership.self && !table.get(prefix + peer))
+      .filter(
+        ({ peer, state }) => state !== 'left' && peer !== membership.self && levelOf(table.get(prefix + peer)) < level,
+      )
   }
 
   async #ask({ peer, incarnation }: Member, signal: AbortSignal | undefined): Promise<void> {
@@ -111,19 +121,18 @@ export class Upgrades implements Worker {
     const answer = presence.seesPeer(peer)
       ? await within((signal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal }))
       : undefined
-    const isUpgraded = answer
-      ? answer.level !== undefined
-      : (await within((signal) => records.get(prefix + peer, { signal })))?.siblings.some(isLevel)
+    const record = answer ? undefined : await within((signal) => records.get(prefix + peer, { signal }))
+    const level = Math.max(answer?.level ?? 0, ...(record?.siblings ?? []).map(({ value }) => levelOf(value)))
     signal?.throwIfAborted()
-    if (isUpgraded) {
+    if (level > 0) {
       this.#outdated.delete(peer)
-      await table.write([{ put: prefix + peer, value: Uint8Array.of(answer?.level ?? poolLevel) }])
+      await table.write([{ put: prefix + peer, value: Uint8Array.of(level) }])
     } else if (answer) this.#outdated.set(peer, incarnation)
   }
 }
 
-function isLevel({ value }: { value: Uint8Array | undefined }): boolean {
-  return (value?.[0] ?? 0) >= poolLevel
+function levelOf(value: Uint8Array | undefined): number {
+  return value?.[0] ?? 0
 }
 
 export function upgradeText(feature: string, pending: readonly PeerId[]): string {

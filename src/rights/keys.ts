@@ -1,0 +1,222 @@
+// The keys of private folders: which this machine has, and which may encrypt what is written now. Keys travel in the ledger,
+// sealed for each reader. A key is used only while everybody who has ever had it is still a reader, so a revocation needs no
+// agreement on a new key: whoever writes next makes one.
+import type { Clock } from '../base/clock.ts'
+import type { Random } from '../base/random.ts'
+import { Turns } from '../base/turns.ts'
+import type { StepResult, Worker } from '../base/worker.ts'
+import { CoreError } from '../core/block.ts'
+import type { PeerId } from '../core/peer.ts'
+import type { Envelopes } from '../core/rights.ts'
+import { FolderKey, folderKeyBytes, keyIdIn } from '../core/sealed.ts'
+import type { Ledger } from './ledger.ts'
+import { ledgerLimits, ledgerTimes } from './limits.ts'
+import { levelIn, readersIn, type State } from './state.ts'
+import { folderIdOf, type Statement } from './statement.ts'
+
+/** The keys that one recipient can open, and who else has had each. */
+export class KeyRing {
+  readonly #self: PeerId
+  readonly #envelopes: Pick<Envelopes, 'open'>
+  readonly #keys = new Map<string, FolderKey>()
+  /** By folder and key ID, in the order of the ledger. Overruled statements count: their keys are known all the same. */
+  readonly #holders = new Map<string, Map<string, Set<PeerId>>>()
+  readonly #names = new Map<string, Uint8Array>()
+  readonly #read = new Set<string>()
+
+  constructor(self: PeerId, envelopes: Pick<Envelopes, 'open'>) {
+    this.#self = self
+    this.#envelopes = envelopes
+  }
+
+  get size(): number {
+    return this.#keys.size
+  }
+
+  read(statements: readonly Statement[]): void {
+    for (const statement of statements) {
+      const { id, author, content } = statement
+      if (this.#read.has(id)) continue
+      this.#read.add(id)
+      if (content.kind === 'share') this.#names.set(folderIdOf(statement), content.name)
+      if (content.kind !== 'keys') continue
+      const holders = this.#holders.get(content.folder) ?? new Map<string, Set<PeerId>>()
+      this.#holders.set(content.folder, holders)
+      const peers = [author, ...content.envelopes.map(({ to }) => to)]
+      for (const keyId of content.ids) holders.set(keyId, new Set([...(holders.get(keyId) ?? []), ...peers]))
+      const own = content.envelopes.find(({ to }) => to === this.#self)
+      const secrets = (own && this.#envelopes.open(own.sealed, contextOf(content.folder))) ?? new Uint8Array(0)
+      for (let at = 0; at + folderKeyBytes <= secrets.byteLength; at += folderKeyBytes) {
+        const key = new FolderKey(secrets.slice(at, at + folderKeyBytes))
+        if (content.ids.includes(key.id)) this.#keys.set(`${content.folder} ${key.id}`, key).set(key.id, key)
+      }
+    }
+  }
+
+  byId(keyId: string): FolderKey | undefined {
+    return this.#keys.get(keyId)
+  }
+
+  /** The key of this folder that a label or a sealed block names. Naming another folder's key gives a writer nothing of it. */
+  keyFor(folder: string, sealed: Uint8Array): FolderKey | undefined {
+    return this.#keys.get(`${folder} ${keyIdIn(sealed)}`)
+  }
+
+  open(folder: string, sealed: Uint8Array): Uint8Array | undefined {
+    return this.keyFor(folder, sealed)?.open(sealed)?.plain
+  }
+
+  nameOf(folder: string): string | undefined {
+    const sealed = this.#names.get(folder)
+    const name = sealed && this.open(folder, sealed)
+    return name && Buffer.from(name).toString()
+  }
+
+  /** The keys of a folder that are here, the oldest first. */
+  held(folder: string): { key: FolderKey; holders: ReadonlySet<PeerId> }[] {
+    return [...(this.#holders.get(folder) ?? [])].flatMap(([keyId, holders]) => {
+      const key = this.#keys.get(`${folder} ${keyId}`)
+      return key ? [{ key, holders }] : []
+    })
+  }
+}
+
+const contextOf = (folder: string): Uint8Array => Buffer.from(`potluck folder keys 1\n${folder}`)
+
+/** The readers of a folder, and the recovery keys that they have printed. */
+export function recipientsIn(state: State, folder: string): PeerId[] {
+  const readers = readersIn(state, folder)
+  const recovery = [...(state.folders.get(folder)?.recovery ?? [])].filter(([, owner]) => readers.includes(owner))
+  return [...readers, ...recovery.map(([key]) => key)]
+}
+
+export interface FolderKeysDeps {
+  ledger: Ledger
+  self: PeerId
+  envelopes: Envelopes
+  clock: Clock
+  random: Random
+}
+
+export class FolderKeys extends KeyRing implements Worker, Disposable {
+  readonly name = 'keys of private folders'
+  readonly #deps: FolderKeysDeps
+  readonly #turns = new Turns()
+  readonly #stop: () => void
+  /** Monotonic time of the last change of the ledger. */
+  #changedMs: number
+  #wake = (): void => {}
+
+  constructor(deps: FolderKeysDeps) {
+    super(deps.self, deps.envelopes)
+    this.#deps = deps
+    this.#changedMs = deps.clock.monotonicMs()
+    this.read(deps.ledger.all())
+    this.#stop = deps.ledger.onChange(() => {
+      this.read(deps.ledger.all())
+      this.#changedMs = deps.clock.monotonicMs()
+      this.#wake()
+    })
+  }
+
+  [Symbol.dispose](): void {
+    this.#stop()
+  }
+
+  onWork(wake: () => void): void {
+    this.#wake = wake
+  }
+
+  status(): string {
+    return `reads ${this.#readable().length} private folders`
+  }
+
+  /** Hands out what the author of a change has not: it may have been concurrent with another. Readers take turns at it. */
+  async step(): Promise<StepResult> {
+    const { ledger, self, clock } = this.#deps
+    let delayMs: number = ledgerTimes.idleMs
+    for (const folder of this.#readable()) {
+      const turnMs = (1 + readersIn(ledger.state, folder).indexOf(self)) * ledgerTimes.handOutMs
+      const waitMs = this.#changedMs + turnMs - clock.monotonicMs()
+      if (waitMs > 0) delayMs = Math.min(delayMs, waitMs)
+      else await this.handOut(folder)
+    }
+    return { next: 'later', delayMs }
+  }
+
+  /** Makes a private folder that only this machine reads, and returns its ID. Throws ROLE_REFUSED. */
+  create(name: string): Promise<string> {
+    const { ledger, self, random } = this.#deps
+    return this.#turns.run(async () => {
+      const key = new FolderKey(random.bytes(folderKeyBytes))
+      const shared = await ledger.record(() => ({ kind: 'share', name: key.seal(Buffer.from(name)) }), quietly)
+      const folder = folderIdOf(shared!)
+      await this.#send(folder, [key], [self])
+      return folder
+    })
+  }
+
+  /** The key for what is written now. Throws ROLE_REFUSED if this machine is no reader. */
+  async current(folder: string): Promise<FolderKey> {
+    const { ledger, random } = this.#deps
+    const renew = async (): Promise<void> => {
+      if (this.#usable(folder)) return
+      await this.#send(folder, [new FolderKey(random.bytes(folderKeyBytes))], recipientsIn(ledger.state, folder))
+    }
+    // Another revocation may arrive while a key is stored.
+    for (;;) {
+      const key = this.#usable(folder)
+      if (key) return key
+      await this.#turns.run(renew)
+    }
+  }
+
+  /** Gives each recipient the keys that are here and that it lacks. */
+  handOut(folder: string): Promise<void> {
+    return this.#turns.run(async () => {
+      const lackedBy = (peer: PeerId): FolderKey[] =>
+        this.held(folder).flatMap(({ key, holders }) => (holders.has(peer) ? [] : [key]))
+      const recipients = recipientsIn(this.#deps.ledger.state, folder)
+      for (const peers of Map.groupBy(recipients, (peer) =>
+        lackedBy(peer)
+          .map(({ id }) => id)
+          .join(),
+      ).values())
+        await this.#send(folder, lackedBy(peers[0]!), peers)
+    })
+  }
+
+  #usable(folder: string): FolderKey | undefined {
+    const { ledger, self } = this.#deps
+    if (levelIn(ledger.state, folder, self) === 'none')
+      throw new CoreError('ROLE_REFUSED', 'this machine no longer has access to the private folder')
+    const recipients = new Set(recipientsIn(ledger.state, folder))
+    return this.held(folder).findLast(({ holders }) => holders.isSubsetOf(recipients))?.key
+  }
+
+  #readable(): string[] {
+    const { ledger, self } = this.#deps
+    return [...ledger.state.folders.keys()].filter((folder) => levelIn(ledger.state, folder, self) !== 'none')
+  }
+
+  async #send(folder: string, keys: readonly FolderKey[], peers: readonly PeerId[]): Promise<void> {
+    const { ledger, envelopes } = this.#deps
+    const { keysMax, envelopesMax } = ledgerLimits
+    for (let first = 0; first < keys.length; first += keysMax)
+      for (let at = 0; at < peers.length; at += envelopesMax) {
+        const some = keys.slice(first, first + keysMax)
+        const secrets = Buffer.concat(some.map(({ secret }) => secret))
+        await ledger.record(() => {
+          const recipients = recipientsIn(ledger.state, folder)
+          const sealed = peers
+            .slice(at, at + envelopesMax)
+            .filter((to) => recipients.includes(to))
+            .map((to) => ({ to, sealed: envelopes.seal(to, secrets, contextOf(folder)) }))
+          return { kind: 'keys', folder, ids: some.map(({ id }) => id), envelopes: sealed }
+        }, quietly)
+      }
+  }
+}
+
+/** The ledger's worker sends it; nobody need wait for that. */
+const quietly = { isPushed: false }
