@@ -1,11 +1,13 @@
 // Folders in the trash. A folder that was ended can be brought back for some days, with all its versions: for so long the machines that
 // had it open keep its state (left.ts), members keep their copies, and a record says what it was.
+
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import { times } from '../core/times.ts'
 import type { Pins } from '../pins/types.ts'
 import { FoldersError } from './errors.ts'
+import type { FolderGuard } from './guard.ts'
 import type { Definition, Ended, FolderRecords } from './records.ts'
 import type { StateDeps } from './state.ts'
 import { keptState } from './state-roots.ts'
@@ -13,14 +15,16 @@ import { keptState } from './state-roots.ts'
 export interface EndedDeps {
   records: FolderRecords
   store: StateDeps['store']
-  pins: Pick<Pins, 'restore' | 'pool'>
+  pins: Pick<Pins, 'restore' | 'pool' | 'history'>
   clock: Clock
 }
 
 export class EndedFolders {
   readonly #deps: EndedDeps
+  readonly #guard: FolderGuard
 
-  constructor(deps: EndedDeps) {
+  constructor(deps: EndedDeps, guard: FolderGuard) {
+    this.#guard = guard
     this.#deps = deps
   }
 
@@ -35,6 +39,7 @@ export class EndedFolders {
     }
     const atMs = Math.max(0, Math.round(clock.nowMs()))
     if (states.size > 0) await records.setEnded({ name, ids, keepMs, atMs, states: [...states] }, options)
+    if (this.#guard.hasRoles) for (const id of ids) await this.#deps.pins.history.releaseFolder(id, options)
   }
 
   /** Those that can be brought back, the last one first. */
@@ -44,13 +49,15 @@ export class EndedFolders {
     return all.filter(({ atMs }) => clock.nowMs() - atMs < times.trashMs).sort((a, b) => b.atMs - a.atMs)
   }
 
-  /** It can be opened again. No machine does that by itself: other things may be at its path by now. Throws FOLDER_EXISTS. */
+  /** It can be opened again. No machine does that by itself: other things may be at its path by now. Throws FOLDER_EXISTS and ROLE_REFUSED. */
   async restore(ended: Ended, options: Abortable): Promise<void> {
     const { records, pins } = this.#deps
     const { name, ids, keepMs, states } = ended
+    this.#guard.requireAdmin('restore a folder from the trash')
     const known = await records.get(name, options)
     if (known?.ids.some((id) => !ids.includes(id)))
       throw new FoldersError('FOLDER_EXISTS', `another folder is called '${name}' by now; it would have to end first`)
+    if (this.#guard.hasRoles) for (const id of ids) await pins.history.retainFolder(id, options)
     for (const id of ids) await records.set(name, { id, keepMs }, known?.version, options)
     // Whoever opens it takes these in, also where it never was.
     await records.setPinned(ids[0]!, states, options)

@@ -23,3 +23,7 @@ export function nothingThen(names: readonly string[]): FoldersError {
   const why = `there was nothing ${where} at that time; 'potluck folder versions' shows what there was, and when`
   return new FoldersError('FOLDER_PATH_UNKNOWN', why)
 }
+
+export function unknownFolder(name: string): FoldersError {
+  return new FoldersError('FOLDER_UNKNOWN', `there is no folder '${name}' here; 'potluck folder ls' shows all`)
+}

@@ -13,7 +13,9 @@ import type { Table, TableOperation } from '../core/ports.ts'
 import type { Pins } from '../pins/types.ts'
 import { DefinitionPoller } from './definition-poller.ts'
 import { type EndedDeps, EndedFolders } from './ended.ts'
-import { FoldersError } from './errors.ts'
+import { FoldersError, unknownFolder } from './errors.ts'
+import { FolderGuard } from './guard.ts'
+import { FolderHistory } from './history.ts'
 import { LeftFolders, notLeft, nowLeft } from './left.ts'
 import type { State } from './map/types.ts'
 import { MapRepair, type MapRepairDeps } from './map-repair.ts'
@@ -42,10 +44,12 @@ export interface FoldersDeps extends OpenFolderDeps {
   random: Random
 }
 
-export type ShareOptions = Wish & Abortable & { keepMs: number }
+export type ShareOptions = Wish & Abortable & { keepMs: number /** Default: a random one. */; id?: string | undefined }
 
 export class Folders implements AsyncDisposable {
   readonly ended: EndedFolders
+  readonly guard: FolderGuard
+  readonly history: FolderHistory
   readonly #deps: FoldersDeps
   readonly #open = new Map<string, OpenFolder>()
   readonly #scope = new Scope()
@@ -63,7 +67,9 @@ export class Folders implements AsyncDisposable {
     const { records, clock, log } = deps
     this.#names = new WorkerLoop({ worker: new DefinitionPoller(this, records), clock, log })
     this.#views = this.#scope.use(new FolderViews(deps))
-    this.ended = new EndedFolders(deps)
+    this.guard = new FolderGuard(deps)
+    this.history = new FolderHistory(deps, this)
+    this.ended = new EndedFolders(deps, this.guard)
     this.#left = new LeftFolders(deps, this.#turns)
     runWorkers(this.#scope, deps, [this.#left])
     this.#scope.defer(() =>
@@ -178,7 +184,7 @@ export class Folders implements AsyncDisposable {
   }
 
   /** Throws FOLDER_EXISTS, and what writing a record throws. */
-  share({ keepMs, signal, ...wish }: ShareOptions): Promise<OpenFolder> {
+  share({ keepMs, id: given, signal, ...wish }: ShareOptions): Promise<OpenFolder> {
     const { name, path } = wish
     const { records, random } = this.#deps
     return this.#turns.run(async () => {
@@ -193,7 +199,8 @@ export class Folders implements AsyncDisposable {
       }
       // Before others hear of it.
       this.#requireFree(wish)
-      const id = Buffer.from(random.bytes(12)).toString('base64url')
+      const id = given ?? Buffer.from(random.bytes(12)).toString('base64url')
+      if (this.guard.hasRoles) await this.#deps.pins.history.statePeriod(id, keepMs, { signal })
       await records.set(name, { id, keepMs }, known?.version, { signal })
       return await this.#begin({ ...wish, id, keepMs }, [id], { isNew: true })
     })
@@ -221,23 +228,25 @@ export class Folders implements AsyncDisposable {
 
   async #definition(name: string, options: Abortable): Promise<Definition> {
     const known = await this.#deps.records.get(name, options)
-    if (!known || known.isEnded) throw unknown(name)
+    if (!known || known.isEnded) throw unknownFolder(name)
     return known
   }
 
-  /** Changes the retention period on all machines; the folder need not be open here. Throws FOLDER_UNKNOWN. */
+  /** Changes the retention period on all machines; the folder need not be open here. Throws FOLDER_UNKNOWN and ROLE_REFUSED. */
   async setRetention(name: string, keepMs: number, options: Abortable = {}): Promise<void> {
     const { records, clock } = this.#deps
     const known = await this.#definition(name, options)
+    if (this.guard.hasRoles) await this.guard.beforeRetention(known, keepMs, { ...options, open: this.get(name) })
     await records.setRetention(known.ids, { keepMs, atMs: Math.max(0, Math.round(clock.nowMs())) }, options)
     await this.get(name)?.retention.refresh(known.ids, options)
   }
 
-  /** No machine keeps it in step any more; the files stay on all. Throws FOLDER_UNKNOWN. */
+  /** No machine keeps it in step any more; the files stay on all. Throws FOLDER_UNKNOWN and ROLE_REFUSED. */
   async end(name: string, { signal }: Abortable = {}): Promise<void> {
+    this.guard.requireAdmin('remove a folder')
     const { records } = this.#deps
     const known = await records.get(name, { signal })
-    if ((!known || known.isEnded) && !this.get(name)) throw unknown(name)
+    if ((!known || known.isEnded) && !this.get(name)) throw unknownFolder(name)
     if (known && !known.isEnded) {
       await this.ended.add(known, { signal })
       await records.end(name, { signal })
@@ -249,7 +258,8 @@ export class Folders implements AsyncDisposable {
   }
 
   /** What the members know of a folder now. One that was ended is closed here too. */
-  heard({ name, ids, isEnded }: Definition): void {
+  heard(found: Definition): void {
+    const { name, ids, isEnded } = found
     const folder = this.get(name)
     if (!folder) return
     if (!isEnded && ids.includes(folder.options.id)) {
@@ -257,10 +267,13 @@ export class Folders implements AsyncDisposable {
       folder.follow(ids)
       return
     }
-    this.#deps.log.info(`the folder '${name}'${whereIs(folder.options)} has been ended; its files stay`)
-    void this.close(name, { hasEnded: isEnded && folder.isKnown === true }).catch((error: unknown) =>
-      this.#deps.log.warn(`the folder '${name}' is not closed: ${sentenceOf(error)}`),
-    )
+    const close = async (): Promise<void> => {
+      if (this.guard.isRestricted && !(await this.guard.confirmEnd(folder.options, found))) return
+      if (this.get(name)?.options.id !== folder.options.id) return
+      this.#deps.log.info(`the folder '${name}'${whereIs(folder.options)} has been ended; its files stay`)
+      await this.close(name, { hasEnded: isEnded && folder.isKnown === true })
+    }
+    close().catch((error: unknown) => this.#deps.log.warn(`the folder '${name}' is not closed: ${sentenceOf(error)}`))
   }
 
   /** The files stay. Throws FOLDER_UNKNOWN. */
@@ -377,8 +390,4 @@ export class Folders implements AsyncDisposable {
   #requireFree(wish: Wish, except?: OpenFolder): void {
     for (const folder of this.all()) if (folder !== except) requireApart(wish, folder.options)
   }
-}
-
-function unknown(name: string): FoldersError {
-  return new FoldersError('FOLDER_UNKNOWN', `there is no folder '${name}' here; 'potluck folder ls' shows all`)
 }

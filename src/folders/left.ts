@@ -1,6 +1,7 @@
 // What this machine has in its store of folders that are not open here any more: all their versions. It stays for some days, since people
 // notice a mistake within a week, and then goes if the folder has ended or others have the same. What members kept for a folder that
 // has ended goes to the trash.
+
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
@@ -10,6 +11,7 @@ import type { Turns } from '../base/turns.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import type { Fetcher, Membership, Table, TableOperation } from '../core/ports.ts'
+import { equalRights, type Rights } from '../core/rights.ts'
 import { count, flag, message, row, type TypeOf, text } from '../core/shapes.ts'
 import { times } from '../core/times.ts'
 import { isReplicated, isSubject } from '../pins/groups/summary.ts'
@@ -18,6 +20,7 @@ import { closedIndex } from './disk/baseline.ts'
 import { invalid } from './errors.ts'
 import { includes } from './map/join.ts'
 import type { FolderRecords } from './records.ts'
+import { releaseIntentKeys } from './release-intent.ts'
 import { compactionKey } from './replication/upkeep.ts'
 import { readState, type StateDeps } from './state.ts'
 import { dropState, keptState } from './state-roots.ts'
@@ -45,6 +48,7 @@ export interface LeftDeps {
   fetcher: Fetcher
   membership: Membership
   pins: Pick<Pins, 'unpin' | 'awayMs' | 'pool'>
+  rights?: Rights | undefined
   clock: Clock
   log: Log
 }
@@ -96,14 +100,15 @@ export class LeftFolders implements Worker {
     if (hasEnded === undefined) return
     if (hasEnded) {
       const pinned = await records.pinned(id, options)
-      for (const cid of pinned) await pins.unpin(CID.parse(cid), options)
+      for (const cid of pinned) await pins.unpin(CID.parse(cid), { ...options, isAutomatic: true })
       if (pinned.length > 0) await records.setPinned(id, [], options)
       await pins.pool.remove(id, options)
     } else await this.#turns.run(async () => table.get(prefix + id) && (await pins.pool.resign(id, options)))
     if (clock.nowMs() - atMs < times.trashMs) return
     const ended = hasEnded ? (await records.ended(options)).find(({ ids }) => ids.includes(id)) : undefined
     if (ended && clock.nowMs() - ended.atMs < times.trashMs) return
-    if (ended) await records.forgetEnded(ended, options)
+    const { rights = equalRights, membership } = this.#deps
+    if (ended && rights.roleOf(membership.self) === 'admin') await records.forgetEnded(ended, options)
     if (!hasEnded && !(await this.#isElsewhere(id, name, options))) return
     await this.#turns.run(async () => {
       // Opened again meanwhile.
@@ -111,7 +116,7 @@ export class LeftFolders implements Worker {
       await pins.pool.forget(id)
       await dropState(store.pins, id)
       if (hasEnded) await closedIndex(table, id).clear()
-      await table.write([notLeft(id), { delete: compactionKey(id) }])
+      await table.write([notLeft(id), ...[compactionKey(id), ...releaseIntentKeys(id)].map((key) => ({ delete: key }))])
     })
   }
 

@@ -15,4 +15,10 @@ export const folderLimits = {
   copiesPollMs: 250,
   /** It gives up when no copies have been in progress for this long. */
   copiesStalledMs: 15_000,
+  /** How long after an admin's purge a compaction still releases custody. Later, the state may include a member's damage. */
+  releaseIntentMs: 3_600_000,
+  /** How much later than its write a change may reach the holders, with the difference between their clocks. */
+  snapshotLagMs: 60_000,
+  /** States that are read for one restore. Most are included in the newest. */
+  snapshotsRead: 64,
 } as const

@@ -43,6 +43,7 @@ const head = map('head', {
 
 const retention = map('retention', { keepMs: count('time'), atMs: count('time') })
 export type RetentionSetting = TypeOf<typeof retention>
+export type AuthoredRetention = RetentionSetting & { author: PeerId }
 export const retentionSettings = message(retention, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
 
 const definitions = message(definition, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
@@ -72,6 +73,8 @@ export interface Definition {
   isEnded: boolean
   /** Of the record. */
   version: string
+  /** Of its values and removals. */
+  authors: PeerId[]
 }
 
 /** What a machine that has the folder open says. */
@@ -135,13 +138,14 @@ export class FolderRecords {
     await this.#records.put(keyOf(name), definitions.encode({ id, keepMs }), { ...options, context })
   }
 
-  /** Undefined if it was never changed. Of concurrent changes the longest period wins. */
-  async retention(ids: Iterable<string>, options: Abortable = {}): Promise<RetentionSetting | undefined> {
+  /** None if it was never changed; several after concurrent changes. */
+  async retention(ids: Iterable<string>, options: Abortable = {}): Promise<AuthoredRetention[]> {
     const found = await Promise.all(Array.from(ids, (id) => this.#records.get(retentionPrefix + id, options)))
-    const settings = found
+    return found
       .flatMap(({ siblings }) => siblings)
-      .flatMap(({ value }) => (value ? decoded(retentionSettings, value) : []))
-    return settings.sort((a, b) => b.keepMs - a.keepMs)[0]
+      .flatMap(({ value, author }) =>
+        (value ? decoded(retentionSettings, value) : []).map((one) => ({ ...one, author })),
+      )
   }
 
   async setRetention(ids: Iterable<string>, setting: RetentionSetting, options: Abortable = {}): Promise<void> {
@@ -288,6 +292,7 @@ function definitionOf({ key, siblings, context }: Found): Definition | undefined
     keepMs: Math.max(0, ...values.map(({ keepMs }) => keepMs)),
     isEnded,
     version: context,
+    authors: siblings.map(({ author }) => author),
   }
 }
 

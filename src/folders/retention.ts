@@ -1,17 +1,33 @@
 // How long a folder keeps earlier versions. A changed period is stored in a record of its own, because rewriting the folder's
 // definition could undo a concurrent `folder rm`. The last value read is cached on disk for when the record is unreachable.
+
 import type { Abortable } from '../base/abort.ts'
 import { Turns } from '../base/turns.ts'
 import type { Table } from '../core/ports.ts'
+import { equalRights, type Rights } from '../core/rights.ts'
 import { times } from '../core/times.ts'
+import type { AuthoredRetention } from './records.ts'
 import { type FolderRecords, type Head, type RetentionSetting, retentionSettings } from './records.ts'
 
 export interface RetentionDeps {
   records: FolderRecords
   table: Table
+  /** Default: everybody is an admin. */
+  rights?: Rights | undefined
 }
 
 export const retentionKey = (id: string): string => `retention/${id}`
+
+/** Of concurrent changes the longest period wins. One by a machine that is not an admin counts only if it lengthens. Pure. */
+export function chooseRetention(
+  settings: readonly AuthoredRetention[],
+  presentMs: number,
+  rights: Pick<Rights, 'isRestricted' | 'roleOf'>,
+): RetentionSetting | undefined {
+  const counts = ({ author, keepMs }: AuthoredRetention): boolean =>
+    !rights.isRestricted || keepMs >= presentMs || rights.roleOf(author) === 'admin'
+  return settings.filter(counts).sort((a, b) => b.keepMs - a.keepMs)[0]
+}
 
 export class Retention {
   readonly #deps: RetentionDeps
@@ -48,7 +64,8 @@ export class Retention {
 
   refresh(ids: Iterable<string>, options: Abortable = {}): Promise<void> {
     return this.#turns.run(async () => {
-      const setting = await this.#deps.records.retention(ids, options)
+      const { records, rights = equalRights } = this.#deps
+      const setting = chooseRetention(await records.retention(ids, options), this.keepMs, rights)
       if (!setting || (setting.keepMs === this.#setting?.keepMs && setting.atMs === this.#setting.atMs)) return
       await this.#deps.table.write([{ put: this.#key, value: retentionSettings.encode(setting) }])
       this.#setting = setting

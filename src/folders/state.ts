@@ -193,7 +193,7 @@ export class SharedState implements FolderState {
   /** What a path had at a time is there again, without a time nothing; how many files that changes. Throws FOLDER_PATH_UNKNOWN. */
   restore(names: readonly string[], atMs: number | undefined, options: RestoreOptions = {}): Promise<number> {
     return this.#change(options, async (deps) => {
-      const how = { ...this.#writing('r'), atMs, deletedOnly: options.deletedOnly }
+      const how = { ...this.#writing('r'), atMs, deletedOnly: options.deletedOnly, evidence: options.evidence }
       const { state, changed } = await restoreState(deps, this.#state, names, how)
       const had = names.length === 0 ? state.top?.files : await deps.nodes.shownAt(state.top, names)
       // Whoever goes back too far wants to have files, and not to lose them.
@@ -236,11 +236,12 @@ export class SharedState implements FolderState {
   }
 
   /** Gives the top directory of the folder as it was at a time to whoever wants to read it. Nothing is kept of it. */
-  async picture<T>(atMs: number, read: (top: Directory) => Promise<T>, options: Abortable = {}): Promise<T> {
+  async picture<T>(atMs: number, read: (top: Directory) => Promise<T>, options: RestoreOptions = {}): Promise<T> {
     // Until it has been read; the turn ends before.
     using _lease = this.#deps.store.lease('an earlier state of a folder')
     const root = await this.#change(options, async (deps) => {
-      const { state } = await restoreState(deps, this.#state, [], { ...this.#writing('r'), atMs })
+      const how = { ...this.#writing('r'), atMs, evidence: options.evidence }
+      const { state } = await restoreState(deps, this.#state, [], how)
       await deps.writer.flush(options)
       return { state: this.#state, result: state.top?.files ? state.top : undefined }
     })
@@ -332,7 +333,7 @@ export class SharedState implements FolderState {
   }
 
   #change<T>(
-    { signal, joined }: Abortable & { joined?: CID },
+    { signal, joined, evidence }: RestoreOptions & { joined?: CID },
     work: (deps: {
       nodes: Nodes
       writer: BlockWriter
@@ -346,7 +347,7 @@ export class SharedState implements FolderState {
       const { store } = this.#deps
       using lease = store.lease(`folder ${this.#id}`)
       await using writer = store.writer(lease)
-      this.#reader = joined ? this.#bringing : store
+      this.#reader = joined || evidence ? this.#bringing : store
       this.#blocks = writer
       this.#signal = signal
       try {

@@ -80,7 +80,7 @@ async function groupsFor(
   options: PinOptions & { copies: number; offload: boolean },
 ): Promise<SetBuilder | undefined> {
   const { sizeBytes, copies, offload, series, streamed, signal } = options
-  if (known?.set && (await pinSets.isUsable(known.set, { signal }))) {
+  if (known?.set && !options.regroups && (await pinSets.isUsable(known.set, { signal }))) {
     await streamed?.abandon()
     return undefined
   }

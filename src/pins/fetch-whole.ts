@@ -1,5 +1,6 @@
 // Fetches a whole pin for a holder, and finds room for what a holder is about to fetch.
 // Much of it may be here already, as a part of other pins; only the rest needs room.
+
 import type { CID } from 'multiformats/cid'
 import { linkedController } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
@@ -8,6 +9,7 @@ import type { PeerId, PeerInfo } from '../core/peer.ts'
 import type { BlockStore, Fetcher, HeldBytes, Lease, Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { formatSize } from '../core/units.ts'
+import type { Custody } from './custody/custody.ts'
 import { PinsError } from './errors.ts'
 import type { HeldPin } from './held-pin.ts'
 import type { Holdings } from './holdings.ts'
@@ -23,6 +25,7 @@ export interface FetchDeps extends Pick<ProofDeps, 'linksOf' | 'random'> {
   measure: PinsDeps['measure']
   holdings: Holdings
   room: Room
+  custody: Pick<Custody, 'isActive'>
   clock: Clock
   report: (held: HeldPin) => void
   hints: () => PeerInfo[]
@@ -113,7 +116,8 @@ export async function reserve(
 /** What is in the trash goes when there is no room for something else. True if some went. */
 async function emptyTrash(deps: FetchDeps, needBytes: number, signal: AbortSignal): Promise<boolean> {
   const { room } = deps
-  const trash = needBytes > room.capacity ? [] : await oldestTrash(deps, needBytes, { signal })
+  // A member could otherwise remove a pin and then fill its holders.
+  const trash = needBytes > room.capacity || deps.custody.isActive ? [] : await oldestTrash(deps, needBytes, { signal })
   for (const held of trash) await deps.drop(held)
   if (trash.length > 0) room.collect()
   return trash.length > 0

@@ -2,6 +2,7 @@
 // it need not hold any more it drops only when the record no longer names it and whoever drives the pin has said that enough
 // others hold it. Everything goes on where it stopped after a restart. Whether there is room for a pin shows when it is
 // fetched, since much of it may be here already; one for which there is none is given up, and the driver names another.
+
 import type { Clock } from '../base/clock.ts'
 import { codeOf, sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
@@ -12,6 +13,7 @@ import type { PeerId } from '../core/peer.ts'
 import type { BlockStore, Fetcher, HeldBytes, Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { formatSize } from '../core/units.ts'
+import type { Custody, Move } from './custody/custody.ts'
 import { fetchWhole, noRoom, sourcesOf } from './fetch-whole.ts'
 import { fetchGroup } from './groups/fetch-group.ts'
 import { groupLimits, groupTimes } from './groups/limits.ts'
@@ -34,6 +36,7 @@ export interface HolderDeps extends Pick<ProofDeps, 'linksOf' | 'random'> {
   measure: PinsDeps['measure']
   holdings: Holdings
   room: Room
+  custody: Pick<Custody, 'isActive'>
   clock: Clock
   log: Log
   /** Tells the driver of a pin how far this peer is. */
@@ -203,10 +206,10 @@ export class HolderWorker implements Worker {
   }
 
   /** Lets go of a pin, and of what was fetched of it. */
-  async drop(held: HeldPin): Promise<void> {
+  async drop(held: HeldPin, move?: Move): Promise<void> {
     this.#toRecheck.delete(held)
     this.#fetching.get(held)?.abort(new Error('it is not needed here any more'))
-    await this.#deps.holdings.release(held)
+    await this.#deps.holdings.release(held, move)
     if (held.wasHeld || held.pin.group) this.#deps.room.letGo()
   }
 

@@ -2,14 +2,16 @@
 // row that says `held` is written after every block and the root are durable, and its root is removed before the row is. Whether
 // there is room for another pin is decided in room.ts.
 
-import { decode, encode } from '@ipld/dag-cbor'
+import { encode } from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'
 import { equals } from 'uint8arrays/equals'
 import { TurnsByKey } from '../base/turns.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Table, TableOperation } from '../core/ports.ts'
+import { type Custody, type Leaving, leavingOf, type Move } from './custody/custody.ts'
 import { groupPrefix, isGroupKey } from './groups/record.ts'
 import { type HeldPin, newHeld } from './held-pin.ts'
+import { countHeld, decodeHeld, encodeHeld, type HeldTotals, type Removal } from './held-rows.ts'
 import { deletePendingWish, type PendingWish, pendingWishes, putPendingWish } from './pending-wish.ts'
 import { cidOfKey, decodePin, encodePin, mergePins, type Pin, pinPrefix } from './pin.ts'
 import type { NamedRoots, Roots } from './ports.ts'
@@ -28,11 +30,13 @@ interface HoldingsDeps {
   roots: Roots
   named: NamedRoots
   self: PeerId
+  custody?: Custody | undefined
 }
 
 export class Holdings {
   readonly #named: NamedRoots
   readonly #self: PeerId
+  readonly #custody: Custody | undefined
   readonly #table: Table
   readonly #roots: Roots
   readonly #held = new Map<string, HeldPin>()
@@ -44,24 +48,18 @@ export class Holdings {
   readonly #goingOut = new Set<string>()
   /** A root that is going can still be seen: whoever needs it anew waits, and adds it again. */
   readonly #rootTurns = new TurnsByKey<string>()
-  /** Sums over the pins, each by itself: whole here, to be fetched yet, and of these what was whole before. */
-  readonly #bytes = { held: 0, open: 0, broken: 0 }
+  readonly #bytes: HeldTotals = { held: 0, open: 0, broken: 0 }
 
   private constructor(deps: HoldingsDeps) {
     this.#table = deps.table
     this.#roots = deps.roots
     this.#named = deps.named
     this.#self = deps.self
+    this.#custody = deps.custody
     for (const [row, bytes] of this.#table.range({ from: heldPrefix, to: after(heldPrefix) })) {
       const key = row.slice(heldPrefix.length)
-      const [pin, isHeld, wasHeld] = decode(bytes) as [Uint8Array, boolean, boolean | undefined]
-      const held = newHeld(key, decodePin(pin))
-      // Older releases did not write it. A root without a copy of our own has been held.
-      held.wasHeld = wasHeld ?? (this.#roots.has(held.cid) && this.#table.get(ownPrefix + key) === undefined)
-      // A root that is gone was about to be let go when the process ended.
-      const isRooted = held.pin.group ? this.#named.kept(key)?.equals(held.cid) === true : this.#roots.has(held.cid)
-      if (held.pin.group && isHeld && isRooted) held.verified = held.cid
-      this.#take(held, isHeld && isRooted)
+      const held = decodeHeld(deps, key, bytes, this.#table.get(ownPrefix + key) !== undefined)
+      this.#take(held, held.isHeld)
     }
     for (const [row, bytes] of this.#table.range({ from: ownPrefix, to: after(ownPrefix) }))
       this.#own.set(row.slice(ownPrefix.length), decodePin(bytes))
@@ -148,7 +146,7 @@ export class Holdings {
       if (this.#held.get(held.key) !== held) return false
       const isNew = !this.#named.kept(name)?.equals(root)
       if (isNew) await this.#named.keep(name, root)
-      if (alone && complete) await this.#named.keep(held.key, complete, { metadataOnly: true })
+      if (alone && complete) await this.#replaceRoot(held, root, complete, { metadataOnly: true })
       return isNew
     })
   }
@@ -159,12 +157,13 @@ export class Holdings {
   }
 
   /** Every block below `root` is durable here. A group may have a newer manifest by now. */
-  async complete(held: HeldPin, root = held.cid): Promise<void> {
+  async complete(held: HeldPin, root = held.cid, pin = held.pin): Promise<void> {
     const { key } = held
     if (held.pin.group)
-      await this.#rootTurns.run(key, () => this.#named.keep(key, root, { drops: key + partialSuffix }))
+      await this.#rootTurns.run(key, () => this.#replaceRoot(held, root, root, { drops: key + partialSuffix }))
     else await this.keepRoot(key, root).then(() => this.#dropPartial(key))
-    if (this.#held.get(key) !== held) return await this.#letGoOf(key, root)
+    if (this.#custody?.tracks(key)) await this.#custody.observe(key, pin, { isComplete: true })
+    if (this.#held.get(key) !== held) return await this.#letGoOf(key, root, leavingOf(held))
     if (held.pin.group) this.#change(held, { verified: root, wasHeld: true })
     if (!root.equals(held.cid)) return
     this.#set(held, true)
@@ -211,16 +210,18 @@ export class Holdings {
       })
       Object.assign(held, { failures: 0, retryAtMs: 0, why: held.isFull ? held.why : undefined })
     }
+    if (this.#custody?.tracks(held.key)) await this.#custody.observe(held.key, pin)
     // Until the new revision is complete, the row describes the last one.
     if (isNew && (held.isHeld || !held.verified)) await this.#write(held)
   }
 
   /** Drops it: nothing of it need stay, unless somebody pinned it here. */
-  async release(held: HeldPin): Promise<void> {
+  async release(held: HeldPin, move?: Move): Promise<void> {
     if (this.#held.get(held.key) !== held) return
     this.#drop(held)
     await this.#letGo(held.key, held.cid, {
       prefix: heldPrefix,
+      leaving: leavingOf(held, move),
       isBack: () => this.#held.has(held.key),
       takeBack: () => this.#take(held, false),
     })
@@ -254,6 +255,7 @@ export class Holdings {
     try {
       const more = pending ? [putPendingWish(pending)] : []
       await this.#table.write([{ put: ownPrefix + key, value: encodePin(pin) }, ...more])
+      if (this.#custody?.tracks(key)) await this.#custody.observe(key, pin)
     } catch (error) {
       // A wish that failed must not come back from memory.
       if (this.#own.get(key) === pin && before) this.#own.set(key, before)
@@ -293,19 +295,20 @@ export class Holdings {
     // In memory whatever the disk says: a full one is often why it failed. What nobody wishes for is let go of later then.
     this.#own.set(key, left)
     const row = ownPrefix + key
-    if (wishes.size === 0 && !hadRoot) await this.removeOwn(key)
+    if (wishes.size === 0 && !hadRoot) await this.removeOwn(key, { isVoluntary: true })
     else if (wishes.size === 0) this.#own.delete(key)
     const rest: TableOperation = wishes.size > 0 ? { put: row, value: encodePin(left) } : { delete: row }
     await this.#table.write([rest, deletePendingWish(id)])
   }
 
-  /** Drops this peer's own copy, unless it is a holder. */
-  async removeOwn(key: string): Promise<void> {
+  /** Drops this peer's own copy, unless it is a holder. `isVoluntary`: this machine's user asked for that, and not a record. */
+  async removeOwn(key: string, { isVoluntary = false } = {}): Promise<void> {
     const pin = this.#own.get(key)
     if (!pin) return
     this.#own.delete(key)
     await this.#letGo(key, cidOfKey(key), {
       prefix: ownPrefix,
+      leaving: isVoluntary ? undefined : { pin, isHeld: false },
       isBack: () => this.#own.has(key),
       takeBack: () => this.#own.set(key, pin),
     })
@@ -320,14 +323,10 @@ export class Holdings {
   }
 
   // A root that stays because the disk refused, and of which nobody here knew why, would be taken for a new pin.
-  async #letGo(
-    key: string,
-    cid: CID,
-    { prefix, isBack, takeBack }: { prefix: string; isBack: () => boolean; takeBack: () => void },
-  ): Promise<void> {
+  async #letGo(key: string, cid: CID, { prefix, leaving, isBack, takeBack }: Removal): Promise<void> {
     this.#goingOut.add(key)
     try {
-      await this.#letGoOf(key, cid)
+      await this.#letGoOf(key, cid, leaving)
       // The row of what was taken on anew meanwhile is another.
       if (!isBack()) await this.#table.write([{ delete: prefix + key }])
     } catch (error) {
@@ -338,13 +337,26 @@ export class Holdings {
     }
   }
 
-  #letGoOf(key: string, cid: CID): Promise<void> {
+  #letGoOf(key: string, cid: CID, leaving: Leaving | undefined): Promise<void> {
     return this.#rootTurns.run(key, async () => {
       if (this.#held.has(key)) return
       await this.#dropPartial(key)
-      if (this.#held.has(key) || this.#own.has(key)) return
+      const isNeeded = (): boolean => this.#held.has(key) || this.#own.has(key)
+      if (leaving && !isNeeded() && this.#custody?.tracks(key)) {
+        const root = isGroupKey(key) ? this.#named.kept(key) : this.#roots.has(cid) && cid
+        if (root) await this.#custody.beforeDrop({ ...leaving, key, root }, leaving.move)
+      }
+      if (isNeeded()) return
       await (isGroupKey(key) ? this.#named.keep(key, undefined) : this.#roots.remove(cid))
     })
+  }
+
+  /** Keeps `root` under the key of a group that is on its way to the manifest `next`. */
+  #replaceRoot(held: HeldPin, next: CID, root: CID, how: Parameters<NamedRoots['keep']>[2]): Promise<void> {
+    const { key } = held
+    const keep = (): Promise<void> => this.#named.keep(key, root, how)
+    const before = this.#custody?.isActive && this.#named.kept(key)
+    return before ? this.#custody!.beforeReplace({ ...leavingOf(held), key, root: before }, next).then(keep) : keep()
   }
 
   async #dropPartial(key: string): Promise<void> {
@@ -359,13 +371,13 @@ export class Holdings {
     held.isPreferred = this.#isPreferred(held.pin)
     this.#held.set(held.key, held)
     if (held.pin.group) this.#groups.add(held)
-    this.#count(held, 1)
+    countHeld(this.#bytes, held, 1)
     this.#set(held, isHeld)
   }
 
   #drop(held: HeldPin): void {
     this.#set(held, false)
-    this.#count(held, -1)
+    countHeld(this.#bytes, held, -1)
     this.#held.delete(held.key)
     this.#groups.delete(held)
   }
@@ -375,21 +387,12 @@ export class Holdings {
   }
 
   #change(held: HeldPin, change: Partial<HeldPin>): void {
-    this.#count(held, -1)
+    countHeld(this.#bytes, held, -1)
     Object.assign(held, change)
-    this.#count(held, 1)
+    countHeld(this.#bytes, held, 1)
   }
 
-  #count({ isHeld: isComplete, verified, isPreferred, wasHeld, sizeBytes }: HeldPin, by: 1 | -1): void {
-    if (isPreferred) return
-    const isHeld = isComplete || verified !== undefined
-    this.#bytes[isHeld ? 'held' : 'open'] += by * sizeBytes
-    if (wasHeld && !isHeld) this.#bytes.broken += by * sizeBytes
-  }
-
-  // With the size that it has here: what others say later, true or not, is not believed after a restart either.
-  async #write({ key, pin, sizeBytes, isHeld, wasHeld }: HeldPin): Promise<void> {
-    const value = encode([encodePin({ ...pin, sizeBytes }), isHeld, wasHeld])
-    await this.#table.write([{ put: heldPrefix + key, value }])
+  async #write(held: HeldPin): Promise<void> {
+    await this.#table.write([{ put: heldPrefix + held.key, value: encodeHeld(held) }])
   }
 }

@@ -1,5 +1,6 @@
 // What drivers, holders and those that ask say to each other, as DAG-CBOR lists that begin with a word. Many pins go in one
 // message. Whatever arrives is checked field by field; what does not fit throws PIN_INVALID and changes nothing.
+
 import { CID } from 'multiformats/cid'
 import { limits } from '../core/limits.ts'
 import {
@@ -18,6 +19,8 @@ import {
   text,
   word,
 } from '../core/shapes.ts'
+import { snapshot } from './custody/formats.ts'
+import { custodyLimits } from './custody/limits.ts'
 import { PinsError } from './errors.ts'
 import { groupLimits } from './groups/limits.ts'
 
@@ -130,6 +133,10 @@ const request = rows('request', 'kind', {
   waiting: { /** Sets to leave out. */ except: maybe(list('list of sets', key, limits.membersMax)) },
   /** Answered with which of them the other can serve, without reading them. Refused by older members. */
   has: { blocks: list('list of blocks', cid, groupLimits.blocksProbed) },
+  /** Answered with the states that the other saw in a folder's groups at a time. Only admins may ask. */
+  snapshots: { set: text('set', groupLimits.idCharactersMax), atMs: count('time') },
+  /** Answered with whether the other has a pin, or groups of it, in custody. Only admins may ask. */
+  custody: { key },
 })
 export type Request = TypeOf<typeof request>
 
@@ -164,6 +171,17 @@ const answer = rows('answer', 'kind', {
   },
   /** One byte for each block: 1 if it is there. */
   has: { ...head, present: bytes('list of answers', groupLimits.blocksProbed) },
+  snapshots: {
+    ...head,
+    snapshots: list('list of snapshots', snapshot, custodyLimits.answeredMax),
+    manifests: list('list of manifests', text('CID', limits.cidCharactersMax), custodyLimits.answeredMax),
+  },
+  custody: {
+    ...head,
+    isKept: flag,
+    copies: count('number of copies'),
+    label: maybe(text('name', limits.pinLabelCharactersMax)),
+  },
   noted: {
     ...head,
     // Only in the answer to `used`, and not from earlier releases.

@@ -1,11 +1,16 @@
 // Opens the parts that keep pins and groups on one peer, and connects them to each other, the records and the members.
 // pins.ts offers them to the rest of the program.
+
 import type { CID } from 'multiformats/cid'
 import type { Scope } from '../base/scope.ts'
 import type { Worker } from '../base/worker.ts'
 import type { BlockStore, Calls } from '../core/ports.ts'
+import { equalRights, type Rights } from '../core/rights.ts'
 import { AuditWorker } from './audit.ts'
 import { ClusterTime } from './cluster-time.ts'
+import { Custody } from './custody/custody.ts'
+import { History } from './custody/history.ts'
+import { CustodySweeper } from './custody/sweeper.ts'
 import { DriverWorker } from './driver.ts'
 import { tellDriver } from './driver-report.ts'
 import { Groups } from './groups/groups.ts'
@@ -30,6 +35,9 @@ const protocol = '/potluck/replicas/1.0.0'
 
 export interface Parts extends PinsDeps {
   readable: BlockStore
+  rights: Rights
+  custody: Custody
+  history: History
   presence: Presence
   time: ClusterTime
   holdings: Holdings
@@ -53,13 +61,15 @@ export async function openParts(
   options: PinsSettings,
   { scope, register }: { scope: Scope; register: (root: CID, signal: AbortSignal) => Promise<void> },
 ): Promise<Parts> {
-  const { membership, store, readable = store, clock, table, roots, diskFreeBytes } = deps
+  const { membership, store, readable = store, clock, table, roots, diskFreeBytes, rights = equalRights } = deps
+  const trashMs = options.trashMs ?? 0
   const [{ self }, named] = [membership, store.pins]
   const onLetGo = (): void => deps.onLetGo()
   const time = new ClusterTime(clock)
   const presence = new Presence(deps, options)
-  const holdings = await Holdings.open({ table, roots, named, self })
-  const room = new Room({ store, holdings, diskFreeBytes, collect: onLetGo }, options)
+  const custody = await Custody.open({ rights, table, named, store, clock })
+  const holdings = await Holdings.open({ table, roots, named, self, custody })
+  const room = new Room({ store, holdings, custody, diskFreeBytes, collect: onLetGo }, options)
   scope.defer(store.countHeld(() => room.count()))
   let calls: Calls | undefined
   const peers: Peers = new Peers({
@@ -69,7 +79,7 @@ export async function openParts(
     local: (request, from) => act(serving, request, from),
   })
   const upgrades = new Upgrades({ ...deps, presence, peers })
-  const common = { ...deps, self, readable, onLetGo, time, presence, holdings, room, peers, upgrades }
+  const common = { ...deps, self, readable, onLetGo, time, presence, holdings, room, peers, upgrades, rights, custody }
   const driver: DriverWorker = new DriverWorker(common, options)
   const report = (held: HeldPin): void => void tellDriver(common, driver, held)
   const holder = new HolderWorker({ ...common, report }, options)
@@ -80,7 +90,8 @@ export async function openParts(
   const reconciler: ReconcileWorker = new ReconcileWorker({ ...common, driver, holder, register, isSetProven })
   const serving: ServeDeps = { ...common, driver, holder, reconciler, pinSets }
   calls = scope.use(await deps.openCalls({ protocol, answer: answerCalls(serving) }))
-  const pool = new Pool({ ...common, groups, local, holder, pinSets, trashMs: options.trashMs ?? 0 })
+  const pool = new Pool({ ...common, groups, local, holder, pinSets, trashMs })
+  const history = new History({ ...common, groups, trashMs })
   const ownCopies = new OwnCopies(common)
   scope.defer(store.onLost(() => ownCopies.noteLoss()))
   const workers = [
@@ -92,8 +103,9 @@ export async function openParts(
     local,
     pinSets,
     ownCopies,
+    scope.use(new CustodySweeper({ ...common, trashMs })),
   ]
-  const parts = { ...common, driver, holder, reconciler, groups, local, pinSets, pool, options, workers }
+  const parts = { ...common, driver, holder, reconciler, groups, local, pinSets, pool, history, options, workers }
   connect(parts, scope)
   return parts
 }

@@ -13,6 +13,8 @@ import type { PeerId, PeerInfo } from '../core/peer.ts'
 import type { Reporting } from '../core/progress.ts'
 import { times } from '../core/times.ts'
 import { addPin } from './adding.ts'
+import type { History } from './custody/history.ts'
+import { restoreAsAdmin } from './custody/rescue.ts'
 import { askDrivers, tooLarge } from './driver-report.ts'
 import { PinsError } from './errors.ts'
 import { pinsCalled, previewAll } from './every-pin.ts'
@@ -29,7 +31,7 @@ import type { Change, PinsDeps, PinsSettings, PinsSummary, Preview, Shortage } f
 import { restore, unpin } from './removing.ts'
 import { waitingAnywhere } from './shortage.ts'
 import { infoOf } from './status.ts'
-import type { PinOptions, Pins } from './types.ts'
+import type { PinOptions, Pins, UnpinOptions } from './types.ts'
 
 /** Opens this peer's part in keeping pins. Its workers run only when something runs them. */
 export async function openPins(deps: PinsDeps, options: PinsSettings): Promise<Pins> {
@@ -52,6 +54,7 @@ interface Looked {
 
 class OpenPins implements Pins {
   readonly pool: Pool
+  readonly history: History
   readonly workers: Worker[]
   readonly #parts: Parts
   readonly #scope: Scope
@@ -60,6 +63,7 @@ class OpenPins implements Pins {
     this.#parts = parts
     this.workers = parts.workers
     this.pool = parts.pool
+    this.history = parts.history
     this.#scope = scope
   }
 
@@ -72,7 +76,7 @@ class OpenPins implements Pins {
     await this.pin(cid, { sizeBytes: await this.#parts.measure(cid, { signal }), signal })
   }
 
-  unpin(cid: CID, options: Abortable & { isFinal?: boolean | undefined } = {}): Promise<boolean> {
+  unpin(cid: CID, options: UnpinOptions = {}): Promise<boolean> {
     return unpin(this.#parts, cid, options)
   }
 
@@ -82,7 +86,8 @@ class OpenPins implements Pins {
   }
 
   restore(cid: CID, options: Abortable = {}): Promise<boolean> {
-    return restore(this.#parts, cid, options)
+    const parts = this.#parts
+    return parts.history.mayRelease ? restoreAsAdmin(parts, cid, options) : restore(parts, cid, options)
   }
 
   async letGo(cid: CID, { signal }: Abortable = {}): Promise<boolean> {
@@ -95,7 +100,7 @@ class OpenPins implements Pins {
     if (!holdings.get(key) && !(await reconciler.isSafeToDrop(key, { signal }))) return false
     // Pinned anew meanwhile, it stays for that.
     if (holdings.ownPin(key) !== kept) return false
-    await holdings.removeOwn(key)
+    await holdings.removeOwn(key, { isVoluntary: true })
     return true
   }
 

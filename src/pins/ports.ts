@@ -25,7 +25,7 @@ import type { Cause } from './messages.ts'
 export interface PinRecord {
   key: string
   /** A value that is undefined is a removal. */
-  siblings: readonly { value: Uint8Array | undefined }[]
+  siblings: readonly { value: Uint8Array | undefined; author?: PeerId }[]
   context: string
 }
 

@@ -1,6 +1,7 @@
 // Compares the copies on this peer with the records: registers roots that have no record yet, drops its own copies once nobody
 // wishes for them, asks about pins that no driver has asked for lately, and drops what it was told to release after a look at
 // the record itself. A record that is lost is written again from what is here.
+
 import { decode, encode } from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
@@ -10,9 +11,11 @@ import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
+import type { PeerId } from '../core/peer.ts'
 import type { Membership, Table } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { isAhead, isCountedOn, isFailing, isHalfTrash, isOutgrown, isToldTrash, isWished } from './copy-states.ts'
+import type { Move } from './custody/custody.ts'
 import { askDrivers, type ReportDeps } from './driver-report.ts'
 import type { GroupSet } from './groups/record.ts'
 import type { HeldPin } from './held-pin.ts'
@@ -320,7 +323,8 @@ export class ReconcileWorker implements Worker {
       await holdings.removeOwn(key)
       this.#deps.onLetGo()
     }
-    if (isUnneeded && held.askedAtMs === askedAtMs) await this.#drop(held)
+    const move = isLast && pin && !isHalf ? provenMove(pin, self) : undefined
+    if (isUnneeded && held.askedAtMs === askedAtMs) await this.#drop(held, move)
   }
 
   /** What became of wishes that were being written when the process ended. True if one was not, and is taken back. */
@@ -336,8 +340,8 @@ export class ReconcileWorker implements Worker {
     return isTakenBack
   }
 
-  async #drop(held: HeldPin): Promise<void> {
-    await this.#deps.holder.drop(held)
+  async #drop(held: HeldPin, move?: Move): Promise<void> {
+    await this.#deps.holder.drop(held, move)
     this.#deps.onLetGo()
   }
 
@@ -354,4 +358,9 @@ export class ReconcileWorker implements Worker {
     log.warn(`the record of ${pin.cid} was lost; it is written again`)
     await records.put(key, encodePin({ ...pin, holders: [], proven: undefined }), { context: 'none', signal })
   }
+}
+
+/** What `#isProven` has shown. An ended pin needs no proof, and the groups that a record names may be any. */
+function provenMove({ cid, wishes, set, holders }: Pin, self: PeerId): Move | undefined {
+  return wishes.length === 0 || set ? undefined : { root: cid, provers: holders.filter((peer) => peer !== self) }
 }

@@ -1,8 +1,12 @@
 // Unpinning, and taking that back. Both are told to the record's owners, of whom enough must answer: what only stand-ins know says
 // nothing, and what was ended unseen would come back.
+
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
+import type { Membership } from '../core/ports.ts'
+import { type Rights, requireAdmin } from '../core/rights.ts'
 import type { ClusterTime } from './cluster-time.ts'
+import type { History } from './custody/history.ts'
 import { PinsError } from './errors.ts'
 import type { PinSets } from './groups/pin-sets.ts'
 import type { Holdings } from './holdings.ts'
@@ -10,6 +14,7 @@ import { encodePin, isTrash, isWanted, mergePins, type Pin, pinKey, pinOf } from
 import type { PinRecord, PinRecords, PinsSettings } from './ports.ts'
 import type { ReconcileWorker } from './reconcile.ts'
 import { removed, restored } from './trash.ts'
+import type { UnpinOptions } from './types.ts'
 
 export interface RemovingDeps {
   records: PinRecords
@@ -18,23 +23,31 @@ export interface RemovingDeps {
   holdings: Holdings
   pinSets: Pick<PinSets, 'align'>
   options: PinsSettings
+  membership: Pick<Membership, 'self'>
+  rights: Rights
+  history: History
 }
 
 /** See `Pins.unpin`. */
 export async function unpin(
   deps: RemovingDeps,
   cid: CID,
-  { signal, isFinal = false }: Abortable & { isFinal?: boolean | undefined },
+  { signal, isFinal = false, isAutomatic = false }: UnpinOptions,
 ): Promise<boolean> {
-  const { records, time, reconciler, holdings, options } = deps
+  const { records, time, reconciler, holdings, options, history } = deps
+  if (isFinal && !isAutomatic) requireAdmin(deps.rights, deps.membership.self, 'remove a pin without the trash')
+  const releases = history.mayRelease && !isAutomatic
   const key = pinKey(cid)
   const { record, pin } = await recordOf(deps, cid, { signal })
   const kept = holdings.ownPin(key)
   const trashMs = isFinal ? 0 : (options.trashMs ?? 0)
   // Of a wish that this peer keeps the others may not know yet, and must not hear later.
   const known = pin && kept ? mergePins(pin, kept) : (pin ?? kept)
-  if (!known || (known.wishes.length === 0 && !kept)) return false
+  if (!known || (known.wishes.length === 0 && !kept))
+    return releases && isFinal && (await history.releaseEndedPin(cid, known, { signal }))
   if (trashMs > 0 && isTrash(known)) return false
+  // First, so that the command can be repeated if this fails.
+  if (releases) await history.releasePin(cid, known, trashMs, { signal })
   if (known.wishes.length > 0) {
     const after = removed(known, time.nowMs(), trashMs)
     await records.put(key, encodePin(after), { context: record.context, signal })
@@ -50,6 +63,7 @@ export async function unpin(
 export async function restore(deps: RemovingDeps, cid: CID, { signal }: Abortable): Promise<boolean> {
   const { record, pin } = await recordOf(deps, cid, { signal })
   if (!pin || isWanted(pin) || !isTrash(pin)) return false
+  if (deps.history.mayRelease) await deps.history.retainPin(cid, pin, { signal })
   const after = restored(pin, deps.time.nowMs())
   await deps.records.put(record.key, encodePin(after), { context: record.context, signal })
   await alignGroups(deps, after, signal)

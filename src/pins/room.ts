@@ -6,11 +6,13 @@
 import type { CID } from 'multiformats/cid'
 import { textOf } from '../base/bytes.ts'
 import type { HeldBytes, HeldCount, Lease } from '../core/ports.ts'
+import type { Custody } from './custody/custody.ts'
 import type { Holdings } from './holdings.ts'
 
 export interface RoomDeps {
   store: HeldBytes
   holdings: Pick<Holdings, 'all' | 'heldBytes' | 'brokenBytes' | 'isRechecking' | 'rootsOf'>
+  custody?: Pick<Custody, 'heldRoots'>
   /** Of the disk that has the store; absent where it has no limit. */
   diskFreeBytes?: (() => Promise<number>) | undefined
   /** Has the store collected soon. */
@@ -190,6 +192,7 @@ export class Room {
     const { holdings } = this.#deps
     for (const one of holdings.all())
       if (!one.isPreferred) for (const root of holdings.rootsOf(one)) held.add(nameOf(root))
+    for (const root of this.#deps.custody?.heldRoots() ?? []) held.add(nameOf(root))
     return {
       isHeld: (root) => held.has(nameOf(root)),
       done: () => {

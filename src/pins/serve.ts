@@ -1,10 +1,14 @@
 // Answering other members about pins. Only peers that have proven that they are members are answered at all; what they say of
 // the pins that this peer drives or holds is believed as far as an audit or a look at the record cannot show it wrong.
+
 import type { Clock } from '../base/clock.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { AnswerCall, BlockReader, BlockStore, Membership } from '../core/ports.ts'
+import type { Rights } from '../core/rights.ts'
 import { answerAudit } from './audit.ts'
+import { custodyOf, requireAdminSender, snapshotsAt } from './custody/answers.ts'
+import type { Custody } from './custody/custody.ts'
 import type { DriverWorker } from './driver.ts'
 import { reportOn } from './driver-report.ts'
 import { PinsError } from './errors.ts'
@@ -29,6 +33,8 @@ export interface ServeDeps {
   clock: Clock
   presence: Presence
   room: Room
+  rights: Rights
+  custody: Custody
   driver: DriverWorker
   holder: HolderWorker
   reconciler: ReconcileWorker
@@ -89,6 +95,12 @@ export async function act(deps: ServeDeps, request: Request, from: PeerId): Prom
         kind: 'has',
         present: Uint8Array.from(request.blocks, (cid) => Number(deps.readable.has(cid))),
       }
+    case 'snapshots':
+      requireAdminSender(deps.rights, from)
+      return { ...head(), kind: 'snapshots', ...snapshotsAt(deps.custody, request) }
+    case 'custody':
+      requireAdminSender(deps.rights, from)
+      return { ...head(), kind: 'custody', ...custodyOf(deps.custody, request.key) }
     case 'waiting':
       return { ...head(), kind: 'waiting', ...waitingHere(deps, request.except) }
   }

@@ -1,11 +1,13 @@
 // What a caller of pins says and hears: how many copies of which DAG, which members hold them and how far each is. Shapes
 // only; nothing here decides or does anything.
+
 import type { CID } from 'multiformats/cid'
 import type { PinInfo } from '../api/pins.ts'
 import type { Abortable } from '../base/abort.ts'
 import type { Worker } from '../base/worker.ts'
 import type { PeerId, PeerInfo } from '../core/peer.ts'
 import type { Reporting } from '../core/progress.ts'
+import type { History } from './custody/history.ts'
 import type { Losses as LostBlocks } from './groups/availability.ts'
 import type { Pool } from './groups/pool.ts'
 import type { SetBuilder } from './groups/set-builder.ts'
@@ -28,6 +30,14 @@ export interface PinOptions extends Abortable {
   series?: Series | undefined
   /** What people call it. */
   label?: string | undefined
+  /** It gets new groups even if those that its record names seem usable. */
+  regroups?: boolean | undefined
+}
+
+export interface UnpinOptions extends Abortable {
+  isFinal?: boolean | undefined
+  /** No user has asked for it. Any role may do it, and the holders' custody is not released. */
+  isAutomatic?: boolean | undefined
 }
 
 export interface Pins extends AsyncDisposable {
@@ -39,12 +49,12 @@ export interface Pins extends AsyncDisposable {
   pin(cid: CID, options: PinOptions): Promise<PinInfo>
   /**
    * Nobody need keep it any more; `isFinal`: not even in the trash, if there is one. False if no record says that it is kept. Throws
-   * PINS_UNREACHED when that is not known.
+   * PINS_UNREACHED when that is not known, and ROLE_REFUSED.
    */
-  unpin(cid: CID, options?: Abortable & { isFinal?: boolean | undefined }): Promise<boolean>
+  unpin(cid: CID, options?: UnpinOptions): Promise<boolean>
   /** True for what is in the trash alone. */
   isRemoved(cid: CID, options?: Abortable): Promise<boolean>
-  /** Brings back what is in the trash. False if it is not. Throws PINS_UNREACHED when that is not known. */
+  /** Brings back what is in the trash, or on an admin in custody. False if it is not. Throws PINS_UNREACHED when that is not known. */
   restore(cid: CID, options?: Abortable): Promise<boolean>
   /**
    * Drops the copy that `pin` keeps here; this peer may still be a holder. False if those that shall hold it could not prove
@@ -81,6 +91,8 @@ export interface Pins extends AsyncDisposable {
   losses(cid: CID, options?: Abortable): Promise<LostBlocks | undefined>
   /** Groups, for folders and for content that is added as a stream. */
   readonly pool: Pool
+  /** What holders keep against writers that are not admins. */
+  readonly history: History
   /** Throws UPGRADE_NEEDED, naming the feature and the members that run a release without groups. */
   requireUpgraded(feature: string, options?: Abortable): Promise<void>
   /** Other settings from now on. */

@@ -1,20 +1,25 @@
 // Going back: what a folder, or a part of it, had at a time becomes its present content. Nothing is lost by it: what is replaced
 // becomes a version as with any other edit. And the other way: versions that nobody shall have any more are purged.
+
 import type { Abortable } from '../../base/abort.ts'
 import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './directories.ts'
-import { addEntry, contentKey, endEntries, entriesAt, purge } from './entries.ts'
-import type { Directory, Dot, Entry, NamedRow, Row, State, Summary } from './types.ts'
+import { addEntry, contentKey, emptyRow, endEntries, entriesAt, purge } from './entries.ts'
+import { joinStates } from './join.ts'
+import { type Evidence, verifiedEntriesAt } from './tampering.ts'
+import type { Difference, Directory, Dot, Entry, NamedRow, Row, State, Summary } from './types.ts'
 
 export interface Restoring {
   /** As the clocks of the machines that wrote said; undefined: before there was anything. */
   atMs: number | undefined
   /** Only what has been deleted since comes back: all that is there stays as it is. */
   deletedOnly?: boolean | undefined
+  /** Rows that contradict it get its entries. */
+  evidence?: Evidence | undefined
   nowMs: number
   writer: string
 }
 
-export type RestoreOptions = Abortable & Pick<Restoring, 'deletedOnly'>
+export type RestoreOptions = Abortable & Pick<Restoring, 'deletedOnly' | 'evidence'>
 
 /** The path's directories; none: all of the folder. */
 export type Names = readonly string[]
@@ -24,14 +29,17 @@ export async function restoreState(
   deps: DirectoriesDeps,
   state: State,
   names: Names,
-  { atMs = 0, deletedOnly, nowMs, writer }: Restoring,
+  { atMs = 0, deletedOnly, evidence, nowMs, writer }: Restoring,
 ): Promise<{ state: State; changed: number }> {
   let count = state.vector.get(writer) ?? 0
   let changed = 0
   const next = (): Dot => ({ writer, count: ++count })
-  const restore = (row: Row) => {
+  const snapshot = evidence && (await joinAll(deps, evidence.states))
+  const restore = (row: Row, seen: Row) => {
     if (deletedOnly && row.live.length > 0) return row
-    const then = entriesAt(row, atMs)
+    const then = snapshot
+      ? verifiedEntriesAt(row, atMs, { row: seen, vector: snapshot.vector, completeMs: evidence.completeMs })
+      : entriesAt(row, atMs)
     const [wanted, present] = [then, row.live].map((entries) => new Set(entries.map(({ item }) => contentKey(item))))
     const missing = then.filter(({ item }) => !present!.has(contentKey(item)))
     const isOver = ({ item }: Entry) => !wanted!.has(contentKey(item))
@@ -45,13 +53,11 @@ export async function restoreState(
       restored = addEntry(restored, { dot: at === 0 ? dot : next(), item, atMs: nowMs, isCopy })
     return restored
   }
-  const top = await changeBelow(
-    { ...deps, form: state.form },
-    state.top,
-    names,
-    restore,
-    ({ latestMs }) => latestMs > atMs,
-  )
+  const updating = { ...deps, form: state.form }
+  const isLater = ({ latestMs }: Summary): boolean => latestMs > atMs
+  const top = snapshot
+    ? await changeBeside(updating, [state.top, snapshot.top], names, restore, isLater)
+    : await changeBelow(updating, state.top, names, (row) => restore(row, row), isLater)
   if (count === (state.vector.get(writer) ?? 0)) return { state, changed }
   return { state: { ...state, vector: new Map(state.vector).set(writer, count), top }, changed }
 }
@@ -99,4 +105,54 @@ async function changeBelow(
     await update.writeIfFull()
   }
   return await update.finish()
+}
+
+/** The same, but also for all rows that differ from those of a snapshot, whatever times they claim. */
+async function changeBeside(
+  deps: UpdateDeps,
+  [directory, snapshot]: [Directory | undefined, Directory | undefined],
+  names: Names,
+  change: (row: Row, seen: Row) => Row,
+  mayHave: (summary: Summary) => boolean,
+): Promise<Directory | undefined> {
+  if (directory && snapshot ? directory.names.equals(snapshot.names) : directory === snapshot)
+    return await changeBelow(deps, directory, names, (row) => change(row, row), mayHave)
+  const update = new DirectoryUpdate(deps, directory)
+  const others = names.slice(1)
+  for await (const rows of rowsBeside(deps, [directory, snapshot], names[0], mayHave)) {
+    for (const [name, row = emptyRow, seen = emptyRow] of rows) {
+      const own = others.length === 0 ? change(row, seen) : row
+      const below = await changeBeside(deps, [row.below, seen.below], others, change, mayHave)
+      if (own !== row || below !== row.below) update.set(name, row, { ...own, below })
+    }
+    await update.writeIfFull()
+  }
+  return await update.finish()
+}
+
+/** The rows of one name, or else all that differ and all that may have changed; each name once. */
+async function* rowsBeside(
+  { nodes }: DirectoriesDeps,
+  [directory, snapshot]: [Directory | undefined, Directory | undefined],
+  name: string | undefined,
+  mayHave: (summary: Summary) => boolean,
+): AsyncGenerator<readonly Difference[]> {
+  if (name !== undefined) {
+    yield [[name, await nodes.row(directory?.names, name), await nodes.row(snapshot?.names, name)]]
+    return
+  }
+  const differing = new Set<string>()
+  for await (const some of nodes.differences(directory?.names, snapshot?.names)) {
+    for (const [name] of some) differing.add(name)
+    yield some
+  }
+  if (!directory) return
+  for await (const rows of nodes.groupsWhere(directory.names, mayHave))
+    yield rows.flatMap(([name, row]): Difference[] => (differing.has(name) ? [] : [[name, row, row]]))
+}
+
+async function joinAll(deps: DirectoriesDeps, [first, ...others]: readonly State[]): Promise<State> {
+  let joined = first!
+  for (const other of others) joined = await joinStates(deps, joined, other)
+  return joined
 }

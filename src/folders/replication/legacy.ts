@@ -144,7 +144,7 @@ export async function releaseStatePins(
       (await pins.status(root, options)) &&
       (await readState(state.reader, root, options).catch(() => 'unknown' as const))
     if (its === 'unknown' || (its && !includes(state.state, its))) left.push(text)
-    else if (its) await pins.unpin(root, { ...options, isFinal: true })
+    else if (its) await pins.unpin(root, { ...options, isFinal: true, isAutomatic: true })
   }
   if (left.length < pinned.length) await records.setPinned(id, left, options)
 }
@@ -203,7 +203,7 @@ export class Copying implements Worker {
     const old = missing === 0 ? [...pinned] : pinned.slice(0, held === undefined ? 0 : pinned.indexOf(held))
     if (isMissing && pinned.length - old.length >= pinnedMost) old.push(pinned.at(-1)!)
     const left = pinned.filter((root) => !old.includes(root))
-    for (const root of old) await pins.unpin(CID.parse(root), { isFinal: true, signal })
+    for (const root of old) await pins.unpin(CID.parse(root), { isFinal: true, isAutomatic: true, signal })
     if (old.length > 0) await records.setPinned(options.id, left, { signal })
     if (!isMissing) return later
     // First written down: whoever goes on after a crash ends what is not needed.

@@ -1,7 +1,9 @@
 // What the replication of a folder needs of the folder and of the peer.
 // Types only; they are structural, so that the folder can own its replication without an import cycle.
+
 import type { Log } from '../../base/log.ts'
 import type { Table } from '../../core/ports.ts'
+import type { Rights } from '../../core/rights.ts'
 import type { Pins } from '../../pins/types.ts'
 import type { OpenFolderOptions } from '../open-options.ts'
 import type { Head } from '../records.ts'
@@ -22,7 +24,9 @@ export interface ReplicatedFolder {
 }
 
 export interface ReplicationDeps extends KeepingDeps {
-  pins: KeepingDeps['pins'] & Pick<Pins, 'pool'>
+  pins: KeepingDeps['pins'] & Pick<Pins, 'pool' | 'history'>
+  /** Default: everybody is an admin. */
+  rights?: Rights | undefined
   table: Table
   log: Log
 }

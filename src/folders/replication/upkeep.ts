@@ -1,5 +1,6 @@
 // The occasional work on a folder's groups: bringing back missing blocks, freeing groups that are stuck, compacting them,
 // and ending the pins of an earlier release. It decides when each is due and safe; src/pins/groups/maintenance.ts does it.
+
 import { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../base/errors.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -8,6 +9,7 @@ import { times } from '../../core/times.ts'
 import { groupLimits, groupTimes } from '../../pins/groups/limits.ts'
 import type { LiveSet } from '../../pins/groups/live-set.ts'
 import { declareMissing, isSettled, isStuck, releaseRetired, retireUnused } from '../../pins/groups/maintenance.ts'
+import { setOfKey } from '../../pins/groups/record.ts'
 import { isReplicated } from '../../pins/groups/summary.ts'
 import { type GroupPin, isTrash } from '../../pins/pin.ts'
 import { invalid } from '../errors.ts'
@@ -15,6 +17,7 @@ import { contentsSince } from '../map/contents.ts'
 import { decodeState } from '../map/encoding.ts'
 import { includes } from '../map/join.ts'
 import type { State } from '../map/types.ts'
+import { ReleaseIntent } from '../release-intent.ts'
 import { readState } from '../state.ts'
 import { releaseStatePins } from './legacy.ts'
 import type { ReplicatedFolder, ReplicationDeps } from './types.ts'
@@ -48,11 +51,16 @@ export class Upkeep {
   /** The number of appends to all groups when this process last compacted. */
   #compactedAppends: number | undefined
   #legacyHolders: Promise<PeerId[]> | undefined
+  readonly #intent: ReleaseIntent
+  /** The time of the last purge that a compaction has followed. */
+  #compactedPurgeMs: number | undefined
+  #attemptedPurgeMs: number | undefined
 
   constructor(folder: ReplicatedFolder, deps: ReplicationDeps, set: LiveSet) {
     this.#folder = folder
     this.#deps = deps
     this.#set = set
+    this.#intent = new ReleaseIntent(deps, folder.options.id)
   }
 
   /** A new state is covered. Compaction is due if it lacks content that the one before had. */
@@ -126,14 +134,34 @@ export class Upkeep {
       this.#dueMs.inspect = nowMs + groupTimes.maintainMs
       await this.#inspect(isKeeper, signal)
     }
+    // Read together with the state, which must be at least as new as the purge.
+    const purgeMs = this.#intent.dueMs
     const { cid } = this.#folder.state
     if (!cid || !this.#set.covered?.equals(cid) || !this.#set.isCurrent) return groupTimes.maintainMs
     if (isKeeper && nowMs >= this.#dueMs.legacy) await this.#endLegacy(signal)
-    if (nowMs >= this.#dueMs.compact && this.#isCompactionDue(isKeeper)) {
-      await this.#compact(cid, signal)
+    if (this.#followsPurge(purgeMs) || (nowMs >= this.#dueMs.compact && this.#isCompactionDue(isKeeper))) {
+      await this.#compact(cid, purgeMs, signal)
       return groupTimes.retiredMs
     }
+    if (purgeMs !== undefined) await this.#releaseCustody(purgeMs, signal)
     return await this.#releaseRetired(isKeeper, signal)
+  }
+
+  /** The first attempt does not wait for the pause between compactions, which can be longer than the intent lasts. */
+  #followsPurge(purgeMs: number | undefined): boolean {
+    if (purgeMs === undefined || purgeMs === this.#compactedPurgeMs) return false
+    return purgeMs !== this.#attemptedPurgeMs || this.#deps.clock.monotonicMs() >= this.#dueMs.compact
+  }
+
+  /** Once the purged blocks are in no manifest any more, the holders may free the earlier manifests. */
+  async #releaseCustody(purgeMs: number, signal: AbortSignal): Promise<void> {
+    const groups = [...this.#set.records]
+    if (purgeMs !== this.#compactedPurgeMs || groups.some(([, { group }]) => group.retired > 0)) return
+    for (const id of this.#folder.ids) {
+      const current = new Map(groups.filter(([key]) => setOfKey(key) === id))
+      await this.#deps.pins.history.releaseEarlier(id, current, { signal })
+    }
+    await this.#intent.fulfil(purgeMs)
   }
 
   async #inspect(isKeeper: boolean, signal: AbortSignal): Promise<void> {
@@ -229,7 +257,8 @@ export class Upkeep {
     return this.#set.records.values().reduce((sum, { group }) => sum + group.revision, 0)
   }
 
-  async #compact(root: CID, signal: AbortSignal): Promise<void> {
+  async #compact(root: CID, purgeMs: number | undefined, signal: AbortSignal): Promise<void> {
+    this.#attemptedPurgeMs = purgeMs
     const { clock } = this.#deps
     const { state } = this.#folder.state
     this.#dueMs.compact = clock.monotonicMs() + this.#pauseMs()
@@ -244,6 +273,7 @@ export class Upkeep {
     const blocks = await retireUnused(this.#set, root, { includes: isIncluded, mayDeduplicate, signal })
     if (blocks === undefined) return
     this.#compactedAppends = appends
+    if (!isSkipped) this.#compactedPurgeMs = purgeMs
     // Groups with news that this machine has not merged are left for a later pass, soon at first and then daily.
     const isDue = isSkipped
     this.#skippedPasses = isSkipped ? this.#skippedPasses + 1 : 0

@@ -51,16 +51,14 @@ export function folderHistory({
           const asItWas = { preserveMode: true, preserveMtime: true, attributesAt: attributesBelow(nodes, top, names) }
           return await writeTo({ reader, random }, cid, output, { ...asItWas, signal })
         }
-        const { path, files } = await folder.state.picture(atMs, write, { signal })
+        const evidence = await needFolders().history.evidence(folder, atMs, { signal })
+        const { path, files } = await folder.state.picture(atMs, write, { evidence, signal })
         return { name, path, files }
       }),
     purge: (name, file, options = {}) =>
-      operations.run(options, (signal) =>
-        needFolders().write(name, signal, async ({ state }) => {
-          await changesIn(state.nodes, state.state.top, { most: 1, names: namesOf(file) })
-          return { name, file, versions: await state.purge(namesOf(file), { signal }) }
-        }),
-      ),
+      operations.run(options, async (signal) => {
+        return { name, file, versions: await needFolders().history.purge(name, namesOf(file), signal) }
+      }),
   }
 }
 
@@ -71,7 +69,8 @@ async function restoreInPlace(
 ): ReturnType<PeerFolders['restore']> {
   const { state, disk, options, files } = await folders.write(typed, how.signal, async (folder) => {
     const { state, disk, options } = writable(folder)
-    return { state, disk, options, files: await state.restore(names, atMs, how) }
+    const evidence = await folders.history.evidence(folder, atMs, how)
+    return { state, disk, options, files: await state.restore(names, atMs, { ...how, evidence }) }
   })
   const { name, path, mode, only, lean } = options
   const restored = { name, path: path === undefined ? [name, ...names].join('/') : join(path, ...names), files }

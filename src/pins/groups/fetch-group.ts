@@ -28,7 +28,7 @@ export async function fetchGroup(
   { isDoubted, signal }: { isDoubted: boolean; signal: AbortSignal },
 ): Promise<void> {
   const { store, fetcher, holdings } = deps
-  const { cid: root, sizeBytes } = held
+  const { cid: root, sizeBytes, pin } = held
   // A folder's copy must survive an edit of the user's file. A pin that was added by reference relies on that file.
   const copiesReferences = !isOfPin(held.key)
   const isHere = (cid: CID): boolean => store.has(cid) && !(copiesReferences && store.isReference?.(cid))
@@ -70,7 +70,7 @@ export async function fetchGroup(
   }
   if (!held.verified) held.readAtMs = deps.clock.monotonicMs()
   if (held.isHeld && root.equals(held.cid) && !holdings.hasPartial(held)) return reservation.keep()
-  await holdings.complete(held, root)
+  await holdings.complete(held, root, pin)
   reservation.keep()
   if (held.pin.group?.rewrites) {
     deps.room.letGo()

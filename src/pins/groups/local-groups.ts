@@ -1,6 +1,7 @@
 // The manifests that this peer keeps without being a holder: those of the folders that are open here, and those of groups
 // that it has written. While a group that it wrote is pending, the blocks that it lists are kept too. They are released
 // once others have proven their copies.
+
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
@@ -10,6 +11,7 @@ import type { StepResult, Worker } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockStore, Table } from '../../core/ports.ts'
 import { bytes, flag, message, row } from '../../core/shapes.ts'
+import type { Copy, Custody } from '../custody/custody.ts'
 import { PinsError } from '../errors.ts'
 import { decodePinOf, encodePin, type GroupPin, isWanted } from '../pin.ts'
 import type { NamedRoots } from '../ports.ts'
@@ -31,6 +33,7 @@ export interface LocalGroupsDeps {
   table: Table
   named: NamedRoots
   readable: Pick<BlockStore, 'has'>
+  custody: Custody
   onLetGo: () => void
   clock: Clock
 }
@@ -102,6 +105,10 @@ export class LocalGroups implements Worker {
     await this.#turns.run(key, async () => {
       const before = this.#all.get(key)
       const group = { pin, isMine: flags.isMine, isPending: flags.isPending ?? before?.isPending ?? false }
+      const { custody } = this.#deps
+      if (!flags.isPending && this.#needsCustody(key))
+        await custody.beforeReplace(copyOf(key, before!), CID.parse(pin.cid))
+      if (flags.isPending && custody.tracks(key)) await custody.observe(key, pin)
       await this.#write(key, group)
       this.#remember(key, group)
       if (flags.isPending) this.#writtenBytes += Math.max(0, pin.sizeBytes - (before?.pin.sizeBytes ?? 0))
@@ -154,7 +161,7 @@ export class LocalGroups implements Worker {
       else this.#unwanted.delete(key)
       // The process may have ended, or the network failed, between writing the group and publishing it.
       if (!report) await groups.publish(key, local.pin, options)
-      else if (pin?.wishes.length === 0 || (await this.#isProven(state, options))) await this.#release(key, local)
+      else if (pin?.wishes.length === 0 || (await this.#isProven(state, options))) await this.#release(key, local, pin!)
     }
     if (this.#writtenBytes >= groupLimits.collectBytes && states.some(({ key }) => !this.#pending.has(key))) {
       this.#writtenBytes = 0
@@ -176,10 +183,14 @@ export class LocalGroups implements Worker {
     return contents?.missing.every(({ cid }) => !readable.has(cid)) === true
   }
 
-  #release(key: string, checked: LocalGroup): Promise<void> {
+  #release(key: string, checked: LocalGroup, record: GroupPin): Promise<void> {
     return this.#turns.run(key, async () => {
       if (this.#all.get(key) !== checked) return
       if (isOfPin(key)) return await this.#drop(key)
+      if (this.#needsCustody(key)) {
+        const [{ custody }, copy] = [this.#deps, copyOf(key, checked)]
+        await (record.wishes.length > 0 ? custody.beforeReplace(copy, CID.parse(record.cid)) : custody.keep(copy))
+      }
       const group = { ...checked, isPending: false }
       await this.#write(key, group)
       this.#remember(key, group)
@@ -188,11 +199,17 @@ export class LocalGroups implements Worker {
 
   async #drop(key: string): Promise<void> {
     if (!this.#all.has(key)) return
+    if (this.#needsCustody(key)) await this.#deps.custody.keep(copyOf(key, this.#all.get(key)!))
     await Promise.all([
       this.#deps.table.write([{ delete: prefix + key }]),
       this.#deps.named.keep(prefix + key, undefined),
     ])
     for (const known of [this.#all, this.#pending, this.#unwanted]) known.delete(key)
+  }
+
+  /** A forged record may end or empty a folder's group before any holder has fetched what was written here. */
+  #needsCustody(key: string): boolean {
+    return this.#deps.custody.isActive && this.#pending.has(key) && !isOfPin(key)
   }
 
   // Started together, so that they share a commit. `open` repairs a root that a crash separated from its row.
@@ -209,6 +226,10 @@ export class LocalGroups implements Worker {
     if (group.isPending) this.#askSoon(key)
     else this.#pending.delete(key)
   }
+}
+
+function copyOf(key: string, { pin }: LocalGroup): Copy {
+  return { key, pin, root: CID.parse(pin.cid), isHeld: false }
 }
 
 /** For a home that is a copy: its original may have appended to the same groups, so this one starts new ones. */

@@ -1,0 +1,81 @@
+// What roles mean for folders: which changes need an admin, and what the holders are told about them.
+// In a cluster without roles it refuses nothing and writes nothing.
+
+import type { Abortable } from '../base/abort.ts'
+import type { Clock } from '../base/clock.ts'
+import type { Membership, Table } from '../core/ports.ts'
+import { equalRights, type Rights, requireAdmin } from '../core/rights.ts'
+import type { Pins } from '../pins/types.ts'
+import type { Definition, FolderRecords } from './records.ts'
+import { ReleaseIntent } from './release-intent.ts'
+import { chooseRetention } from './retention.ts'
+
+export interface GuardDeps {
+  /** Default: everybody is an admin. */
+  rights?: Rights | undefined
+  membership: Pick<Membership, 'self'>
+  records: FolderRecords
+  pins: Pick<Pins, 'history'>
+  table: Table
+  clock: Clock
+}
+
+export class FolderGuard {
+  readonly #deps: GuardDeps
+  readonly #rights: Rights
+
+  constructor(deps: GuardDeps) {
+    this.#deps = deps
+    this.#rights = deps.rights ?? equalRights
+  }
+
+  get hasRoles(): boolean {
+    return this.#rights.hasRoles
+  }
+
+  get isRestricted(): boolean {
+    return this.#rights.isRestricted
+  }
+
+  get isAdmin(): boolean {
+    return this.#rights.roleOf(this.#deps.membership.self) === 'admin'
+  }
+
+  /** Throws ROLE_REFUSED. */
+  requireAdmin(action: string): void {
+    requireAdmin(this.#rights, this.#deps.membership.self, action)
+  }
+
+  /** Call this before a folder's retention is changed. `open`: the folder, if it is open here. Throws ROLE_REFUSED. */
+  async beforeRetention(
+    { ids, keepMs: initialMs }: Definition,
+    keepMs: number,
+    { open, signal }: Abortable & { open: { options: { id: string }; retention: { keepMs: number } } | undefined },
+  ): Promise<void> {
+    const { records, pins } = this.#deps
+    const localMs = open?.retention.keepMs ?? initialMs
+    const setting = chooseRetention(await records.retention(ids, { signal }), localMs, this.#rights)
+    const isShorter = keepMs < (setting?.keepMs ?? localMs)
+    if (isShorter) this.requireAdmin('shorten how long a folder keeps its versions')
+    for (const id of ids) await pins.history.statePeriod(id, keepMs, { signal })
+    if (isShorter && open) await new ReleaseIntent(this.#deps, open.options.id).awaitExpiry(keepMs)
+  }
+
+  /**
+   * The record of a folder that is open here does not list it. True if it is to be closed. Unless an admin has ended it, its
+   * definition is written again, beside whatever replaced it.
+   */
+  async confirmEnd(
+    { name, id, keepMs }: { name: string; id: string; keepMs: number },
+    found: Definition | undefined,
+    options: Abortable = {},
+  ): Promise<boolean> {
+    const { records, pins } = this.#deps
+    if (found?.isEnded && found.authors.some((peer) => this.#rights.roleOf(peer) === 'admin')) return true
+    const isReleased = await pins.history.isFolderReleased(id, options)
+    // The second is for a folder that was removed before the cluster had roles.
+    if (isReleased || (await records.ended(options)).some(({ ids }) => ids.includes(id))) return true
+    if (isReleased === false) await records.set(name, { id, keepMs }, undefined, options)
+    return false
+  }
+}

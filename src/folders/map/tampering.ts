@@ -1,0 +1,36 @@
+// Checks what a row says about a past time against a snapshot that a holder took then. Any writer can purge versions, forge
+// their times or claim to have seen them, but cannot change a snapshot. Pure.
+import { contentKey, entriesAt, hasSeen, isSameDot } from './entries.ts'
+import type { Entry, Row, State, Vector } from './types.ts'
+
+/** What holders saw of a folder at a time. */
+export interface Evidence {
+  /** At least one; several if concurrent writers had not merged yet. */
+  states: readonly State[]
+  /** Changes that claim an earlier time than this, and are not in these states, had not reached the cluster then. */
+  completeMs: number
+}
+
+/** A row of the snapshot, and all that the snapshot has seen. */
+export interface Witness {
+  row: Row
+  vector: Vector
+  completeMs: number
+}
+
+/** What was there at a time: the row's own answer, unless the snapshot contradicts it. */
+export function verifiedEntriesAt(row: Row, atMs: number, { row: seen, vector, completeMs }: Witness): Entry[] {
+  const [claimed, proven] = [entriesAt(row, atMs), entriesAt(seen, atMs)]
+  const added = claimed.filter((entry) => !proven.some((other) => isSameEntry(entry, other)))
+  // A conflict copy that gets a row of its own keeps the time of its write.
+  const isBackdated = (entry: Entry): boolean => entry.atMs < completeMs && !(entry.isCopy && proven.length === 0)
+  if (added.some((entry) => hasSeen(vector, entry.dot) || isBackdated(entry))) return proven
+  const hasEndedSince = (entry: Entry): boolean =>
+    row.past.some((version) => isSameEntry(version, entry) && version.by && version.untilMs >= completeMs)
+  const isLost = (entry: Entry): boolean => !claimed.some((other) => isSameEntry(entry, other)) && !hasEndedSince(entry)
+  return added.length === 0 && proven.some(isLost) ? proven : claimed
+}
+
+function isSameEntry(a: Entry, b: Entry): boolean {
+  return isSameDot(a.dot, b.dot) && contentKey(a.item) === contentKey(b.item)
+}
