@@ -1,9 +1,11 @@
 // Purging a folder's versions, and finding the holders' snapshots against which an admin's restore checks them.
 // map/tampering.ts decides which rows were tampered with.
+
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import { sentenceOf } from '../base/errors.ts'
 import type { Snapshot } from '../pins/custody/formats.ts'
+import { type Source, sources } from '../pins/custody/history.ts'
 import { parseCid } from '../pins/custody/rules.ts'
 import type { FolderGuard } from './guard.ts'
 import { folderLimits } from './limits.ts'
@@ -22,7 +24,7 @@ interface Folders {
 }
 
 /** With the ID of the folder under which it was found. */
-type Found = Snapshot & { id: string; manifests: readonly CID[] }
+type Found = Snapshot & { id: string; source: Source; manifests: readonly CID[] }
 
 export class FolderHistory {
   readonly #deps: OpenFolderDeps
@@ -49,69 +51,81 @@ export class FolderHistory {
   async evidence(folder: OpenFolder, atMs: number, options: Abortable = {}): Promise<Evidence | undefined> {
     const { guard } = this.#folders
     if (!guard.hasRoles || !guard.isAdmin) return undefined
-    const byTrust: Found[][] = []
+    const found: Found[] = []
     for (const id of folder.ids) {
-      const { byTrust: lists, manifests } = await this.#deps.pins.history.snapshots(id, atMs, options)
-      for (const [at, list] of lists.entries())
-        byTrust[at] = [...(byTrust[at] ?? []), ...list.map((snapshot) => ({ ...snapshot, id, manifests }))]
+      const { bySource, manifests } = await this.#deps.pins.history.snapshots(id, atMs, options)
+      for (const source of sources) for (const one of bySource[source]) found.push({ ...one, id, source, manifests })
     }
-    const before = byTrust.map((list) => list.filter(({ sinceMs }) => sinceMs <= atMs).sort(newestFirst))
-    // A later state has the versions of that time too, but may be the damaged one. So only the first is used.
-    const after = byTrust.map((list) =>
-      list
-        .filter(({ sinceMs }) => sinceMs > atMs)
-        .sort(newestFirst)
-        .reverse(),
+    const { before = [], after = [] } = Object.groupBy(found, ({ sinceMs }) => (sinceMs <= atMs ? 'before' : 'after'))
+    return (await this.#before(folder, before, atMs, options)) ?? (await this.#after(folder, after, atMs, options))
+  }
+
+  /** A less trustworthy source adds only what the better ones cannot know: they were away then, or lack a group. */
+  async #before(
+    folder: OpenFolder,
+    found: readonly Found[],
+    atMs: number,
+    { signal }: Abortable,
+  ): Promise<Evidence | undefined> {
+    const holdsAll = folder.state.roots.keeps === 'all' && !folder.options.isPaused
+    const [states, keys]: [State[], Set<string>] = [[], new Set()]
+    const readable = new Map<string, boolean>()
+    let knownMs = Number.NEGATIVE_INFINITY
+    for (const source of sources) {
+      const isCurrent = knownMs >= atMs - folderLimits.snapshotLagMs
+      if (isCurrent && (holdsAll || source === 'member')) break
+      const usable = found.filter((one) => one.source === source && !(isCurrent && keys.has(one.key)))
+      let newest: string | undefined
+      for (const one of usable.sort((a, b) => b.sinceMs - a.sinceMs).slice(0, folderLimits.snapshotsRead)) {
+        keys.add(one.key)
+        if (!readable.has(one.subject)) readable.set(one.subject, await this.#add(folder, one, states, signal))
+        if (!readable.get(one.subject)) continue
+        newest ??= one.subject
+        if (one.subject === newest) knownMs = Math.max(knownMs, one.knownMs)
+      }
+    }
+    return states.length > 0 ? { states, completeMs: knownMs - folderLimits.snapshotLagMs } : undefined
+  }
+
+  /** A later state has the versions of an earlier time too, but may be the damaged one. So only the first is used. */
+  async #after(
+    folder: OpenFolder,
+    found: readonly Found[],
+    atMs: number,
+    { signal }: Abortable,
+  ): Promise<Evidence | undefined> {
+    const states: State[] = []
+    const inOrder = found.toSorted(
+      (a, b) => sources.indexOf(a.source) - sources.indexOf(b.source) || a.sinceMs - b.sinceMs,
     )
-    for (const list of [...before, ...after]) {
-      const evidence = await this.#read(folder, list, { ...options, isSingle: after.includes(list) })
-      if (evidence) return evidence
-    }
+    for (const one of inOrder.slice(0, folderLimits.snapshotsRead))
+      if (await this.#add(folder, one, states, signal)) return { states, completeMs: atMs - folderLimits.snapshotLagMs }
     return undefined
   }
 
-  async #read(
+  /** Adds the state of a snapshot to the others, unless one of them includes it. False if it cannot be read. */
+  async #add(
     folder: OpenFolder,
-    snapshots: readonly Found[],
-    { isSingle, signal }: Abortable & { isSingle: boolean },
-  ): Promise<Evidence | undefined> {
-    const states: State[] = []
-    let knownMs: number | undefined
-    for (const same of [...Map.groupBy(snapshots, ({ subject }) => subject).values()].slice(
-      0,
-      folderLimits.snapshotsRead,
-    )) {
-      const state = await this.#fetch(folder, same[0]!, states, signal).catch((error: unknown) => {
-        signal?.throwIfAborted()
-        this.#deps.log.debug(`a snapshot of ${folder.options.name} cannot be read: ${sentenceOf(error)}`)
-      })
-      if (!state) continue
-      states.push(state)
-      knownMs ??= Math.max(...same.map((one) => one.knownMs))
-      if (isSingle) break
-    }
-    return knownMs === undefined ? undefined : { states, completeMs: knownMs - folderLimits.snapshotLagMs }
-  }
-
-  /** Undefined if no machine has the state, or one of the others includes it. */
-  async #fetch(
-    { state: shared }: OpenFolder,
     { id, subject, manifests }: Found,
-    others: readonly State[],
+    states: State[],
     signal: AbortSignal | undefined,
-  ): Promise<State | undefined> {
-    const { pins, store } = this.#deps
+  ): Promise<boolean> {
+    const { pins, store, log } = this.#deps
+    const { state: shared, options } = folder
     const cid = parseCid(subject)
-    // A fetch would search for half a minute.
-    if (!cid || (await pins.pool.groups.probe([cid], { signal })).absent.length > 0) return undefined
-    using set = pins.pool.open(id)
-    const state = await readState(shared.reader, await set.stateOf(cid, manifests, { signal }), { signal })
-    if (others.some((other) => includes(other, state))) return undefined
-    await fetchMap({ reader: shared, store, nodes: shared.nodes }, state.top, { signal })
-    return state
+    try {
+      // A fetch would search for half a minute.
+      if (!cid || (await pins.pool.groups.probe([cid], { signal })).absent.length > 0) return false
+      using set = pins.pool.open(id)
+      const state = await readState(shared.reader, await set.stateOf(cid, manifests, { signal }), { signal })
+      if (states.some((other) => includes(other, state))) return true
+      await fetchMap({ reader: shared, store, nodes: shared.nodes }, state.top, { signal })
+      states.push(state)
+      return true
+    } catch (error) {
+      signal?.throwIfAborted()
+      log.debug(`a snapshot of ${options.name} cannot be read: ${sentenceOf(error)}`)
+      return false
+    }
   }
-}
-
-function newestFirst(a: Snapshot, b: Snapshot): number {
-  return b.sinceMs - a.sinceMs
 }

@@ -19,6 +19,6 @@ export const folderLimits = {
   releaseIntentMs: 3_600_000,
   /** How much later than its write a change may reach the holders, with the difference between their clocks. */
   snapshotLagMs: 60_000,
-  /** States that are read for one restore. Most are included in the newest. */
+  /** Snapshots from one kind of source that are read for a restore. Most are included in the newest. */
   snapshotsRead: 64,
 } as const

@@ -119,7 +119,11 @@ export class Custody {
       if (isComplete && compareRanks(rankOf(pin), after.rank) > 0) after = { ...after, rank: rankOf(pin) }
       const subject = parseCid(pin.group?.subject)?.toString()
       const isOfFolder = pin.group !== undefined && !isOfPin(key)
-      const writes = isComplete && isOfFolder ? this.journal.changes(key, { subject, rank: after.rank }, nowMs) : []
+      const writes = !isOfFolder
+        ? []
+        : isComplete
+          ? this.journal.changes(key, { subject, rank: after.rank }, nowMs)
+          : this.journal.heard(key, { subject, rank: rankOf(pin) }, nowMs)
       if (!before || !equals(observations.encode(before), observations.encode(after))) writes.push(put(key, after))
       if (writes.length > 0) await this.#deps.table.write(writes)
       if (!before) this.onChange(key)

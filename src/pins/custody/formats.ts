@@ -56,6 +56,8 @@ const span = row('span', {
   rank,
   sinceMs: time,
   untilMs: maybe(time),
+  /** When a later subject was first heard of. It may have taken long to become complete here. */
+  outdatedMs: maybe(time),
   /** It ended because a rewrite removed the subject. No later state was seen then. */
   isCleared: flag,
 })
@@ -90,6 +92,8 @@ export const periods = encoding(period)
 
 /** Only admins can write below this prefix. */
 export const releasePrefix = 'release/'
+/** False for a key that a member made too long for that. Its custody ends with the period. */
+export const isReleasable = (key: string): boolean => Buffer.byteLength(releasePrefix + key) <= limits.recordKeyBytesMax
 export const statedPeriodKey = (set: string): string => `${releasePrefix}period/${set}`
 export const endedKey = (set: string): string => `${releasePrefix}ended/${set}`
 /** Any member can write it, so only its longest value counts. */

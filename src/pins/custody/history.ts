@@ -9,7 +9,7 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Rights, Role } from '../../core/rights.ts'
 import type { Groups } from '../groups/groups.ts'
 import { groupLimits } from '../groups/limits.ts'
-import { isOfPin, keysOfSet } from '../groups/record.ts'
+import { isOfPin } from '../groups/record.ts'
 import type { Answer, Request } from '../messages.ts'
 import type { Peers } from '../peers.ts'
 import { type GroupPin, type Pin, pinKey } from '../pin.ts'
@@ -18,6 +18,7 @@ import {
   claimedPeriodKey,
   durations,
   endedKey,
+  isReleasable,
   lowestRank,
   type Release,
   releasePrefix,
@@ -39,9 +40,12 @@ interface HistoryDeps {
   clock: Clock
 }
 
+/** The most trustworthy first. `members`: at least two of them report the same subject. */
+export const sources = ['admin', 'storage', 'members', 'member'] as const
+export type Source = (typeof sources)[number]
+
 export interface Snapshots {
-  /** From admins, storage machines and members, in this order. A later list is less trustworthy. */
-  byTrust: Snapshot[][]
+  bySource: Record<Source, Snapshot[]>
   /** Manifests in custody that may list their blocks. */
   manifests: CID[]
 }
@@ -114,7 +118,10 @@ export class History {
   /** Releases a pin and its groups after a delay. */
   async releasePin(cid: CID, pin: Pin, delayMs: number, options: Abortable): Promise<void> {
     if (!this.mayRelease) return
-    await this.#writeAll(keysOfPin(cid, pin), options, () => ({ ...this.#ending(pin, delayMs), pin: pinKey(cid) }))
+    await this.#writeAll(await this.#keysOfPin(cid, pin, options), options, () => ({
+      ...this.#ending(pin, delayMs),
+      pin: pinKey(cid),
+    }))
   }
 
   /** Releases a pin that somebody else has ended. False if nobody has it in custody, or its record is gone. */
@@ -126,15 +133,23 @@ export class History {
 
   /** The pin is back from the trash. */
   async retainPin(cid: CID, pin: Pin, options: Abortable): Promise<void> {
-    if (this.mayRelease) await this.#writeAll(keysOfPin(cid, pin), options, () => undefined)
+    if (this.mayRelease) await this.#writeAll(await this.#keysOfPin(cid, pin, options), options, () => undefined)
   }
 
   /** What the holders of a folder's groups saw at a time. Empty unless this machine is an admin. */
   async snapshots(set: string, atMs: number, options: Abortable): Promise<Snapshots> {
     const answers = await this.#askAll({ kind: 'snapshots', set, atMs: wholeMs(atMs) }, 'snapshots', options)
     const manifests = new Set(answers.flatMap(({ answer }) => answer.manifests))
+    const reported = answers.flatMap(({ answer }) => [...new Set(answer.snapshots.map(({ subject }) => subject))])
+    const reports = Map.groupBy(reported, (subject) => subject)
+    const bySource: Snapshots['bySource'] = { admin: [], storage: [], members: [], member: [] }
+    for (const { role, answer } of answers)
+      for (const snapshot of answer.snapshots) {
+        const isConfirmed = role === 'member' && reports.get(snapshot.subject)!.length > 1
+        bySource[isConfirmed ? 'members' : role].push(snapshot)
+      }
     return {
-      byTrust: trusted.map((role) => answers.flatMap((one) => (one.role === role ? one.answer.snapshots : []))),
+      bySource,
       manifests: [...manifests].flatMap((text) => parseCid(text) ?? []),
     }
   }
@@ -170,6 +185,11 @@ export class History {
     return answers.sort((a, b) => trusted.indexOf(a.role) - trusted.indexOf(b.role))
   }
 
+  async #keysOfPin(cid: CID, { set }: Pin, options: Abortable): Promise<string[]> {
+    const groups = set ? [...(await this.#deps.groups.list(set.id, options)).keys()] : []
+    return [pinKey(cid), ...groups.filter(isOfPin)]
+  }
+
   #ending({ wishes, ended }: Pin, delayMs: number): Release {
     const atMs = wholeMs(this.#deps.clock.nowMs())
     const ids = [...wishes, ...ended].map(({ id }) => id)
@@ -183,7 +203,7 @@ export class History {
     options: Abortable,
     releaseOf: (key: string) => Release | 'keep' | undefined,
   ): Promise<void> {
-    await eachOf(keys, groupLimits.writesAtOnce, async (key) => {
+    await eachOf([...keys].filter(isReleasable), groupLimits.writesAtOnce, async (key) => {
       const release = releaseOf(key)
       if (release !== 'keep') await this.#write(releasePrefix + key, release && releases.encode(release), options)
     })
@@ -195,8 +215,4 @@ export class History {
     if (value) await records.put(key, value, { context, signal })
     else if (siblings.some((sibling) => sibling.value)) await records.remove(key, { context, signal })
   }
-}
-
-function keysOfPin(cid: CID, { set }: Pin): string[] {
-  return [pinKey(cid), ...(set ? keysOfSet(set).filter(isOfPin) : [])]
 }

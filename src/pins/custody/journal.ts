@@ -4,7 +4,7 @@ import type { Table, TableOperation } from '../../core/ports.ts'
 import { prefixOfSet } from '../groups/record.ts'
 import { durations, type Rank, rowsBelow, type Snapshot, type Span, spans } from './formats.ts'
 import { custodyTimes } from './limits.ts'
-import { spansBoundary } from './rules.ts'
+import { compareRanks, spansBoundary } from './rules.ts'
 
 /** Rows are `snapshot/<key> <start>` for ended spans, and `snapshot/<key> open` for the present one. */
 const prefix = 'snapshot/'
@@ -30,11 +30,22 @@ export class Journal {
     const bytes = this.#table.get(openRow(key))
     const open = bytes && spans.decode(bytes)
     if (open?.subject === subject) return []
-    const next = subject && spans.encode({ subject, rank, sinceMs: nowMs, untilMs: undefined, isCleared: false })
+    const next =
+      subject &&
+      spans.encode({ subject, rank, sinceMs: nowMs, untilMs: undefined, outdatedMs: undefined, isCleared: false })
     const writes: TableOperation[] = [next ? { put: openRow(key), value: next } : { delete: openRow(key) }]
     if (!open || !spansBoundary(open.sinceMs, nowMs, nowMs)) return writes
     const value = spans.encode({ ...open, untilMs: nowMs, isCleared: !subject && !isDropped })
     return [...writes, { put: `${prefix}${key} ${padded(open.sinceMs)}`, value }]
+  }
+
+  /** The writes that record that a later subject exists. A holder that cannot fetch it must not vouch for the present one. */
+  heard(key: string, { subject, rank }: { subject: string | undefined; rank: Rank }, nowMs: number): TableOperation[] {
+    const bytes = this.#table.get(openRow(key))
+    const open = bytes && spans.decode(bytes)
+    if (!open || open.outdatedMs !== undefined || !subject || subject === open.subject) return []
+    if (compareRanks(rank, open.rank) <= 0) return []
+    return [{ put: openRow(key), value: spans.encode({ ...open, outdatedMs: nowMs }) }]
   }
 
   /** For each group of a set, the last snapshot at or before a time, or else the first one after it. */
@@ -45,8 +56,8 @@ export class Journal {
       if (span.sinceMs <= atMs || !best.has(keyOfRow(row))) best.set(keyOfRow(row), span)
     }
     const presentMs = this.#lastPresentMs(atMs)
-    return Array.from(best, ([key, { subject, sinceMs, untilMs = atMs, isCleared }]) => {
-      const knownMs = Math.max(sinceMs, Math.min(presentMs, isCleared ? atMs : untilMs))
+    return Array.from(best, ([key, { subject, sinceMs, untilMs = atMs, outdatedMs = atMs, isCleared }]) => {
+      const knownMs = Math.max(sinceMs, Math.min(presentMs, outdatedMs, isCleared ? atMs : untilMs))
       return { key, subject, sinceMs, knownMs: Math.min(knownMs, atMs) }
     })
   }

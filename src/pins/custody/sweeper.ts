@@ -1,5 +1,6 @@
 // Ends custody: frees roots and snapshots whose period has passed by this machine's clock, or that an admin has released.
 // It sends nothing in a cluster that has never had a restricted role.
+
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
@@ -15,6 +16,7 @@ import type { Custody } from './custody.ts'
 import {
   claimedPeriodKey,
   durations,
+  isReleasable,
   periods,
   releasePrefix,
   releases,
@@ -141,7 +143,9 @@ export class CustodySweeper implements Worker, Disposable {
     const periodMs = set === undefined ? trashMs : periodsBySet.get(set)!
     const observed = custody.observed(key)
     if (observed && (custody.entries({ key }).length > 0 || custody.journal.has(key))) {
-      const found = valuesOf(await records.get(releasePrefix + key, { signal }), releases, rights)
+      const found = isReleasable(key)
+        ? valuesOf(await records.get(releasePrefix + key, { signal }), releases, rights)
+        : []
       const nowMs = clock.nowMs()
       const isExpired = (atMs: number): boolean => nowMs - atMs > periodMs + custodyTimes.bucketMs
       await custody.journal.prune(

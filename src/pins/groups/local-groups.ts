@@ -106,8 +106,7 @@ export class LocalGroups implements Worker {
       const before = this.#all.get(key)
       const group = { pin, isMine: flags.isMine, isPending: flags.isPending ?? before?.isPending ?? false }
       const { custody } = this.#deps
-      if (!flags.isPending && this.#needsCustody(key))
-        await custody.beforeReplace(copyOf(key, before!), CID.parse(pin.cid))
+      if (this.#needsCustody(key)) await custody.beforeReplace(copyOf(key, before!), CID.parse(pin.cid))
       if (flags.isPending && custody.tracks(key)) await custody.observe(key, pin)
       await this.#write(key, group)
       this.#remember(key, group)
