@@ -1,3 +1,5 @@
+// The operations on the history of a folder: listing and comparing versions, restoring them, and purging them.
+// src/folders decides what they change, and who may run them.
 import { join } from 'node:path'
 import type { FolderChange } from '../../api/folders.ts'
 import type { PeerFolders } from '../../api/operations.ts'
