@@ -1,9 +1,12 @@
 // Operations on folders that live: the same on every machine that has them open, with every version kept.
 import type { PeerId } from '../core/peer.ts'
+import { accessOperations, readers } from './folder-access.ts'
 import { aFile, byName, fileOperations, inFolder } from './folder-files.ts'
 import { operation, positional } from './operation.ts'
 import { replication } from './pins.ts'
 import { count, flag, list, nullable, object, optional, path, quantity, type TypeOf, text, word } from './schema.ts'
+
+const isPrivate = optional(flag('contents, file names and history leave its readers only encrypted'))
 
 const mode = optional(
   word(
@@ -32,6 +35,7 @@ const listed = object({
   path: nullable(text(), "directory on the peer's machine; null if it has none there"),
   files: nullable(count(), 'null if the folder is not open on that machine'),
   size: nullable(count('bytes')),
+  private: isPrivate,
 })
 export type ListedFolder = TypeOf<typeof listed>
 
@@ -87,6 +91,8 @@ export const folderStatus = object({
   extra: count('bytes of files replaced by other machines and kept temporarily'),
   ...retention,
   replication: optional(replication),
+  private: isPrivate,
+  readers: optional(readers),
   only: optional(list(text(), 'the paths that this machine keeps; absent if it keeps all')),
   lean,
   paused: optional(flag('true if it was paused with `folder/pause`')),
@@ -179,13 +185,14 @@ const localOperations = {
 
 export const folderOperations = {
   ...fileOperations,
+  ...accessOperations,
   ...localOperations,
   create: operation({
     path: 'folder/create',
     summary: 'Create an empty folder without a local directory',
     allows: 'write',
     positional: byName,
-    options: { keepMs },
+    options: { keepMs, private: isPrivate },
     result: object({ name: text() }),
   }),
   share: operation({
@@ -198,6 +205,7 @@ export const folderOperations = {
       keepMs,
       mode,
       lean,
+      private: isPrivate,
     },
     result: opened,
   }),

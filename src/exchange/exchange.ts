@@ -124,11 +124,17 @@ export class Exchange implements Fetcher, AsyncDisposable {
   }
 
   session(root: CID, lease: Lease | undefined, options: FetchOptions = {}): Session {
+    const { store } = this.#deps
+    return this.sessionInto(lease ? store.writer(lease) : forgetful(store), root, options)
+  }
+
+  /** A session that gives what it fetches to a writer of the caller's, and disposes of that. */
+  sessionInto(writer: BlockWriter, root: CID, options: FetchOptions): Session {
     const { network, store, linksOf, findProviders, members = () => [], pacing, clock, log } = this.#deps
     const deps = {
       self: network.self,
       store,
-      writer: lease ? store.writer(lease) : forgetful(store),
+      writer,
       linksOf,
       // Encrypted blocks are not announced.
       findProviders: isSealed(root) ? async function* () {} : findProviders,
@@ -220,7 +226,7 @@ export class Exchange implements Fetcher, AsyncDisposable {
 }
 
 /** A writer that keeps nothing. */
-function forgetful(store: Pick<BlockStore, 'has'>): BlockWriter {
+export function forgetful(store: Pick<BlockStore, 'has'>): BlockWriter {
   return {
     put: async () => {},
     putReference: async () => {},

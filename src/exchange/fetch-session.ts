@@ -122,8 +122,8 @@ export class Session implements FetchSession {
       block.memory?.hold()
       resolve(work(block).finally(() => block.memory?.letGo()))
     }
-    this.#want(cid, begin, { urgent: true, isKept, onLacking: skipsLacking ? skip : undefined })
-    await this.#until(promise, signal)
+    this.want(cid, begin, { urgent: true, isKept, onLacking: skipsLacking ? skip : undefined })
+    await this.until(promise, signal)
   }
 
   fetchDag(root: CID, options: DagOptions = {}): Promise<void> {
@@ -131,8 +131,8 @@ export class Session implements FetchSession {
   }
 
   bringAll(roots: readonly CID[], options: DagOptions = {}): Promise<void> {
-    const want = this.#want.bind(this)
-    const until = (promise: Promise<void>) => this.#until(promise, options.signal)
+    const want = this.want.bind(this)
+    const until = (promise: Promise<void>) => this.until(promise, options.signal)
     return fetchDags({ ...this.#deps, tally: this.#tally, want, until }, roots, options)
   }
 
@@ -146,12 +146,12 @@ export class Session implements FetchSession {
 
   async #fetch(cid: CID, signal: AbortSignal | undefined): Promise<Block> {
     const { promise, resolve } = Promise.withResolvers<Block>()
-    this.#want(cid, (block) => resolve(block.lasting()), { urgent: true })
-    return await this.#until(promise, signal)
+    this.want(cid, (block) => resolve(block.lasting()), { urgent: true })
+    return await this.until(promise, signal)
   }
 
   // Not a race with one promise of failure: on Node.js 24 that keeps every block that was waited for until the session ends.
-  async #until<T>(awaited: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  async until<T>(awaited: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     awaited.then(resolve, reject)
     if (this.#failure) reject(this.#failure.reason)
@@ -163,7 +163,8 @@ export class Session implements FetchSession {
     }
   }
 
-  #want(cid: CID, onArrival: Listener, how: Awaiting & { urgent?: boolean }): void {
+  /** Asks for a block that is not here. */
+  want(cid: CID, onArrival: Listener, how: Awaiting & { urgent?: boolean }): void {
     this.#arrivals.add(cid, onArrival, how)
     this.#wants.add(cid, how)
     if (!this.#searching) {

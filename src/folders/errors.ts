@@ -8,6 +8,8 @@ export type FoldersErrorCode =
   | 'FOLDER_PATH_UNKNOWN'
   | 'FOLDER_PAUSED'
   | 'FOLDER_UNKNOWN'
+  | 'RECOVERY_KEY_INVALID'
+  | 'RECOVERY_REFUSED'
   | 'SELECTION_INVALID'
 
 export class FoldersError extends CodedError<FoldersErrorCode> {}
@@ -25,5 +27,8 @@ export function nothingThen(names: readonly string[]): FoldersError {
 }
 
 export function unknownFolder(name: string): FoldersError {
-  return new FoldersError('FOLDER_UNKNOWN', `there is no folder '${name}' here; 'potluck folder ls' shows all`)
+  return new FoldersError(
+    'FOLDER_UNKNOWN',
+    `there is no folder '${name}' here; 'potluck folder ls' shows all that this machine may read`,
+  )
 }

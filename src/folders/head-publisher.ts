@@ -23,7 +23,11 @@ interface Folder {
   readonly options: { name: string; id: string }
   readonly state: SharedState
   readonly disk: FolderDisk
-  readonly replication: { head(): Pick<Head, 'isWhole' | 'keeps'> }
+  readonly replication: {
+    head(): Pick<Head, 'isWhole' | 'keeps' | 'grouped'>
+    onGrouped(listener: () => void): void
+    untilFetchable(signal: AbortSignal): Promise<void>
+  }
   readonly others: readonly Head[]
   readonly isKnown: boolean | undefined
 }
@@ -45,6 +49,7 @@ export class HeadPublisher implements Worker {
     this.#deps = deps
     this.#folder = folder
     folder.state.onChange(() => this.#wake())
+    folder.replication.onGrouped(() => this.#wake())
   }
 
   onWork(wake: () => void): void {
@@ -61,7 +66,10 @@ export class HeadPublisher implements Worker {
 
   /** Publishes a change at once, so that the next read on another machine finds it. If that fails, the worker retries. */
   async flush(): Promise<void> {
-    const publish = (signal: AbortSignal): Promise<StepResult> => this.step(signal)
+    const publish = async (signal: AbortSignal): Promise<void> => {
+      await this.#folder.replication.untilFetchable(signal)
+      await this.step(signal)
+    }
     await withDeadline(this.#deps.clock, folderLimits.publishMs, 'publishing a head', publish).catch(() => {})
   }
 
@@ -85,14 +93,14 @@ export class HeadPublisher implements Worker {
     const now = JSON.stringify([root?.toString(), files, bytes, why, trouble, replica, day])
     // What is in it is nobody's business in a cluster that does not know it.
     if (root && now !== this.#told && this.#folder.isKnown) {
-      const waitMs = this.#waitMs(root)
+      const waitMs = this.#waitMs(replica.grouped ?? root)
       if (waitMs > 0) return { next: 'later', delayMs: waitMs }
       const machine = writerPrefix(this.#deps.machine())
       const atMs = Math.max(0, Math.round(clock.nowMs()))
       const head = { root, machine, atMs, files, bytes, why, trouble, ...replica }
       await records.tell(options.id, { peer: membership.self, ...head }, { signal })
       this.#told = now
-      this.#toldRoot = root
+      this.#toldRoot = replica.grouped ?? root
     }
     this.#waitingSinceMs = undefined
     return { next: 'later', delayMs: times.folderEchoMs }

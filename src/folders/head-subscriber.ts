@@ -31,6 +31,11 @@ interface Folder {
   readonly others: readonly Head[]
 }
 
+/** The heads whose states count, with those states as their roots. Of a private folder only grouped states of writers do. */
+export function mergeable(heads: Iterable<Head>): Head[] {
+  return [...heads].flatMap((head) => (head.grouped === null ? [] : [{ ...head, root: head.grouped ?? head.root }]))
+}
+
 export class HeadSubscriber implements Worker {
   readonly name: string
   readonly #deps: Deps
@@ -154,8 +159,9 @@ export class HeadSubscriber implements Worker {
     return this.#deps.membership.member(peer)?.liveness !== 'alive'
   }
 
+  /** With the state of each that is to be merged. */
   #headsInOrder(): Head[] {
-    return [...this.#heads.values()].sort((a, b) => Number(this.#isAway(a.peer)) - Number(this.#isAway(b.peer)))
+    return mergeable(this.#heads.values()).sort((a, b) => Number(this.#isAway(a.peer)) - Number(this.#isAway(b.peer)))
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

@@ -16,13 +16,13 @@ export const noDisk: FolderDisk = {
 const pausedReason = "it was paused with 'potluck folder pause'"
 
 /** The caller still owns `disk` and disposes of it. */
-export function pausedDisk(disk: FolderDisk): FolderDisk {
-  const refuse = (): Promise<never> => Promise.reject(new FoldersError('FOLDER_PAUSED', pausedReason))
+export function pausedDisk(disk: FolderDisk, why = pausedReason): FolderDisk {
+  const refuse = (): Promise<never> => Promise.reject(new FoldersError('FOLDER_PAUSED', why))
   return {
     ...noDisk,
     status: () => {
       const { extraBytes, referencedBytes } = disk.status()
-      return { ...idle, state: 'paused', why: pausedReason, extraBytes, referencedBytes }
+      return { ...idle, state: 'paused', why, extraBytes, referencedBytes }
     },
     scan: refuse,
     revert: refuse,

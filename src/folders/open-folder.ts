@@ -1,11 +1,13 @@
 // A folder that is open on this machine: its state, its disk, and what passes between this machine and the others. Each machine tells
 // the CID of its state in a record of its own; the others fetch what differs and join it with theirs.
 
+import { withDeadline } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import { Scope } from '../base/scope.ts'
 import { WorkerLoop } from '../base/worker.ts'
+import { CoreError } from '../core/block.ts'
 import type { PeerId, PeerInfo } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import { Arrival } from './arrival.ts'
@@ -14,6 +16,7 @@ import { GitRepairer } from './git/repairer.ts'
 import { HeadPublisher } from './head-publisher.ts'
 import { HeadSubscriber } from './head-subscriber.ts'
 import { noDisk, pausedDisk } from './idle-disks.ts'
+import { folderLimits } from './limits.ts'
 import { writerPrefix } from './map/entries.ts'
 import type { State } from './map/types.ts'
 import { keepsOf, type OpenFolderOptions } from './open-options.ts'
@@ -30,9 +33,13 @@ export interface OpenFolderDeps extends Omit<StateDeps, 'sources' | 'isSafe'>, R
   openDisk: (state: FolderState, options: DiskOptions) => Promise<FolderDisk>
   /** What people call this machine now. */
   machine: () => string
+  /** What this machine may do with the folders; default: write. It does not change while they are open. */
+  access?: 'write' | 'read' | 'none'
   clock: Clock
   log: Log
 }
+
+const revokedText = 'this machine no longer has access to it; its files and its later changes stay on this disk only'
 
 /** The ID under which a view keeps its state. */
 export const viewStateId = (id: string): string => `view-${id}`
@@ -40,6 +47,9 @@ export const viewStateId = (id: string): string => `view-${id}`
 export class OpenFolder implements AsyncDisposable {
   readonly options: OpenFolderOptions
   readonly state: SharedState
+  /** The store through which the folder's blocks are read and written. */
+  readonly store: OpenFolderDeps['store']
+  readonly access: NonNullable<OpenFolderDeps['access']>
   /** Without a directory it is `noDisk`. */
   readonly disk: FolderDisk
   readonly retention: Retention
@@ -63,6 +73,8 @@ export class OpenFolder implements AsyncDisposable {
     this.#deps = deps
     this.options = options
     this.state = parts.state
+    this.store = deps.store
+    this.access = deps.access ?? 'write'
     this.disk = parts.disk
     this.arrival = parts.arrival
     this.retention = new Retention(deps, options)
@@ -99,17 +111,18 @@ export class OpenFolder implements AsyncDisposable {
     const arrival = new Arrival(deps.clock, isNew || hasScanned || hasArrived)
     const shared = new StateLookup(state, options.id, arrival)
     const { path, isPaused } = options
+    const mode = (deps.access ?? 'write') === 'write' ? options.mode : 'receive'
     const opened =
       path === undefined
         ? noDisk
-        : scope.use(await deps.openDisk(state, { ...options, path, id: options.writer, shared }))
-    const disk = isPaused ? pausedDisk(opened) : opened
+        : scope.use(await deps.openDisk(state, { ...options, mode, path, id: options.writer, shared }))
+    const disk = deps.access === 'none' ? pausedDisk(opened, revokedText) : isPaused ? pausedDisk(opened) : opened
     const parts = { state, disk, heads, arrival, scope: scope.move() }
     folder = new OpenFolder(deps, options, parts)
     folder.isKnown = before?.isKnown
     folder.follow([options.id, ...ids])
     if (isNew) await folder.#publishRules()
-    if (!options.isView) folder.#start()
+    if (!options.isView && deps.access !== 'none') folder.#start()
     return folder
   }
 
@@ -145,16 +158,28 @@ export class OpenFolder implements AsyncDisposable {
   /** Merges the newest states that can be reached, unless a directory follows them anyway. Throws FOLDER_PAUSED if there is none. */
   async catchUp(signal: AbortSignal): Promise<void> {
     const { path, isPaused, isView, id } = this.options
-    if (isPaused || path !== undefined) return
+    if (isPaused || path !== undefined || this.access === 'none') return
     // This machine may have been the last to close the folder.
     const closed = isView ? keptState(this.#deps.store.pins, id) : undefined
     if (closed) await this.state.join(closed, { signal })
     await this.#subscriber.catchUp(signal)
   }
 
-  /** Throws FOLDER_PAUSED if the user has paused it. */
+  /** Merges what the others have published, and publishes it. False if this machine has no state in groups although others do. */
+  async takeOver(signal: AbortSignal): Promise<boolean> {
+    await this.#subscriber.catchUp(signal)
+    if (!this.state.cid) return true
+    const wait = (signal: AbortSignal): Promise<void> => this.replication.untilFetchable(signal)
+    await withDeadline(this.#deps.clock, folderLimits.copiesStalledMs, 'grouping', wait, { signal }).catch(() => {})
+    await this.#publisher.step(signal)
+    return Boolean(this.replication.head().grouped)
+  }
+
+  /** Throws FOLDER_PAUSED if the user has paused it, and ROLE_REFUSED if this machine may not change it. */
   requireRunning(): void {
     const { name, isPaused } = this.options
+    if (this.access === 'none') throw new CoreError('ROLE_REFUSED', `the folder '${name}': ${revokedText}`)
+    if (this.access === 'read') throw new CoreError('ROLE_REFUSED', `this machine can only read the folder '${name}'`)
     if (isPaused)
       throw new FoldersError('FOLDER_PAUSED', `the folder '${name}' is paused here; 'potluck folder resume' resumes it`)
   }
@@ -184,7 +209,9 @@ export class OpenFolder implements AsyncDisposable {
     const { clock, log } = this.#deps
     const { name, mode, path, isPaused } = this.options
     const repairing =
-      mode === 'receive' || path === undefined ? [] : [new GitRepairer({ ...this.#deps, state: this.state }, name)]
+      mode === 'receive' || this.access !== 'write' || path === undefined
+        ? []
+        : [new GitRepairer({ ...this.#deps, state: this.state }, name)]
     const ofDisk = this.disk.workers.map((worker) => this.arrival.delaying(worker))
     const active = isPaused ? [] : [...this.replication.workers, ...repairing, ...ofDisk]
     for (const worker of [this.#subscriber, this.#publisher, ...active]) {
@@ -198,7 +225,7 @@ export class OpenFolder implements AsyncDisposable {
 /** On a machine that has left or was forgotten nobody counts, whatever it had. */
 function othersOf(membership: Membership, heads: Iterable<Head>): Head[] {
   const isMember = (peer: PeerId) => (membership.member(peer)?.state ?? 'left') !== 'left'
-  return Array.from(heads).filter(({ peer }) => peer !== membership.self && isMember(peer))
+  return Array.from(heads).filter(({ peer, isClosed }) => peer !== membership.self && isMember(peer) && !isClosed)
 }
 
 /** Those that told these heads and can be asked. */

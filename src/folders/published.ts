@@ -7,6 +7,7 @@ import type { BlockStore, Fetcher, FetchOptions, Membership } from '../core/port
 import { directoryBlocks } from '../files/unixfs/directory.ts'
 import { defaultProfile } from '../files/unixfs/profiles.ts'
 import { FoldersError } from './errors.ts'
+import { mergeable } from './head-subscriber.ts'
 import { folderLimits } from './limits.ts'
 import { includes } from './map/join.ts'
 import type { State } from './map/types.ts'
@@ -78,7 +79,7 @@ async function storeEmptyDirectory(store: BlockStore, options: Abortable): Promi
 async function publishedStates(deps: Deps, ids: readonly string[], options: Abortable): Promise<State[]> {
   const { records, membership } = deps
   const heads = (await Promise.all(ids.map((id) => records.heads(id, options)))).flat()
-  const roots = heads.map(({ root }) => root)
+  const roots = mergeable(heads).map(({ root }) => root)
   const states = await readStates(deps, roots, { ...options, hints: peersOf(membership, heads) })
   return states[0]?.top ? states : await readStates(deps, await records.kept(ids, options), options)
 }

@@ -23,7 +23,7 @@ const definition = map('folder', {
   keepMs: count('time'),
 })
 
-const head = map('head', {
+const headShape = map('head', {
   root: cid('CID'),
   machine: text('name of a machine', limits.folderWriterCharactersMax),
   atMs: count('time'),
@@ -38,7 +38,10 @@ const head = map('head', {
   /** Absent in releases that cannot change a folder's retention period. */
   readsRetention: maybe(flag),
   keeps: maybe(word<Keeps>('kind of copy', ['all', 'files', 'nothing'])),
+  // Only of private folders.
   grouped: maybe(cid('CID')),
+  sequence: maybe(count('sequence number')),
+  isClosed: maybe(flag),
 })
 
 const retention = map('retention', { keepMs: count('time'), atMs: count('time') })
@@ -47,7 +50,7 @@ export type AuthoredRetention = RetentionSetting & { author: PeerId }
 export const retentionSettings = message(retention, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
 
 const definitions = message(definition, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
-const heads = message(head, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
+const heads = message(headShape, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
 
 const states = list('list of CIDs', text('CID', limits.cidCharactersMax), limits.folderWritersMax)
 const pinned = message(states, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
@@ -91,9 +94,32 @@ export interface Head {
   readsRetention?: boolean | undefined
   /** Absent in releases without groups, which keep everything. */
   keeps?: Keeps | undefined
-  /** Of a private folder: the last state that is completely in groups. Only that can be fetched. */
-  grouped?: CID | undefined
+  /** Of a private folder: the last state that is completely in groups. Only that is merged, and nothing if it is null. */
+  grouped?: CID | null | undefined
+  /** Of a private folder: grows with each head of a machine. */
+  sequence?: number | undefined
+  /** Of a private folder: the machine does not have it open any more. */
+  isClosed?: boolean | undefined
 }
+
+export function encodeHead({ peer: _, trouble, keeps, grouped, sequence, isClosed, ...head }: Head): Uint8Array {
+  const later = { trouble, keeps, grouped: grouped ?? undefined, sequence, isClosed }
+  return heads.encode({ readsRetention: true, ...head, ...later } as TypeOf<typeof headShape>)
+}
+
+/** Throws FOLDER_INVALID. */
+export function decodeHead(peer: PeerId, bytes: Uint8Array): Head {
+  return { peer, ...heads.decode(bytes) }
+}
+
+/** The longest retention period in the values of a folder's retention record, or else of its definition. */
+export function keepMsIn(defined: readonly Uint8Array[], changed: readonly Uint8Array[]): number | undefined {
+  const settings = changed.flatMap((value) => decoded(retentionSettings, value))
+  const periods = settings.length > 0 ? settings : defined.flatMap((value) => decoded(definitions, value))
+  return periods.length > 0 ? Math.max(...periods.map(({ keepMs }) => keepMs)) : undefined
+}
+
+export type RecordAccess = Pick<Records, 'get' | 'put' | 'remove' | 'list' | 'watch'>
 
 /** The version of a record that nobody has written. */
 const nothingSeen = 'none'
@@ -105,11 +131,11 @@ const retentionPrefix = 'folder-retention/'
 const pinnedPrefix = 'folder-pinned/'
 
 export class FolderRecords {
-  readonly #records: Records
+  readonly #records: RecordAccess
   /** By key, the version that this peer wrote last. */
   readonly #versions = new Map<string, string>()
 
-  constructor(records: Records) {
+  constructor(records: RecordAccess) {
     this.#records = records
   }
 
@@ -201,17 +227,13 @@ export class FolderRecords {
     return isClosed(await this.#records.get(`${headPrefix}${id}/${peer}`, options))
   }
 
-  async tell(id: string, { peer, ...head }: Head, options: Abortable = {}): Promise<void> {
-    const key = `${headPrefix}${id}/${peer}`
+  async tell(id: string, head: Head, options: Abortable = {}): Promise<void> {
+    const key = `${headPrefix}${id}/${head.peer}`
     const put = async (context: string | undefined) => {
-      const written = await this.#records.put(
-        key,
-        heads.encode({ trouble: undefined, keeps: undefined, grouped: undefined, readsRetention: true, ...head }),
-        {
-          ...options,
-          ...(context && { context }),
-        },
-      )
+      const written = await this.#records.put(key, encodeHead(head), {
+        ...options,
+        ...(context && { context }),
+      })
       this.#versions.set(key, written.version)
       return written.siblings.length
     }

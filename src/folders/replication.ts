@@ -2,7 +2,7 @@
 // It is the only part of an open folder that talks to the pins. replication/legacy.ts serves members of release e252ece.
 import type { CID } from 'multiformats/cid'
 import type { Replication } from '../api/pins.ts'
-import type { Abortable } from '../base/abort.ts'
+import { type Abortable, abortable } from '../base/abort.ts'
 import { sleep } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import { Scope } from '../base/scope.ts'
@@ -43,20 +43,39 @@ export class FolderReplication implements AsyncDisposable {
     const { id, isView } = folder.options
     this.#deps = deps
     this.#folder = folder
-    this.#isMigrating = folder.state.roots.whole !== undefined
     this.#set = this.#scope.use(pool.open(id))
+    this.#isMigrating = folder.state.roots.whole !== undefined && !this.#set.isSealed
     this.#grouping = new Grouping(folder, deps, this.#set)
     this.#scope.defer(this.#set.deps.store.onLost(() => this.#grouping.noteLoss()))
     this.#lostFiles = new LostFileFinder(folder.state, this.#set)
-    if (!isView) this.#scope.use(pool.gate(id, (signal) => this.#mayFetch(signal)))
-    folder.state.mayUpgrade = () => pool.upgrades.pending().length === 0
-    this.workers = [this.#grouping, new VersionExpiry(folder, deps), this.#legacyWorker()]
+    if (!isView && folder.access !== 'none') this.#scope.use(pool.gate(id, (signal) => this.#mayFetch(signal)))
+    folder.state.mayUpgrade = () => this.#set.isSealed || pool.upgrades.pending().length === 0
+    const expiry = folder.access === 'write' ? [new VersionExpiry(folder, deps)] : []
+    this.workers = [this.#grouping, ...expiry, ...(this.#set.isSealed ? [] : [this.#legacyWorker()])]
   }
 
   /** What this machine tells the others about its copy. */
-  head(): Pick<Head, 'isWhole' | 'keeps'> {
+  head(): Pick<Head, 'isWhole' | 'keeps' | 'grouped'> {
     const { isWhole, keeps } = this.#folder.state.roots
-    return { isWhole: isWhole && this.#countsWhole, keeps }
+    return { isWhole: isWhole && this.#countsWhole, keeps, ...(this.#set.isSealed && { grouped: this.#set.covered }) }
+  }
+
+  /** Calls back when a state of a private folder has been grouped. */
+  onGrouped(listener: () => void): void {
+    if (this.#set.isSealed) this.#scope.defer(this.#grouping.covered.add(listener))
+  }
+
+  /** Other machines can fetch the state of a private folder only from its groups. */
+  async untilFetchable(signal: AbortSignal): Promise<void> {
+    const { cid } = this.#folder.state
+    if (!this.#set.isSealed || !cid || this.#set.covered?.equals(cid)) return
+    const { promise, resolve } = Promise.withResolvers<void>()
+    using _listening = {
+      [Symbol.dispose]: this.#grouping.covered.add(
+        () => void (this.#set.covered?.equals(this.#folder.state.cid) && resolve()),
+      ),
+    }
+    await abortable(promise, signal)
   }
 
   /** True if other machines have proven copies of all that a state has seen, so that this one may drop its own. */
@@ -88,13 +107,19 @@ export class FolderReplication implements AsyncDisposable {
     const wasCovered = this.#set.covered?.equals(cid) === true
     const states = await this.#set.states(options)
     const isWorking = !opened.isView && !opened.isPaused
-    const isCovered = (wasCovered && !this.#set.mayHaveShrunk) || (!isWorking && isSubject(states, cid))
+    const isCovered =
+      (wasCovered && !this.#set.mayHaveShrunk) || (!isWorking && (await this.#isSubject(states, cid, options)))
     const grouped = await this.#statusOf(states, isCovered ? cid : undefined, options)
     return legacy && !grouped.lost && legacy.copiesWithAway > grouped.copiesWithAway ? legacy : grouped
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.#scope.close()
+  }
+
+  async #isSubject(states: readonly GroupState[], root: CID, options: Abortable): Promise<boolean> {
+    const [names = [root]] = (await this.#set.deps.sealing?.namesOf([root], options)) ?? []
+    return names.some((name) => isSubject(states, name))
   }
 
   async #statusOf(states: readonly GroupState[], covered: CID | undefined, options: Abortable): Promise<Replication> {
@@ -144,7 +169,7 @@ export class FolderReplication implements AsyncDisposable {
   get #isLegacy(): boolean {
     const { upgrades } = this.#deps.pins.pool
     const isNeeded = !this.#grouping.isActive || upgrades.pending().some((peer) => upgrades.isOutdated(peer))
-    return isNeeded && this.#folder.state.roots.keeps === 'all'
+    return isNeeded && this.#folder.state.roots.keeps === 'all' && !this.#set.isSealed
   }
 
   get #countsWhole(): boolean {

@@ -67,7 +67,7 @@ export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}
   return {
     name: opened.name,
     path: opened.path,
-    mode: opened.mode,
+    mode: folder.access === 'write' ? opened.mode : 'receive',
     cid: top?.picture,
     state:
       on.state === 'paused' || on.failure !== undefined || folder.isKnown === false
@@ -121,7 +121,7 @@ async function behindOf(folder: OpenFolder, head: Head, options: Abortable): Pro
   if (root.toString() === state.root)
     return files > 0 ? { machine, peer, files, bytes, why: why ?? 'it is writing them' } : undefined
   // Comparing would fetch its state.
-  if (folder.options.isPaused) return undefined
+  if (folder.options.isPaused || folder.access === 'none') return undefined
   try {
     state.told.requireSound(root)
     const its = await readState(state.reader, root, options)

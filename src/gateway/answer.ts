@@ -26,6 +26,8 @@ export interface AnswerDeps {
   reading: Pick<Reading, 'run' | 'isHere' | 'dnslinks'>
   routing: Pick<RoutingIndex, 'ipns'>
   clock: Pick<Clock, 'nowMs'>
+  /** Whether a key lets a CID lead into a private folder; none does by default. */
+  opensPrivate?: (key: string | null) => boolean
 }
 
 /** What is remembered from one request to the next. */
@@ -84,8 +86,8 @@ function addressOf({ url = '', headers, socket }: IncomingMessage, { network }: 
 }
 
 async function serve(
-  { reading, routing, clock, ways }: AnswerDeps & Remembered,
-  { network }: AnswerOptions,
+  { reading, routing, clock, ways, opensPrivate }: AnswerDeps & Remembered,
+  { network, token }: AnswerOptions,
   asked: Asked,
   address: Address,
   { request, signal, send }: Asking,
@@ -105,7 +107,9 @@ async function serve(
   if (format === 'ipns-record') throw new Refused(400, 'only /ipns/NAME has a record')
   const ref = [...(kind === 'name' ? [] : ['', kind]), ...names].join('/')
   const freshSeconds = kind === 'ipfs' ? undefined : times.ipnsFreshMs / 1000
-  const options = { signal, patienceMs: times.gatewayPatienceMs }
+  const key = new URLSearchParams(address.url.split('?')[1]).get('key')
+  const isAnonymous = !opensPrivate?.(key) && !hasToken(request, token)
+  const options = { signal, patienceMs: times.gatewayPatienceMs, isAnonymous }
   await reading.run(ref, 'gateway', options, async (content, resolved, signal) => {
     const isHere = (cid: CID) => reading.isHere(cid)
     const about = { freshSeconds, isPublic, atMs: clock.nowMs() }

@@ -7,14 +7,16 @@
 import { stat } from 'node:fs/promises'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
+import { prefixed } from '../core/prefixed.ts'
 import { hasBirthTime } from '../files/system/birth-time.ts'
 import { fileSystemAt } from '../files/system/mounts.ts'
 import { renewAuthors } from '../folders/open-rows.ts'
+import { privateTables } from '../folders/private/tables.ts'
 import { disownGroups } from '../pins/groups/local-groups.ts'
 import { renewStore } from '../records/dots.ts'
 import type { Store } from '../store/open.ts'
 import type { Home } from './home.ts'
-import { clusterTables } from './tables.ts'
+import { clusterTables, vaultPrefix } from './tables.ts'
 
 const placeRow = 'place'
 
@@ -40,7 +42,10 @@ export async function noticeCopy({ home, store, random, log }: CopyDeps): Promis
     log.warn('this home seems to be a copy, or restored from one: its records are counted anew')
     await renewStore(store.table('records'))
     await disownGroups(store.table(clusterTables.pins))
-    await renewAuthors(store.table('folders'), random)
+    const [members, folders] = [store.table(clusterTables.members), store.table('folders')]
+    await renewStore(prefixed(members, `${vaultPrefix}records/`))
+    await disownGroups(prefixed(members, `${vaultPrefix}pins/`))
+    for (const table of [folders, ...privateTables(folders)]) await renewAuthors(table, random)
   }
   // Last, or a crash in between would hide it.
   await places.write([{ put: placeRow, value: place }])

@@ -166,6 +166,8 @@ const meanings: Record<AnyErrorCode, Row> = {
   FOLDER_PATH_UNKNOWN: [notFound, 404],
   FOLDER_PAUSED: [failed, 503],
   FOLDER_UNKNOWN: [notFound, 404],
+  RECOVERY_KEY_INVALID: [usage, 400],
+  RECOVERY_REFUSED: [refused, 403],
   SELECTION_INVALID: [usage, 400],
 
   ADDRESS_INVALID: [usage, 400],

@@ -10,6 +10,7 @@ import { basicMachineName } from '../core/input/names.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Table, TableOperation } from '../core/ports.ts'
+import type { Rights } from '../core/rights.ts'
 import { times } from '../core/times.ts'
 import { isMachineName } from '../home/config.ts'
 import type { Members } from '../members/members.ts'
@@ -18,6 +19,9 @@ import type { Found, Records } from '../records/types.ts'
 export interface MachinesDeps {
   members: Pick<Members, 'self' | 'standing' | 'members' | 'onChange'>
   records: Pick<Records, 'get' | 'put' | 'list' | 'watch'>
+  /** A storage machine can write only there. */
+  vault?: () => { records: MachinesDeps['records'] } | undefined
+  ledger?: Pick<Rights, 'roleOf'>
   /** Keeps the names for when the owners of their records are away. */
   table: Table
 }
@@ -40,6 +44,7 @@ export class Machines implements Worker {
   /** The content of each machine's two records, which arrive in any order. */
   readonly #spellings = new Lru<PeerId, { basic?: string; full?: string }>(limits.membersMax + limits.forgottenMax)
   readonly #stops: (() => void)[]
+  #stopWatchingVault: (() => void) | undefined
   #looksInVain = 0
   #wake = () => {}
 
@@ -74,8 +79,12 @@ export class Machines implements Worker {
     const { members } = this.#deps
     if (members.standing !== 'member') return { next: 'later', delayMs: times.machineNamesMostMs }
     await this.#store()
-    await this.#tell(signal)
-    await this.#read(signal)
+    const isStorage = (peer: PeerId): boolean => this.#deps.ledger?.roleOf(peer) === 'storage'
+    const vault = members.members().some(({ peer }) => isStorage(peer)) ? this.#deps.vault?.()?.records : undefined
+    const own = isStorage(members.self) ? vault : this.#deps.records
+    if (own) await this.#tell(own, signal)
+    for (const records of new Set([own, vault])) if (records) await this.#read(records, signal)
+    if (vault) this.#stopWatchingVault ??= vault.watch(machinePrefix, (found) => this.#take(found))
     await this.#store()
     // A machine that has just come tells its name in a moment; one of an older release never does.
     const isComplete = this.#isComplete()
@@ -86,6 +95,7 @@ export class Machines implements Worker {
 
   [Symbol.dispose](): void {
     for (const stop of this.#stops) stop()
+    this.#stopWatchingVault?.()
   }
 
   // Its name may be kept on others only, which nobody tells us of.
@@ -96,11 +106,14 @@ export class Machines implements Worker {
   }
 
   #isComplete(): boolean {
-    return this.#deps.members.members().every(({ peer, state }) => state === 'left' || this.#names.has(peer))
+    const { members, ledger } = this.#deps
+    // A storage machine does not learn the names of the others.
+    if (ledger?.roleOf(members.self) === 'storage') return this.#stopWatchingVault !== undefined
+    return members.members().every(({ peer, state }) => state === 'left' || this.#names.has(peer))
   }
 
-  async #tell(signal: AbortSignal): Promise<void> {
-    const { members, records } = this.#deps
+  async #tell(records: MachinesDeps['records'], signal: AbortSignal): Promise<void> {
+    const { members } = this.#deps
     const [full, basic] = [this.#own, basicMachineName(this.#own)]
     for (const [suffix, name] of [
       [fullSuffix, full],
@@ -114,10 +127,10 @@ export class Machines implements Worker {
     }
   }
 
-  async #read(signal: AbortSignal): Promise<void> {
+  async #read(records: MachinesDeps['records'], signal: AbortSignal): Promise<void> {
     let after: string | undefined
     do {
-      const page = await this.#deps.records.list(machinePrefix, { signal, ...(after !== undefined && { after }) })
+      const page = await records.list(machinePrefix, { signal, ...(after !== undefined && { after }) })
       for (const found of page.entries) this.#take(found)
       after = page.next
     } while (after !== undefined)

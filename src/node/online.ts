@@ -12,7 +12,7 @@ import { times } from '../core/times.ts'
 import type { ExchangeOptions } from '../exchange/exchange.ts'
 import { measureDag } from '../files/read/dag.ts'
 import type { WrittenPieces } from '../files/write/written-pieces.ts'
-import type { Folders } from '../folders/folders.ts'
+import type { AllFolders } from '../folders/all-folders.ts'
 import type { Config } from '../home/config.ts'
 import { noticeCopy } from '../home/copied.ts'
 import type { Home } from '../home/home.ts'
@@ -36,6 +36,7 @@ import { assemble, type Components, type Ports } from './assemble.ts'
 import { openFolders } from './folders.ts'
 import { answerTries, tryProtocol } from './link-tries.ts'
 import { Machines } from './machines.ts'
+import { offerRecovery } from './recovery.ts'
 import { announceKept, rootsOf } from './roots.ts'
 import { openClusterSecrets } from './rotate.ts'
 
@@ -59,7 +60,7 @@ export interface Online extends AsyncDisposable {
   readonly rotations: Rotations | undefined
   readonly components: Components
   /** Undefined on a machine that is no member. */
-  readonly folders: Folders | undefined
+  readonly folders: AllFolders | undefined
   readonly machines: Machines
   /** Asks members whether links of this machine open. */
   readonly linkTries: Calls
@@ -115,6 +116,7 @@ export async function openOnline(deps: OnlineDeps, config: Config): Promise<Onli
   const folders = await openFolders(deps, components, () => inForce)
   if (folders) scope.use(folders)
   const { members } = components
+  scope.defer(offerRecovery(host, components, random))
   scope.defer(host.onOwnCopy((place) => members.meetCopy(place)))
   const secrets = await openClusterSecrets({ ...deps, host, members }, config, scope)
   // Work that needs the host or the disk, and so is none of the components'.

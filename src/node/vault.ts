@@ -7,6 +7,7 @@ import { runWorkers, type WorkerLoop } from '../base/worker.ts'
 import type { AnswerCall, Broadcast, Fetcher } from '../core/ports.ts'
 import { prefixed } from '../core/prefixed.ts'
 import type { SealedBlocks } from '../folders/private/sealed-blocks.ts'
+import { vaultPrefix } from '../home/tables.ts'
 import { openPins } from '../pins/pins.ts'
 import type { NamedRoots, PinsDeps, PinsSettings, Roots } from '../pins/ports.ts'
 import type { Pins } from '../pins/types.ts'
@@ -20,6 +21,8 @@ import { type ClusterPorts, callsAmong } from './cluster.ts'
 export interface Vault {
   readonly records: Records
   readonly pins: Pins
+  /** The named roots of its pins. */
+  readonly roots: NamedRoots
   readonly loops: readonly WorkerLoop[]
 }
 
@@ -35,8 +38,7 @@ type VaultSettings = PinsSettings & { isInvited: boolean }
 
 /** Owners of each record. In a larger cluster every write would cost too many messages. */
 const ownersMax = 16
-/** Of rows in the table of members, and of named roots. */
-const prefix = 'vault/'
+const prefix = vaultPrefix
 
 export class VaultOpener implements AsyncDisposable {
   opened: Vault | undefined
@@ -99,13 +101,14 @@ export class VaultOpener implements AsyncDisposable {
         { copies: ownersMax, isInvited: this.#settings.isInvited, isAvailableOnly: true },
       ),
     )
+    const stores = storeOf(this.#deps)
     const pins = scope.use(
       await openPins(
         {
           ...common,
           records,
           roots: noRoots,
-          ...storeOf(this.#deps),
+          ...stores,
           table: prefixed(tables.members, `${prefix}pins/`),
           standby: (peer) => ledger.roleOf(peer) === 'storage',
         },
@@ -114,7 +117,7 @@ export class VaultOpener implements AsyncDisposable {
     )
     const loops = runWorkers(scope, this.#deps, [...records.workers, ...pins.workers])
     this.#scope.use(scope.move())
-    this.opened = { records, pins, loops }
+    this.opened = { records, pins, roots: stores.store.pins, loops }
     return this.opened
   }
 }

@@ -14,6 +14,7 @@ import type {
   BlockReader,
   BlockStore,
   DagOptions,
+  Fetcher,
   FetchOptions,
   FetchReport,
   FetchSession,
@@ -47,6 +48,8 @@ export interface Content extends BlockReader, AsyncDisposable {
 export interface ContentDeps {
   store: BlockStore
   online: Online | undefined
+  /** Default: the exchange. */
+  fetcher?: Fetcher | undefined
 }
 
 export function contentOf(
@@ -55,7 +58,7 @@ export function contentOf(
 ): Content {
   const { store, online } = deps
   if (!online) return offlineContent(store, lease)
-  return new OnlineContent(store, () => online.components.exchange.session(root, lease, options))
+  return new OnlineContent(store, () => (deps.fetcher ?? online.components.exchange).session(root, lease, options))
 }
 
 /** What is here is read without a session with others, which costs more than a small file: the first block that is missing opens it. */
@@ -224,7 +227,7 @@ export async function importContent(
 export async function writeContent(
   content: Content,
   resolved: Ref,
-  { random, clock, table, pieces }: { random: Random; clock: Clock; table: Table; pieces: WrittenPieces },
+  { random, clock, table, pieces }: { random: Random; clock: Clock; table: Table; pieces: WrittenPieces | undefined },
   {
     output,
     name,

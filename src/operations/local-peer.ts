@@ -30,7 +30,7 @@ import { exportCar } from '../files/read/car.ts'
 import { listDirectory } from '../files/read/list.ts'
 import { readFile } from '../files/read/read.ts'
 import { resolvePath } from '../files/read/resolve.ts'
-import type { Folders } from '../folders/folders.ts'
+import type { AllFolders } from '../folders/all-folders.ts'
 import type { Config } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
 import { makeReserve, withReserve } from '../home/reserve.ts'
@@ -91,6 +91,7 @@ export class LocalPeer implements Peer {
       ...deps,
       operations: this.#operations,
       needFolders: () => this.#needFolders(),
+      needOnline: () => this.#needOnline(),
       collectSoon: () => this.#online?.collectSoon(),
     })
     this.#belonging = new Belonging(deps, config)
@@ -153,7 +154,9 @@ export class LocalPeer implements Peer {
     return this.reading.run(ref, 'get', options, async (content, resolved, signal) => {
       const folders = options.preserveMode || options.preserveMtime ? this.#online?.folders : undefined
       const attributesAt = await attributesOfRef(folders, content, { ref, path: resolved.path, signal })
-      return await writeContent(content, resolved, deps, { ...options, name: lastName(ref), attributesAt, signal })
+      // Recorded pieces are served to other machines.
+      const writing = resolved.space ? { ...deps, pieces: undefined } : deps
+      return await writeContent(content, resolved, writing, { ...options, name: lastName(ref), attributesAt, signal })
     })
   }
 
@@ -178,7 +181,8 @@ export class LocalPeer implements Peer {
     const { findProviders } = this.#needOnline().components
     const resolve = (signal: AbortSignal) => this.reading.resolve(ref, { signal })
     yield* this.#operations.stream(options, async function* (signal) {
-      const { root } = await resolve(signal)
+      const { root, space } = await resolve(signal)
+      if (space) return
       for await (const { peer, addresses, via } of findProviders(root, { signal }))
         yield { peerId: peer, addresses, via }
     })
@@ -332,7 +336,7 @@ export class LocalPeer implements Peer {
     return requireMember(this.#needOnline().components)
   }
 
-  #needFolders(): Folders {
+  #needFolders(): AllFolders {
     const { components, folders } = this.#needOnline()
     requireMember(components)
     if (!folders) throw new NodeError('NO_MEMBER', 'this peer has become a member since it began: start it anew')
@@ -369,6 +373,11 @@ export class LocalPeer implements Peer {
     if (!this.#online) return offline
     const facts = { uptimeMs: clock.monotonicMs() - this.#startedMs }
     const { network } = this.#config
-    return { ...offline, ...(await statusOf(this.#online, facts, options)), network, gateway: this.page.gateway }
+    return {
+      ...offline,
+      ...(await statusOf(this.#online, facts, options)),
+      network,
+      ...this.page.shown({ hasPrivate: Boolean(this.#online.folders?.private.all().length) }),
+    }
   }
 }

@@ -6,7 +6,7 @@ import type { PeerNames } from '../api/operations.ts'
 import type { Abortable } from '../base/abort.ts'
 import { parseIpnsName } from '../core/ipns-name.ts'
 import { parseRef } from '../core/ref.ts'
-import type { Folders } from '../folders/folders.ts'
+import type { AllFolders } from '../folders/all-folders.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Components } from '../node/assemble.ts'
 import { requireMember } from '../node/membership.ts'
@@ -57,7 +57,7 @@ export function peerNames({ operations, needOnline }: NamesDeps): PeerNames {
 /** What resolves the names in a REF. That of the cluster throws NO_MEMBER where there is none. */
 export function namersOf(
   components: Pick<Components, 'names' | 'ipns' | 'members'> & Partial<Pick<Components, 'pins'>>,
-  folders?: Pick<Folders, 'picture'>,
+  folders?: Pick<AllFolders, 'picture'>,
 ): Namers {
   return {
     folder: async (name, options) =>

@@ -5,8 +5,10 @@ import type { LongOptions } from '../api/operation.ts'
 import type { Abortable } from '../base/abort.ts'
 import type { BlockStore, FetchOptions } from '../core/ports.ts'
 import type { Ref } from '../core/ref.ts'
+import type { Space } from '../folders/private/private-folder.ts'
 import type { Config } from '../home/config.ts'
 import { dnslinksIn } from '../home/dnslinks.ts'
+import { NodeError } from '../home/errors.ts'
 import type { Online } from '../node/online.ts'
 import { type Content, contentOf } from './content.ts'
 import { namersOf } from './names.ts'
@@ -21,6 +23,19 @@ export interface ReadingDeps {
 
 /** Operations that use each block as it arrives, so that what they fetch is only cached. The others rely on the store keeping it. */
 const passingReads = new Set(['cat', 'ls', 'gateway', 'link download'])
+
+/** Operations that would make content known to other machines. */
+const publishing = new Set(['pin add', 'pin rm', 'pin restore', 'status'])
+
+export interface Resolved extends Ref {
+  /** Set if the content is that of a private folder. */
+  space?: Space | undefined
+}
+
+export interface ReadOptions extends LongOptions, Pick<FetchOptions, 'patienceMs'> {
+  /** Whoever asks has not shown that it may use this peer, so a CID does not lead into a private folder. */
+  isAnonymous?: boolean | undefined
+}
 
 export class Reading {
   readonly #store: BlockStore
@@ -44,10 +59,24 @@ export class Reading {
   }
 
   /** Throws as `resolveRef` does. */
-  resolve(ref: string, options: Abortable): Promise<Ref> {
+  async resolve(
+    ref: string,
+    { isAnonymous = false, signal }: Abortable & Pick<ReadOptions, 'isAnonymous'>,
+  ): Promise<Resolved> {
     const online = this.#online()
-    const namers = online && namersOf(online.components, online.folders)
-    return resolveRef(ref, namers, { ...options, dnslinks: this.dnslinks })
+    const folders = online?.folders
+    let named: Resolved | undefined
+    const picture = async (name: string, options: Abortable = {}): Promise<CID | undefined> => {
+      const root = await folders?.picture(name, options)
+      if (root) named = { root, path: [], space: await folders?.privateOf(name, options) }
+      return root
+    }
+    const namers = online && namersOf(online.components, folders && { picture })
+    const resolved = await resolveRef(ref, namers, { signal, dnslinks: this.dnslinks })
+    if (named?.root === resolved.root) return { ...resolved, space: named.space }
+    // Looking for it among the plain content would tell other machines its CID.
+    const space = isAnonymous || this.#store.has(resolved.root) ? undefined : folders?.privateWith(resolved.root)
+    return space ? { ...resolved, space } : resolved
   }
 
   /** Whether a block can be read without asking anybody. */
@@ -59,16 +88,12 @@ export class Reading {
   run<T>(
     ref: string,
     reason: string,
-    options: LongOptions & Pick<FetchOptions, 'patienceMs'>,
-    work: (content: Content, resolved: Ref, signal: AbortSignal) => Promise<T>,
+    options: ReadOptions,
+    work: (content: Content, resolved: Resolved, signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
     return this.#operations.run(options, async (signal) => {
-      const resolved = await this.resolve(ref, { signal })
-      using lease = this.#store.lease(`${reason} ${ref}`, { isCache: passingReads.has(reason) })
-      const deps = { store: this.#store, online: this.#online() }
-      const { onProgress, patienceMs } = options
-      await using content = contentOf(deps, { root: resolved.root, lease, signal, onProgress, patienceMs })
-      return await work(content, resolved, signal)
+      await using opened = await this.#open(ref, reason, { ...options, signal })
+      return await work(opened.content, opened.resolved, signal)
     })
   }
 
@@ -79,14 +104,37 @@ export class Reading {
     options: LongOptions,
     work: (content: Content, resolved: Ref, signal: AbortSignal) => AsyncIterable<T>,
   ): AsyncGenerator<T> {
-    const open = () => ({ store: this.#store, online: this.#online() })
-    const resolve = (signal: AbortSignal) => this.resolve(ref, { signal })
+    const open = (signal: AbortSignal) => this.#open(ref, reason, { ...options, signal })
     yield* this.#operations.stream(options, async function* (signal) {
-      const resolved = await resolve(signal)
-      const deps = open()
-      using lease = deps.store.lease(`${reason} ${ref}`, { isCache: passingReads.has(reason) })
-      await using content = contentOf(deps, { root: resolved.root, lease, signal, onProgress: options.onProgress })
-      yield* work(content, resolved, signal)
+      await using opened = await open(signal)
+      yield* work(opened.content, opened.resolved, signal)
     })
+  }
+
+  async #open(
+    ref: string,
+    reason: string,
+    { signal, onProgress, patienceMs, isAnonymous }: ReadOptions,
+  ): Promise<{ content: Content; resolved: Resolved } & AsyncDisposable> {
+    const isPublishing = publishing.has(reason)
+    const resolved = await this.resolve(ref, { signal, isAnonymous: isAnonymous || isPublishing })
+    const { root, space } = resolved
+    if (space && isPublishing)
+      throw new NodeError(
+        'REQUEST_INVALID',
+        `'${ref}' is in a private folder, which has no pins; 'potluck folder status' shows its copies`,
+      )
+    const store = space?.store.readable ?? this.#store
+    const lease = store.lease(`${reason} ${ref}`, { isCache: passingReads.has(reason) })
+    const deps = { store, online: this.#online(), fetcher: space?.fetcher }
+    const content = contentOf(deps, { root, lease, signal, onProgress, patienceMs })
+    return {
+      content,
+      resolved,
+      async [Symbol.asyncDispose]() {
+        using _lease = lease
+        await content[Symbol.asyncDispose]()
+      },
+    }
   }
 }

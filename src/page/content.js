@@ -15,12 +15,17 @@ export function kindOf(name) {
   return Object.keys(kinds).find((kind) => kinds[kind].split(' ').includes(ending)) ?? 'file'
 }
 
-/** `gateway` as `status` has it; undefined if this machine has none. `path` are names below the CID, and `name` what it is saved as. */
-export function addressOf(gateway, { cid, path = [], name }, { download = false, format } = {}) {
+/** `gateway` as `useGateway` gives it. `path` are names below the CID, and `name` what it is saved as. */
+export function addressOf({ gateway, key }, { cid, path = [], name }, { download = false, format } = {}) {
   if (!gateway || !cid) return undefined
   // A gateway decodes this name twice.
   const filename = encodeURIComponent(name)
-  const query = new URLSearchParams({ filename, ...(download && { download }), ...(format && { format }) })
+  const query = new URLSearchParams({
+    filename,
+    ...(key && { key }),
+    ...(download && { download }),
+    ...(format && { format }),
+  })
   return `${gateway}/ipfs/${[cid, ...path.map(encodeURIComponent)].join('/')}?${query}`
 }
 

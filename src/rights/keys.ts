@@ -45,12 +45,23 @@ export class KeyRing {
       const peers = [author, ...content.envelopes.map(({ to }) => to)]
       for (const keyId of content.ids) holders.set(keyId, new Set([...(holders.get(keyId) ?? []), ...peers]))
       const own = content.envelopes.find(({ to }) => to === this.#self)
-      const secrets = (own && this.#envelopes.open(own.sealed, contextOf(content.folder))) ?? new Uint8Array(0)
-      for (let at = 0; at + folderKeyBytes <= secrets.byteLength; at += folderKeyBytes) {
-        const key = new FolderKey(secrets.slice(at, at + folderKeyBytes))
-        if (content.ids.includes(key.id)) this.#keys.set(`${content.folder} ${key.id}`, key).set(key.id, key)
-      }
+      if (own) this.take(content.folder, own.sealed)
     }
+  }
+
+  /** Every envelope begins with the folder's first key. Anybody can seal one, so that shows that a reader has. */
+  take(folder: string, envelope: Uint8Array): void {
+    const secrets = this.#envelopes.open(envelope, contextOf(folder)) ?? new Uint8Array(0)
+    const keys = Array.from(
+      { length: Math.floor(secrets.byteLength / folderKeyBytes) },
+      (_, at) => new FolderKey(secrets.slice(at * folderKeyBytes, (at + 1) * folderKeyBytes)),
+    )
+    if (!keys[0] || keys[0].id !== this.firstIdOf(folder)) return
+    for (const key of keys) this.#keys.set(`${folder} ${key.id}`, key).set(key.id, key)
+  }
+
+  firstIdOf(folder: string): string | undefined {
+    return keyIdIn(this.#names.get(folder) ?? new Uint8Array(0))
   }
 
   byId(keyId: string): FolderKey | undefined {
@@ -202,9 +213,10 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
   async #send(folder: string, keys: readonly FolderKey[], peers: readonly PeerId[]): Promise<void> {
     const { ledger, envelopes } = this.#deps
     const { keysMax, envelopesMax } = ledgerLimits
-    for (let first = 0; first < keys.length; first += keysMax)
+    const firstKey = this.byId(this.firstIdOf(folder) ?? '') ?? keys[0]!
+    for (let first = 0; first < keys.length; first += keysMax - 1)
       for (let at = 0; at < peers.length; at += envelopesMax) {
-        const some = keys.slice(first, first + keysMax)
+        const some = [...new Set([firstKey, ...keys.slice(first, first + keysMax - 1)])]
         const secrets = Buffer.concat(some.map(({ secret }) => secret))
         await ledger.record(() => {
           const recipients = recipientsIn(ledger.state, folder)

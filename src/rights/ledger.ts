@@ -138,6 +138,14 @@ export class Ledger implements Rights {
     await this.record(() => (this.standingOf(peer) === standing ? undefined : { kind: 'role', peer, standing }))
   }
 
+  /** Throws ROLE_REFUSED unless this machine could record this now. */
+  requireValid(content: Content): void {
+    const refusal = this.#graph
+      .copy()
+      .add(signStatement(this.#deps.signer, { parents: this.heads(), atMs: 0, content }))
+    if (refusal) throw new CoreError('ROLE_REFUSED', refusals[refusal])
+  }
+
   /** Signs and stores what `decide` gives for the present state, and sends it to the connected machines. Throws ROLE_REFUSED. */
   async record(decide: () => Content | undefined, { isPushed = true } = {}): Promise<Statement | undefined> {
     const { signer, clock } = this.#deps

@@ -3,6 +3,7 @@
 // Garbage collection follows aliases, so a manifest keeps the plaintext of the blocks that it lists.
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
+import type { Abortable } from '../base/abort.ts'
 import { codecs, isSealed } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { Table, TableOperation } from '../core/ports.ts'
@@ -18,11 +19,13 @@ const keyIdBytes = 12
 
 export class Aliases {
   readonly #table: Table
+  readonly #pause: () => Promise<void>
   /** Added, and not durable yet. */
   readonly #waiting = new Map<string, Alias>()
   #writing: Promise<void> | undefined
 
-  constructor(table: Table) {
+  constructor(table: Table, pause: () => Promise<void>) {
+    this.#pause = pause
     this.#table = table
   }
 
@@ -50,9 +53,17 @@ export class Aliases {
     }
   }
 
-  /** Safe while aliases come and go. */
-  *all(): Generator<[sealed: CID, alias: Alias]> {
-    for (const [row, value] of this.#table.range({})) yield [sealedCid(Buffer.from(row, 'base64url')), decode(value)]
+  /** The sealed blocks that match. Other work goes on between batches. */
+  async where(matches: (sealed: CID) => boolean, { signal }: Abortable): Promise<CID[]> {
+    const found: CID[] = []
+    for (let from = ''; ; ) {
+      const rows = Array.from(this.#table.range({ from, limit: limits.tableBatchMax }), ([row]) => row)
+      if (rows.length === 0) return found
+      found.push(...rows.map((row) => sealedCid(Buffer.from(row, 'base64url'))).filter(matches))
+      from = `${rows.at(-1)}!`
+      await this.#pause()
+      signal?.throwIfAborted()
+    }
   }
 
   async remove(sealed: readonly CID[]): Promise<void> {

@@ -104,7 +104,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     this.#passing = new PassingReader({ catalog, files, clock: deps.clock })
     this.#linksOf = deps.linksOf
     this.cache = new Cache(catalog)
-    this.aliases = new Aliases(this.table('aliases'))
+    this.aliases = new Aliases(this.table('aliases'), () => catalog.pause())
     this.#garbage = new GarbageEstimate(catalog)
     this.pins = new GcRoots({ catalog, clock: deps.clock })
     this.references = new StoreReferences({ catalog, clock: deps.clock, userFiles: deps.userFiles ?? diskUserFiles })

@@ -10,6 +10,7 @@ import { NodeError } from '../../home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { durationFlag } from '../typed-flags.ts'
+import { keyAdvice, readerLines, registerFolderAccess } from './folder-access.ts'
 import { checkLines, registerFolderChecks } from './folder-checks.ts'
 import { copyLines } from './folder-copies.ts'
 import { registerFolderFiles } from './folder-files.ts'
@@ -40,6 +41,7 @@ export const registerFolders: Register = (parent) => {
   registerListings(folder)
   registerFolderSet(folder)
   registerFolderLocal(folder)
+  registerFolderAccess(folder)
   registerFolderChecks(folder, text)
   registerVersions(folder)
   registerFolderFiles(folder)
@@ -47,6 +49,10 @@ export const registerFolders: Register = (parent) => {
 }
 
 const keepFlag: [string, string] = ['--keep <time>', 'how long versions are kept (default: 30d)']
+const privateFlag: [string, string] = [
+  '--private',
+  "encrypt it; only machines given access with 'folder grant' can read it",
+]
 
 const registerOpenings: Register = (folder) => {
   define(folder, {
@@ -56,6 +62,7 @@ const registerOpenings: Register = (folder) => {
     flags: [
       ['--name <name>', 'name of the folder (default: the name of the directory)'],
       keepFlag,
+      privateFlag,
       leanFlag,
       ...oneWay,
     ],
@@ -65,9 +72,16 @@ const registerOpenings: Register = (folder) => {
       const { name, keep, lean } = flags as Flags
       await using peer = await context.runningPeer()
       const keepMs = durationFlag(output, '--keep', keep)
-      const shared = await peer.folders.share(resolve(path), { name, keepMs, lean, mode: modeOf(flags), signal })
+      const options = { name, keepMs, lean, mode: modeOf(flags), private: flags.private as true | undefined, signal }
+      const shared = await peer.folders.share(resolve(path), options)
       await output.result(shared, `${shared.name}  ${shared.path}`)
-      output.say(`on another machine: potluck folder open ${shellWord(shared.name)}`)
+      const word = shellWord(shared.name)
+      if (flags.private) output.say(keyAdvice(shared.name))
+      output.say(
+        flags.private
+          ? `to let another machine in: potluck folder grant ${word} MACHINE`
+          : `on another machine: potluck folder open ${word}`,
+      )
     },
   })
   define(folder, {
@@ -91,11 +105,13 @@ const registerOpenings: Register = (folder) => {
     name: 'create',
     args: '<name>',
     summary: 'create an empty folder without a local directory',
-    flags: [keepFlag],
+    flags: [keepFlag, privateFlag],
     examples: ['potluck folder create backups', 'potluck folder create team/scans --keep 90d'],
     action: onPeer(async ({ peer, output, signal }, [name = ''], flags) => {
-      const created = await peer.folders.create(name, { keepMs: durationFlag(output, '--keep', flags.keep), signal })
+      const keepMs = durationFlag(output, '--keep', flags.keep)
+      const created = await peer.folders.create(name, { keepMs, private: flags.private as true | undefined, signal })
       await output.result(created, `${created.name}  created`)
+      if (flags.private) output.say(keyAdvice(created.name))
       output.say(`to add a file: potluck folder put ${shellWord(created.name)} FILE`)
     }),
   })
@@ -119,7 +135,10 @@ const registerListings: Register = (folder) => {
           await output.result(entry, entryLine(entry))
       else
         for await (const one of peer.folders.list({ signal }))
-          await output.result(one, `${one.name}  ${one.path ?? (one.files === null ? 'not open here' : noDirectory)}`)
+          await output.result(
+            one,
+            `${one.name}  ${one.path ?? (one.files === null ? 'not open here' : noDirectory)}${one.private ? '  (private)' : ''}`,
+          )
     }),
   })
   define(folder, {
@@ -196,6 +215,7 @@ function text({
   const lines = [
     `${name}  ${state}${why === undefined ? '' : `: ${why}`}  ${count(files, 'file')}, ${formatSize(size)}${machines > 0 ? `, on ${count(machines, 'machine')}` : ''}  ${path || `(${noDirectory})`}`,
     ...modeLines[mode],
+    ...readerLines({ name, ...checks }),
     ...copyLines(checks),
     ...(disk && disk.shared + disk.besides > 0 ? [`  ${costs(disk)}`] : []),
     ...behind.map(({ machine, files, bytes, why }) => {

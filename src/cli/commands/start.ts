@@ -194,7 +194,10 @@ async function openReading(peer: LocalPeer, token: string, output: Output): Prom
   try {
     const { address: page } = peer.page
     const served = { ...hostPort(gateway), network, token, page }
-    const opened = await openGateway({ reading, routing, links, clock: systemClock }, served)
+    const opened = await openGateway(
+      { reading, routing, links, clock: systemClock, opensPrivate: (key) => peer.page.opensPrivate(key) },
+      served,
+    )
     peer.opening.servedAt(opened.address)
     return opened
   } catch (error) {

@@ -2,6 +2,7 @@
 // up in the groups, and this machine appends those that it wrote. It also keeps its own role in their placement up to date.
 import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../base/errors.ts'
+import { Listeners } from '../../base/listeners.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import type { RingMember } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -24,6 +25,8 @@ const roles: Record<Keeps, Role> = { all: 'preferred', files: 'excluded', nothin
 
 export class Grouping implements Worker {
   readonly name: string
+  /** Told when a state has been found completely in groups. */
+  readonly covered: Listeners<void>
   readonly #folder: ReplicatedFolder
   readonly #deps: ReplicationDeps
   readonly #set: LiveSet
@@ -53,6 +56,7 @@ export class Grouping implements Worker {
     this.#deps = deps
     this.#set = set
     this.#isDeferred = folder.state.roots.whole !== undefined
+    this.covered = new Listeners(deps.log, 'the groups of a folder')
     this.#upkeep = new Upkeep(folder, deps, set)
     folder.state.onChange(() => this.#wake())
     set.onChange = () => {
@@ -63,6 +67,7 @@ export class Grouping implements Worker {
 
   /** False while members of an earlier release could not drive or hold the first groups. */
   get isActive(): boolean {
+    if (this.#set.isSealed) return true
     const isUpgraded = this.#deps.pins.pool.upgrades.pending().length === 0
     return (isUpgraded && !this.#isDeferred) || this.#set.records.size > 0 || this.#folder.state.roots.keeps !== 'all'
   }
@@ -115,6 +120,8 @@ export class Grouping implements Worker {
     this.#isDamaged = false
     await this.#set.sync({ signal })
     await this.#align(signal)
+    if (this.#folder.access !== 'write')
+      return (await this.#cover({ isAuthor: false, isRecovering: false }, signal)) ?? groupTimes.maintainMs
     await this.#dropDestroyed(signal)
     const isRecovering = await this.#upkeep.recover(signal)
     // Between changes, because the root of a write is kept before its state is.
@@ -131,7 +138,7 @@ export class Grouping implements Worker {
   async #awaitsHolder(signal: AbortSignal): Promise<boolean> {
     const { membership, pins } = this.#deps
     const { others, state } = this.#folder
-    if (this.#set.records.size > 0 || !state.roots.whole) return false
+    if (this.#set.records.size > 0 || !state.roots.whole || this.#set.isSealed) return false
     if (pins.pool.upgrades.pending().length > 0) return true
     const having = [
       ...others.flatMap(({ peer, isWhole }) => (isWhole ? [peer] : [])),
@@ -168,7 +175,9 @@ export class Grouping implements Worker {
     )
     const isOwn = authored > this.#authored
     const isAlone = this.#folder.others.length === 0
-    const role = isRecovering || nowMs >= adoptAtMs ? 'adopt' : isOwn || isAuthor || isAlone ? 'author' : 'check'
+    const isDue = isRecovering || nowMs >= adoptAtMs
+    const role =
+      this.#folder.access !== 'write' ? 'check' : isDue ? 'adopt' : isOwn || isAuthor || isAlone ? 'author' : 'check'
     const pauseMs = this.#appendedAtMs + groupTimes.appendEveryMs - nowMs
     if (role !== 'check' && pauseMs > 0) return pauseMs
     if (role === 'adopt') {
@@ -179,9 +188,11 @@ export class Grouping implements Worker {
     if (await coverState(this.#set, cid, this.#coverOf(cid, state, role, signal))) {
       this.#uncovered = undefined
       this.#authored = authored
+      this.covered.tell()
       await this.#upkeep.covered({ before, state, isOwn, signal })
       return undefined
     }
+    if (this.#folder.access !== 'write') return groupTimes.adoptMs
     if (role !== 'adopt') return Math.max(1, adoptAtMs - clock.monotonicMs())
     // What could not be adopted now is tried again less and less often.
     const waitMs = Math.min(groupTimes.adoptMostMs, (clock.monotonicMs() - this.#uncovered.sinceMs) / 2)
@@ -224,7 +235,7 @@ export class Grouping implements Worker {
   async #align(signal: AbortSignal): Promise<void> {
     const { membership, pins, copies } = this.#deps
     const { roots, state } = this.#folder.state
-    const isKeeper = this.#rank() === 0
+    const isKeeper = this.#rank() === 0 && this.#folder.access === 'write'
     const setBytes = state.top?.bytes ?? 0
     const change = (pin: GroupPin): GroupPin => {
       const { kind, placement } = pin.group
@@ -259,7 +270,7 @@ export class Grouping implements Worker {
     const order = (peer: PeerId, keeps: Keeps = 'all'): string => `${Number(keeps !== 'all')} ${peer}`
     const own = order(membership.self, this.#folder.state.roots.keeps)
     const working = this.#folder.others.filter(
-      ({ peer, keeps, trouble }) => keeps && !trouble && pins.awayMs(peer) === 0,
+      ({ peer, keeps, trouble, grouped }) => keeps && !trouble && grouped !== null && pins.awayMs(peer) === 0,
     )
     return working.filter(({ peer, keeps }) => order(peer, keeps) < own).length
   }

@@ -4,11 +4,13 @@ import type { CID } from 'multiformats/cid'
 import type { LostFiles } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { Breaks } from '../../base/breaks.ts'
+import type { Clock } from '../../base/clock.ts'
 import { incompleteFiles } from '../../files/read/incomplete.ts'
 import { type Losses, lossesOf } from '../../pins/groups/availability.ts'
 import { groupLimits, groupTimes } from '../../pins/groups/limits.ts'
 import type { LiveSet } from '../../pins/groups/live-set.ts'
 import { type GroupState, isDown } from '../../pins/groups/summary.ts'
+import type { Nodes } from '../map/nodes.ts'
 import type { Directory } from '../map/types.ts'
 import type { SharedState } from '../state.ts'
 
@@ -51,38 +53,42 @@ export class LostFileFinder {
     const losses = await lossesOf(this.#set.deps, states, options)
     const missing = this.#set.ungrouped()
     const gone = (await losses?.absent(missing)) ?? []
-    const found = { lost: losses && (await this.#search(losses, options)), isOutdated: gone.length < missing.length }
+    const found = {
+      lost: losses && (await searchLostFiles({ state: this.#state, clock }, losses, options)),
+      isOutdated: gone.length < missing.length,
+    }
     this.#last = { signature, found, atMs, tookMs: Math.min(groupTimes.adoptMs, clock.monotonicMs() - atMs) }
     return found
   }
+}
 
-  async #search(losses: Losses, options: Abortable): Promise<LostFiles | undefined> {
-    const lost: LostFiles = { files: 0, versions: 0, paths: [], away: losses.away }
-    const paths: string[] = []
-    const contents = this.#contents(this.#state.state.top, '', new Breaks(this.#set.deps.clock), options)
-    for await (const { path, isCurrent } of incompleteFiles(
-      { ...losses, reader: this.#state.reader },
-      contents,
-      options,
-    )) {
-      lost[isCurrent ? 'files' : 'versions']++
-      if (isCurrent && paths.length < groupLimits.pathsNamed) paths.push(path)
+export async function searchLostFiles(
+  { state, clock }: { state: SharedState; clock: Clock },
+  losses: Losses,
+  options: Abortable,
+): Promise<LostFiles | undefined> {
+  const lost: LostFiles = { files: 0, versions: 0, paths: [], away: losses.away }
+  const paths: string[] = []
+  const contents = contentsIn(state.nodes, state.state.top, '', new Breaks(clock), options)
+  for await (const { path, isCurrent } of incompleteFiles({ ...losses, reader: state.reader }, contents, options)) {
+    lost[isCurrent ? 'files' : 'versions']++
+    if (isCurrent && paths.length < groupLimits.pathsNamed) paths.push(path)
+  }
+  return lost.files + lost.versions > 0 ? { ...lost, paths: paths.sort() } : undefined
+}
+
+async function* contentsIn(
+  nodes: Nodes,
+  directory: Directory | undefined,
+  above: string,
+  breaks: Breaks,
+  options: Abortable,
+): AsyncGenerator<{ cid: CID; path: string; isCurrent: boolean }> {
+  for await (const rows of nodes.groups(directory?.names))
+    for (const [name, { live, past, below }] of rows) {
+      await breaks.due(options)
+      for (const [at, { item }] of [...live, ...past].entries())
+        if (item.type !== 'folder') yield { cid: item.cid, path: above + name, isCurrent: at < live.length }
+      if (below) yield* contentsIn(nodes, below, `${above}${name}/`, breaks, options)
     }
-    return lost.files + lost.versions > 0 ? { ...lost, paths: paths.sort() } : undefined
-  }
-
-  async *#contents(
-    directory: Directory | undefined,
-    above: string,
-    breaks: Breaks,
-    options: Abortable,
-  ): AsyncGenerator<{ cid: CID; path: string; isCurrent: boolean }> {
-    for await (const rows of this.#state.nodes.groups(directory?.names))
-      for (const [name, { live, past, below }] of rows) {
-        await breaks.due(options)
-        for (const [at, { item }] of [...live, ...past].entries())
-          if (item.type !== 'folder') yield { cid: item.cid, path: above + name, isCurrent: at < live.length }
-        if (below) yield* this.#contents(below, `${above}${name}/`, breaks, options)
-      }
-  }
 }

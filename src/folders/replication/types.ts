@@ -16,6 +16,8 @@ export interface ReplicatedFolder {
   readonly state: SharedState
   readonly disk: Pick<FolderDisk, 'isFetching'>
   readonly options: OpenFolderOptions
+  /** What this machine may do with the folder. */
+  readonly access: 'write' | 'read' | 'none'
   readonly others: readonly Head[]
   readonly ids: readonly string[]
   readonly isKnown: boolean | undefined

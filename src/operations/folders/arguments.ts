@@ -4,13 +4,13 @@ import { isAbsolute, join, resolve, sep } from 'node:path'
 import { folderOperations } from '../../api/folders.ts'
 import type { PeerFolders } from '../../api/operations.ts'
 import { folderName } from '../../core/input/names.ts'
-import type { Folders } from '../../folders/folders.ts'
+import type { AllFolders } from '../../folders/all-folders.ts'
 import { NodeError } from '../../home/errors.ts'
 
 type Method = (...args: unknown[]) => unknown
 
 /** Wraps the methods whose first argument is declared as `name`. */
-export function withFolderArguments(methods: PeerFolders, needFolders: () => Folders): PeerFolders {
+export function withFolderArguments(methods: PeerFolders, needFolders: () => AllFolders): PeerFolders {
   const wrapped = { ...methods } as unknown as Record<string, Method>
   for (const [key, { positional }] of Object.entries(folderOperations)) {
     if (Object.keys(positional.fields)[0] !== 'name') continue
@@ -30,7 +30,7 @@ export function withFolderArguments(methods: PeerFolders, needFolders: () => Fol
   return wrapped as unknown as PeerFolders
 }
 
-function openFolders(needFolders: () => Folders): { name: string; path: string | undefined }[] {
+function openFolders(needFolders: () => AllFolders): { name: string; path: string | undefined }[] {
   try {
     return needFolders()
       .all()

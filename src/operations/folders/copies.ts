@@ -2,7 +2,7 @@
 import type { LongOptions } from '../../api/operation.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
-import type { Folders } from '../../folders/folders.ts'
+import type { AllFolders } from '../../folders/all-folders.ts'
 import { folderLimits } from '../../folders/limits.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -19,7 +19,7 @@ export async function requireReachable(folder: OpenFolder, count: number, option
 
 /** Resolves with the number of proven copies once it is at least `count`. Throws COPIES_UNAVAILABLE if no more will be made. */
 export async function waitForCopies(
-  { clock, folders }: { clock: Clock; folders: Folders },
+  { clock, folders }: { clock: Clock; folders: AllFolders },
   { name, count }: { name: string; count: number },
   { signal, onProgress }: LongOptions,
 ): Promise<number> {
@@ -45,7 +45,7 @@ export async function waitForCopies(
  * moment for the first copy. Throws COPIES_UNAVAILABLE.
  */
 export async function requireReplicated(
-  { clock, folders }: { clock: Clock; folders: Folders },
+  { clock, folders }: { clock: Clock; folders: AllFolders },
   name: string,
   { signal }: Abortable,
 ): Promise<void> {

@@ -16,8 +16,8 @@ import { FilesError } from '../../files/errors.ts'
 import { readFolder, realPath } from '../../files/system/disk.ts'
 import { defaultProfile } from '../../files/unixfs/profiles.ts'
 import { requireEntryName } from '../../files/write/names.ts'
+import type { AllFolders } from '../../folders/all-folders.ts'
 import { FoldersError } from '../../folders/errors.ts'
-import type { Folders } from '../../folders/folders.ts'
 import { originalOf } from '../../folders/map/conflict-names.ts'
 import { listShown } from '../../folders/map/put.ts'
 import type { Shown } from '../../folders/map/shown.ts'
@@ -25,7 +25,6 @@ import { planMove, requireParents } from '../../folders/move.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Home } from '../../home/home.ts'
-import type { Store } from '../../store/open.ts'
 import type { Operations } from '../operations.ts'
 import { requireChoice, requireTime } from './arguments.ts'
 import { requireReachable, waitForCopies } from './copies.ts'
@@ -34,12 +33,11 @@ type Methods = Pick<PeerFolders, 'files' | 'put' | 'delete' | 'move' | 'settle' 
 
 export interface FolderFilesDeps {
   home: Home
-  store: Store
   clock: Clock
   operations: Operations
   profile?: () => string
   /** Throws NO_PEER while the peer is offline, and NO_MEMBER on one that is none. */
-  needFolders: () => Folders
+  needFolders: () => AllFolders
   /** What nothing keeps goes soon, and not when the disk is nearly full. */
   collectSoon: () => void
 }
@@ -104,7 +102,7 @@ export function folderFiles(deps: FolderFilesDeps): Methods {
 type PutOptions = OptionsOf<typeof folderOperations.put> & { signal: AbortSignal }
 
 async function putFile(
-  { store, clock, needFolders, collectSoon }: FolderFilesDeps,
+  { clock, needFolders, collectSoon }: FolderFilesDeps,
   [name, file, content, { modifiedMs, wait, signal, onProgress }]: [
     string,
     string,
@@ -119,6 +117,7 @@ async function putFile(
   before.requireRunning()
   if (wait !== undefined) await requireReachable(before, wait, { signal })
   await requireFile(before, names)
+  const { store } = before
   using lease = store.lease('put into a folder')
   await using writer = store.writer(lease)
   // The profile of the disk code: with another one, equal files would get different CIDs and conflict.
@@ -142,7 +141,7 @@ async function putFile(
 }
 
 /** The folders in a folder of the disk, with the names of those that are shared. */
-async function placesIn(path: string, known: Folders): ReturnType<Methods['places']> {
+async function placesIn(path: string, known: AllFolders): ReturnType<Methods['places']> {
   const real = await realPath(path)
   const { entries } = await readFolder(real)
   const shared = new Map(known.all().map(({ options }) => [options.path, options.name]))

@@ -6,7 +6,6 @@ import { basename, sep } from 'node:path'
 import type { FolderInfo } from '../../api/folders.ts'
 import type { PeerFolders } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
-import type { Random } from '../../base/random.ts'
 import { folderName } from '../../core/input/names.ts'
 import type { BlockReader } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
@@ -15,8 +14,9 @@ import { discardingWriter } from '../../files/add/add.ts'
 import { FilesError } from '../../files/errors.ts'
 import { futurePath, realPath } from '../../files/system/disk.ts'
 import type { WriteOptions } from '../../files/write/write.ts'
+import type { AllFolders } from '../../folders/all-folders.ts'
 import type { Cost } from '../../folders/cost.ts'
-import type { Folders } from '../../folders/folders.ts'
+import type { ShareOptions } from '../../folders/folders.ts'
 import { attributesBelow } from '../../folders/map/attributes.ts'
 import { originalOf } from '../../folders/map/conflict-names.ts'
 import { Nodes } from '../../folders/map/nodes.ts'
@@ -25,7 +25,9 @@ import { type FolderStatus, statusOfFolder } from '../../folders/status.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Home } from '../../home/home.ts'
 import { isName } from '../../records/names.ts'
+import { isPrivateId } from '../../rights/statement.ts'
 import { almostCid } from '../refs.ts'
+import { type AccessDeps, folderAccess, sharePrivate, shownReaders } from './access.ts'
 import { requireChoice, requireFlag, withFolderArguments } from './arguments.ts'
 import { folderChecks, shownChecks } from './checks.ts'
 import { requireReplicated } from './copies.ts'
@@ -33,27 +35,32 @@ import { type FolderFilesDeps, folderFiles } from './files.ts'
 import { changeOf, folderHistory, timeOf } from './history.ts'
 import { localOptions, readSelection, selectionIn, withDirectory } from './local-options.ts'
 
-export interface PeerFoldersDeps extends FolderFilesDeps {
-  random: Random
-}
+export type PeerFoldersDeps = FolderFilesDeps & Omit<AccessDeps, 'placeOf'>
+type Deps = FolderFilesDeps & AccessDeps
 
 export function peerFolders(deps: PeerFoldersDeps): PeerFolders {
-  return withFolderArguments(folderMethods(deps), deps.needFolders)
+  const placeOf = async (path: string): Promise<string> => {
+    const real = await futurePath(path)
+    await requireOutside(deps.home, real)
+    return real
+  }
+  return withFolderArguments(folderMethods({ ...deps, placeOf }), deps.needFolders)
 }
 
 const modes = ['both', 'send', 'receive']
 
 /** Making a folder, opening it, and changing its settings. */
-function openings({
-  home,
-  operations,
-  needFolders,
-}: PeerFoldersDeps): Pick<PeerFolders, 'create' | 'share' | 'open' | 'set'> {
+function openings(deps: Deps): Pick<PeerFolders, 'create' | 'share' | 'open' | 'set'> {
+  const { home, operations, needFolders } = deps
+  const share = async (wish: ShareOptions, isPrivate: boolean | undefined): Promise<string> => {
+    requireFlag('private', isPrivate)
+    return (await (isPrivate ? sharePrivate(deps, wish) : needFolders().share(wish))).options.name
+  }
   return {
     create: (name, { keepMs = times.folderKeepMs, ...options } = {}) =>
       operations.run(options, async (signal) => {
         const wish = { name, path: undefined, keepMs: validKeepMs(keepMs) }
-        return { name: (await needFolders().share({ ...wish, mode: 'both', signal })).options.name }
+        return { name: await share({ ...wish, mode: 'both', signal }, options.private) }
       }),
     share: (path, { name = basename(path), keepMs = times.folderKeepMs, mode = 'both', lean, ...options } = {}) =>
       operations.run(options, async (signal) => {
@@ -64,15 +71,14 @@ function openings({
           throw new FilesError('NOT_DIRECTORY', `'${path}' is not a folder; put it into one, and share that`)
         await requireOutside(home, real)
         const wish = { name: folderName(name), path: real, keepMs: validKeepMs(keepMs), mode, lean }
-        return { name: (await needFolders().share({ ...wish, signal })).options.name, path: real }
+        return { name: await share({ ...wish, signal }, options.private), path: real }
       }),
     open: (name, path, { mode = 'both', only, lean, ...options } = {}) =>
       operations.run(options, async (signal) => {
         requireChoice('mode', mode, modes)
         requireFlag('lean', lean)
         const typed = only === undefined ? undefined : readSelection(only)
-        const real = await futurePath(path)
-        await requireOutside(home, real)
+        const real = await deps.placeOf(path)
         // Without a file list the paths are taken as typed, and opening reports what else is wrong.
         using handle =
           typed &&
@@ -110,20 +116,26 @@ function openings({
   }
 }
 
-function folderMethods(deps: PeerFoldersDeps): PeerFolders {
+function folderMethods(deps: Deps): PeerFolders {
   const { operations, needFolders } = deps
+  const statusOf = async (folder: OpenFolder, signal: AbortSignal): Promise<FolderInfo> => {
+    const { id } = folder.options
+    const access = isPrivateId(id) && { private: true, readers: shownReaders(deps.needOnline(), id) }
+    return { ...(await commonStatusOf(folder, signal)), ...access }
+  }
   return {
     ...openings(deps),
     list: (options = {}) =>
       operations.stream(options, async function* (signal) {
         const folders = needFolders()
         const open = new Set(folders.all())
-        for await (const { name } of folders.known({ signal })) {
-          const folder = folders.get(name)
+        for await (const { name, ids } of folders.known({ signal })) {
+          const found = folders.get(name)
+          const folder = found && isPrivateId(found.options.id) === ids.some(isPrivateId) ? found : undefined
           if (folder) open.delete(folder)
-          yield listed(name, folder)
+          yield listed(name, folder, ids)
         }
-        for (const folder of open) yield listed(folder.options.name, folder)
+        for (const folder of open) yield listed(folder.options.name, folder, folder.ids)
       }),
     status: (name, { disk = false, ...options } = {}) =>
       operations.stream(options, async function* (signal) {
@@ -137,6 +149,7 @@ function folderMethods(deps: PeerFoldersDeps): PeerFolders {
         }
       }),
     ...folderHistory(deps),
+    ...folderAccess(deps),
     ...folderChecks(deps, statusOf),
     ...folderFiles(deps),
     ...localOptions(deps),
@@ -159,7 +172,7 @@ function folderMethods(deps: PeerFoldersDeps): PeerFolders {
 
 /** For `get` of a REF that leads into a shared folder: where its permissions and times are. Undefined for any other. */
 export async function attributesOfRef(
-  folders: Folders | undefined,
+  folders: AllFolders | undefined,
   reader: BlockReader,
   { ref, path, signal }: Abortable & { ref: string; path: readonly string[] },
 ): Promise<WriteOptions['attributesAt']> {
@@ -192,17 +205,18 @@ function retentionOf({ retention, others }: OpenFolder): Pick<FolderInfo, 'keepM
   return { ...period(retention.keepMs), ...(limit && { keepLimit: { ...limit, ...period(limit.keepMs) } }) }
 }
 
-function listed(name: string, folder: OpenFolder | undefined) {
+function listed(name: string, folder: OpenFolder | undefined, ids: readonly string[]) {
   const top = folder?.state.state.top
   return {
     name,
     path: folder?.options.path ?? null,
     files: folder ? (top?.files ?? 0) : null,
     size: folder ? (top?.bytes ?? 0) : null,
+    ...(ids.some(isPrivateId) && { private: true }),
   }
 }
 
-async function statusOf(folder: OpenFolder, signal: AbortSignal): Promise<FolderInfo> {
+async function commonStatusOf(folder: OpenFolder, signal: AbortSignal): Promise<FolderInfo> {
   const { only, lean = false, isPaused: paused = false } = folder.options
   const local = { ...(only && { only: [...only] }), lean, paused }
   return { ...shown(await statusOfFolder(folder, { signal })), ...retentionOf(folder), ...local }

@@ -7,7 +7,7 @@ import type { Random } from '../../base/random.ts'
 import { limits } from '../../core/limits.ts'
 import { resolvePath } from '../../files/read/resolve.ts'
 import { writeTo } from '../../files/write/write.ts'
-import type { Folders } from '../../folders/folders.ts'
+import type { AllFolders } from '../../folders/all-folders.ts'
 import { attributesBelow } from '../../folders/map/attributes.ts'
 import type { Change } from '../../folders/map/changes.ts'
 import { changedSince, changesIn } from '../../folders/map/history.ts'
@@ -65,7 +65,7 @@ export function folderHistory({
 }
 
 async function restoreInPlace(
-  folders: Folders,
+  folders: AllFolders,
   typed: string,
   { names, atMs, ...how }: RestoreOptions & { names: string[]; atMs: number; signal: AbortSignal },
 ): ReturnType<PeerFolders['restore']> {

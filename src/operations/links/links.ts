@@ -91,8 +91,9 @@ export class Links implements PeerLinks, Worker {
       this.#making.add(secret)
       try {
         await this.#kept.put({ ...link, shown: undefined, isFolder: false })
-        const { isPinned, ...shown } = await this.#bring(link, { ...options, signal })
-        const called = link.name || (await this.#labelOf(shown.shown, { signal }))
+        const { isPinned, isPrivate, ...shown } = await this.#bring(link, { ...options, signal })
+        // Asking for a pin's label would tell the members the CID.
+        const called = link.name || (isPrivate ? '' : await this.#labelOf(shown.shown, { signal }))
         const made = { ...link, ...shown, name: called, follows: link.follows && !isPinned }
         await this.#kept.put(made)
         this.#wake()
@@ -208,8 +209,8 @@ export class Links implements PeerLinks, Worker {
   /** What cannot be had now, such as while others are away, is shown as it was. */
   async #follow(link: Link, signal: AbortSignal): Promise<void> {
     try {
-      const { isPinned: _, ...shown } = await this.#bring(link, { signal })
-      if (this.find(link.secret)) await this.#kept.put({ ...link, ...shown })
+      const { shown, isFolder } = await this.#bring(link, { signal })
+      if (this.find(link.secret)) await this.#kept.put({ ...link, shown, isFolder })
       else await this.#deps.store.pins.keep(keptAs(link), undefined)
     } catch {
       signal.throwIfAborted()
@@ -220,7 +221,7 @@ export class Links implements PeerLinks, Worker {
   #bring(
     { secret, ref }: Pick<Link, 'secret' | 'ref'>,
     options: LongOptions,
-  ): Promise<{ shown: CID; isFolder: boolean; isPinned: boolean }> {
+  ): Promise<{ shown: CID; isFolder: boolean; isPinned: boolean; isPrivate: boolean }> {
     const { reading, store } = this.#deps
     return reading.run(ref, 'link', options, async (content, resolved, signal) => {
       const { cid, type } = await resolvePath(content, resolved, { signal })
@@ -229,12 +230,18 @@ export class Links implements PeerLinks, Worker {
           'REQUEST_INVALID',
           `'${ref}' is neither a file nor a folder, and people could not look at it`,
         )
-      const before = store.pins.kept(keptAs({ secret }))
+      const { pins } = resolved.space?.store ?? store
+      const before = pins.kept(keptAs({ secret }))
       if (!before?.equals(cid)) {
         await content.bring(cid, { signal })
-        await store.pins.keep(keptAs({ secret }), cid)
+        await pins.keep(keptAs({ secret }), cid)
       }
-      return { shown: cid, isFolder: type === 'directory', isPinned: resolved.isPinned === true }
+      return {
+        shown: cid,
+        isFolder: type === 'directory',
+        isPinned: resolved.isPinned === true,
+        isPrivate: resolved.space !== undefined,
+      }
     })
   }
 

@@ -3,13 +3,13 @@
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { addressOf, kindOf, textOf } from '../content.js'
-import { useLive } from '../live.js'
+import { useGateway } from '../live.js'
 import { sentence } from '../words.js'
 import { Icon } from './icon.js'
 
 /** `file` is `{ name, cid }`. */
 export function Preview({ file }) {
-  const gateway = useLive(({ status }) => status?.gateway)
+  const gateway = useGateway()
   const [isBroken, setBroken] = useState(false)
   useEffect(() => setBroken(false), [file.cid])
   const kind = kindOf(file.name)

@@ -5,7 +5,7 @@ import { html } from 'htm/preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { after, nowMs } from '../clock.js'
 import { addressOf, kindOf } from '../content.js'
-import { useLive, useNow } from '../live.js'
+import { useGateway, useLive, useNow } from '../live.js'
 import { FolderState } from '../parts/folder-state.js'
 import { Icon } from '../parts/icon.js'
 import { LongList } from '../parts/long-list.js'
@@ -68,7 +68,7 @@ export function Folder({ name, path, query }) {
 
 /** All that is in this place, as one archive. */
 function DownloadAll({ name, cid, path }) {
-  const gateway = useLive(({ status }) => status?.gateway)
+  const gateway = useGateway()
   const archive = { cid, path, name: `${path.at(-1) ?? name}.zip` }
   const address = addressOf(gateway, archive, { format: 'zip', download: true })
   return address && html`<a href=${address} download>Download all</a>`
@@ -180,7 +180,7 @@ const rowHeight = 60
 
 function Files({ entries, here, name, path }) {
   const now = useNow()
-  const gateway = useLive(({ status }) => status?.gateway)
+  const gateway = useGateway()
   if (entries.length === 0)
     return html`<div class="empty drop"><${Icon} name="up" size=${36} /><h2>Nothing in it yet</h2><p>Drop files or folders here, or add them with the button.</p></div>`
   const row = (entry) => {

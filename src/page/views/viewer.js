@@ -2,7 +2,7 @@
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { addressOf } from '../content.js'
-import { useLive, useNow } from '../live.js'
+import { useGateway, useNow } from '../live.js'
 import { Act } from '../parts/act.js'
 import { Dialog } from '../parts/dialog.js'
 import { Icon } from '../parts/icon.js'
@@ -15,7 +15,7 @@ import { LinkButton } from './links.js'
 
 export function Viewer({ name, path, entries, entry, onClose }) {
   const file = [...path, entry.name].join('/')
-  const gateway = useLive(({ status }) => status?.gateway)
+  const gateway = useGateway()
   const [old, setOld] = useState()
   const shown = { name: entry.name, cid: old?.cid ?? entry.cid }
   const download = addressOf(gateway, shown, { download: true })

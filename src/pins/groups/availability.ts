@@ -39,6 +39,8 @@ export async function lossesOf(
     const suspects = [...(contents?.missing ?? []), ...(down.includes(state) ? (contents?.live ?? []) : [])]
     for (const cid of await absent(suspects.map(({ cid }) => cid))) gone.set(cid)
   }
+  // The caller asks for plaintext, which may have another sealed name than the one that is gone.
+  if (groups.isSealed && (gone.size > 0 || !areManifestsKnown)) return { away, absent }
   if (areManifestsKnown)
     return gone.size === 0 ? undefined : { away, absent: async (blocks) => blocks.filter((cid) => gone.has(cid)) }
   // A manifest was lost with its group: any block that no healthy group lists may have been in it.

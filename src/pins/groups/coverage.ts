@@ -103,10 +103,14 @@ class Coverage {
       : undefined
   }
 
-  async #flush(kind: Kind, subject?: CID): Promise<void> {
-    const { store } = this.#set.deps
-    let { entries } = this.#batches[kind]
+  async #flush(kind: Kind, root?: CID): Promise<void> {
+    const { store, sealing } = this.#set.deps
+    const batch = this.#batches[kind].entries
     this.#batches[kind] = { entries: [], bytes: 0 }
+    let entries = sealing && batch.length > 0 ? await sealing.seal(batch, this.#how) : batch
+    // A file may have changed since it was scanned.
+    this.#hasGap ||= entries.length < batch.length
+    const subject = root && sealing ? (this.#hasGap ? undefined : entries.at(-1)?.cid) : root
     while (entries.length > 0) {
       const { key, count } = await this.#set.append('live', entries, { ...this.#how, kind, subject })
       this.#how.onReferenced?.(
@@ -138,6 +142,8 @@ class Coverage {
       else if (nowhere.has(cid) && this.#how.isLatest()) lost.push(entryOf(cid, 0))
       else this.#hasGap = true
     }
+    const { sealing } = this.#set.deps
+    if (sealing && lost.length > 0) lost = await sealing.placeholders(lost)
     while (lost.length > 0)
       lost = lost.slice((await this.#set.append('missing', lost, { ...this.#how, kind: 'index' })).count)
   }

@@ -7,6 +7,7 @@ import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { eachOf } from '../../base/parallel.ts'
 import type { Block } from '../../core/block.ts'
+import { isSealed } from '../../core/block.ts'
 import type { RingMember } from '../../core/member.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { BlockReader, BlockStore, Fetcher, Lease, Membership } from '../../core/ports.ts'
@@ -18,6 +19,7 @@ import { groupLimits, groupTimes } from './limits.ts'
 import { type Contents, chunksOf, readManifest } from './manifest.ts'
 import { groupBytesOf, initialPlaces } from './placement.ts'
 import { compareRevisions, type Placement, prefixOfSet } from './record.ts'
+import type { Sealing } from './sealing.ts'
 import type { GroupState } from './summary.ts'
 
 export interface GroupsDeps extends ReportDeps {
@@ -30,6 +32,7 @@ export interface GroupsDeps extends ReportDeps {
   clock: Clock
   /** Has this peer compare its copies of these groups with their records now. */
   release: (keys: string[]) => void
+  sealing?: Sealing
 }
 
 export interface Probed {
@@ -48,6 +51,15 @@ export class Groups {
   constructor(deps: GroupsDeps, { groupBytes }: Pick<PinsSettings, 'groupBytes'> = {}) {
     this.#deps = deps
     this.#fixedBytes = groupBytes
+  }
+
+  /** The same, except that `probe` takes the plaintext CIDs of a private folder, and asks for their sealed names. */
+  sealed(sealing: Sealing): Groups {
+    return new Groups({ ...this.#deps, sealing }, { groupBytes: this.#fixedBytes })
+  }
+
+  get isSealed(): boolean {
+    return this.#deps.sealing !== undefined
   }
 
   /** The size up to which a group is filled. */
@@ -125,7 +137,21 @@ export class Groups {
   }
 
   /** Asks this peer, then the members in `first`, then all others that are here, until each block is found. */
-  async probe(
+  async probe(blocks: readonly CID[], options: Abortable & { first?: readonly PeerId[] } = {}): Promise<Probed> {
+    const { sealing } = this.#deps
+    if (!sealing || blocks.every(isSealed)) return await this.#probe(blocks, options)
+    const elsewhere = blocks.filter((cid) => !sealing.store.readable.has(cid))
+    const found = await sealing.namesOf(
+      elsewhere.filter((cid) => !isSealed(cid)),
+      options,
+    )
+    const names = elsewhere.map((cid) => (isSealed(cid) ? [cid] : found.shift()!))
+    const probed = await this.#probe(names.flat(), options)
+    const absent = new Set(probed.absent)
+    return { ...probed, absent: elsewhere.filter((_, at) => names[at]!.every((name) => absent.has(name))) }
+  }
+
+  async #probe(
     blocks: readonly CID[],
     { first = [], signal }: Abortable & { first?: readonly PeerId[] } = {},
   ): Promise<Probed> {

@@ -9,8 +9,8 @@ import type { Log } from '../../base/log.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Lease, Losses, Table } from '../../core/ports.ts'
 import { type GroupPin, isWanted, mergePins } from '../pin.ts'
-import { BlockIndex } from './block-index.ts'
 import { groupLimits } from './limits.ts'
+import { LiveIndex, openBasis } from './live-index.ts'
 import {
   appendToManifest,
   type Built,
@@ -25,6 +25,7 @@ import {
   readManifest,
 } from './manifest.ts'
 import { compareRevisions, type Kind, type Placement, prefixOfSet } from './record.ts'
+import type { Sealing } from './sealing.ts'
 import type { SetBuilderDeps } from './set-builder.ts'
 import type { GroupState } from './summary.ts'
 import type { WalkDeps } from './walk.ts'
@@ -34,6 +35,8 @@ export interface LiveSetDeps extends SetBuilderDeps, Omit<WalkDeps, 'readable'> 
   store: SetBuilderDeps['store'] & Losses
   table: Table
   log: Log
+  /** Of a private folder. Its manifests list sealed blocks, while this set's methods take and give plaintext CIDs. */
+  sealing?: Sealing
 }
 
 export interface Append extends Abortable {
@@ -49,8 +52,6 @@ export interface Append extends Abortable {
 
 /** The same in all groups of folders, so that removing and restoring a folder works as for pins. */
 const wishId = 'folder'
-/** In the index: the block was live once, and is not any more. */
-const unlisted = 0
 
 export const coveredRow = (id: string): string => `covered/${id}`
 
@@ -58,15 +59,11 @@ export class LiveSet implements Disposable {
   readonly deps: LiveSetDeps
   /** The newest known record of each group that has not ended. */
   readonly records = new Map<string, GroupPin>()
-  /** Blocks in the section `missing`, by group. */
-  readonly missing = new Map<string, readonly Entry[]>()
   readonly #id: string
   readonly #stops = new Map<string, () => void>()
   /** Groups whose record is newer than the manifest that is kept here, or has ended. */
   readonly #stale = new Set<string>()
-  /** From a live block to the number of the first group, by key, that lists it. */
-  #index: BlockIndex | undefined
-  #keys: string[] = ['']
+  readonly #index: LiveIndex
   readonly #tails: Partial<Record<Kind, string>> = {}
   /** Called when another machine has changed a manifest or a placement. */
   onChange: () => void = () => {}
@@ -74,6 +71,7 @@ export class LiveSet implements Disposable {
   constructor(deps: LiveSetDeps, id: string) {
     this.deps = deps
     this.#id = id
+    this.#index = new LiveIndex(deps)
     this.follow(id)
   }
 
@@ -140,9 +138,14 @@ export class LiveSet implements Disposable {
     return states.filter(({ key }) => this.records.has(key))
   }
 
+  /** Blocks in the section `missing`, by group. */
+  get missing(): ReadonlyMap<string, readonly Entry[]> {
+    return this.#index.missing
+  }
+
   /** The first group that lists a block as live. Needs `sync`. */
   groupOf(cid: CID): string | undefined {
-    return this.#keys[this.#index?.get(cid) ?? unlisted] || undefined
+    return this.#index.groupOf(cid)
   }
 
   /** Blocks that are listed as missing, and in no group as live. Needs `sync`. */
@@ -168,7 +171,7 @@ export class LiveSet implements Disposable {
       if (!isRead) this.#stale.add(key)
       signal?.throwIfAborted()
     }
-    if (!this.#index) await this.#buildIndex(signal)
+    if (!this.#index.isBuilt) await this.#buildIndex(signal)
   }
 
   /** A group's manifest as it is kept here. */
@@ -179,27 +182,28 @@ export class LiveSet implements Disposable {
 
   /** True for the groups of a private folder. */
   get isSealed(): boolean {
-    return false
+    return this.deps.sealing !== undefined
   }
 
   /** The basis of a manifest that is here. */
-  basisOf(manifest: CID, options: Abortable): Promise<Uint8Array> {
-    return basisOf(this.deps.store, manifest, options)
+  async basisOf(manifest: CID, options: Abortable): Promise<Uint8Array> {
+    return openBasis(this.deps, await basisOf(this.deps.store, manifest, options))
   }
 
   /** The state that a group's subject names. `earlier`: manifests that may list its blocks, besides the current ones. */
-  async stateOf(subject: CID, _earlier: readonly CID[], _options: Abortable): Promise<CID> {
-    return subject
+  async stateOf(subject: CID, earlier: readonly CID[], options: Abortable): Promise<CID> {
+    return (await this.deps.sealing?.stateOf(subject, earlier, options)) ?? subject
   }
 
-  /** Appends as many of the entries as fit into one group, and returns how many. Live blocks must be here. */
+  /** Appends as many of the entries as fit into one group, and returns how many. Live blocks must be here, and sealed. */
   async append(
     section: 'live' | 'missing',
     entries: readonly Entry[],
     how: Append,
   ): Promise<{ key: string; count: number }> {
-    const { groups, store, time, self, random } = this.deps
-    const { kind, basis, subject, label, signal } = how
+    const { groups, store, time, self, random, sealing } = this.deps
+    const { kind, subject, label, signal } = how
+    const basis = (await sealing?.sealBytes(how.basis)) ?? how.basis
     const sizeOf = ({ sizeBytes }: Entry): number => (section === 'live' ? sizeBytes : 0)
     const tail = this.#tail(kind, sizeOf(entries[0]!))
     const before = tail ? this.records.get(tail)! : await this.#newGroup(how)
@@ -213,7 +217,7 @@ export class LiveSet implements Disposable {
     const built = await appendToManifest(
       store,
       tail ? CID.parse(before.cid) : undefined,
-      { [section]: taken, basis },
+      { [section]: taken, basis, isSealed: this.isSealed },
       { signal },
     )
     const group = {
@@ -224,11 +228,11 @@ export class LiveSet implements Disposable {
       missing: before.group.missing + (section === 'missing' ? count : 0),
       subject: subject?.toString() ?? before.group.subject,
     }
-    const stamped = { name: label, by: self, atMs: Math.max(0, Math.round(time.nowMs())) }
+    const stamped = { name: sealing ? undefined : label, by: self, atMs: Math.max(0, Math.round(time.nowMs())) }
     const pin = { ...before, cid: built.root.toString(), sizeBytes, proven: [], label: stamped, group }
     await this.#store(key, pin, built, { isAppend: true, signal })
     this.#tails[kind] = key
-    this.#take(key, { live: [], retired: [], missing: [], [section]: taken })
+    this.#index.add(key, { live: [], retired: [], missing: [], [section]: taken })
     await this.#publish(key, pin, signal)
     return { key, count }
   }
@@ -240,7 +244,7 @@ export class LiveSet implements Disposable {
     { of: before, isChecked = false, signal }: Abortable & { of: GroupPin; isChecked?: boolean },
   ): Promise<void> {
     const { store } = this.deps
-    const built = buildManifest(contents, contents.basis)
+    const built = buildManifest(contents, contents.basis, this.isSealed)
     const { live, retired, missing } = contents
     const counts = {
       blocks: live.length + retired.length + missing.length,
@@ -302,44 +306,31 @@ export class LiveSet implements Disposable {
     const isShrunk = removed.missing.length > 0 || removed.live.some(({ cid }) => !declared.has(keyOfBlock(cid)))
     if (isShrunk && !isChecked) await this.setCovered(undefined)
     await save()
-    if (isShrunk) this.#index = undefined
-    for (const { cid } of removed.live) if (this.groupOf(cid) === key) this.#index?.set(cid, unlisted)
-    this.#take(key, added)
+    if (isShrunk) this.#index.drop()
+    this.#index.unlist(key, removed.live)
+    this.#index.add(key, added)
   }
 
   /** The manifests and the whole state are read again. With `manifestsOnly`, the state is only if one of them is lost. */
   async invalidate({ manifestsOnly = false } = {}): Promise<void> {
     if (!manifestsOnly) await this.setCovered(undefined)
-    this.#index = undefined
-  }
-
-  #take(key: string, { live, missing }: Contents): void {
-    const index = this.#index
-    if (!index) return
-    const number = this.#keys.includes(key) ? this.#keys.indexOf(key) : this.#keys.push(key) - 1
-    for (const { cid } of live) {
-      const first = this.groupOf(cid)
-      if (first === undefined || key < first) index.set(cid, number)
-    }
-    if (missing.length > 0) this.missing.set(key, [...(this.missing.get(key) ?? []), ...missing])
+    this.#index.drop()
   }
 
   async #buildIndex(signal: AbortSignal | undefined): Promise<void> {
-    const { local, random, clock } = this.deps
+    const { local, clock } = this.deps
     const breaks = new Breaks(clock)
-    this.#index = new BlockIndex(random)
-    this.#keys = ['']
-    this.missing.clear()
+    this.#index.begin()
     try {
       for (const key of [...this.records.keys()]) {
         await breaks.due({ signal })
         const contents = await this.contents(key, { signal }).catch(() => undefined)
         signal?.throwIfAborted()
-        if (contents) this.#take(key, contents)
+        if (contents) this.#index.add(key, contents)
         else if (local.get(key)) await this.#forgetDamaged(key)
       }
     } catch (error) {
-      this.#index = undefined
+      this.#index.drop()
       throw error
     }
   }
@@ -352,7 +343,7 @@ export class LiveSet implements Disposable {
     const contents = await groups
       .withManifest(pin, (reader, root) => readManifest(reader, root), { lease })
       .catch(() => undefined)
-    if (contents) return this.#take(key, contents)
+    if (contents) return this.#index.add(key, contents)
     await this.setCovered(undefined)
     // A pending root still keeps blocks that may exist nowhere else.
     if (isPending) return await local.set(key, pin, { isMine: false })

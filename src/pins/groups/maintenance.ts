@@ -8,6 +8,7 @@ import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { GroupPin } from '../pin.ts'
 import { BlockIndex } from './block-index.ts'
+import { openBasis, plainEntries } from './live-index.ts'
 import type { LiveSet } from './live-set.ts'
 import { type Entry, keyOfBlock, noContents } from './manifest.ts'
 import { type GroupState, holdersOf } from './summary.ts'
@@ -87,9 +88,11 @@ export async function retireUnused(
   // Decided for all groups before the first rewrite, which invalidates the index.
   for (const [key, pin] of [...set.records]) {
     const contents = await currentContents(set, key, { signal })
-    if (!contents || !includes(contents.basis, pin)) continue
-    const isUsed = contents.live.map(({ cid }) => needed.has(cid) && (!mayDeduplicate || set.groupOf(cid) === key))
-    const isMissed = contents.missing.map(({ cid }) => needed.has(cid) && !set.groupOf(cid))
+    if (!contents || !includes(openBasis(set.deps, contents.basis), pin)) continue
+    const [listed, lacked] = [plainEntries(set.deps, contents.live), plainEntries(set.deps, contents.missing)]
+    if (!listed || !lacked) continue
+    const isUsed = listed.map(({ cid }) => needed.has(cid) && (!mayDeduplicate || set.groupOf(cid) === key))
+    const isMissed = lacked.map(({ cid }) => needed.has(cid) && !set.groupOf(cid))
     if (!isUsed.includes(false) && !isMissed.includes(false)) continue
     plans.push(async () => {
       // Read again, so that only one manifest is in memory at a time.

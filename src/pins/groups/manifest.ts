@@ -5,16 +5,19 @@ import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { textOf } from '../../base/bytes.ts'
 import type { Random } from '../../base/random.ts'
-import { Block, codecs } from '../../core/block.ts'
+import { Block, codecs, isSealed, sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockReader } from '../../core/ports.ts'
-import { bytes, cid, count, flat, list, map, message, type Shape, type TypeOf } from '../../core/shapes.ts'
+import { labelBytes, sealedCid } from '../../core/sealed.ts'
+import { bytes, cid, count, exactBytes, flat, list, map, message, type Shape, type TypeOf } from '../../core/shapes.ts'
 import { PinsError } from '../errors.ts'
 import { groupLimits } from './limits.ts'
 
 export interface Entry {
   readonly cid: CID
   readonly sizeBytes: number
+  /** Of a sealed block: tells a reader which plaintext it stands for. */
+  readonly label?: Uint8Array
 }
 
 /**
@@ -51,10 +54,24 @@ const rootShape = map('root', {
 type Root = TypeOf<typeof rootShape>
 const roots = message(rootShape, bounds)
 const shelves = message(list('list of pages', linkOf(codecs.dagCbor), fanOut), bounds)
-const pages = message(
-  flat('page', { cid: linkOf(codecs.raw), sizeBytes: count('size', limits.blockBytesMax) }, fanOut),
-  bounds,
-)
+const entry = { cid: linkOf(codecs.raw), sizeBytes: count('size', limits.blockBytesMax) }
+const plainPages = message(flat('page', entry, fanOut), bounds)
+const sealedPages = message(flat('page', { ...entry, label: exactBytes('label', labelBytes) }, fanOut), bounds)
+
+/** A sealed manifest links only to sealed blocks, and a plain one to none. */
+function linked<T>(node: Block, items: readonly T[], cidOf: (item: T) => CID): readonly T[] {
+  if (items.some((item) => isSealed(cidOf(item)) !== isSealed(node.cid))) throw refuse('a link of the wrong kind')
+  return items
+}
+const shelfIn = (node: Block): readonly CID[] => linked(node, shelves.decode(node.bytes), (link) => link)
+const pageIn = (node: Block): readonly Entry[] =>
+  linked<Entry>(node, (isSealed(node.cid) ? sealedPages : plainPages).decode(node.bytes), ({ cid }) => cid)
+
+function rootIn(node: Block): Root {
+  const root = roots.decode(node.bytes)
+  linked(node, [...root.live, ...root.retired, ...root.missing], (link) => link)
+  return root
+}
 
 const emptyRoot: Root = { format, live: [], retired: [], missing: [], basis: new Uint8Array() }
 export const noContents: Contents = { live: [], retired: [], missing: [] }
@@ -80,40 +97,50 @@ export function bytesOf(entries: readonly Entry[]): number {
   return entries.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
 }
 
-export function buildManifest(contents: Contents, basis: Uint8Array = emptyRoot.basis): Built {
-  const blocks: Block[] = []
-  const [live = [], retired = [], missing = []] = sections.map((name) => buildShelves([], contents[name], blocks))
-  return { root: store(roots.encode({ format, live, retired, missing, basis }), blocks), blocks }
+export function buildManifest(contents: Contents, basis: Uint8Array = emptyRoot.basis, isSealed = false): Built {
+  const nodes: Nodes = { blocks: [], isSealed }
+  const [live = [], retired = [], missing = []] = sections.map((name) => buildShelves([], contents[name], nodes))
+  return { root: store(roots.encode({ format, live, retired, missing, basis }), nodes), blocks: nodes.blocks }
+}
+
+/** The nodes that are being built. */
+interface Nodes {
+  blocks: Block[]
+  isSealed: boolean
 }
 
 /** Gives the same manifest as building all of it again. */
 export async function appendToManifest(
   reader: BlockReader,
   before: CID | undefined,
-  { basis, ...added }: Partial<Contents> & { basis: Uint8Array },
+  { basis, isSealed = false, ...added }: Partial<Contents> & { basis: Uint8Array; isSealed?: boolean },
   options: Abortable = {},
 ): Promise<Built> {
   const root = { ...(await readRoot(reader, before, options)), basis }
-  const blocks: Block[] = []
+  const nodes: Nodes = { blocks: [], isSealed }
   for (const name of sections) {
     const entries = added[name] ?? []
     if (entries.length === 0) continue
     const lastShelf = root[name].at(-1)
-    const shelf = lastShelf ? shelves.decode((await reader.get(lastShelf, options)).bytes) : []
+    const shelf = lastShelf ? shelfIn(await reader.get(lastShelf, options)) : []
     const lastPage = shelf.at(-1)
-    const page = lastPage ? pages.decode((await reader.get(lastPage, options)).bytes) : []
-    root[name] = [...root[name].slice(0, -1), ...buildShelves(shelf.slice(0, -1), [...page, ...entries], blocks)]
+    const page = lastPage ? pageIn(await reader.get(lastPage, options)) : []
+    root[name] = [...root[name].slice(0, -1), ...buildShelves(shelf.slice(0, -1), [...page, ...entries], nodes)]
   }
-  return { root: store(roots.encode(root), blocks), blocks }
+  return { root: store(roots.encode(root), nodes), blocks: nodes.blocks }
 }
 
-function buildShelves(firstPages: readonly CID[], entries: readonly Entry[], blocks: Block[]): CID[] {
-  const all = [...firstPages, ...chunksOf(entries, fanOut).map((page) => store(pages.encode(page), blocks))]
-  return chunksOf(all, fanOut).map((shelf) => store(shelves.encode(shelf), blocks))
+function buildShelves(firstPages: readonly CID[], entries: readonly Entry[], nodes: Nodes): CID[] {
+  const encode = (page: Entry[]): Uint8Array =>
+    nodes.isSealed ? sealedPages.encode(page as Required<Entry>[]) : plainPages.encode(page)
+  const all = [...firstPages, ...chunksOf(entries, fanOut).map((page) => store(encode(page), nodes))]
+  return chunksOf(all, fanOut).map((shelf) => store(shelves.encode(shelf), nodes))
 }
 
-function store(encoded: Uint8Array, blocks: Block[]): CID {
-  const block = Block.of(codecs.dagCbor, encoded)
+function store(encoded: Uint8Array, { blocks, isSealed }: Nodes): CID {
+  const block = isSealed
+    ? Block.known(sealedCid(sha256(encoded), codecs.dagCbor), encoded)
+    : Block.of(codecs.dagCbor, encoded)
   blocks.push(block)
   return block.cid
 }
@@ -139,23 +166,22 @@ export async function compareManifests(
 ): Promise<Difference> {
   const [old, now] = [await readRoot(reader, before, options), await readRoot(reader, after, options)]
   const difference = { added: { ...noContents }, removed: { ...noContents }, basis: now.basis }
-  const expand = async <T>(links: readonly CID[], decode: (bytes: Uint8Array) => readonly T[]): Promise<T[]> => {
+  const expand = async <T>(links: readonly CID[], decode: (node: Block) => readonly T[]): Promise<T[]> => {
     const items: T[] = []
     for (const some of chunksOf(links, groupLimits.pagesAtOnce))
-      for (const block of await Promise.all(some.map((link) => reader.get(link, options))))
-        items.push(...decode(block.bytes))
+      for (const block of await Promise.all(some.map((link) => reader.get(link, options)))) items.push(...decode(block))
     return items
   }
   for (const name of sections) {
     const [oldShelves, newShelves] = withoutShared(old[name], now[name], (link) => link)
     const [oldPages, newPages] = withoutShared(
-      await expand(oldShelves, shelves.decode),
-      await expand(newShelves, shelves.decode),
+      await expand(oldShelves, shelfIn),
+      await expand(newShelves, shelfIn),
       (link) => link,
     )
     const [removed, added] = withoutShared(
-      await expand(oldPages, pages.decode),
-      await expand(newPages, pages.decode),
+      await expand(oldPages, pageIn),
+      await expand(newPages, pageIn),
       (entry) => entry.cid,
     )
     difference.removed[name] = removed
@@ -196,12 +222,12 @@ export async function sampleManifest(
   const pick = <T>(items: readonly T[]): T | undefined =>
     items.at(random ? Math.floor(random.unit() * items.length) : -1)
   const top = await read(root)
-  const shelf = pick(roots.decode(top.bytes).live)
-  const page = shelf && pick(shelves.decode((await read(shelf)).bytes))
-  const entry = page && pick(pages.decode((await read(page)).bytes))
+  const shelf = pick(rootIn(top).live)
+  const page = shelf && pick(shelfIn(await read(shelf)))
+  const entry = page && pick(pageIn(await read(page)))
   return entry ? await read(entry.cid) : top
 }
 
 async function readRoot(reader: BlockReader, root: CID | undefined, options: Abortable): Promise<Root> {
-  return root ? roots.decode((await reader.get(root, options)).bytes) : emptyRoot
+  return root ? rootIn(await reader.get(root, options)) : emptyRoot
 }

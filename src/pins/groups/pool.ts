@@ -9,6 +9,7 @@ import type { Groups } from './groups.ts'
 import { coveredRow, LiveSet, type LiveSetDeps } from './live-set.ts'
 import type { PinSets } from './pin-sets.ts'
 import { changePlacement, type Placement, prefixOfSet, sortedPeers } from './record.ts'
+import type { Sealing } from './sealing.ts'
 import type { SetBuilder, SetOptions } from './set-builder.ts'
 import type { Upgrades } from './upgrades.ts'
 
@@ -31,6 +32,12 @@ export class Pool {
     this.#deps = deps
     this.groups = deps.groups
     this.upgrades = deps.upgrades
+  }
+
+  /** The pool as the readers of one private folder use it. */
+  sealed(sealing: Sealing): Pool {
+    const { store } = sealing
+    return new Pool({ ...this.#deps, sealing, store, readable: store.readable, groups: this.groups.sealed(sealing) })
   }
 
   open(set: string): LiveSet {

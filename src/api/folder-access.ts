@@ -1,0 +1,71 @@
+// Operations on private folders: who reads them, and their recovery.
+// Those that hand out access want a token that allows to manage the peer.
+import type { PeerId } from '../core/peer.ts'
+import { byName } from './folder-files.ts'
+import { operation, positional } from './operation.ts'
+import { count, flag, list, object, optional, path, text, word } from './schema.ts'
+
+export const readers = list(
+  object({
+    peerId: text<PeerId>(),
+    machine: optional(text('machine name')),
+    access: word(['write', 'read']),
+    recoveryKey: flag('it has printed a recovery key, which works for as long as it is a reader'),
+  }),
+  'the machines that can read a private folder',
+)
+
+const ofMachine = positional<[name: string, machine: string]>({
+  ...byName.fields,
+  machine: text('machine name, peer ID or a suffix of the peer ID'),
+})
+const changed = object({ name: text(), peerId: text<PeerId>(), changed: flag('false if it was so already'), readers })
+
+export const accessOperations = {
+  grant: operation({
+    path: 'folder/grant',
+    summary: 'Let a machine read a private folder with all its versions, and write to it',
+    allows: 'manage',
+    positional: ofMachine,
+    options: { readOnly: optional(flag('its changes are not accepted')) },
+    result: changed,
+  }),
+  revoke: operation({
+    path: 'folder/revoke',
+    summary: 'End the access of a machine to a private folder; it cannot read what is written afterwards',
+    allows: 'manage',
+    positional: ofMachine,
+    result: changed,
+  }),
+  key: operation({
+    path: 'folder/key',
+    summary: "Get this machine's recovery key for a private folder",
+    allows: 'manage',
+    positional: byName,
+    result: object({ name: text(), key: text('whoever has it and reaches a holder can read the folder') }),
+  }),
+  recover: operation({
+    path: 'folder/recover',
+    summary: 'Bring a private folder and its versions back from a holder, as a new private folder of this cluster',
+    allows: 'manage',
+    positional: positional<[key: string, path: string]>({
+      key: text('the output of `potluck folder key`'),
+      path: path('local directory; existing files are merged into the folder'),
+    }),
+    options: {
+      from: text('multiaddr of a machine that holds the folder'),
+      name: optional(text('default: the name that the folder had')),
+    },
+    result: object({
+      name: text(),
+      path: text(),
+      files: count(),
+      size: count('bytes'),
+      changed: optional(text('ISO 8601: the last change in what was recovered')),
+      lostFiles: count('files that the holder could not give completely'),
+      lostVersions: count('earlier versions that it could not give completely'),
+      altered: count('blocks that arrived altered and were dropped'),
+      key: text('the recovery key of the new folder'),
+    }),
+  }),
+}

@@ -1,0 +1,94 @@
+// `potluck folder grant`, `revoke`, `key` and `recover`: who reads a private folder, and how it comes back when all readers are
+// lost.
+import { resolve } from 'node:path'
+import type { FolderInfo } from '../../api/folders.ts'
+import { shellWord } from '../../base/shell-word.ts'
+import { formatSize } from '../../core/units.ts'
+import { NodeError } from '../../home/errors.ts'
+import { define, onPeer, type Register } from '../define.ts'
+import { count } from './folder-versions.ts'
+
+export const keyAdvice = (name: string): string =>
+  `run 'potluck folder key ${shellWord(name)}' and keep the recovery key away from this machine: without a reader or that key, nobody can decrypt the folder`
+
+export function readerLines({ name, readers }: Pick<FolderInfo, 'name' | 'readers'>): string[] {
+  if (!readers) return []
+  const names = readers.map(({ peerId, access }) => (access === 'read' ? `${peerId} (read-only)` : peerId))
+  const warning = readers.some(({ recoveryKey }) => recoveryKey) ? [] : [`  it has no recovery key: ${keyAdvice(name)}`]
+  return [`  private, read by ${names.join(', ') || 'no machine'}`, ...warning]
+}
+
+export const registerFolderAccess: Register = (folder) => {
+  define(folder, {
+    name: 'grant',
+    args: '<name> <machine>',
+    summary: 'let a machine read a private folder with all its versions, and write to it',
+    flags: [['--read-only', 'do not accept its changes']],
+    examples: ['potluck folder grant photos laptop', 'potluck folder grant photos tv --read-only'],
+    action: onPeer(async ({ peer, output, signal }, [name = '', machine = ''], flags) => {
+      const granted = await peer.folders.grant(name, machine, { readOnly: flags.readOnly === true, signal })
+      await output.result(
+        granted,
+        `${granted.peerId} can ${flags.readOnly ? 'read' : 'read and write'} ${granted.name}`,
+      )
+      output.say(`on that machine: potluck folder open ${shellWord(granted.name)}`)
+    }),
+  })
+  define(folder, {
+    name: 'revoke',
+    args: '<name> <machine>',
+    summary: 'end the access of a machine to a private folder; it keeps what it has, and cannot read later changes',
+    examples: ['potluck folder revoke photos laptop'],
+    action: onPeer(async ({ peer, output, signal }, [name = '', machine = '']) => {
+      const revoked = await peer.folders.revoke(name, machine, { signal })
+      await output.result(revoked, `${revoked.peerId} has no access to ${revoked.name}`)
+      if (revoked.changed) output.say('it keeps the files that it has; a recovery key that it printed no longer works')
+      if (!revoked.readers.some(({ recoveryKey }) => recoveryKey)) output.say(`on a reader, ${keyAdvice(revoked.name)}`)
+    }),
+  })
+  define(folder, {
+    name: 'key',
+    args: '<name>',
+    summary: "print this machine's recovery key for a private folder",
+    examples: ['potluck folder key photos'],
+    action: onPeer(async ({ peer, output, signal }, [name = '']) => {
+      const printed = await peer.folders.key(name, { signal })
+      await output.result(printed, printed.key)
+      output.say(
+        "keep it secret and away from this machine, with the address of a holder ('potluck members --json' lists them); 'potluck folder recover' uses both",
+      )
+    }),
+  })
+  registerRecover(folder)
+}
+
+const registerRecover: Register = (folder) =>
+  define(folder, {
+    name: 'recover',
+    args: '<key> <path>',
+    summary: 'bring a private folder and its versions back from a holder, with its recovery key',
+    flags: [
+      ['--from <address>', 'address of a machine that holds the folder; required'],
+      ['--name <name>', 'name of the new folder (default: the name that it had)'],
+    ],
+    examples: ['potluck folder recover potluckkey1-… ~/photos --from /ip4/192.168.1.20/tcp/4101'],
+    action: onPeer(async ({ peer, output, signal }, [key = '', path = ''], flags) => {
+      const { from, name } = flags as { from?: string; name?: string }
+      if (from === undefined) throw new NodeError('REQUEST_INVALID', 'say where the folder is held: --from ADDRESS')
+      const got = await peer.folders.recover(key, resolve(path), { from, name, signal, onProgress: output.progress })
+      const changed = got.changed ? `, last changed ${got.changed.slice(0, 16).replace('T', ' ')} UTC` : ''
+      await output.result(
+        got,
+        `${got.name}  ${got.path}  ${count(got.files, 'file')}, ${formatSize(got.size)}${changed}`,
+      )
+      output.say(`it is a new private folder of this machine's cluster, with a new key; ${keyAdvice(got.name)}`)
+      if (got.lostVersions > 0)
+        output.say(`warning: ${count(got.lostVersions, 'earlier version')} could not be recovered`)
+      if (got.lostFiles === 0) return
+      const altered = got.altered > 0 ? ` (${count(got.altered, 'block')} arrived altered)` : ''
+      throw new NodeError(
+        'FILE_MISSING',
+        `${count(got.lostFiles, 'file')} could not be recovered from this holder${altered}; 'potluck folder status' names them, and another holder may have them`,
+      )
+    }),
+  })

@@ -1,0 +1,229 @@
+// The plain and the private folders of this machine behind one set of names. A name means the folder that is open here, or else
+// the only one of that name that this machine knows; a private folder can also be named by its ID.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../base/abort.ts'
+import { Turns } from '../base/turns.ts'
+import { CoreError } from '../core/block.ts'
+import { requireName } from '../records/names.ts'
+import { FoldersError } from './errors.ts'
+import type { Folders, ShareOptions } from './folders.ts'
+import type { OpenFolder } from './open-folder.ts'
+import { requireApart, type Wish } from './open-options.ts'
+import type { PrivateFolder } from './private/private-folder.ts'
+import type { PrivateFolders } from './private/private-folders.ts'
+import type { Definition, Ended, FolderRecords } from './records.ts'
+
+interface Route {
+  folders: Folders
+  name: string
+  private?: PrivateFolder
+}
+
+export class AllFolders implements AsyncDisposable {
+  readonly plain: Folders
+  readonly private: PrivateFolders
+  /** Of the plain folders. */
+  readonly #records: FolderRecords
+  /** Two folders must not take one name or one directory at the same moment. */
+  readonly #opening = new Turns()
+
+  constructor(plain: Folders, records: FolderRecords, privateFolders: PrivateFolders) {
+    this.#records = records
+    this.plain = plain
+    this.private = privateFolders
+  }
+
+  all(): OpenFolder[] {
+    return [...this.plain.all(), ...this.private.all().flatMap(({ folders }) => folders.all())]
+  }
+
+  get(name: string): OpenFolder | undefined {
+    const route = this.#openRoute(name)
+    return route?.folders.get(route.name)
+  }
+
+  /** Throws FOLDER_UNKNOWN. */
+  need(name: string): OpenFolder {
+    return this.get(name) ?? this.plain.need(name)
+  }
+
+  readonly read: Folders['read'] = (name, signal) => this.#on(name, { signal }, 'read', [signal])
+  readonly requireNotClosed: Folders['requireNotClosed'] = (name, options) =>
+    this.#on(name, options, 'requireNotClosed', [options])
+  readonly attach: Folders['attach'] = (name, signal) => this.#on(name, { signal }, 'attach', [signal])
+  readonly configure: Folders['configure'] = (name, changes, options = {}) =>
+    this.#on(name, options, 'configure', [changes, options])
+  readonly picture: Folders['picture'] = (name, options = {}) => this.#on(name, options, 'picture', [options])
+  readonly top: Folders['top'] = (name, options = {}) => this.#on(name, options, 'top', [options])
+  readonly close: Folders['close'] = (name, options) => this.#on(name, {}, 'close', [options])
+
+  async write<T>(name: string, signal: AbortSignal, change: (folder: OpenFolder) => Promise<T>): Promise<T> {
+    const route = await this.#writable(name, { signal })
+    return await route.folders.write(route.name, signal, change)
+  }
+
+  async setRetention(name: string, keepMs: number, options: Abortable = {}): Promise<void> {
+    const route = await this.#writable(name, options)
+    await route.folders.setRetention(route.name, keepMs, options)
+  }
+
+  async end(name: string, options: Abortable = {}): Promise<void> {
+    const route = await this.#writable(name, options)
+    await route.folders.end(route.name, options)
+  }
+
+  readonly history: Pick<Folders['history'], 'purge' | 'evidence'> = {
+    purge: async (name, names, signal) => {
+      const route = await this.#writable(name, { signal })
+      return await route.folders.history.purge(route.name, names, signal)
+    },
+    evidence: (folder, ...rest) => this.#withId(folder.options.id).history.evidence(folder, ...rest),
+  }
+
+  readonly ended: Pick<Folders['ended'], 'list' | 'restore'> = {
+    list: async (options) => {
+      const lists = await Promise.all((await this.#sets()).map(({ ended }) => ended.list(options)))
+      return lists.flat().sort((a, b) => b.atMs - a.atMs)
+    },
+    restore: async (ended: Ended, options) => {
+      await this.#withId(ended.ids[0]!).ended.restore(ended, options)
+    },
+  }
+
+  async *known(options: Abortable = {}): AsyncGenerator<Definition> {
+    for (const folders of await this.#sets()) yield* folders.known(options)
+  }
+
+  /** True if the members know a plain folder of this name. */
+  async isPlain(name: string, options: Abortable): Promise<boolean> {
+    return await isDefined({ records: this.#records, name }, options)
+  }
+
+  /** True if this machine reads a private folder that has not been removed. */
+  async hasPrivate(options: Abortable = {}): Promise<boolean> {
+    for (const folder of await this.private.current())
+      if (folder.access !== 'none' && (await isDefined(folder, options))) return true
+    return false
+  }
+
+  /** Throws FOLDER_EXISTS and ROLE_REFUSED. */
+  share(wish: ShareOptions): Promise<OpenFolder> {
+    return this.#opening.run(async () => {
+      await this.#requireNew(wish, { isPrivate: false })
+      return await this.plain.share(wish)
+    })
+  }
+
+  /** `open` does the rest, once the folder has its ID and its first key. Throws FOLDER_EXISTS and ROLE_REFUSED. */
+  createPrivate<T>(wish: Wish & Abortable, open: (folder: PrivateFolder) => Promise<T>): Promise<T> {
+    return this.#opening.run(async () => {
+      requireName(wish.name)
+      await this.#requireNew(wish, { isPrivate: true })
+      const id = await this.private.deps.keys.create(wish.name.normalize('NFC'))
+      return await open((await this.private.current()).find((folder) => folder.id === id)!)
+    })
+  }
+
+  join(wish: Wish & Abortable): Promise<OpenFolder> {
+    return this.#opening.run(async () => {
+      const { folders, name } = await this.#route(wish.name, wish)
+      for (const open of this.all()) if (open !== folders.get(name)) requireApart({ ...wish, name }, open.options)
+      return await folders.join({ ...wish, name })
+    })
+  }
+
+  /** Undefined for a plain folder, and for an unknown one. */
+  async privateOf(name: string, options: Abortable = {}): Promise<PrivateFolder | undefined> {
+    return (await this.#route(name, options)).private
+  }
+
+  /** The private folder that has this block, or lists it. */
+  privateWith(cid: CID): PrivateFolder | undefined {
+    return this.private
+      .all()
+      .find(({ store, sealing }) => store.readable.has(cid) || sealing.index.known(cid).length > 0)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.private[Symbol.asyncDispose]()
+    await this.plain[Symbol.asyncDispose]()
+  }
+
+  async #on<K extends 'read' | 'requireNotClosed' | 'attach' | 'configure' | 'picture' | 'top' | 'close'>(
+    typed: string,
+    options: Abortable,
+    method: K,
+    rest: unknown[],
+  ): Promise<Awaited<ReturnType<Folders[K]>>> {
+    const { folders, name } = await this.#route(typed, options)
+    return await Reflect.apply(folders[method], folders, [name, ...rest])
+  }
+
+  async #sets(): Promise<Folders[]> {
+    const readable = (await this.private.current()).filter(({ access }) => access !== 'none')
+    return [this.plain, ...readable.map(({ folders }) => folders)]
+  }
+
+  #withId(id: string): Folders {
+    return this.private.all().find((folder) => folder.id === id)?.folders ?? this.plain
+  }
+
+  #openRoute(name: string): Route | undefined {
+    if (this.plain.get(name)) return { folders: this.plain, name }
+    const open = this.private.all().find((one) => one.folders.get(one.id === name ? one.name : name))
+    return open && { folders: open.folders, name: open.name, private: open }
+  }
+
+  /** Throws FOLDER_EXISTS for an ambiguous name, and ROLE_REFUSED for a folder that this machine may not read any more. */
+  async #route(name: string, options: Abortable): Promise<Route> {
+    const all = await this.private.current()
+    const plain = { folders: this.plain, name }
+    const named = all.filter((one) => one.id === name || one.name === name.normalize('NFC'))
+    const open = named.length > 0 ? this.#openRoute(name) : plain
+    if (open) return open
+    const defined: PrivateFolder[] = []
+    for (const one of named) if (one.access !== 'none' && (await isDefined(one, options))) defined.push(one)
+    const hasPlain = await this.isPlain(name, options)
+    if (defined.length + Number(hasPlain) > 1) {
+      const ids = defined.map(({ id }) => id).join(', ')
+      throw new FoldersError(
+        'FOLDER_EXISTS',
+        `several folders are called '${name}'; name a private one by its ID: ${ids}`,
+      )
+    }
+    if (defined[0]) return { folders: defined[0].folders, name: defined[0].name, private: defined[0] }
+    if (!hasPlain && named.some(({ access }) => access === 'none')) throw noAccess(name)
+    return plain
+  }
+
+  async #writable(name: string, options: Abortable): Promise<Route> {
+    const route = await this.#route(name, options)
+    const access = route.private?.access ?? 'write'
+    if (access === 'write') return route
+    throw access === 'none'
+      ? noAccess(name)
+      : new CoreError('ROLE_REFUSED', `this machine can only read the folder '${name}'`)
+  }
+
+  async #requireNew(wish: Wish & Abortable, { isPrivate }: { isPrivate: boolean }): Promise<void> {
+    const name = wish.name.normalize('NFC')
+    let exists = isPrivate && (await this.isPlain(name, wish))
+    for (const one of await this.private.current())
+      exists ||= one.name === name && one.access !== 'none' && (await isDefined(one, wish))
+    if (exists)
+      throw new FoldersError('FOLDER_EXISTS', `the folder '${name}' exists already; --name takes another name`)
+    // The plain folders check themselves, and know better advice.
+    for (const open of this.all()) if (isPrivate || !this.plain.all().includes(open)) requireApart(wish, open.options)
+  }
+}
+
+async function isDefined(
+  { records, name }: { records: FolderRecords; name: string },
+  options: Abortable,
+): Promise<boolean> {
+  return (await records.get(name, options))?.isEnded === false
+}
+
+function noAccess(name: string): CoreError {
+  return new CoreError('ROLE_REFUSED', `this machine no longer has access to the private folder '${name}'`)
+}

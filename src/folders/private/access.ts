@@ -1,0 +1,69 @@
+// Who reads a private folder: granting and revoking access, and recovery keys. Each is a statement in the ledger, followed by the
+// keys that it calls for.
+import type { Abortable } from '../../base/abort.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { FolderKeys } from '../../rights/keys.ts'
+import type { Ledger } from '../../rights/ledger.ts'
+import { levelIn, readersIn } from '../../rights/state.ts'
+import { FoldersError } from '../errors.ts'
+import type { PrivateFolder } from './private-folder.ts'
+
+interface AccessDeps {
+  ledger: Ledger
+  keys: FolderKeys
+}
+
+export interface Reader {
+  peer: PeerId
+  access: 'write' | 'read'
+  /** It has printed a recovery key. */
+  hasRecoveryKey: boolean
+}
+
+export function readersOf({ ledger: { state } }: Pick<AccessDeps, 'ledger'>, folder: string): Reader[] {
+  const owners = new Set(state.folders.get(folder)?.recovery.values())
+  return readersIn(state, folder).map((peer) => ({
+    peer,
+    access: levelIn(state, folder, peer) === 'write' ? 'write' : 'read',
+    hasRecoveryKey: owners.has(peer),
+  }))
+}
+
+/** Returns false if the machine had this access already. Throws ROLE_REFUSED. */
+export async function setAccess(
+  { ledger, keys }: AccessDeps,
+  folder: PrivateFolder,
+  { peer, level, signal }: Abortable & { peer: PeerId; level: 'write' | 'read' | 'none' },
+): Promise<boolean> {
+  const { id, name } = folder
+  const before = ledger.state.folders.get(id)?.readers.get(peer)
+  if ((before?.level ?? 'none') === level && (level === 'none' || !before?.isLost)) return false
+  const content = { kind: 'access', folder: id, peer, level } as const
+  ledger.requireValid(content)
+  if (level !== 'write' && before?.level === 'write' && peer !== folder.self)
+    await takeOverState(folder, name, signal ?? new AbortController().signal)
+  await ledger.record(() => content, { isPushed: false })
+  if (folder.access !== 'none') {
+    await keys.handOut(id)
+    await keys.current(id)
+  }
+  await ledger.links?.push()
+  return true
+}
+
+/** The states of a former writer are not merged any more, so some other writer must have published what it wrote until now. */
+async function takeOverState(folder: PrivateFolder, name: string, signal: AbortSignal): Promise<void> {
+  const open = await folder.folders.attach(name, signal)
+  if (open.options.isPaused) return
+  if (await open.takeOver(signal)) return
+  const why = `the file list of the folder '${name}' has not arrived on this machine yet; try again later`
+  throw new FoldersError('FOLDER_PAUSED', why, { retryable: true })
+}
+
+/** Gives a recovery key the folder's keys, now and for as long as this machine is a reader. Throws ROLE_REFUSED. */
+export async function addRecoveryKey({ ledger, keys }: AccessDeps, folder: string, key: PeerId): Promise<void> {
+  const isKnown = (): boolean => ledger.state.folders.get(folder)?.recovery.has(key) === true
+  await ledger.record(() => (isKnown() ? undefined : { kind: 'recovery', folder, key }), { isPushed: false })
+  await keys.handOut(folder)
+  await ledger.links?.push()
+}

@@ -1,0 +1,114 @@
+// Encrypts and decrypts the blocks of one private folder, and connects its plaintext CIDs with the sealed ones in its groups.
+// Every block that passes through here gets an alias, so that the store can make its ciphertext again.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { eachOf } from '../../base/parallel.ts'
+import { Block, codecs, sha256, sha256Code } from '../../core/block.ts'
+import type { Fetcher } from '../../core/ports.ts'
+import { labelBytes, plainCid, sealedCid } from '../../core/sealed.ts'
+import type { Entry } from '../../pins/groups/manifest.ts'
+import type { Sealing } from '../../pins/groups/sealing.ts'
+import type { FolderKeys } from '../../rights/keys.ts'
+import type { Aliases } from '../../store/aliases.ts'
+import { invalid } from '../errors.ts'
+import type { HiddenStore } from './hidden-store.ts'
+import { privateLimits } from './limits.ts'
+import { SealedIndex, type SealedIndexDeps } from './sealed-index.ts'
+
+export interface FolderSealingDeps extends Pick<SealedIndexDeps, 'groups' | 'table' | 'random' | 'log'> {
+  store: HiddenStore
+  aliases: Aliases
+  keys: Pick<FolderKeys, 'current' | 'keyFor' | 'open'>
+  fetcher: Fetcher
+}
+
+export class FolderSealing implements Sealing, Disposable {
+  readonly store: HiddenStore
+  readonly index: SealedIndex
+  readonly #deps: FolderSealingDeps
+  readonly #id: string
+
+  constructor(deps: FolderSealingDeps, id: string) {
+    this.#deps = deps
+    this.#id = id
+    this.store = deps.store
+    this.index = new SealedIndex({ ...deps, plainOf: (entry) => this.plainOf(entry) }, id)
+  }
+
+  [Symbol.dispose](): void {
+    this.index[Symbol.dispose]()
+  }
+
+  async seal(entries: readonly Entry[], { signal }: Abortable): Promise<Entry[]> {
+    const { keys, aliases, store } = this.#deps
+    const sealed: (Entry | undefined)[] = []
+    await eachOf(entries.entries(), privateLimits.blocksAtOnce, async ([at, { cid }]) => {
+      const plain = await store.readable.get(cid, { signal, isPassing: true }).catch(() => undefined)
+      try {
+        signal?.throwIfAborted()
+        if (!plain) return
+        const key = await keys.current(this.#id)
+        const bytes = key.seal(plain.bytes, cid.multihash.digest)
+        const name = sealedCid(sha256(bytes))
+        aliases.add(name, { hidden: store.hide(cid), keyId: key.id })
+        sealed[at] = { cid: name, sizeBytes: bytes.byteLength, label: new Uint8Array(bytes.subarray(0, labelBytes)) }
+      } finally {
+        plain?.memory?.letGo()
+      }
+    })
+    await aliases.flush()
+    return sealed.filter((entry) => entry !== undefined)
+  }
+
+  async placeholders(entries: readonly Entry[]): Promise<Entry[]> {
+    const key = await this.#deps.keys.current(this.#id)
+    return entries.map(({ cid: { multihash } }) => {
+      const label = key.labelOf(multihash.code === sha256Code ? multihash.digest : sha256(multihash.bytes))
+      return { cid: sealedCid(sha256(label)), sizeBytes: 0, label }
+    })
+  }
+
+  plainOf({ label }: Pick<Entry, 'label'>): CID | undefined {
+    const digest = label && this.#deps.keys.keyFor(this.#id, label)?.digestIn(label)
+    return digest && plainCid(digest)
+  }
+
+  namesOf(blocks: readonly CID[], options: Abortable): Promise<CID[][]> {
+    return this.index.namesOf(blocks, options)
+  }
+
+  /** The plaintext of a verified sealed block, as `cid`. Undefined if it is that of another block, or was made wrongly. */
+  open(sealed: Block, cid: CID): Block | undefined {
+    const { keys, aliases, store } = this.#deps
+    const key = keys.keyFor(this.#id, sealed.bytes)
+    const opened = key?.open(sealed.bytes)
+    if (!key || !opened || !plainCid(opened.digest, cid.code).equals(cid.toV1())) return undefined
+    aliases.add(sealed.cid, { hidden: store.hide(plainCid(opened.digest)), keyId: key.id })
+    return Block.known(cid, opened.plain)
+  }
+
+  flush(): Promise<void> {
+    return this.#deps.aliases.flush()
+  }
+
+  async sealBytes(plain: Uint8Array): Promise<Uint8Array> {
+    return (await this.#deps.keys.current(this.#id)).seal(plain)
+  }
+
+  openBytes(sealed: Uint8Array): Uint8Array | undefined {
+    return this.#deps.keys.open(this.#id, sealed)
+  }
+
+  async stateOf(subject: CID, earlier: readonly CID[], options: Abortable): Promise<CID> {
+    const { fetcher, groups } = this.#deps
+    await using session = fetcher.session(subject, undefined, { ...options, hints: groups.reachable(groups.here()) })
+    const { absent } = await groups.probe([subject, ...earlier], options)
+    for (const root of earlier)
+      if (!absent.includes(root))
+        await this.index.addManifest(session, root, options).catch(() => options.signal?.throwIfAborted())
+    const block = absent.includes(subject) ? undefined : await session.get(subject, options)
+    const plain = block && this.plainOf({ label: block.bytes })
+    if (!plain) throw invalid('a state that cannot be read')
+    return plainCid(plain.multihash.digest, codecs.dagCbor)
+  }
+}

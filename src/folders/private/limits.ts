@@ -1,0 +1,16 @@
+// The limits and times of private folders, each with its reason.
+// None of them is part of the stored format.
+const hourMs = 3_600_000
+
+export const privateLimits = {
+  /** Sealed names of one block. Honest writers make at most one for each key. */
+  namesMax: 64,
+  /** Blocks that are read at a time to be encrypted or decrypted: enough to hide the disk. */
+  blocksAtOnce: 8,
+  /** How often names and aliases of deleted blocks are removed. It reads all of them. */
+  sweepMs: 24 * hourMs,
+  /** An alias is added just before its plaintext is stored, so one without plaintext is looked at again after this long. */
+  aliasGraceMs: 600_000,
+  /** How often a failed opening, or the notice of a forgotten reader, is tried again. */
+  retryMs: 30_000,
+} as const

@@ -1,0 +1,155 @@
+// One private folder on a machine that has its keys. It is an ordinary set of folders with a single member, opened over parts
+// that hide and encrypt: its own view of the store, its own fetcher and records, and the pins of the vault.
+import { sleep } from '../../base/clock.ts'
+import { Scope } from '../../base/scope.ts'
+import { runWorkers, type StepResult, type Worker } from '../../base/worker.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { BlockStore, Fetcher, LinksOf, Table } from '../../core/ports.ts'
+import { prefixed } from '../../core/prefixed.ts'
+import type { Exchange } from '../../exchange/exchange.ts'
+import type { Pins } from '../../pins/types.ts'
+import type { Records } from '../../records/types.ts'
+import type { FolderKeys } from '../../rights/keys.ts'
+import type { Ledger } from '../../rights/ledger.ts'
+import { levelIn } from '../../rights/state.ts'
+import type { Store } from '../../store/open.ts'
+import type { DiskStore } from '../disk/storage.ts'
+import { Folders, type FoldersDeps } from '../folders.ts'
+import { FolderSealing } from './folder-sealing.ts'
+import { HiddenStore } from './hidden-store.ts'
+import { privateLimits } from './limits.ts'
+import { OpeningFetcher } from './opening-fetcher.ts'
+import { PrivateRecords } from './private-records.ts'
+import { privateTable } from './tables.ts'
+
+export type OpenDisk = (
+  parts: { store: DiskStore; table: Table },
+  ...rest: Parameters<FoldersDeps['openDisk']>
+) => ReturnType<FoldersDeps['openDisk']>
+
+export interface PrivateFolderDeps
+  extends Pick<FoldersDeps, 'membership' | 'rights' | 'copies' | 'machine' | 'clock' | 'random' | 'log'> {
+  store: Store
+  sealed: { store: BlockStore; readable: BlockStore }
+  /** That of all folders. */
+  table: Table
+  exchange: Exchange
+  records: Records
+  pins: Pins
+  ledger: Ledger
+  keys: FolderKeys
+  linksOf: LinksOf
+  openDisk: OpenDisk
+}
+
+/** Where the content of a private folder is read from. */
+export interface Space {
+  readonly store: HiddenStore
+  readonly fetcher: Fetcher
+}
+
+const secretRow = 'secret'
+const secretBytes = 16
+
+export class PrivateFolder implements Space, AsyncDisposable {
+  readonly id: string
+  readonly name: string
+  readonly store: HiddenStore
+  readonly fetcher: Fetcher
+  readonly records: PrivateRecords
+  readonly sealing: FolderSealing
+  readonly #deps: PrivateFolderDeps
+  readonly #table: Table
+  readonly #scope = new Scope()
+  #opened: { folders: Folders; access: ReturnType<typeof levelIn> } | undefined
+
+  private constructor(deps: PrivateFolderDeps, { id, name }: { id: string; name: string }, table: Table) {
+    const { store, exchange, pins, membership } = deps
+    this.id = id
+    this.name = name
+    this.#deps = deps
+    this.#table = table
+    this.store = new HiddenStore(store, deps.sealed, table.get(secretRow)!)
+    const { groups } = pins.pool
+    const parts = { ...deps, store: this.store, aliases: store.aliases, groups, fetcher: exchange }
+    this.sealing = this.#scope.use(new FolderSealing({ ...parts, table: prefixed(table, 'names/') }, id))
+    this.fetcher = new OpeningFetcher({ ...parts, sealing: this.sealing, held: store })
+    this.records = new PrivateRecords(
+      { ...deps, self: membership.self, table: prefixed(table, 'heads/') },
+      { id, name },
+    )
+    runWorkers(this.#scope, deps, [this.#sweeper()])
+    this.#scope.defer(() => this.#opened?.folders[Symbol.asyncDispose]())
+  }
+
+  static async open(deps: PrivateFolderDeps, folder: { id: string; name: string }): Promise<PrivateFolder> {
+    const table = privateTable(deps.table, folder.id)
+    if (!table.get(secretRow)) await table.write([{ put: secretRow, value: deps.random.bytes(secretBytes) }])
+    await using scope = new Scope()
+    const opened = scope.use(new PrivateFolder(deps, folder, table))
+    await opened.follow()
+    scope.move()
+    return opened
+  }
+
+  get folders(): Folders {
+    return this.#opened!.folders
+  }
+
+  get self(): PeerId {
+    return this.#deps.membership.self
+  }
+
+  /** What this machine may do now. */
+  get access(): ReturnType<typeof levelIn> {
+    return levelIn(this.#deps.ledger.state, this.id, this.#deps.membership.self)
+  }
+
+  /** Opens the folder again if this machine's access has changed. Calls must not overlap. */
+  async follow(): Promise<void> {
+    const { pins, openDisk, log } = this.#deps
+    const { access, store, fetcher, records } = this
+    if (this.#opened?.access === access) return
+    await this.#opened?.folders[Symbol.asyncDispose]()
+    const table = this.#table
+    const folders = await Folders.open({
+      ...this.#deps,
+      ...{ access, store, fetcher, records, table },
+      pins: sealedPins(pins, this.sealing),
+      // Only members of earlier releases need the size of a whole state.
+      measure: async () => 0,
+      openDisk: (state, options) => openDisk({ store, table }, state, options),
+    })
+    this.#opened = { folders, access }
+    // It holds the groups within its capacity from now on, like any other member.
+    if (access === 'none') pins.pool.resign(this.id, {}).catch(() => log.debug(`${this.id} still prefers this machine`))
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#scope.close()
+  }
+
+  #sweeper(): Worker {
+    const step = async (signal: AbortSignal): Promise<StepResult> => {
+      await sleep(this.#deps.clock, privateLimits.sweepMs / 24, signal)
+      await this.sealing.index.sweep({ signal })
+      return { next: 'later', delayMs: privateLimits.sweepMs }
+    }
+    return { name: `index of folder ${this.name}`, status: () => 'removes the names of deleted blocks', step }
+  }
+}
+
+/** Every member of the vault supports groups, and nothing is pinned there. */
+function sealedPins(pins: Pins, sealing: FolderSealing): FoldersDeps['pins'] {
+  const nothing = async (): Promise<false> => false
+  return {
+    pool: pins.pool.sealed(sealing),
+    history: pins.history,
+    awayMs: (peer) => pins.awayMs(peer),
+    requireUpgraded: async () => {},
+    status: async () => undefined,
+    restore: nothing,
+    unpin: nothing,
+    pin: () => Promise.reject(new Error('the state of a private folder must not be pinned')),
+  }
+}

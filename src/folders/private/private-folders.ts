@@ -1,0 +1,107 @@
+// The private folders whose keys this machine has. It opens each as soon as the ledger gives it a key, and again when its access
+// changes. It also tidies the aliases that they share.
+import type { CID } from 'multiformats/cid'
+import { sleep } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import { Scope } from '../../base/scope.ts'
+import { Turns } from '../../base/turns.ts'
+import { runWorkers, type StepResult, type Worker } from '../../base/worker.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { chunksOf } from '../../pins/groups/manifest.ts'
+import { levelIn, readersIn } from '../../rights/state.ts'
+import { privateLimits } from './limits.ts'
+import { PrivateFolder, type PrivateFolderDeps } from './private-folder.ts'
+
+export interface PrivateFoldersDeps extends Omit<PrivateFolderDeps, 'records' | 'pins'> {
+  openVault: () => Promise<Pick<PrivateFolderDeps, 'records' | 'pins'>>
+  isForgotten: (peer: PeerId) => boolean
+}
+
+export class PrivateFolders implements Worker, AsyncDisposable {
+  readonly name = 'private folders'
+  readonly deps: PrivateFoldersDeps
+  readonly #open = new Map<string, PrivateFolder>()
+  readonly #turns = new Turns()
+  readonly #scope = new Scope()
+  #isClosed = false
+  #wake = (): void => {}
+
+  private constructor(deps: PrivateFoldersDeps) {
+    this.deps = deps
+    this.#scope.defer(() =>
+      this.#turns.run(async () => {
+        this.#isClosed = true
+        for (const folder of this.#open.values()) await folder[Symbol.asyncDispose]()
+      }),
+    )
+  }
+
+  static async open(deps: PrivateFoldersDeps): Promise<PrivateFolders> {
+    const folders = new PrivateFolders(deps)
+    const { ledger, membership, log } = deps
+    await folders.current().catch((error: unknown) => log.warn(`a private folder is not open: ${sentenceOf(error)}`))
+    runWorkers(folders.#scope, deps, [folders, folders.#aliasSweeper()])
+    folders.#scope.defer(ledger.onChange(() => folders.#wake()))
+    folders.#scope.defer(membership.onChange(({ view }) => view && !ledger.isEmpty && folders.#wake()))
+    return folders
+  }
+
+  /** Those that are open now, also after a revocation. */
+  all(): PrivateFolder[] {
+    return [...this.#open.values()]
+  }
+
+  /** The same after the last change of the ledger has been applied. */
+  async current(): Promise<PrivateFolder[]> {
+    const { ledger, keys, openVault } = this.deps
+    if (ledger.state.folders.size === 0) return this.all()
+    await this.#turns.run(async () => {
+      for (const id of this.#isClosed ? [] : ledger.state.folders.keys()) {
+        const [known, name] = [this.#open.get(id), keys.nameOf(id)]
+        if (known) await known.follow()
+        else if (name)
+          this.#open.set(id, await PrivateFolder.open({ ...this.deps, ...(await openVault()) }, { id, name }))
+      }
+    })
+    return this.all()
+  }
+
+  onWork(wake: () => void): void {
+    this.#wake = wake
+  }
+
+  status(): string {
+    return `has the keys of ${this.#open.size} private folders`
+  }
+
+  async step(): Promise<StepResult> {
+    const { ledger, membership, isForgotten } = this.deps
+    // Without roles a machine is forgotten outside the ledger, which alone decides who gets keys.
+    for (const { id: folder, access } of await this.current())
+      for (const peer of access === 'write' && !isForgotten(membership.self) ? readersIn(ledger.state, folder) : [])
+        await ledger.record(() =>
+          isForgotten(peer) && levelIn(ledger.state, folder, peer) !== 'none'
+            ? { kind: 'access', folder, peer, level: 'lost' }
+            : undefined,
+        )
+    return { next: 'later', delayMs: privateLimits.sweepMs }
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#scope.close()
+  }
+
+  #aliasSweeper(): Worker {
+    const { store, clock } = this.deps
+    const isUseless = (sealed: CID): boolean => !store.readable.has(store.aliases.get(sealed)?.hidden ?? sealed)
+    const step = async (signal: AbortSignal): Promise<StepResult> => {
+      await sleep(clock, privateLimits.sweepMs / 24, signal)
+      const found = await store.aliases.where(isUseless, { signal })
+      if (found.length > 0) await sleep(clock, privateLimits.aliasGraceMs, signal)
+      for (const some of chunksOf(found, limits.tableBatchMax)) await store.aliases.remove(some.filter(isUseless))
+      return { next: 'later', delayMs: privateLimits.sweepMs }
+    }
+    return { name: 'aliases of private blocks', status: () => 'removes those of deleted blocks', step }
+  }
+}

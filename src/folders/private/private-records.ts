@@ -1,0 +1,148 @@
+// The records of one private folder. They are kept in the vault with encrypted values, under keys that do not show its name, and
+// count only if a machine with the right to it has signed them. The newest head of each machine is remembered, so that a holder
+// cannot set a reader back by offering an older one.
+import type { Abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Table } from '../../core/ports.ts'
+import type { Found, Records } from '../../records/types.ts'
+import type { FolderKeys } from '../../rights/keys.ts'
+import type { Ledger } from '../../rights/ledger.ts'
+import { isAuthorIn, levelIn } from '../../rights/state.ts'
+import { decodeHead, encodeHead, FolderRecords, type Head, type RecordAccess } from '../records.ts'
+
+export interface PrivateRecordsDeps {
+  records: Records
+  ledger: Pick<Ledger, 'state' | 'onChange'>
+  keys: Pick<FolderKeys, 'current' | 'open'>
+  self: PeerId
+  /** By machine, its newest head. */
+  table: Table
+  clock: Clock
+  log: Log
+}
+
+const closedText = 'it has closed the folder'
+const rollbackText = 'a holder offers an older state of that machine than this one has seen, which is ignored'
+
+export class PrivateRecords extends FolderRecords {
+  readonly #deps: PrivateRecordsDeps
+  readonly #id: string
+  readonly #newest = new Map<PeerId, Head>()
+
+  constructor(deps: PrivateRecordsDeps, folder: { id: string; name: string }) {
+    super(sealedRecords(deps, folder))
+    this.#deps = deps
+    this.#id = folder.id
+    for (const [peer, bytes] of deps.table.range({}))
+      this.#newest.set(peer as PeerId, decodeHead(peer as PeerId, bytes))
+  }
+
+  override async heads(id: string, options: Abortable = {}): Promise<Head[]> {
+    const { self, log } = this.#deps
+    // A newer head may be heard while the list is read.
+    const before = new Map(this.#newest)
+    const listed = new Map((await super.heads(id, options)).map((head) => [head.peer, head]))
+    for (const head of listed.values()) await this.#remember(head)
+    const isSetBack = (peer: PeerId): boolean => sequenceOf(listed.get(peer)) < sequenceOf(before.get(peer))
+    const own = this.#newest.get(self)
+    if (own && isSetBack(self) && this.#counts(self)) await this.tell(id, own, options)
+    const heads = [...this.#newest.values()].filter(({ peer }) => this.#counts(peer))
+    return heads.map((head) => {
+      if (head.peer === self || !isSetBack(head.peer)) return this.#authorized(head)
+      log.warn(`in a private folder, ${head.machine}: ${rollbackText}`)
+      return { ...this.#authorized(head), trouble: rollbackText }
+    })
+  }
+
+  override onHead(id: string, listener: (peer: PeerId, head: Head | undefined) => void): () => void {
+    const tell = (head: Head): void => listener(head.peer, this.#counts(head.peer) ? this.#authorized(head) : undefined)
+    const stops = [
+      super.onHead(id, (_peer, head) => {
+        if (!head || sequenceOf(head) < sequenceOf(this.#newest.get(head.peer))) return
+        this.#remember(head).catch(() => {})
+        tell(head)
+      }),
+      this.#deps.ledger.onChange(() => {
+        for (const head of this.#newest.values()) tell(head)
+      }),
+    ]
+    return () => {
+      for (const stop of stops) stop()
+    }
+  }
+
+  override async tell(id: string, head: Head, options: Abortable = {}): Promise<void> {
+    const last = this.#newest.get(head.peer)
+    // The clock keeps it growing after a home was restored from a backup.
+    const sequence = Math.max(sequenceOf(last) + 1, Math.round(this.#deps.clock.nowMs()))
+    const told = { ...head, grouped: head.grouped ?? last?.grouped, sequence }
+    await super.tell(id, told, options)
+    await this.#remember(told)
+  }
+
+  /** The head stays, since no other record says which states a writer has made. */
+  override async untell(id: string, peer: PeerId, options: Abortable = {}): Promise<void> {
+    const last = this.#newest.get(peer)
+    if (!last || levelIn(this.#deps.ledger.state, id, peer) === 'none') return
+    await this.tell(id, { ...last, keeps: 'nothing', trouble: closedText, isClosed: true }, options)
+  }
+
+  override async hasClosed(_id: string, peer: PeerId): Promise<boolean> {
+    return !this.#counts(peer)
+  }
+
+  /** Anybody can write the record of a group, so its subject is no authorized state. */
+  override async kept(): Promise<[]> {
+    return []
+  }
+
+  #counts(peer: PeerId): boolean {
+    const { state } = this.#deps.ledger
+    return levelIn(state, this.#id, peer) !== 'none' || isAuthorIn(state, this.#id, peer)
+  }
+
+  #authorized(head: Head): Head {
+    const isAuthor = isAuthorIn(this.#deps.ledger.state, this.#id, head.peer)
+    return { ...head, grouped: (isAuthor && head.grouped) || null }
+  }
+
+  async #remember(head: Head): Promise<void> {
+    if (sequenceOf(head) <= sequenceOf(this.#newest.get(head.peer))) return
+    this.#newest.set(head.peer, head)
+    await this.#deps.table.write([{ put: head.peer, value: encodeHead(head) }])
+  }
+}
+
+const sequenceOf = (head: Head | undefined): number => head?.sequence ?? 0
+
+/** The vault's records as if this folder were the only one, and nothing encrypted. */
+function sealedRecords(deps: PrivateRecordsDeps, { id, name }: { id: string; name: string }): RecordAccess {
+  const { records, keys, ledger } = deps
+  const [shown, stored] = [`folder/${name}`, `folder/${id}`]
+  const keyOf = (key: string): string => (key.startsWith('folder/') ? stored : key)
+  const prefixOf = (prefix: string): string => (/^folder(-ended)?\/$/.test(prefix) ? prefix + id : prefix)
+  const opened = <T extends Found>(found: T): T => {
+    const siblings = found.siblings.flatMap((sibling) => {
+      // What a revoked writer has defined stays defined. Who may write a head is checked with the head.
+      if (!ledger.state.folders.get(id)?.readers.has(sibling.author)) return []
+      const value = sibling.value && keys.open(id, sibling.value)
+      return sibling.value && !value ? [] : [{ ...sibling, value }]
+    })
+    return { ...found, key: found.key === stored ? shown : found.key, siblings, winner: undefined }
+  }
+  return {
+    async get(key, options) {
+      const found = opened(await records.get(keyOf(key), options))
+      return key.startsWith('folder/') && key !== shown ? { ...found, key, siblings: [] } : found
+    },
+    put: async (key, value, options) => await records.put(keyOf(key), (await keys.current(id)).seal(value), options),
+    remove: (key, options) => records.remove(keyOf(key), options),
+    async list(prefix, options) {
+      const page = await records.list(prefixOf(prefix), options)
+      return { ...page, entries: page.entries.map(opened) }
+    },
+    watch: (prefix, listener) => records.watch(prefixOf(prefix), (found) => listener(opened(found))),
+  }
+}

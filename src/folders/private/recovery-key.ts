@@ -1,0 +1,57 @@
+// Recovery keys as people keep them: `potluckkey1-`, then base32 of a secret, the beginning of the folder's ID and a checksum. The
+// secret is the seed of an identity for which the readers seal the folder's keys. Pure.
+import { base32 } from 'multiformats/bases/base32'
+import { sameBytes } from '../../base/bytes.ts'
+import { sha256 } from '../../core/block.ts'
+import type { Signer } from '../../core/ports.ts'
+import { FoldersError } from '../errors.ts'
+
+export interface RecoveryKey {
+  secret: Uint8Array
+  /** A hash of the folder's ID, so that a holder cannot pass off another folder. */
+  folder: Uint8Array
+}
+
+const prefix = 'potluckkey1-'
+const [secretBytes, folderBytes, checksumBytes] = [20, 16, 4]
+const charactersMax = 1_000
+
+const hashOf = (purpose: string, bytes: Uint8Array): Uint8Array =>
+  sha256(Buffer.concat([Buffer.from(`potluck recovery ${purpose} 1\n`), bytes]))
+
+export function folderHashOf(id: string): Uint8Array {
+  return hashOf('folder', Buffer.from(id)).subarray(0, folderBytes)
+}
+
+/** Signatures are deterministic, so a machine prints the same key each time without storing it. */
+export function recoveryKeyOf(signer: Signer, id: string): RecoveryKey {
+  const signature = signer.sign(Buffer.from(`potluck recovery key 1\n${id}`))
+  return { secret: hashOf('secret', signature).subarray(0, secretBytes), folder: folderHashOf(id) }
+}
+
+export function seedOf({ secret }: RecoveryKey): Uint8Array {
+  return hashOf('seed', secret)
+}
+
+export function formatRecoveryKey({ secret, folder }: RecoveryKey): string {
+  const body = Buffer.concat([secret, folder])
+  const text = base32.baseEncode(Buffer.concat([body, hashOf('checksum', body).subarray(0, checksumBytes)]))
+  return prefix + text.match(/.{8}/g)!.join('-')
+}
+
+/** Accepts any case, spaces and dashes, and the digits that look like letters. Throws RECOVERY_KEY_INVALID. */
+export function parseRecoveryKey(typed: string): RecoveryKey {
+  const invalid = (why: string): FoldersError => new FoldersError('RECOVERY_KEY_INVALID', why)
+  const compact = typed.length > charactersMax ? '' : typed.toLowerCase().replace(/[\s\p{Pd}\p{Cf}]/gu, '')
+  const text = /potluckkey[1l](.*)/.exec(compact)?.[1]
+  if (text === undefined)
+    throw invalid(`this is not a recovery key: one starts with '${prefix}', and 'potluck folder key' prints it`)
+  const letters = text.replaceAll('0', 'o').replaceAll('1', 'l').replaceAll('8', 'b')
+  const bytes = /^[a-z2-7]{64}$/.test(letters) ? base32.baseDecode(letters) : new Uint8Array(0)
+  const body = bytes.subarray(0, -checksumBytes)
+  if (!sameBytes(hashOf('checksum', body).subarray(0, checksumBytes), bytes.subarray(-checksumBytes)))
+    throw invalid(
+      'this recovery key is mistyped or incomplete; it has eight groups of eight characters after its prefix',
+    )
+  return { secret: body.slice(0, secretBytes), folder: body.slice(secretBytes) }
+}

@@ -1,0 +1,60 @@
+// Connects the recovery of private folders with the door, through which a machine without a cluster key reaches a holder. The
+// door is open for it only while some folder has a recovery key.
+import type { Abortable } from '../base/abort.ts'
+import type { Clock } from '../base/clock.ts'
+import type { Log } from '../base/log.ts'
+import type { Random } from '../base/random.ts'
+import type { PeerId } from '../core/peer.ts'
+import type { Reporting } from '../core/progress.ts'
+import type { AllFolders } from '../folders/all-folders.ts'
+import { type Recovered, recoverFolder } from '../folders/private/recovery.ts'
+import { type RecoveryKey, seedOf } from '../folders/private/recovery-key.ts'
+import { serveRecovery } from '../folders/private/recovery-server.ts'
+import { recoveryService } from '../folders/private/recovery-stream.ts'
+import { knock } from '../net/door/knock.ts'
+import { envelopesOf } from '../net/envelopes.ts'
+import type { Host } from '../net/host.ts'
+import { identityFromSeed, peerIdOf } from '../net/identity.ts'
+import type { Components } from './assemble.ts'
+
+export function recoveryIdentityOf(key: RecoveryKey): PeerId {
+  return peerIdOf(identityFromSeed(seedOf(key)))
+}
+
+/** Returns the way to stop. */
+export function offerRecovery(
+  { door }: Pick<Host, 'door'>,
+  { ledger, sealed, exchange, openVault }: Components,
+  random: Random,
+): () => void {
+  let close: (() => void) | undefined
+  const update = (): void => {
+    if (close || !ledger.state.folders.values().some(({ recovery }) => recovery.size > 0)) return
+    close = door.handle(recoveryService, async (channel, accept) => {
+      const deps = { ...(await openVault()), ledger, readable: sealed.readable, fetcher: exchange, random }
+      await serveRecovery(deps, channel, accept)
+    })
+  }
+  update()
+  const stopListening = ledger.onChange(update)
+  return () => {
+    stopListening()
+    close?.()
+  }
+}
+
+/** Throws what `knock` and `recoverFolder` throw. */
+export async function recoverFrom(
+  { folders, clock, random, log }: { folders: AllFolders; clock: Clock; random: Random; log: Log },
+  { key, address, ...options }: Abortable & Reporting & { key: RecoveryKey; address: string },
+  wish: { name: string | undefined; path: string },
+): Promise<Recovered> {
+  const identity = identityFromSeed(seedOf(key))
+  const channel = await knock({ clock, log }, { identity, address, service: recoveryService, signal: options.signal })
+  try {
+    const visit = { ...options, key, channel, identity: peerIdOf(identity), envelopes: envelopesOf(identity, random) }
+    return await recoverFolder(folders, visit, wish)
+  } finally {
+    channel.abort(new Error('the recovery has ended'))
+  }
+}

@@ -1,0 +1,45 @@
+// What the tests of private folders with real peers share.
+import assert from 'node:assert/strict'
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { CID } from 'multiformats/cid'
+import { eventually } from '../pool/cluster.ts'
+
+export const refusal =
+  (code, pattern = /./) =>
+  (error) => {
+    assert.equal(error.code, code, error.stack)
+    assert.match(error.message, pattern)
+    return true
+  }
+
+export function has(machine, path, content) {
+  return eventually(`${machine.settings.name} has ${path}`, () => machine.read(path)?.equals(Buffer.from(content)))
+}
+
+/** Opens a folder as soon as its keys and its definition have arrived. */
+export async function open(machine, name, options) {
+  await eventually(`${machine.settings.name} knows ${name}`, async () =>
+    (await Array.fromAsync(machine.peer.folders.list())).some((one) => one.name === name),
+  )
+  await machine.peer.folders.open(name, machine.at(name), options)
+}
+
+/** Every form in which a CID could be stored or shown. */
+export function formsOf(text) {
+  const { digest, bytes } = CID.parse(text).multihash
+  const texts = [digest, bytes].flatMap((one) => ['hex', 'base64url'].map((form) => Buffer.from(one).toString(form)))
+  return [text, ...texts, Buffer.from(digest)]
+}
+
+/** The files below a directory whose name or content has one of the secrets. */
+export function leaksIn(directory, secrets) {
+  const files = readdirSync(directory, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())
+  assert.ok(files.length > 0)
+  return files.flatMap(({ parentPath, name }) => {
+    const bytes = Buffer.concat([Buffer.from(name), readFileSync(join(parentPath, name))])
+    return secrets.flatMap((secret) =>
+      bytes.includes(secret) ? [`${name}: ${Buffer.from(secret).subarray(0, 60)}`] : [],
+    )
+  })
+}
