@@ -2,9 +2,23 @@
 // may read the cluster's content want a token that allows to manage it.
 import type { Liveness, MemberState } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
+import { type Role, roles } from '../core/rights.ts'
 import { addresses } from './content.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
-import { count, flag, list, nullable, number, object, optional, record, type TypeOf, text, word } from './schema.ts'
+import {
+  count,
+  flag,
+  list,
+  nullable,
+  number,
+  object,
+  optional,
+  quantity,
+  record,
+  type TypeOf,
+  text,
+  word,
+} from './schema.ts'
 
 const connection = object({
   peerId: text<PeerId>(),
@@ -20,6 +34,7 @@ export const member = object({
   name: optional(text('machine name')),
   self: flag('true for this peer'),
   state: word<MemberState>(['joined', 'leaving', 'left']),
+  role: optional(word(roles, 'absent while the cluster uses no roles, when every member is an admin')),
   liveness: word<Liveness>(['alive', 'suspect', 'dead']),
   zone: text(),
   capacity: count('bytes offered to the cluster'),
@@ -44,6 +59,22 @@ const rotated = object({
   missed: list(text<PeerId>(), 'members that did not answer'),
 })
 export type Rotated = TypeOf<typeof rotated>
+
+const roleChanged = object({
+  peerId: text<PeerId>(),
+  role: word(roles),
+  previous: word(roles),
+  rotated: optional(rotated),
+})
+export type RoleChanged = TypeOf<typeof roleChanged>
+
+const invited = object({
+  line: text(),
+  note: optional(text('where the invite will not work, and how to fix that')),
+  role: optional(word(roles, 'present if the line is a ticket, which this machine redeems')),
+  rotated: optional(rotated),
+})
+export type Invited = TypeOf<typeof invited>
 
 const who = object({ peerId: text<PeerId>() })
 
@@ -112,8 +143,23 @@ export const clusterOperations = {
     path: 'invite',
     summary: 'Create an invite for another machine',
     allows: 'manage',
-    options: { hub: optional(flag('invite a hub, which relays but cannot read content')) },
-    result: object({ line: text(), note: optional(text('where the invite will not work, and how to fix that')) }),
+    options: {
+      hub: optional(flag('invite a hub, which relays but cannot read content')),
+      role: optional(word(roles, 'role of the invited machine; default: admin')),
+      expiresMs: optional(quantity('future', 'expiry time, milliseconds since 1970; default: never')),
+      once: optional(flag('admit only one machine')),
+    },
+    result: invited,
+  }),
+  role: operation({
+    path: 'role',
+    summary: 'Change the role of a machine',
+    allows: 'manage',
+    positional: positional<[machine: string, role: Role]>({
+      machine: text('machine name, peer ID or a suffix of the peer ID'),
+      role: word(roles),
+    }),
+    result: roleChanged,
   }),
   join: operation({
     path: 'join',

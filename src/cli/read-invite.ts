@@ -9,7 +9,8 @@ import type { Context } from './context.ts'
 export async function readInvite(words: string[], context: Context): Promise<{ line: string; isHub: boolean }> {
   const { decodeInvite } = await import('../net/secrets/invite.ts')
   const line = words.join() === '-' ? await readStdin(context) : words.join(' ')
-  return { line, isHub: decodeInvite(line).key.kind === 'hub' }
+  const invite = decodeInvite(line)
+  return { line, isHub: 'key' in invite && invite.key.kind === 'hub' }
 }
 
 async function readStdin({ output, signal }: Context): Promise<string> {

@@ -23,6 +23,7 @@ export type NodeErrorCode =
   | 'HOME_BUSY'
   | 'HOME_INVALID'
   | 'IN_CLUSTER'
+  | 'INVITE_REFUSED'
   | 'JOIN_UNREACHED'
   | 'LINK_ENDED'
   | 'NO_HEIR'
@@ -239,6 +240,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   HOME_BUSY: [failed, 409],
   HOME_INVALID: [failed, 500],
   IN_CLUSTER: [failed, 409],
+  INVITE_REFUSED: [refused, 403],
   JOIN_UNREACHED: [unavailable, 502],
   LINK_ENDED: [notFound, 410],
   NO_HEIR: [unavailable, 503],

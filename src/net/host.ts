@@ -18,7 +18,7 @@ import { bareAddress, dialableAddresses, parseAddress, peerOfAddress, withoutLoo
 import { AutoDialer } from './connections/auto-dial.ts'
 import { closeIdleConnections } from './connections/close-idle.ts'
 import { limitConnections } from './connections/limit.ts'
-import { Libp2pDht } from './dht/dht.ts'
+import { type DhtNetwork, Libp2pDht } from './dht/dht.ts'
 import { SelfLookup } from './dht/self-lookup.ts'
 import type { Door } from './door/door.ts'
 import { envelopesOf } from './envelopes.ts'
@@ -176,10 +176,7 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
     hubTokens: () => keyring?.hubTokens(),
     findPeer: (peer, options) => findPeer(node, peer, options),
     secrets: () => keyring?.secrets,
-    changeSecrets: (secrets, { only } = {}) => {
-      keyring?.change(secrets)
-      if (only) closeOthers(node, new Set(only))
-    },
+    changeSecrets: (secrets, options) => keyring && changeKeys({ ...created, keyring, log }, secrets, options),
     change: async ({ announce, relayRate }) => {
       await created.announceOnly(announce.map(parseAddress))
       reachable.limitRelaying(relayRate)
@@ -197,6 +194,21 @@ function keyringOf(deps: HostDeps, { network, identity, bootstrap }: HostOptions
   if (network.kind === 'open') return undefined
   const known = bootstrap.flatMap((address) => peerOfAddress(parseAddress(address)) ?? [])
   return new Keyring(deps, { self: peerIdOf(identity), secrets: network.secrets, bootstrap: known })
+}
+
+function changeKeys(
+  { node, keyring, dhts, log }: { node: Libp2p; keyring: Keyring; dhts: DhtNetwork[]; log: Log },
+  secrets: Secrets,
+  { only }: Parameters<Host['changeSecrets']>[1] = {},
+): void {
+  const wasStorage = keyring.isStorage
+  keyring.change(secrets)
+  if (only) closeOthers(node, new Set(only))
+  if (keyring.isStorage === wasStorage) return
+  for (const { kad } of dhts)
+    kad
+      .setMode(keyring.isStorage ? 'client' : 'server')
+      .catch((error: unknown) => log.warn(`cannot change the mode of the DHT: ${sentenceOf(error)}`))
 }
 
 function statusOf({

@@ -11,6 +11,7 @@ import { times } from '../core/times.ts'
 import { changeHome, finishChange, wayBack, writeDown } from '../home/change.ts'
 import { type Config, type ConfigKey, configKeys, configure, mergeConfig, parseSetting } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
+import { requireMayLeave } from './access/role-checks.ts'
 import { joining, leaving } from './join.ts'
 import { leaveCluster, requireMember, rotateSecret } from './membership.ts'
 import { type Online, type OnlineDeps, openOnline } from './online.ts'
@@ -57,7 +58,7 @@ export class Belonging implements AsyncDisposable {
     this.#failure = undefined
   }
 
-  /** Throws INVITE_INVALID, IN_CLUSTER, JOIN_UNREACHED, and what kept the peer from opening with the line. */
+  /** Throws INVITE_INVALID, INVITE_REFUSED, IN_CLUSTER, JOIN_UNREACHED, and what kept the peer from opening with the line. */
   join(line: string, { signal }: Abortable): Promise<Joined> {
     return this.#inTurn({ signal }, async () => {
       const joined = await this.#joinOnce(line, { signal })
@@ -68,7 +69,7 @@ export class Belonging implements AsyncDisposable {
   }
 
   async #joinOnce(line: string, { signal }: Abortable): Promise<Joined> {
-    const { bootstrap, change } = await joining(this.#deps.home, line, this.#online?.components)
+    const { bootstrap, change } = await joining(this.#deps, line, this.#online, { signal })
     if (!this.#online && !this.#wayOnline) {
       await changeHome(this.#deps, change)
       return { bootstrap, connected: false }
@@ -108,11 +109,12 @@ export class Belonging implements AsyncDisposable {
     return members.standing !== 'forgotten'
   }
 
-  /** Others may have their turn while everything is handed off. Throws NO_MEMBER, NO_HEIR. */
+  /** Others may have their turn while everything is handed off. Throws NO_MEMBER, NO_HEIR, ROLE_REFUSED. */
   async leave({ signal, onProgress }: LongOptions): Promise<Left> {
     const online = this.need()
     const components = requireMember(online.components)
     const peerId = components.members.self
+    await requireMayLeave({ ...components, folders: online.folders }, { signal })
     // Only for the report: leaving does not depend on it.
     const short = await components.pins.preview({ kind: 'leave', peer: peerId }, { signal }).then(
       ({ short }) => short,

@@ -1,36 +1,123 @@
-// What joining a cluster, and leaving it, changes in a home. Nothing is changed here.
+// What joining a cluster, and leaving it, changes in a home. Nothing is changed here, except that a ticket is redeemed, for
+// which a new home gets its identity first.
+import { createHmac } from 'node:crypto'
 import { equals } from 'uint8arrays/equals'
+import type { Abortable } from '../base/abort.ts'
 import type { Change } from '../home/change.ts'
 import { mergeConfig, readSettings, settingsText } from '../home/config.ts'
 import { type Home, secretText } from '../home/home.ts'
 import { clusterTables } from '../home/tables.ts'
-import { decodeInvite } from '../net/secrets/invite.ts'
-import { decodeSecrets, encodeSecrets, secretsOf } from '../net/secrets/secrets.ts'
-import type { Components } from './assemble.ts'
+import { NetError } from '../net/errors.ts'
+import { identityFromSeed, newIdentity, peerIdOf } from '../net/identity.ts'
+import { decodeInvite, type Invite, type Ticket } from '../net/secrets/invite.ts'
+import { decodeSecrets, encodeSecrets, type Secrets, secretsOf } from '../net/secrets/secrets.ts'
+import { Ed25519Signer } from '../net/signer.ts'
+import { Ledger, ledgerRows } from '../rights/ledger.ts'
+import { decodeStatement } from '../rights/statement.ts'
+import type { Store } from '../store/open.ts'
+import { type OwnLedger, requireNoPrivateFolders, requireNoReadableContent } from './access/own-content.ts'
+import { issuerOf, type RedeemDeps, type Redeemed, redeem, refused } from './access/redeem.ts'
 import { isRenewal } from './membership.ts'
+import type { Online } from './online.ts'
+
+interface JoinDeps extends RedeemDeps {
+  home: Home
+  store: Pick<Store, 'table' | 'pins'>
+}
+
+type Running = Pick<Online, 'components' | 'folders'> | undefined
+
+interface Joining {
+  bootstrap: string[]
+  change: Change
+}
 
 /**
- * The secret and the addresses of an invite line become part of the home. Who belonged to another cluster is nothing to this
+ * The key and the addresses of an invite become part of the home. Who belonged to another cluster is nothing to this
  * one; records of a peer that was alone come along. A peer that was forgotten is so for ever: its machine comes back as a new
- * one. `components` are those of the running peer. Throws INVITE_INVALID, HOME_INVALID, IN_CLUSTER.
+ * one. `online` is the running peer. Throws INVITE_INVALID, HOME_INVALID, IN_CLUSTER, and for a ticket
+ * INVITE_REFUSED and JOIN_UNREACHED.
  */
 export async function joining(
-  home: Home,
+  deps: JoinDeps,
   line: string,
-  components: Components | undefined,
-): Promise<{ bootstrap: string[]; change: Change }> {
-  const { key, generation, addresses } = decodeInvite(line.trim())
+  online: Running,
+  options: Abortable = {},
+): Promise<Joining> {
+  const invite = decodeInvite(line.trim())
+  return 'token' in invite
+    ? await withTicket(deps, invite, online, options)
+    : await withSecret(deps, invite, online, options)
+}
+
+async function withSecret(deps: JoinDeps, invite: Invite, online: Running, options: Abortable): Promise<Joining> {
+  const { key, generation, addresses } = invite
+  const components = online?.components
+  const own = await ownLedger(deps, online)
+  const isSame =
+    (await holds(deps.home, key.bytes)) ||
+    (components ? isRenewal(components, addresses) : own !== undefined && knowsAny(deps, addresses))
+  if (!isSame) await requireNoPrivateFolders(own, options)
+  const joined = await changeTo(deps.home, { secrets: secretsOf(key, generation), statements: [] }, addresses, isSame)
+  if (components?.members.standing === 'forgotten') joined.change.files['identity.key'] = null
+  return joined
+}
+
+async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, options: Abortable): Promise<Joining> {
+  const { home, store } = deps
+  const [issuer, { addresses }] = [issuerOf(ticket), ticket]
+  const present = await identityOf(home)
+  const self = peerIdOf(present)
+  if (issuer === self)
+    throw new NetError('INVITE_INVALID', "this machine issued the invite; run 'potluck join' on the other machine")
+  const own = await ownLedger(deps, online)
+  const [ledger, components] = [own?.ledger, online?.components]
+  const isStorage = (await secretsIn(home))?.current.kind === 'storage'
+  const check = async (isSame: boolean, becomesStorage: boolean): Promise<void> => {
+    if (!isSame) await requireNoPrivateFolders(own, options)
+    if (becomesStorage && !isStorage) requireNoReadableContent(store)
+  }
+  // Before the ticket is used up, and again once the issuer has shown its ledger.
+  const seemsSame = components ? isRenewal(components, addresses) : knowsAny(deps, addresses)
+  const isForgotten = components?.members.standing === 'forgotten' || ledger?.standingOf(self) === 'forgotten'
+  const keepsRole = seemsSame && !isForgotten && (!ledger || ledger.roleOf(self) !== undefined)
+  await check(seemsSame, ticket.role === 'storage' && !keepsRole)
+  let identity = present
+  let redeemed = isForgotten ? undefined : await redeem(deps, ticket, { ...options, identity })
+  if (!redeemed) {
+    await check(seemsSame, ticket.role === 'storage')
+    // Derived, so that the same identity retries a single-use ticket after a crash.
+    identity = identityFromSeed(
+      createHmac('sha256', present).update('potluck successor 1').update(ticket.token).digest(),
+    )
+    redeemed = await redeem(deps, ticket, { ...options, identity })
+  }
+  if (!redeemed) throw refused('forgotten')
+  const isSame = ledger ? sharesStatement(ledger, redeemed.statements) : seemsSame
+  await check(isSame, redeemed.secrets.current.kind === 'storage' && !(isSame && ledger?.roleOf(self)))
+  const joined = await changeTo(home, redeemed, addresses, isSame)
+  if (identity !== present) joined.change.files['identity.key'] = secretText(identity)
+  return joined
+}
+
+/** A machine that stays in its cluster keeps its ledger, and gets the rest when it connects. */
+async function changeTo(
+  home: Home,
+  { secrets, statements }: Redeemed,
+  addresses: readonly string[],
+  isSame: boolean,
+): Promise<Joining> {
   const settings = await readSettings(home)
-  const old = await home.readSecret('cluster.key')
-  const isHeld = old !== undefined && holds(old, key.bytes)
-  const isSame = isHeld || (components !== undefined && isRenewal(components, addresses))
   // Peers of another cluster would refuse this one from now on.
   const known = isSame ? mergeConfig({}, settings).bootstrap : []
   const bootstrap = [...new Set([...known, ...addresses])]
   const files: Change['files'] = { 'config.json': settingsText({ ...settings, network: 'private', bootstrap }) }
-  if (!isHeld) files['cluster.key'] = secretText(encodeSecrets(secretsOf(key, generation)))
-  if (components?.members.standing === 'forgotten') files['identity.key'] = null
-  return { bootstrap, change: { files, tables: isSame ? {} : { members: [] } } }
+  if (!(await holds(home, secrets.current.bytes))) files['cluster.key'] = secretText(encodeSecrets(secrets))
+  const members = ledgerRows(statements).map(([row, bytes]): [string, string] => [
+    row,
+    Buffer.from(bytes).toString('base64'),
+  ])
+  return { bootstrap, change: { files, tables: isSame ? {} : { members } } }
 }
 
 /** The home forgets the cluster and what it knew and kept as a member. The next start makes a cluster of one. */
@@ -42,11 +129,48 @@ export async function leaving(home: Home): Promise<Change> {
   }
 }
 
-// A damaged key holds nothing, and is what a new line is for.
-function holds(kept: Uint8Array, key: Uint8Array): boolean {
+/** Undefined if there is no key, or a damaged one: that is what a new line is for. */
+export async function secretsIn(home: Home): Promise<Secrets | undefined> {
+  const kept = await home.readSecret('cluster.key')
   try {
-    return equals(decodeSecrets(kept).current.bytes, key)
+    return kept && decodeSecrets(kept)
   } catch {
-    return false
+    return undefined
   }
+}
+
+async function holds(home: Home, key: Uint8Array): Promise<boolean> {
+  const held = await secretsIn(home)
+  return held !== undefined && equals(held.current.bytes, key)
+}
+
+async function identityOf(home: Home): Promise<Uint8Array> {
+  const present = await home.readSecret('identity.key')
+  if (present) return present
+  const made = newIdentity()
+  await home.writeSecret('identity.key', made)
+  return made
+}
+
+/** Undefined if it is empty. */
+async function ownLedger(deps: JoinDeps, online: Running): Promise<OwnLedger | undefined> {
+  if (online) {
+    const { ledger, members } = online.components
+    return ledger.isEmpty ? undefined : { ledger, self: members.self, folders: online.folders }
+  }
+  const table = deps.store.table(clusterTables.members)
+  if (!ledgerRows([new Uint8Array(0)]).some(([firstRow]) => table.get(firstRow))) return undefined
+  const signer = new Ed25519Signer(await identityOf(deps.home))
+  return { ledger: new Ledger({ ...deps, table, signer }), self: signer.self, folders: undefined }
+}
+
+/** Without a running peer: whether the stored list of members has the peer at one of these addresses. */
+function knowsAny({ store }: JoinDeps, addresses: readonly string[]): boolean {
+  const table = store.table(clusterTables.members)
+  return addresses.some((address) => table.get(`entry/${address.split('/p2p/').at(-1)?.slice(0, 100)}`) !== undefined)
+}
+
+function sharesStatement(ledger: Ledger, statements: readonly Uint8Array[]): boolean {
+  const known = new Set(ledger.all().map(({ id }) => id))
+  return statements.some((bytes) => known.has(decodeStatement(bytes).id))
 }

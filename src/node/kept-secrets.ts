@@ -5,8 +5,8 @@ import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership, Network, Signer, Table } from '../core/ports.ts'
-import { openRotations, type Rotations } from '../net/secrets/rotation.ts'
-import { decodeSecrets, encodeSecrets, secretsOf } from '../net/secrets/secrets.ts'
+import { openRotations, type RotationLedger, type Rotations } from '../net/secrets/rotation.ts'
+import { decodeSecrets, encodeSecrets, type Secrets, secretsOf } from '../net/secrets/secrets.ts'
 import { ValidSecrets } from '../net/secrets/valid-secrets.ts'
 
 const row = 'cluster.key'
@@ -16,13 +16,14 @@ export class KeptSecrets {
   readonly #self: PeerId
   readonly #table: Table
 
-  /** `invited`: the secret that a machine begins with whose table has none. */
+  /** `invited`: the secret that a machine begins with whose table has none, or the secrets that a ticket gave it. */
   constructor(
     { clock, table }: { clock: Clock; table: Table },
-    { self, invited }: { self: PeerId; invited: Uint8Array },
+    { self, invited }: { self: PeerId; invited: Uint8Array | Secrets },
   ) {
     const kept = table.get(row)
-    const secrets = kept ? decodeSecrets(kept) : secretsOf({ kind: 'member', bytes: invited })
+    const first = invited instanceof Uint8Array ? secretsOf({ kind: 'member', bytes: invited }) : invited
+    const secrets = kept ? decodeSecrets(kept) : first
     this.live = new ValidSecrets(clock, { self, secrets, bootstrap: [] })
     this.#self = self
     this.#table = table
@@ -30,6 +31,7 @@ export class KeptSecrets {
 
   /** Takes secrets of other members, and hands on. Its worker needs a loop. */
   openRotations(deps: {
+    ledger?: RotationLedger
     network: Network
     membership: Membership
     signer: Signer

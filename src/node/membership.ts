@@ -17,8 +17,10 @@ import type { Components } from './assemble.ts'
 import { type MachineNames, machinePrefix } from './machines.ts'
 import type { Online } from './online.ts'
 
-type Cluster = Pick<Components, 'members' | 'pins'>
-type Leaving = Pick<Components, 'members' | 'records' | 'pins'>
+type Cluster = Pick<Components, 'members' | 'pins' | 'ledger' | 'vault'>
+type Leaving = Cluster & Pick<Components, 'records'>
+/** The readable records and pins, or the vault. */
+type Keeping = Pick<Components, 'records' | 'pins'>
 
 /** Throws NO_MEMBER on a machine that is none. */
 export function requireMember<T extends Pick<Components, 'members'>>(components: T): T {
@@ -38,13 +40,15 @@ export async function memberInfos(
   names: MachineNames,
   { clock, ...options }: Abortable & { clock: Clock },
 ): Promise<MemberInfo[]> {
-  const { members } = components
+  const { members, ledger } = components
+  const roleOf = (peer: PeerId) => (ledger.hasRoles ? { role: ledger.roleOf(peer) } : {})
   const ring = ringOf(members.view())
   const infos = members.members().map(async (member) => ({
     peerId: member.peer,
     name: names.get(member.peer),
     self: member.peer === members.self,
     state: member.state,
+    ...roleOf(member.peer),
     liveness: member.liveness,
     zone: member.zone,
     capacity: member.capacity,
@@ -54,18 +58,34 @@ export async function memberInfos(
     addresses: member.addresses,
     trouble: member.trouble && sentenceOfTrouble(member.trouble),
   }))
-  return await Promise.all(infos)
+  // They have redeemed an invite, and hold its rights.
+  const unseen = ledger.admitted().filter((peer) => !members.member(peer))
+  return [
+    ...(await Promise.all(infos)),
+    ...unseen.map((peerId) => ({ peerId, ...neverSeen, ...roleOf(peerId), addresses: [] })),
+  ]
 }
+
+const neverSeen = {
+  self: false,
+  state: 'joined',
+  liveness: 'dead',
+  zone: '',
+  capacity: 0,
+  used: null,
+  share: 0,
+} as const
 
 /** Null if it does not say. Who is not alive is not asked. */
 async function spaceOf(
-  { members, pins }: Cluster,
+  { members, pins, ledger, vault }: Cluster,
   { peer, state, liveness }: Member,
   clock: Clock,
   options: Abortable,
 ): Promise<Pick<MemberInfo, 'used' | 'free'>> {
   if (state === 'left' || (liveness !== 'alive' && peer !== members.self)) return { used: null }
-  const ask = (signal: AbortSignal) => pins.space(peer, { signal })
+  const isInVault = [peer, members.self].some((one) => ledger.roleOf(one) === 'storage')
+  const ask = (signal: AbortSignal) => ((isInVault && vault()?.pins) || pins).space(peer, { signal })
   try {
     const { usedBytes: used, freeBytes: free } = await withDeadline(
       clock,
@@ -86,13 +106,32 @@ async function spaceOf(
  * Throws NO_HEIR.
  */
 export async function leaveCluster(cluster: Leaving, clock: Clock, { signal, onProgress }: LongOptions): Promise<void> {
-  const hasHeirs = findHeirs(cluster)
-  const { members, records, pins } = cluster
+  const { members, ledger } = cluster
+  const isStorage = (peer: PeerId) => ledger.roleOf(peer) === 'storage'
+  const others = members.members().filter(({ peer, state }) => peer !== members.self && state !== 'left')
+  const vault = cluster.vault()
+  // Its own 'left' is signed last, so after a crash there is nothing more to hand off.
+  const isDone = ledger.standingOf(members.self) === 'left'
+  const parts: Keeping[] = []
+  const readers = others.filter(({ peer }) => !isStorage(peer))
+  if (!isDone && !isStorage(members.self) && findHeirs(cluster, readers)) parts.push(cluster)
+  if (!isDone && vault && findHeirs(vault, others)) parts.push(vault)
   await members.beginLeave()
+  for (const part of parts) await handOff({ ...part, members }, clock, { signal, onProgress })
+  const isAdmitted = ledger.hasRoles && ledger.roleOf(members.self) !== undefined
+  if (isAdmitted && others.length > 0) await ledger.assign(members.self, 'left')
+  await abortable(members.finishLeave(), signal)
+}
+
+async function handOff(
+  { members, records, pins }: Keeping & Pick<Components, 'members'>,
+  clock: Clock,
+  { signal, onProgress }: LongOptions,
+): Promise<void> {
   const partitions = { total: 0, left: () => records.status().partitionsToHandOver }
   const bytes = { total: 0, left: () => pins.bytesToHandOver() }
   // What others had when this began may be lost by now.
-  while (hasHeirs && !(records.drained() && pins.drained() && (await pins.proveDrained({ signal })))) {
+  while (!(records.drained() && pins.drained() && (await pins.proveDrained({ signal })))) {
     // What others have not noticed yet comes on top later.
     for (const each of [partitions, bytes]) each.total = Math.max(each.total, each.left())
     const done = ({ total, left }: typeof bytes) => ({ done: total - left(), total })
@@ -107,15 +146,12 @@ export async function leaveCluster(cluster: Leaving, clock: Clock, { signal, onP
     } else onProgress?.({ phase: 'copying', ...done(bytes), unit: 'bytes', note: 'to those who hold it from now on' })
     await sleep(clock, times.drainPollMs, signal)
   }
-  await abortable(members.finishLeave(), signal)
 }
 
 // Whoever begins to leave owns nothing any more: without anybody to hand to, all that it holds would be out of reach. False if there
 // is nobody and nothing to hand over.
-function findHeirs({ members, records, pins }: Leaving): boolean {
-  const heirs = members
-    .members()
-    .filter(({ peer, state, capacity }) => peer !== members.self && state === 'joined' && capacity > 0)
+function findHeirs({ records, pins }: Keeping, others: readonly Member[]): boolean {
+  const heirs = others.filter(({ state, capacity }) => state === 'joined' && capacity > 0)
   // What a machine is called is of no use to anybody without it.
   const holdsRecords =
     records.status().keys > 0 && [...records.local()].some(({ key }) => !key.startsWith(machinePrefix))
@@ -133,21 +169,23 @@ function findHeirs({ members, records, pins }: Leaving): boolean {
 
 /** Throws REQUEST_INVALID for this peer itself and for a peer that is no member. */
 export async function forgetMember(
-  { members }: Components,
+  components: Components,
   names: MachineNames,
   given: string,
   { signal }: Abortable,
 ): Promise<{ peerId: PeerId }> {
-  const member = memberNamed(members, names, given)
-  if (member.peer === members.self)
+  const { members } = components
+  const peer = admittedNamed(components, names, given)
+  const member = members.member(peer)
+  if (peer === members.self)
     throw new NodeError('REQUEST_INVALID', "a peer cannot forget itself: 'potluck leave' is the way out")
-  if (member.state === 'joined' && member.liveness === 'alive')
+  if (member?.state === 'joined' && member.liveness === 'alive')
     throw new NodeError(
       'REQUEST_INVALID',
       `${member.peer} is alive: run 'potluck leave' there, so that it hands off what it holds`,
     )
-  await abortable(members.forget(member.peer), signal)
-  return { peerId: member.peer }
+  await abortable(members.forget(peer), signal)
+  return { peerId: peer }
 }
 
 /** Makes a new secret. Who is excluded is shut out and forgotten. Throws CONFIG_INVALID in an open network, REQUEST_INVALID. */
@@ -161,7 +199,8 @@ export async function rotateSecret(
   if (excluded.length === 0)
     requireNewer(components.members.olderPeers(), host.secrets()?.previous ?? [], clock.nowMs())
   // Before they are cut off: so they hear of it themselves, and nobody takes them for members that missed the new secret.
-  for (const peer of excluded) if (components.members.member(peer)) await components.members.forget(peer)
+  const { members, ledger } = components
+  for (const peer of excluded) if (members.member(peer) || ledger.standingOf(peer)) await members.forget(peer)
   return await rotations.rotate({ exclude: excluded }, { signal })
 }
 
@@ -176,11 +215,20 @@ function requireNewer(older: PeerId[], previous: readonly { untilMs: number }[],
 }
 
 /** Whom a rotation shall shut out: a member, or one that was, which still has the secret. Throws REQUEST_INVALID. */
-function excludable({ members }: Components, names: MachineNames, given: string): PeerId {
-  const isMeant = (peer: PeerId) => members.isForgotten(peer) && (peer === given || names.get(peer) === given)
+function excludable(components: Components, names: MachineNames, given: string): PeerId {
+  const { members, ledger } = components
+  const isGone = (peer: PeerId) => members.isForgotten(peer) || ledger.standingOf(peer) === 'left'
+  const isMeant = (peer: PeerId) => isGone(peer) && (peer === given || names.get(peer) === given)
   const isMember = members.members().some(({ peer }) => names.get(peer) === given)
   const gone = isMember ? undefined : [given as PeerId, ...names.keys()].find(isMeant)
-  return gone ?? memberNamed(members, names, given).peer
+  return gone ?? admittedNamed(components, names, given)
+}
+
+/** As `memberNamed`, and by its PeerId also a machine that is admitted and has never connected. */
+export function admittedNamed({ members, ledger }: Components, names: MachineNames, given: string): PeerId {
+  const isMeant = (peer: PeerId) => given.length >= 6 && peer.endsWith(given)
+  const [peer, ...others] = ledger.admitted().filter(isMeant)
+  return peer && others.length === 0 && !members.member(peer) ? peer : memberNamed(members, names, given).peer
 }
 
 /** By its PeerId or the end of it, or by the name of the machine. Throws REF_NOT_FOUND, and REQUEST_INVALID where several are called like this. */

@@ -38,7 +38,7 @@ import { answerTries, tryProtocol } from './link-tries.ts'
 import { Machines } from './machines.ts'
 import { offerRecovery } from './recovery.ts'
 import { announceKept, rootsOf } from './roots.ts'
-import { openClusterSecrets } from './rotate.ts'
+import { type Access, openClusterSecrets } from './rotate.ts'
 
 export interface OnlineDeps {
   home: Home
@@ -58,6 +58,8 @@ export interface Online extends AsyncDisposable {
   readonly host: Host
   /** Undefined in an open network. */
   readonly rotations: Rotations | undefined
+  /** Undefined in an open network and on a hub. */
+  readonly access: Access | undefined
   readonly components: Components
   /** Undefined on a machine that is no member. */
   readonly folders: AllFolders | undefined
@@ -115,18 +117,18 @@ export async function openOnline(deps: OnlineDeps, config: Config): Promise<Onli
   let inForce = config
   const folders = await openFolders(deps, components, () => inForce)
   if (folders) scope.use(folders)
-  const { members } = components
   scope.defer(offerRecovery(host, components, random))
-  scope.defer(host.onOwnCopy((place) => members.meetCopy(place)))
-  const secrets = await openClusterSecrets({ ...deps, host, members }, config, scope)
+  const table = store.table(clusterTables.members)
+  scope.defer(host.onOwnCopy((place) => components.members.meetCopy(place)))
+  const { workers, ...secrets } = await openClusterSecrets({ ...deps, host, components, table }, config, scope)
   // Work that needs the host or the disk, and so is none of the components'.
   const scrub = new Scrub({ store, table: store.table('scrub'), clock, log, onRot: () => components.pins.mend() })
   const missing = new MissingFiles({ store, log, onMissing: () => components.pins.mend() })
-  const machines = scope.use(new Machines({ ...components, table: store.table(clusterTables.members) }, config))
+  const machines = scope.use(new Machines({ ...components, table }, config))
   const answer = answerTries({ fetch: fetchLate, clock })
   const linkTries = scope.use(await components.openCalls({ protocol: tryProtocol, answer }))
   const kept = announceKept(store.pins, components.announcer)
-  const housekeeping: Worker[] = [collecting, scrub, missing, deps.pieces, machines, kept, ...secrets.workers]
+  const housekeeping: Worker[] = [collecting, scrub, missing, deps.pieces, machines, kept, ...workers]
   const loops = [...host.loops, ...components.loops, ...runWorkers(scope, deps, housekeeping)]
   const closing = scope.move()
   return {
@@ -136,7 +138,7 @@ export async function openOnline(deps: OnlineDeps, config: Config): Promise<Onli
     machines,
     linkTries,
     hubs,
-    rotations: secrets.rotations,
+    ...secrets,
     loops,
     async change(config) {
       await changeParts({ host, hubs, components, machines, collecting }, config)

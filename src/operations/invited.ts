@@ -1,23 +1,47 @@
 // Invite lines, from where a machine can use one, and what to do if that is not from everywhere.
-import type { InviteOptions } from '../api/cluster.ts'
+
+import type { Invited, InviteOptions } from '../api/cluster.ts'
+import type { Clock } from '../base/clock.ts'
 import { NodeError } from '../home/errors.ts'
+import { parseRole } from '../home/parse-role.ts'
 import { isLocalAddress, isLoopbackAddress, parseAddress, tcpEndpoint } from '../net/addresses.ts'
 import type { Host } from '../net/host.ts'
+import { rotationOf } from '../net/secrets/rotation-message.ts'
 import { inviteLine } from '../net/secrets/secrets.ts'
 import { requireMember } from '../node/membership.ts'
 import type { Online } from '../node/online.ts'
 
-/** Throws CONFIG_INVALID in an open network, and NO_MEMBER on a machine that was forgotten: whoever joined by its line would meet nobody. */
-export function invitation(
-  { host, components }: Pick<Online, 'components'> & { host: Pick<Host, 'secrets' | 'network'> },
-  { hub = false }: InviteOptions = {},
-): { line: string; note?: string } {
+/**
+ * Throws CONFIG_INVALID in an open network, and NO_MEMBER on a machine that was forgotten: whoever joined by its line would meet
+ * nobody. For a ticket also REQUEST_INVALID, ROLE_REFUSED and UPGRADE_NEEDED.
+ */
+export async function invitation(
+  { host, components, access }: Pick<Online, 'components' | 'access'> & { host: Pick<Host, 'secrets' | 'network'> },
+  { hub = false, role: given, expiresMs, once = false, signal }: InviteOptions,
+  clock: Clock,
+): Promise<Invited> {
   if (components.members.standing === 'forgotten') requireMember(components)
   const secrets = host.secrets()
   if (!secrets) throw new NodeError('CONFIG_INVALID', 'an open network needs no invitation: anybody may connect')
   const addresses = host.network.addresses()
   const note = placesOfInvite(addresses, { hub })
-  return { line: inviteLine(secrets, { hub, addresses }), ...(note !== undefined && { note }) }
+  const noted = note === undefined ? {} : { note }
+  const hasTerms = given !== undefined || expiresMs !== undefined || once
+  if (hub && hasTerms)
+    throw new NodeError('REQUEST_INVALID', 'an invite for a hub cannot have a role, an expiry or a single use')
+  // A machine that has lost its ledger still has a secret that was made for roles.
+  const usesRoles = components.ledger.hasRoles || rotationOf(secrets)?.roles !== undefined
+  if (hub || !access || !(hasTerms || usesRoles)) return { line: inviteLine(secrets, { hub, addresses }), ...noted }
+  const role = parseRole(given ?? 'admin')
+  if (expiresMs !== undefined && !(Number.isSafeInteger(expiresMs) && expiresMs > clock.nowMs()))
+    throw new NodeError('REQUEST_INVALID', 'the expiry of an invite must be a time in the future')
+  if (addresses.length === 0)
+    throw new NodeError(
+      'REQUEST_INVALID',
+      "no machine could redeem this invite here: set 'potluck config listen' first",
+    )
+  const { line, rotated } = await access.tickets.issue({ role, expiresMs, once }, { signal })
+  return { line, ...noted, role, ...(rotated && { rotated }) }
 }
 
 /** A sentence for whoever made a line with these addresses; undefined if it works wherever there is an internet. */

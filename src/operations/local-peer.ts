@@ -35,6 +35,7 @@ import type { Config } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
 import { makeReserve, withReserve } from '../home/reserve.ts'
 import { version } from '../home/version.ts'
+import { admissionStatus, giveRole } from '../node/access/give-role.ts'
 import type { Components } from '../node/assemble.ts'
 import { Belonging } from '../node/belonging.ts'
 import type { MachineNames } from '../node/machines.ts'
@@ -54,6 +55,7 @@ import { PageLinks } from './page-links.ts'
 import { calledBy, listPins, type PinningDeps, pinContent, pinStatus, requireWish, waitForCopies } from './pins.ts'
 import { previewChange } from './preview.ts'
 import { Reading } from './reading.ts'
+import { guardOperations } from './role-guard.ts'
 import { type RoutingIndex, routingIndex } from './routing-index.ts'
 import { checkup, connectionsOf, statusOf } from './status.ts'
 import { peerTrash } from './trash.ts'
@@ -109,6 +111,7 @@ export class LocalPeer implements Peer {
       deps,
       looksAt(this, deps.clock, () => this.#online),
     )
+    guardOperations(this, { home: deps.home, online: () => this.#online })
     this.#scope.use(opened)
     this.#scope.use(this.#belonging)
     this.#scope.defer(() => this.#operations.stop())
@@ -266,7 +269,13 @@ export class LocalPeer implements Peer {
     return this.#operations.run(options, async (signal) => ({ peerId: await network.connect(address, { signal }) }))
   }
 
-  readonly invite: Peer['invite'] = async (options) => invitation(this.#needOnline(), options)
+  readonly invite: Peer['invite'] = (options = {}) =>
+    this.#operations.run(options, (signal) => invitation(this.#needOnline(), { ...options, signal }, this.#deps.clock))
+
+  readonly role: Peer['role'] = (machine, role, options = {}) =>
+    this.#operations.run(options, (signal) =>
+      giveRole(this.#needOnline(), { machine, role, copies: this.#config.copies }, { signal }),
+    )
 
   join(line: string, options: Abortable = {}): Promise<Joined> {
     return this.#operations.run(options, (signal) => this.#belonging.join(line, { signal }))
@@ -376,6 +385,7 @@ export class LocalPeer implements Peer {
     return {
       ...offline,
       ...(await statusOf(this.#online, facts, options)),
+      ...admissionStatus(this.#online.components),
       network,
       ...this.page.shown({ hasPrivate: Boolean(this.#online.folders?.private.all().length) }),
     }

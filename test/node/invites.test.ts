@@ -67,8 +67,8 @@ test('who invites hears where the line cannot be used, and what to do about it',
     assert.equal(placesOfInvite([home, open]), undefined, open)
 })
 
-test('a machine that was forgotten invites nobody: they would meet none of the others', () => {
+test('a machine that was forgotten invites nobody: they would meet none of the others', async () => {
   const members = { standing: 'forgotten', status: () => 'this peer was forgotten by ben' }
   const online = { host: { secrets: () => ({}) }, components: { members } }
-  assert.throws(() => invitation(online as never), /forgotten by ben/)
+  await assert.rejects(invitation(online as never, {}, undefined as never), /forgotten by ben/)
 })

@@ -41,7 +41,8 @@ function cluster(others: Member[], partitions = { left: 0, keys: 0 }): Cluster {
     status: () => ({ partitionsToHandOver: partitions.left, keys: partitions.keys }),
     local: () => Array.from({ length: partitions.keys }, () => ({ key: 'name/photos' })),
   }
-  return { members, records, pins: fakePins } as unknown as Cluster
+  const ledger = { hasRoles: false, roleOf: () => 'admin', standingOf: () => undefined, admitted: () => [] }
+  return { members, records, pins: fakePins, ledger, vault: () => undefined } as unknown as Cluster
 }
 
 test('leaving waits until others hold the content too, and shows what is left', async () => {

@@ -1,10 +1,16 @@
 // `potluck peers`, `connect`, `invite`, `join` and `rotate`: meeting other machines. All but `join` need a running peer, whose
 // connections they speak of.
 
+import type { Rotated } from '../../api/cluster.ts'
+import type { Role } from '../../core/rights.ts'
 import { times } from '../../core/times.ts'
 import { formatTime, givenSize } from '../../core/units.ts'
+import { NodeError } from '../../home/errors.ts'
+import { parseRole } from '../../home/parse-role.ts'
 import { define, onPeer, type Register } from '../define.ts'
+import type { Output } from '../output.ts'
 import { readInvite } from '../read-invite.ts'
+import { expiresFlag } from '../typed-flags.ts'
 
 export const registerCluster: Register = (parent) => {
   define(parent, {
@@ -29,19 +35,7 @@ export const registerCluster: Register = (parent) => {
       await output.result(connected, `connected to ${connected.peerId}`)
     }),
   })
-  define(parent, {
-    name: 'invite',
-    summary: 'print an invite for another machine; anyone who has it can read everything in the cluster',
-    flags: [['--hub', 'invite a hub, which can connect and relay but cannot read content']],
-    examples: ['potluck invite', 'ssh laptop potluck join "$(potluck invite)"', 'potluck invite --hub'],
-    action: onPeer(async ({ peer, output, signal }, _args, { hub }) => {
-      const invited = await peer.invite({ signal, hub: hub === true })
-      await output.result(invited, invited.line)
-      if (invited.note) output.say(invited.note)
-      const warning = hub ? 'it lets a machine connect and relay' : 'keep the line secret, it opens the whole cluster'
-      output.say(`run 'potluck join LINE' on the other machine; ${warning}`)
-    }),
-  })
+  registerInvite(parent)
   define(parent, {
     name: 'join',
     args: '<line...>',
@@ -63,6 +57,50 @@ export const registerCluster: Register = (parent) => {
     },
   })
   registerRotate(parent)
+}
+
+const registerInvite: Register = (parent) =>
+  define(parent, {
+    name: 'invite',
+    summary: 'print an invite for another machine; without --role, anyone who has it can read and change everything',
+    flags: [
+      ['--role <role>', 'admin (default), member, or storage, which keeps only encrypted data'],
+      ['--expires <time>', 'expire after a duration or on a date, such as 2d (default: never)'],
+      ['--once', 'admit only one machine'],
+      ['--hub', 'invite a hub, which can connect and relay but cannot read content'],
+    ],
+    examples: [
+      'potluck invite',
+      'ssh laptop potluck join "$(potluck invite)"',
+      'potluck invite --role storage --expires 2d --once',
+      'potluck invite --hub',
+    ],
+    action: onPeer(async ({ peer, output, signal }, _args, flags) => {
+      const hub = flags.hub === true
+      const role = flags.role === undefined ? undefined : parseRole(flags.role)
+      const terms = { role, expiresMs: expiresFlag(output, flags.expires), once: flags.once ? true : undefined }
+      const invited = await peer.invite({ signal, hub, ...terms })
+      // An earlier release that ignores these options would answer with the cluster secret.
+      if (!invited.role && Object.values(terms).some((term) => term !== undefined))
+        throw new NodeError('PEER_OUTDATED', 'the running peer does not support roles; restart it with this release')
+      await output.result(invited, invited.line)
+      if (invited.rotated) sayRotated(output, invited.rotated)
+      if (invited.note) output.say(invited.note)
+      const warning = hub ? 'it lets a machine connect and relay' : warningOf(invited.role, terms.once)
+      output.say(`run 'potluck join LINE' on the other machine; ${warning}`)
+    }),
+  })
+
+function warningOf(role: Role | undefined, once: boolean | undefined): string {
+  if (!role) return 'keep the line secret, it opens the whole cluster'
+  const whom = once ? 'one machine' : 'any number of machines'
+  return `keep the line secret, it admits ${whom} as ${role}, and works only while this machine is running`
+}
+
+/** Reports a rotation that was a part of another command. */
+export function sayRotated(output: Pick<Output, 'say'>, { missed }: Rotated): void {
+  output.say("the cluster has a new secret; earlier invites that start with 'potluck1-' no longer work")
+  if (missed.length > 0) output.say(missedHint(missed, false))
 }
 
 const registerRotate: Register = (parent) =>

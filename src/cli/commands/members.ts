@@ -1,8 +1,11 @@
-// `potluck members`, `leave` and `forget`: who belongs to this cluster, and how one goes. All speak of the running peer's
+// `potluck members`, `role`, `leave` and `forget`: who belongs to this cluster, and how one goes. All speak of the running peer's
 // cluster, and so need one.
-import type { MemberInfo } from '../../api/cluster.ts'
+
+import type { MemberInfo, RoleChanged } from '../../api/cluster.ts'
 import { formatSize, formatTime, givenSize } from '../../core/units.ts'
+import { parseRole } from '../../home/parse-role.ts'
 import { define, onPeer, type Register } from '../define.ts'
+import { sayRotated } from './cluster.ts'
 
 export const registerMembers: Register = (parent) => {
   define(parent, {
@@ -17,6 +20,7 @@ export const registerMembers: Register = (parent) => {
         await output.result(member, output.isVerbose ? exactLine(member) : line(member))
     }),
   })
+  registerRole(parent)
   define(parent, {
     name: 'leave',
     summary: 'hand off all data to the other members and leave the cluster; the machine can rejoin later',
@@ -43,12 +47,38 @@ export const registerMembers: Register = (parent) => {
       const forgotten = await peer.forget(given, { signal })
       await output.result(forgotten, `${forgotten.peerId} is forgotten`)
       output.say("it still has the cluster's secret: 'potluck rotate --exclude PEER' shuts it out")
+      output.say('recovery keys that it printed for private folders do not open later changes')
     }),
   })
 }
 
+const registerRole: Register = (parent) =>
+  define(parent, {
+    name: 'role',
+    args: '<machine> <role>',
+    summary: 'make a machine an admin, a member, or a storage machine, which keeps only encrypted data',
+    examples: ['potluck role laptop member', 'potluck role attic storage'],
+    action: onPeer(async ({ peer, output, signal }, [machine = '', role = '']) => {
+      const changed = await peer.role(machine, parseRole(role), { signal })
+      await output.result(changed, `${changed.peerId} has the role ${changed.role}`)
+      if (changed.rotated) sayRotated(output, changed.rotated)
+      for (const warning of demotionWarnings(changed)) output.say(warning)
+    }),
+  })
+
+function demotionWarnings({ role, previous }: RoleChanged): string[] {
+  if (role === previous || role === 'admin' || previous === 'storage') return []
+  const invites = "reusable invites that it knows still work until you run 'potluck rotate'"
+  if (role === 'member') return [invites]
+  return [
+    'it keeps the files and keys that it already had; recovery keys that it printed do not open later changes',
+    invites,
+  ]
+}
+
 /** `attic, here, zone cellar, keeps 1.2 GiB for others, gives 100 GB`. */
-function line({ peerId, self, state, liveness, zone, capacity, used, free, trouble }: MemberInfo): string {
+function line({ peerId, self, role, state, liveness, zone, capacity, used, free, trouble }: MemberInfo): string {
+  if (zone === '') return `${peerId}, ${role}, has never connected`
   const isDiskSmaller = free !== undefined && used !== null && free < capacity - used
   const limit = isDiskSmaller ? [`but its disk has ${formatSize(free)} free`] : []
   const seen = { alive: 'here', suspect: 'does not answer', dead: 'away' }[liveness]
@@ -56,6 +86,7 @@ function line({ peerId, self, state, liveness, zone, capacity, used, free, troub
   const parts = [
     peerId,
     self ? 'this machine' : seen,
+    ...(role ? [role] : []),
     ...(state === 'leaving' ? ['leaving'] : []),
     `zone ${zone}`,
     ...(capacity === 0 ? ['keeps nothing for others'] : [...kept, `gives ${givenSize(capacity)}`, ...limit]),
@@ -66,6 +97,7 @@ function line({ peerId, self, state, liveness, zone, capacity, used, free, troub
 function exactLine({
   peerId,
   self,
+  role,
   state,
   liveness,
   zone,
@@ -80,6 +112,7 @@ function exactLine({
   const parts = [
     state,
     seen,
+    role ?? '',
     `zone ${zone}`,
     used === null ? formatSize(capacity) : `${formatSize(used)} of ${formatSize(capacity)}`,
     `${(share * 100).toFixed(1)} % of the ring`,

@@ -19,10 +19,14 @@ export interface BroadcastMessage {
 export class GossipBroadcast implements Broadcast {
   readonly #gossip: GossipSub
   readonly #log: Log
-  readonly #keyring: Pick<Keyring, 'seal' | 'unseal'> | undefined
+  readonly #keyring: Pick<Keyring, 'seal' | 'unseal' | 'isStorage'> | undefined
   readonly #listeners = new Map<string, Listeners<BroadcastMessage>>()
 
-  constructor(deps: { gossip: GossipSub; log: Log; keyring: Pick<Keyring, 'seal' | 'unseal'> | undefined }) {
+  constructor(deps: {
+    gossip: GossipSub
+    log: Log
+    keyring: Pick<Keyring, 'seal' | 'unseal' | 'isStorage'> | undefined
+  }) {
     this.#gossip = deps.gossip
     this.#log = deps.log
     this.#keyring = deps.keyring
@@ -36,6 +40,7 @@ export class GossipBroadcast implements Broadcast {
         'GOSSIP_TOO_LARGE',
         `a message of ${bytes.byteLength} bytes is over the limit of ${limits.gossipBytesMax} for broadcasts`,
       )
+    if (this.#keyring?.isStorage) return 0
     return (await this.#gossip.publish(topic, this.#keyring?.seal(topic, bytes) ?? bytes)).recipients.length
   }
 

@@ -37,7 +37,7 @@ export interface NodeOptions {
   identity: Uint8Array
   listen: string[]
   /** Of a private network; undefined in the open one. */
-  keyring: Pick<Keyring, 'keyId' | 'attach' | 'apply'> | undefined
+  keyring: Pick<Keyring, 'keyId' | 'isStorage' | 'attach' | 'apply'> | undefined
   mdns: boolean
   /** Whether to ask a router to map a port. */
   upnp?: boolean | undefined
@@ -72,7 +72,7 @@ export async function createNode(
 ): Promise<Node> {
   const { identity, listen, keyring, mdns: findByMdns, upnp = false, announce = [], version = 'unreleased' } = options
   const { datastore } = deps
-  const kads = keyring ? privateKads : openKads
+  const kads = keyring ? privateKads.map((kad) => ({ ...kad, clientMode: keyring.isStorage })) : openKads
   const door = new Door(deps, identity)
   const tcp = new TcpTransport({ ...deps, door })
   const ownCopy = new OwnCopy(deps, identity)

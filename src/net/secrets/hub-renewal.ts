@@ -12,15 +12,16 @@ import type { StepResult, Worker } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership, Network } from '../../core/ports.ts'
-import { count, map, message } from '../../core/shapes.ts'
+import { count, map, maybe, message } from '../../core/shapes.ts'
 import { times } from '../../core/times.ts'
 import { NetError } from '../errors.ts'
 import { decodeRotation } from './rotation-message.ts'
-import { keysOf, peers, type Secrets, secretShape } from './secrets.ts'
+import { keysOf, peers, type Secrets, secretShape, withoutNulls } from './secrets.ts'
 
 export interface HubRenewalDeps {
   network: Network
   membership: Pick<Membership, 'proven'>
+  /** True for a peer that must not get the key. */
   isForgotten: (peer: PeerId) => boolean
   clock: Clock
   log: Log
@@ -36,18 +37,27 @@ export interface Renewal {
   networkKey: Uint8Array
   /** Who has the new secret, and may tell of the next one. */
   members: readonly PeerId[]
+  /** Storage machines, which may connect with the previous key too. */
+  storage?: readonly PeerId[] | undefined
 }
 
 const protocol = '/potluck/hub-key/1'
 const renewals = message(
-  map('form', { generation: count('generation'), networkKey: secretShape, members: peers('list of members') }),
+  withoutNulls(
+    map('form', {
+      generation: count('generation'),
+      networkKey: secretShape,
+      members: peers('list of members'),
+      storage: maybe(peers('list of storage machines')),
+    }),
+  ),
   { refuse: (what) => refused(`this is no new key for a hub: it has ${what}`) },
 )
 
 /** The secrets of a hub after it was told of a new key. Throws ROTATION_REFUSED unless `from` may tell it. */
 export function renewed(
   held: Secrets,
-  { generation, networkKey, members }: Renewal,
+  { generation, networkKey, members, storage }: Renewal,
   { from, known, nowMs }: { from: PeerId; known: readonly PeerId[]; nowMs: number },
 ): Secrets {
   if (held.current.kind !== 'hub') throw refused('this peer is no hub: it takes secrets, not keys')
@@ -57,7 +67,7 @@ export function renewed(
   if (generation < held.generation || sameBytes(networkKey, held.current.bytes)) return held
   if (generation > held.generation + limits.generationsAheadMax) throw refused('this key is too many generations ahead')
   const untilMs = Math.round(nowMs) + times.rotationOverlapMs
-  const replaced = { secret: held.current.bytes, untilMs, members, bootstrap: true }
+  const replaced = { secret: held.current.bytes, untilMs, members, bootstrap: true, ...(storage && { storage }) }
   const previous = held.previous.filter((old) => old.untilMs > nowMs && !sameBytes(old.secret, networkKey))
   return {
     current: { kind: 'hub', bytes: networkKey },
@@ -145,7 +155,8 @@ export class HubRenewal implements Worker, Disposable {
     const { rotation: signed, current, generation } = this.#deps.secrets() ?? {}
     const rotation = signed && decodeRotation(signed)
     if (!rotation || rotation.excluded.length > 0 || current?.kind !== 'member') return undefined
-    return { generation: generation!, networkKey: keysOf(current).networkKey, members: rotation.members }
+    const { members, roles } = rotation
+    return { generation: generation!, networkKey: keysOf(current).networkKey, members, storage: roles?.storage }
   }
 
   async #tell(hub: PeerId, renewal: Renewal, options: Abortable): Promise<void> {

@@ -1,9 +1,11 @@
 // Invite lines, which are all that another machine needs to join: `potluck1-`, then base64url of dag-cbor and a checksum, so
-// that a damaged line is refused.
+// that a damaged line is refused. A cluster with roles uses tickets instead: `potluck2-`, with a token in place of the secret.
 import { createHash } from 'node:crypto'
 import * as dagCbor from '@ipld/dag-cbor'
 import { isLoopback } from '../../core/address.ts'
 import { limits } from '../../core/limits.ts'
+import { type Role, roles } from '../../core/rights.ts'
+import { exactBytes, list, map, maybe, message, text, word } from '../../core/shapes.ts'
 import { NetError } from '../errors.ts'
 import { secretBytes } from './keys.ts'
 
@@ -16,12 +18,45 @@ export interface Invite {
   addresses: string[]
 }
 
+/** An invite that its issuer redeems. */
+export interface Ticket {
+  token: Uint8Array
+  /** For the joining machine to know beforehand; the issuer goes by what it has stored. */
+  role: Role
+  /** Multiaddrs of the issuer, with `/p2p/` tail. */
+  addresses: readonly string[]
+  /** Only if an address is relayed, since a relay serves nobody without it. */
+  networkKey: Uint8Array | undefined
+}
+
+export const tokenBytes = 16
 const checksumBytes = 4
+
+const tickets = message(
+  map('form', {
+    token: exactBytes('token', tokenBytes),
+    role: word('role', roles),
+    addresses: list('list of addresses', text('address', limits.inviteCharactersMax), limits.inviteAddressesMax),
+    networkKey: maybe(exactBytes('key', secretBytes)),
+  }),
+  { refuse: (what) => invalid(`this invite line was made by another program: it has ${what}`) },
+)
+
+export function encodeTicket({ addresses: all, networkKey, ...rest }: Ticket): string {
+  const addresses = addressesToShow(all)
+  const isRelayed = addresses.some((address) => address.includes('/p2p-circuit'))
+  const body = tickets.encode({ ...rest, addresses, networkKey: isRelayed ? networkKey : undefined })
+  return `potluck2-${Buffer.concat([body, checksumOf(body)]).toString('base64url')}`
+}
+
+function addressesToShow(addresses: readonly string[]): string[] {
+  const reachable = addresses.filter((address) => !isLoopback(address))
+  return (reachable.length > 0 ? reachable : addresses).slice(0, limits.inviteAddressesMax)
+}
 
 /** The line for `potluck join`. Loopback addresses are in it only if there are no others: they mean another peer there. */
 export function encodeInvite({ key, generation, addresses }: Invite): string {
-  const reachable = addresses.filter((address) => !isLoopback(address))
-  const shown = (reachable.length > 0 ? reachable : addresses).slice(0, limits.inviteAddressesMax)
+  const shown = addressesToShow(addresses)
   const field = key.kind === 'hub' ? { networkKey: key.bytes } : { secret: key.bytes }
   const body = dagCbor.encode({ addresses: shown, ...field, ...(generation > 0 ? { generation } : {}) })
   return `${prefixes[key.kind]}1-${Buffer.concat([body, checksumOf(body)]).toString('base64url')}`
@@ -30,19 +65,23 @@ export function encodeInvite({ key, generation, addresses }: Invite): string {
 const prefixes = { member: 'potluck', hub: 'potluckhub' }
 
 /** Reads the invite in a line or a pasted message. Throws INVITE_INVALID with what is wrong with it. */
-export function decodeInvite(message: string): Invite {
+export function decodeInvite(message: string): Invite | Ticket {
   if (message.length > limits.inviteMessageCharactersMax) throw invalid(tooLong)
   const text = withoutMarkup(message)
   const starts = [...text.matchAll(/[Pp]otluck(hub)?(\d+)\s*[\p{Pd}−](?!…|\.\.\.|')/gu)]
   if (starts.length > limits.invitesInMessageMax) throw invalid(several)
   const [first, ...others] = starts.map(({ 0: prefix, 1: hub, 2: version, index }) => {
+    if (version === '2' && !hub) return tickets.decode(findBody(text.slice(index + prefix.length)))
     if (version !== '1') throw invalid(`this invite line is of version ${version}: update potluck on this machine`)
     return decodeBody(hub ? 'hub' : 'member', findBody(text.slice(index + prefix.length)))
   })
-  if (!first) throw invalid("this is not an invite line: one starts with 'potluck1-'; 'potluck invite' prints it")
-  if (others.some((other) => encodeInvite(other) !== encodeInvite(first))) throw invalid(several)
+  if (!first)
+    throw invalid("this is not an invite line: one starts with 'potluck1-' or 'potluck2-'; 'potluck invite' prints it")
+  if (others.some((other) => lineOf(other) !== lineOf(first))) throw invalid(several)
   return first
 }
+
+const lineOf = (invite: Invite | Ticket): string => ('token' in invite ? encodeTicket(invite) : encodeInvite(invite))
 
 const tooLong = 'this invite line is too long to be one'
 const several = 'this text has several invite lines: paste only the one to use'

@@ -45,6 +45,11 @@ export class Keyring implements Admission {
     return this.#valid.secrets
   }
 
+  /** A storage machine has no gossip key, and does not serve the DHT, whose records name plain content. */
+  get isStorage(): boolean {
+    return this.secrets.current.kind === 'storage'
+  }
+
   /** Tells the current secret from others. */
   get keyId(): string {
     return this.#valid.current.keys.keyId

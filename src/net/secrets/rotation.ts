@@ -3,7 +3,7 @@
 // members that the rotation names, over an encrypted connection.
 //
 // Of two concurrent rotations one wins everywhere (`outranks`). If the other one excluded somebody whom the winner did not,
-// its author rotates again.
+// its author rotates again. With roles only admins rotate, and rotation-rights.ts says who gets which form.
 import * as dagCbor from '@ipld/dag-cbor'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -17,14 +17,26 @@ import { openCalls } from '../../core/calls/calls.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Calls, Membership, Network, Signer } from '../../core/ports.ts'
+import { equalRights, type Rights, requireAdmin } from '../../core/rights.ts'
 import { bytes, count, exactBytes, flag, map, maybe, message } from '../../core/shapes.ts'
 import { times } from '../../core/times.ts'
 import { NetError } from '../errors.ts'
 import { newSecret } from './keys.ts'
-import { decodeRotation, openRotation, signRotation } from './rotation-message.ts'
+import { rotationLimits } from './limits.ts'
+import { decodeRotation, openRotation, rotationOf, signRotation, storageFormOf } from './rotation-message.ts'
+import { formFor, leftUndone, needsReplacing, type RotateRequest, refusalOf } from './rotation-rights.ts'
 import { outranks, type Rank, type Rotation, rankOf, rotated, type Secrets } from './secrets.ts'
 
+/** What rotations need of the ledger. */
+export interface RotationLedger extends Pick<Rights, 'hasRoles' | 'roleOf' | 'wasAdmin' | 'onChange'> {
+  admitted(): PeerId[]
+  syncWith(peer: PeerId, options: Abortable): Promise<void>
+}
+
+const noLedger: RotationLedger = { ...equalRights, admitted: () => [], syncWith: async () => {} }
+
 export interface RotationDeps {
+  ledger?: RotationLedger
   network: Network
   membership: Membership
   signer: Signer
@@ -75,36 +87,47 @@ export async function openRotations(deps: RotationDeps): Promise<Rotations> {
 export class Rotations implements Worker, AsyncDisposable {
   readonly name = 'passing on the cluster secret'
   readonly #deps: RotationDeps
+  readonly #ledger: RotationLedger
   #calls: Calls | undefined
   #stopListening = () => {}
   /** Members that are known to have the current secret. */
   readonly #upToDate = new Set<PeerId>()
-  /** Whom a rotation of ours has shut out that lost against one which has not. */
-  #toExclude: PeerId[] = []
+  /** What a rotation of ours was for, if it lost against one that does not do the same. */
+  #toRepeat: RotateRequest | undefined
+  /** The generation of a refused rotation by each former admin. Machines that adopted it in time need a higher one. */
+  readonly #refused = new Map<PeerId, number>()
+  /** Since when the secret has not matched the roles. */
+  #mismatchSinceMs: number | undefined
   readonly #turns = new Turns()
   #isClosed = false
   #wake = () => {}
 
   constructor(deps: RotationDeps) {
     this.#deps = deps
+    this.#ledger = deps.ledger ?? noLedger
   }
 
   async open(): Promise<void> {
     const answer = (request: Uint8Array, from: PeerId) => this.#answer(request, from)
     this.#calls = await openCalls(this.#deps, { protocol, answer })
-    this.#stopListening = this.#deps.network.onPeer(({ peer, connected }) => {
+    const stopPeers = this.#deps.network.onPeer(({ peer, connected }) => {
       // It may come back from a backup, with what it had then.
-      if (connected && this.#upToDate.delete(peer)) this.#wake()
+      if (connected && (this.#upToDate.delete(peer) || this.#ledger.hasRoles)) this.#wake()
     })
+    const stopLedger = this.#ledger.onChange(() => this.#wake())
+    this.#stopListening = () => {
+      stopPeers()
+      stopLedger()
+    }
   }
 
   /**
    * Makes a new secret and hands it to all members but those excluded. Throws NOT_A_MEMBER for a hub or in the open network,
-   * ROTATION_REFUSED for its own exclusion. Whoever is excluded need not be a member any more.
+   * ROTATION_REFUSED for its own exclusion, ROLE_REFUSED. Whoever is excluded need not be a member any more.
    */
-  async rotate({ exclude }: { exclude: readonly PeerId[] }, options: Abortable = {}): Promise<Rotated> {
-    const rotation = await this.#inTurn(() => this.#begin(exclude))
-    const others = rotation.members.filter((peer) => peer !== this.#deps.network.self)
+  async rotate(request: RotateRequest, options: Abortable = {}): Promise<Rotated> {
+    const rotation = await this.#inTurn(() => this.#begin(request))
+    const others = this.#receivers(rotation).filter((peer) => peer !== this.#deps.network.self)
     const reached = await this.#offerAll(others, options)
     this.#wake()
     const missed = others.filter((peer) => !reached.includes(peer))
@@ -118,15 +141,18 @@ export class Rotations implements Worker, AsyncDisposable {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const exclude = this.#toExclude
-    this.#toExclude = []
-    if (exclude.length > 0) await this.rotate({ exclude }, { signal })
+    const request = this.#toRepeat ?? (this.#isRepairDue() ? { exclude: [], keepsTickets: true } : undefined)
+    this.#toRepeat = undefined
+    if (request && this.#ledger.roleOf(this.#deps.network.self) === 'admin') await this.rotate(request, { signal })
     const waiting = this.#waiting()
-    await this.#offerAll(
-      waiting.filter((peer) => this.#deps.membership.proven(peer)),
-      { signal },
-    )
-    return { next: 'later', delayMs: waiting.length > 0 ? times.rotationOfferMs : times.rotationOverlapMs }
+    const { membership, network } = this.#deps
+    const proven = waiting.filter((peer) => membership.proven(peer))
+    await this.#offerAll(proven, { signal })
+    const isArriving = ({ peer }: { peer: PeerId }): boolean => waiting.includes(peer) && !proven.includes(peer)
+    if (this.#ledger.hasRoles && network.connected().some(isArriving))
+      return { next: 'later', delayMs: rotationLimits.arrivalMs }
+    const isBusy = waiting.length > 0 || this.#mismatchSinceMs !== undefined
+    return { next: 'later', delayMs: isBusy ? times.rotationOfferMs : times.rotationOverlapMs }
   }
 
   onWork(wake: () => void): void {
@@ -141,19 +167,43 @@ export class Rotations implements Worker, AsyncDisposable {
     await this.#turns.run(async () => {})
   }
 
-  async #begin(exclude: readonly PeerId[]): Promise<Rotation> {
-    const { membership, random, clock, signer } = this.#deps
+  /** An admin that is cut off may only have missed the rotation that is needed, so its wait starts when it meets somebody. */
+  #isRepairDue(): boolean {
+    const { membership, clock } = this.#deps
     const held = this.#held()
+    const others = this.#ledger.admitted().filter((peer) => peer !== membership.self)
+    const isMismatch =
+      held?.current.kind === 'member' &&
+      this.#ledger.roleOf(membership.self) === 'admin' &&
+      (needsReplacing(this.#ledger, rotationOf(held), this.#waiting().length > 0) ||
+        this.#refused.values().some((generation) => generation >= held.generation))
+    const nowMs = clock.monotonicMs()
+    const isCutOff = others.length > 0 && !others.some((peer) => membership.proven(peer))
+    this.#mismatchSinceMs = isMismatch ? (isCutOff ? nowMs : (this.#mismatchSinceMs ?? nowMs)) : undefined
+    return nowMs - (this.#mismatchSinceMs ?? nowMs) >= rotationLimits.repairDelayMs
+  }
+
+  async #begin({ exclude, keepsTickets }: RotateRequest): Promise<Rotation> {
+    const { membership, random, clock, signer } = this.#deps
+    const [held, ledger] = [this.#held(), this.#ledger]
+    requireAdmin(ledger, membership.self, 'replace the secret')
     if (held?.current.kind !== 'member')
       throw new NetError('NOT_A_MEMBER', 'only a member of a private cluster can replace its secret')
     if (exclude.includes(membership.self))
       throw refused("a peer cannot shut itself out; 'potluck leave' leaves the cluster")
     const members = membership.members().filter(({ state, peer }) => state !== 'left' || peer === membership.self)
+    const all = (ledger.hasRoles ? ledger.admitted() : members.map(({ peer }) => peer)).filter(
+      (peer) => !exclude.includes(peer),
+    )
+    const isStorage = (peer: PeerId): boolean => ledger.roleOf(peer) === 'storage'
+    const generation = Math.max(held.generation, ...this.#refused.values()) + 1
+    const ticketsSince = (keepsTickets ? rotationOf(held)?.roles?.ticketsSince : undefined) ?? generation
     const rotation: Rotation = {
       by: membership.self,
-      generation: held.generation + 1,
+      generation,
       secret: newSecret(random),
-      members: members.map(({ peer }) => peer).filter((peer) => !exclude.includes(peer)),
+      members: all.filter((peer) => !isStorage(peer)),
+      ...(ledger.hasRoles && { roles: { storage: all.filter(isStorage), ticketsSince } }),
       excluded: exclude,
       startedMs: Math.round(clock.nowMs()),
     }
@@ -162,13 +212,14 @@ export class Rotations implements Worker, AsyncDisposable {
   }
 
   async #adopt(held: Secrets, rotation: Rotation, signed: Uint8Array): Promise<void> {
-    const next = rotated(held, rotation, signed, Math.round(this.#deps.clock.nowMs()))
-    const only = rotation.excluded.length > 0 ? rotation.members : undefined
+    const receivers = this.#receivers(rotation)
+    const next = rotated(held, rotation, signed, Math.round(this.#deps.clock.nowMs()), receivers)
+    const only = rotation.excluded.length > 0 ? receivers : undefined
     await this.#deps.adopt(next, { only })
     this.#upToDate.clear()
-    const lost = held.rotation && decodeRotation(held.rotation)
-    if (lost?.by === this.#deps.network.self && lost.generation === rotation.generation)
-      this.#toExclude = lost.excluded.filter((peer) => rotation.members.includes(peer))
+    this.#mismatchSinceMs = undefined
+    const lost = rotationOf(held)
+    if (lost?.by === this.#deps.network.self) this.#toRepeat = leftUndone(lost, rotation) ?? this.#toRepeat
     this.#deps.log.info(`the cluster has a new secret (generation ${rotation.generation}), made by ${rotation.by}`)
     this.#wake()
   }
@@ -201,10 +252,22 @@ export class Rotations implements Worker, AsyncDisposable {
       if (!outranks(rankOf(rotation), ownRank(held))) return
       if (rotation.generation > held.generation + limits.generationsAheadMax)
         throw refused('this secret is too many generations ahead')
-      if (!membership.member(rotation.by)) throw refused(`${rotation.by}, who made this secret, is not a known member`)
-      if (!rotation.members.includes(network.self)) throw refused('this secret is not meant for this peer')
+      if (!this.#ledger.hasRoles && !membership.member(rotation.by))
+        throw refused(`${rotation.by}, who made this secret, is not a known member`)
+      this.#noteFormerAdmin(rotation, held)
+      const refusal = refusalOf(this.#ledger, rotation, network.self)
+      if (refusal) throw refused(refusal)
       await this.#adopt(held, rotation, signed)
     })
+  }
+
+  /** Once for each author, or a former admin could force any number of rotations. */
+  #noteFormerAdmin({ by, generation }: Rotation, held: Secrets): void {
+    const isFormer = this.#ledger.roleOf(by) !== 'admin' && this.#ledger.wasAdmin(by, 0)
+    if (!isFormer || this.#refused.has(by) || generation > held.generation + rotationLimits.generationsSkippedMax)
+      return
+    this.#refused.set(by, generation)
+    this.#wake()
   }
 
   /** Those who have the current secret afterwards. */
@@ -218,14 +281,16 @@ export class Rotations implements Worker, AsyncDisposable {
 
   async #offer(peer: PeerId, options: Abortable): Promise<boolean> {
     const calls = this.#calls
-    const held = this.#held()
-    const signed = held && this.#rotationFor(peer)
-    if (!calls || !held || !signed) return false
+    if (!calls || !this.#rotationFor(peer)) return false
     try {
+      // The peer needs the roles to check the author, and to know whom it may give the secret.
+      if (this.#ledger.hasRoles) await this.#ledger.syncWith(peer, options)
+      const [held, signed] = [this.#held(), this.#rotationFor(peer)]
+      if (!held || !signed) return false
       const { want, take } = offers.decode(await calls.call(peer, encodeOffer({ have: ownRank(held) }), options))
       if (take) await this.#consider(take)
       else if (want) await calls.call(peer, encodeOffer({ take: signed }), options)
-      this.#upToDate.add(peer)
+      if (take || this.#held() === held) this.#upToDate.add(peer)
       return true
     } catch (error) {
       this.#deps.log.debug(`offering the new secret to ${peer}: ${sentenceOf(error)}`)
@@ -238,13 +303,27 @@ export class Rotations implements Worker, AsyncDisposable {
     const held = this.#held()
     const nowMs = this.#deps.clock.nowMs()
     if (!held?.rotation || !held.previous.some(({ untilMs }) => untilMs > nowMs)) return []
-    const { members = [] } = decodeRotation(held.rotation) ?? {}
-    return members.filter((peer) => peer !== this.#deps.network.self && !this.#upToDate.has(peer))
+    const rotation = rotationOf(held)
+    const receivers = rotation ? this.#receivers(rotation) : []
+    const canGive = (peer: PeerId): boolean => !rotation?.secretHash || this.#ledger.roleOf(peer) === 'storage'
+    return receivers.filter((peer) => peer !== this.#deps.network.self && !this.#upToDate.has(peer) && canGive(peer))
+  }
+
+  /** With roles, everybody who is admitted, whether or not this peer or the author has seen them. */
+  #receivers({ members, excluded, roles }: Rotation): readonly PeerId[] {
+    if (!this.#ledger.hasRoles) return [...members, ...(roles?.storage ?? [])]
+    return this.#ledger
+      .admitted()
+      .filter((peer) => !excluded.includes(peer))
+      .slice(0, limits.membersMax)
   }
 
   #rotationFor(peer: PeerId): Uint8Array | undefined {
-    const { rotation } = this.#held() ?? {}
-    return rotation && decodeRotation(rotation)?.members.includes(peer) ? rotation : undefined
+    const signed = this.#held()?.rotation
+    const rotation = signed && decodeRotation(signed)
+    const form = rotation && formFor(this.#ledger, rotation, peer)
+    if (form === 'storage') return storageFormOf(signed!)
+    return form && !rotation?.secretHash ? signed : undefined
   }
 
   #held(): Secrets | undefined {
@@ -260,9 +339,9 @@ export class Rotations implements Worker, AsyncDisposable {
   }
 }
 
-function ownRank({ generation, current, rotation }: Secrets): Rank {
-  const excluded = (rotation && decodeRotation(rotation)?.excluded) ?? []
-  return rankOf({ generation, secret: current.bytes, excluded })
+function ownRank(held: Secrets): Rank {
+  const { excluded = [], secretHash } = rotationOf(held) ?? {}
+  return rankOf({ generation: held.generation, secret: held.current.bytes, excluded, secretHash })
 }
 
 function refused(sentence: string): NetError {

@@ -61,6 +61,8 @@ export class ValidSecrets implements Admission {
 
   /** That of the secret which connects us goes first, then the newest: a peer of an older release takes two. */
   proof(to?: PeerId): Uint8Array | undefined {
+    // A storage machine has no member key. The others admit it by the ledger, whatever it shows.
+    if (this.#secrets.current.kind === 'storage') return new Uint8Array(limits.proofBytes)
     const common = to && this.#metWith.get(to)
     const first = (keyId: string) => (keyId === common ? 0 : 1)
     const proofs = this.list()
@@ -91,6 +93,8 @@ function allOf({ current, previous }: Secrets): ValidSecret[] {
 }
 
 // A hub has keys alone, of before as well.
-function oldSecret(kind: ClusterKey['kind'], { secret, untilMs, members, bootstrap }: PreviousSecret): ValidSecret {
-  return { keys: keysOf({ kind, bytes: secret }), old: { untilMs, members: new Set(members), bootstrap } }
+function oldSecret(currentKind: ClusterKey['kind'], previous: PreviousSecret): ValidSecret {
+  const { kind = currentKind, secret, untilMs, members, storage = [], bootstrap } = previous
+  const old = { untilMs, members: new Set([...members, ...storage]), bootstrap }
+  return { keys: keysOf({ kind, bytes: secret }), old }
 }

@@ -101,7 +101,7 @@ test('an invite line that cannot work says why', () => {
   }
   const line = encodeInvite({ key, generation: 0, addresses: [] })
   assert.match(reason('hello'), /INVITE_INVALID: this is not an invite line/)
-  assert.match(reason(line.replace('potluck1', 'potluck2')), /version 2: update potluck/)
+  assert.match(reason(line.replace('potluck1', 'potluck3')), /version 3: update potluck/)
   assert.match(reason(line.slice(0, -3)), /damaged or not complete/)
   assert.match(reason(line.toUpperCase()), /not an invite line/)
   assert.match(reason(`${line.slice(0, 30)} ${line.slice(31)}`), /damaged/)

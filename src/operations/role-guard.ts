@@ -1,0 +1,85 @@
+// Which role may call which operation on its own machine, applied to every row of the operations table. The other machines
+// enforce the same rights themselves; this gives the user a clear error. An operation that is not listed here is refused on a
+// storage machine.
+import { type Gives, named } from '../api/operation.ts'
+import { operations } from '../api/operations.ts'
+import { CoreError } from '../core/block.ts'
+import { requireAdmin } from '../core/rights.ts'
+import type { Home } from '../home/home.ts'
+import { secretsIn } from '../node/join.ts'
+import type { Online } from '../node/online.ts'
+import type { Reading } from './reading.ts'
+
+/** They work on a storage machine. Those that take a REF, as `status` may, are refused when they resolve it. */
+const storageOperations = new Set([
+  ...['status', 'doctor', 'config', 'stop', 'ui', 'events', 'gc', 'verify', 'overview.space', 'overview.settings'],
+  ...['peers', 'connect', 'members', 'machines', 'join', 'leave'],
+])
+
+/** Status displays ask for these lists, which are empty on a storage machine. */
+const emptyOnStorage = new Set(['folders.list', 'folders.status', 'links.list', 'overview.activity'])
+
+/** Completes "only an admin can …". */
+const adminActions: Record<string, (options?: { acceptLoss?: boolean }) => string | undefined> = {
+  invite: () => 'invite',
+  forget: () => 'forget a machine',
+  rotate: () => 'replace the secret',
+  role: () => 'change roles',
+  recover: (options) => (options?.acceptLoss ? 'accept a loss' : undefined),
+}
+
+interface GuardDeps {
+  home: Home
+  online: () => Online | undefined
+}
+
+type Method = (...given: never[]) => unknown
+
+/** Replaces the methods of a peer with ones that check this machine's role first. */
+export function guardOperations(peer: { reading: Reading }, deps: GuardDeps): void {
+  for (const { name, operation } of named(operations)) {
+    const owner = name.slice(0, -1).reduce((object, key) => Reflect.get(object, key), peer as object)
+    guard(owner, name, operation.gives, deps)
+  }
+  // The gateway and links read content without an operation.
+  guard(peer.reading, ['reading', 'resolve'], 'one', deps)
+}
+
+function guard(owner: object, path: readonly string[], gives: Gives, { home, online }: GuardDeps): void {
+  const [name, key] = [path.join('.'), path.at(-1)!]
+  if (storageOperations.has(name)) return
+  const method = (Reflect.get(owner, key) as Method).bind(owner)
+  const call = (isStorage: boolean, given: never[]): unknown => {
+    const { ledger, members } = online()?.components ?? {}
+    const action = adminActions[name]?.(given[0])
+    if (action && ledger && members?.standing === 'member') requireAdmin(ledger, members.self, action)
+    if (!isStorage) return method(...given)
+    if (emptyOnStorage.has(name)) return []
+    throw new CoreError(
+      'ROLE_REFUSED',
+      'this is a storage machine: it keeps encrypted data for others, and has no content, pins, names, folders or links',
+    )
+  }
+  const guarded = (...given: never[]): unknown => {
+    const running = online()
+    if (running && !isStorageMachine(running) && !adminActions[name]) return method(...given)
+    const answer = async (): Promise<unknown> =>
+      call(running ? isStorageMachine(running) : await hasStorageKey(home), given)
+    return gives === 'one' ? answer() : streamOf(answer)
+  }
+  Reflect.set(owner, key, guarded)
+}
+
+async function* streamOf(answer: () => Promise<unknown>): AsyncGenerator<unknown> {
+  yield* (await answer()) as AsyncIterable<unknown>
+}
+
+function isStorageMachine({ components: { ledger, members }, host }: Online): boolean {
+  const role = ledger.hasRoles ? ledger.roleOf(members.self) : undefined
+  return (role ?? host.secrets()?.current.kind) === 'storage'
+}
+
+/** Without a running peer, content must stay readable whatever has happened to the key. */
+async function hasStorageKey(home: Home): Promise<boolean> {
+  return (await secretsIn(home).catch(() => undefined))?.current.kind === 'storage'
+}
