@@ -14,7 +14,9 @@ import { answerParent } from './role.ts'
 
 export type GrowthCommand =
   | { do: 'start'; home: string; line?: string | undefined }
-  | { do: 'share' | 'open' | 'addUnpinned'; path: string }
+  | { do: 'open' | 'addUnpinned'; path: string }
+  /** Every member may read a private folder. */
+  | { do: 'share'; path: string; isPrivate?: boolean | undefined }
   | { do: 'read'; file: string }
   | { do: 'invite' | 'stop' | 'pause' | 'resume' | 'status' | 'storedBytes' | 'gc' | 'counters' }
 
@@ -68,7 +70,10 @@ async function perform(command: GrowthCommand): Promise<GrowthAnswer | undefined
     case 'stop':
       return void (await peer[Symbol.asyncDispose]())
     case 'share':
-      return void (await peer.folders.share(command.path, { name }))
+      await peer.folders.share(command.path, { name, private: command.isPrivate })
+      for await (const { peerId, self } of command.isPrivate ? peer.members() : [])
+        if (!self) await peer.folders.grant(name, peerId)
+      return undefined
     case 'open':
       return void (await peer.folders.open(name, command.path))
     case 'pause':

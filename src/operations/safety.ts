@@ -33,6 +33,8 @@ export interface FolderCopies {
   /** This machine keeps no copy that counts: the folder is lean or partial here, or has no directory. */
   isSparse?: boolean
   hasDirectory?: boolean
+  /** It is plain, and all other machines with space are storage machines. */
+  hasOnlyStorage?: boolean
   /** What does not get from this disk into the folder has no copies at all. */
   disk?: Pick<DiskStatus, 'state' | 'failure' | 'problems' | 'pending' | 'localChanges'>
 }
@@ -104,6 +106,12 @@ function safetyOfShared(facts: SafetyFacts): CheckResult {
   const alone = (what: string, mend: string): CheckResult => {
     return { check: 'copies', ok: false, message: `${what} on this machine alone, and lost if its disk fails`, mend }
   }
+  const unsealed = folders.find(({ hasOnlyStorage, copies }) => hasOnlyStorage && copies < 2)
+  if (unsealed)
+    return alone(
+      `the folder ${unsealed.name} is`,
+      "storage machines keep only private folders: share it with --private, or add a member with 'potluck invite'",
+    )
   const single = folders.find(({ is, isSparse }) => isSparse && (is === 'alone' || is === 'awaited'))
   if (single)
     return ill(

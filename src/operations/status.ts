@@ -7,8 +7,11 @@ import { times } from '../core/times.ts'
 import type { OpenFolder } from '../folders/open-folder.ts'
 import type { Config } from '../home/config.ts'
 import { sentenceOfTrouble } from '../members/problems.ts'
+import type { Circle } from '../node/circles.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { upgradeText } from '../pins/groups/upgrades.ts'
+import type { Shortage } from '../pins/ports.ts'
+import { isPrivateId } from '../rights/statement.ts'
 import { diskSpace } from '../store/disk-space.ts'
 import { diagnose, membersCheck, type OnlineFacts, outdatedSecret } from './doctor.ts'
 import { lostContent } from './lost.ts'
@@ -59,7 +62,7 @@ export async function statusOf(
     ...(lost.length > 0 && { lost }),
     bytesSent,
     bytesReceived,
-    workers: loops.map((loop) => loop.status()),
+    workers: [...loops, ...(components.vault()?.loops ?? [])].map((loop) => loop.status()),
     uptimeSeconds: Math.round(uptimeMs / 1000),
   }
 }
@@ -79,12 +82,16 @@ async function safetyFacts(
 ): Promise<SafetyFacts> {
   const { members, pins } = components
   if (members.standing !== 'member') return { replicas: undefined, waiting: undefined, folders: [], machines: 0 }
-  const able = members.members().filter(({ state, capacity }) => state === 'joined' && capacity > 0)
-  const machines = able.length
+  const ableIn = ({ membership }: Circle): number =>
+    membership.members().filter(({ state, capacity }) => state === 'joined' && capacity > 0).length
+  const { readable, vault: everybody } = components.circles
+  const isStorage = components.ledger.roleOf(members.self) === 'storage'
   // After leaving a cluster, a folder without a directory has nothing here.
-  const open = (folders?.all() ?? []).filter(({ isKnown, options }) => isKnown !== false || options.path !== undefined)
+  const open = (folders?.all() ?? []).filter(
+    ({ isKnown, options, access }) => access !== 'none' && (isKnown !== false || options.path !== undefined),
+  )
   const copiesOf = async ({
-    options: { name },
+    options: { name, id },
     replication,
     others,
     disk,
@@ -93,11 +100,37 @@ async function safetyFacts(
     const isExpected = others.some(({ peer }) => pins.awayMs(peer) > 0 && pins.awayMs(peer) < times.folderAwayMs)
     const copies = copiesOfFolder(name, await replication.status(options), { isExpected })
     const { keeps } = state.roots
-    return { ...copies, isSparse: keeps !== 'all', hasDirectory: keeps !== 'nothing', disk: disk.status() }
+    const hasOnlyStorage = !isPrivateId(id) && ableIn(readable) < 2 && ableIn(everybody) > 1
+    return {
+      ...copies,
+      hasOnlyStorage,
+      isSparse: keeps !== 'all',
+      hasDirectory: keeps !== 'nothing',
+      disk: disk.status(),
+    }
   }
-  const { down, ...waiting } = await pins.waiting({ ...options, except: open.flatMap(({ ids }) => ids) })
+  const asked = { ...options, except: open.flatMap(({ ids }) => ids) }
+  const vault = components.vault()?.pins
+  const shortages = await Promise.all(
+    [...(isStorage ? [] : [pins]), ...(vault ? [vault] : [])].map((one) => one.waiting(asked)),
+  )
+  const waiting = jointShortage(shortages)
+  // The groups of private folders do not say which folder they belong to.
+  const down = isStorage ? undefined : shortages[0]?.down
   const lost = down ? await lostContent({ components, folders }, down, options) : []
-  return { replicas: pins.summary(), waiting, lost, folders: await Promise.all(open.map(copiesOf)), machines }
+  const [replicas, sealed] = [pins.summary(), vault?.summary()]
+  replicas.pins += sealed?.pins ?? 0
+  replicas.reservedBytes += sealed?.reservedBytes ?? 0
+  return { replicas, waiting, lost, folders: await Promise.all(open.map(copiesOf)), machines: ableIn(everybody) }
+}
+
+function jointShortage(all: readonly Shortage[]): Omit<Shortage, 'down'> {
+  return {
+    pins: all.reduce((sum, { pins }) => sum + pins, 0),
+    reasons: all.flatMap(({ reasons }) => reasons),
+    unreached: [...new Set(all.flatMap(({ unreached }) => unreached))],
+    ...(all.some(({ isPartial }) => isPartial) && { isPartial: true }),
+  }
 }
 
 /** Whoever the others do not count on has to be told so: nothing else here looks ill. */
@@ -145,7 +178,7 @@ async function factsOf(all: Online, options: Abortable): Promise<OnlineFacts> {
     connections,
     unreached,
     refusing,
-    workers: loops.map((loop) => loop.status()),
+    workers: [...loops, ...(components.vault()?.loops ?? [])].map((loop) => loop.status()),
     rotten: rotten(),
     needsRecovery: components.records.status().needsRecovery,
     announcedLateMs: host.dht.size() === 0 ? 0 : components.announcer.lateMs(),

@@ -13,6 +13,8 @@ const copies = 3
 const editMs = 300_000
 /** Between edits, so that each is measured on idle peers. */
 const restMs = 3_000
+/** Peers that read less in that time count as idle. */
+const idleBytes = 2e6
 
 interface Cluster {
   machines: Machine[]
@@ -46,13 +48,13 @@ export async function measureEdit(options: RowOptions): Promise<Measurement[]> {
   return [firstCopy, ...plain, ...(await measureEdits('edit beside conflicts', cluster, options))]
 }
 
-async function share({ machines, roots }: Cluster, { directory, signal }: RowOptions): Promise<void> {
+async function share({ machines, roots }: Cluster, { directory, isPrivate, signal }: RowOptions): Promise<void> {
   let line: string | undefined
   for (const [at, machine] of machines.entries()) {
     await machine.ask({ do: 'start', home: join(directory, `home-${at}`), line })
     line ??= (await machine.ask({ do: 'invite' })).line
   }
-  await machines[0]!.ask({ do: 'share', path: roots[0]! })
+  await machines[0]!.ask({ do: 'share', path: roots[0]!, isPrivate })
   for (let at = 1; at < machines.length; at++) {
     await mkdir(roots[at]!)
     const open = () => machines[at]!.ask({ do: 'open', path: roots[at]! }).then(() => undefined, String)
@@ -89,7 +91,7 @@ async function measureEdits(name: string, cluster: Cluster, options: RowOptions)
   let statusRequests = 0
   const allUsages = await usageDuring(machines, async () => {
     for (let index = 0; index < options.edits; index++) {
-      await sleep(systemClock, restMs, options.signal)
+      await untilIdle(machines, options)
       edits.push(await edit(cluster, options, () => statusRequests++))
     }
     await sleep(systemClock, restMs, options.signal)
@@ -116,6 +118,18 @@ async function measureEdits(name: string, cluster: Cluster, options: RowOptions)
     { what: `${name}: garbage collections`, unit: '', value: sum(allUsages.map(({ collections }) => collections)) },
     memory(name, machines),
   ]
+}
+
+/** The periodic rehash of the files and the compaction of groups read much, whether or not anything is edited. */
+function untilIdle(machines: Machine[], { signal, say }: RowOptions): Promise<void> {
+  const reading = async () => {
+    const usages = await usageDuring(machines, () => sleep(systemClock, restMs, signal))
+    const readBytes = sum(usages.map((usage) => usage.readBytes))
+    if (readBytes < idleBytes) return undefined
+    say(`waiting for background work, which read ${Math.round(readBytes / 1e6)} MB without an edit`)
+    return 'the peers are busy'
+  }
+  return waitFor('idle peers', reading, { everyMs: 0, forMs: editMs, signal })
 }
 
 async function edit({ machines, roots }: Cluster, { signal }: RowOptions, onStatus: () => void): Promise<Edit> {

@@ -15,7 +15,8 @@ const rows = { edit: measureEdit, start: measureStart, gc: measureCollection, ad
 type Row = keyof typeof rows
 const allScales = [1, 10, 100]
 
-export interface GrowthOptions extends Pick<RowOptions, 'directory' | 'edits' | 'conflicts' | 'signal' | 'say'> {
+export interface GrowthOptions
+  extends Pick<RowOptions, 'directory' | 'edits' | 'conflicts' | 'isPrivate' | 'signal' | 'say'> {
   /** At scale 100. */
   files: number
   sizeBytes: number

@@ -13,6 +13,8 @@ export interface RowOptions {
   edits: number
   /** 0 leaves out the edit beside conflicts. */
   conflicts: number
+  /** The edited folder is private. */
+  isPrivate?: boolean | undefined
   signal: AbortSignal
   say: (sentence: string) => void
 }

@@ -17,7 +17,7 @@ export const registerBench: Register = (parent) =>
     name: 'bench',
     args: '[name]',
     summary:
-      "run benchmarks: 'compare' (against rsync, Syncthing, Kubo and etcd, if installed), 'add' (importing files), 'line' (a slow link with latency) and 'rest' (an idle peer) run by default; the others are 'fetch' (two processes), 'records' (three members), 'etcd' (only the records of 'compare'), 'repair' (five members), 'reach' (relays), 'folder' (sync, against Syncthing), 'http' (the gateway, against nginx) and 'growth' (costs at 1, 10 and 100 times the size)",
+      "run benchmarks: 'compare' (against rsync, Syncthing, Kubo and etcd, if installed), 'add' (importing files), 'line' (a slow link with latency) and 'rest' (an idle peer) run by default; the others are 'fetch' (two processes), 'records' (three members), 'etcd' (only the records of 'compare'), 'repair' (five members), 'reach' (relays), 'folder' (sync, against Syncthing), 'private' (a private folder, against a plain one), 'http' (the gateway, against nginx) and 'growth' (costs at 1, 10 and 100 times the size)",
     flags: [
       [
         '--runs <count>',
@@ -34,6 +34,7 @@ export const registerBench: Register = (parent) =>
       ['--rows <names>', 'growth: any of edit,start,gc,add (default: all)'],
       ['--scales <numbers>', 'growth: any of 1,10,100 (default: all)'],
       ['--conflicts <count>', 'growth: conflicts beside which the edit is repeated; 0 skips that (default 10000)'],
+      ['--private', 'growth: edit a private folder'],
       ['--million', 'growth: measure only the start of one peer with 1,000,000 files of 100 bytes'],
       ['--dir <path>', 'directory for the test data (default: the temporary directory)'],
     ],
@@ -92,6 +93,7 @@ async function growth({ output, signal }: Context, flags: Record<string, unknown
     sizeBytes: parseSize(given.size ?? '2GB'),
     edits: count(given.runs ?? '5'),
     conflicts: given.conflicts === '0' ? 0 : count(given.conflicts ?? '10000'),
+    isPrivate: flags.private === true,
     rows: given.rows?.split(',').map((row) => row.trim()),
     scales: given.scales?.split(',').map(count),
   }
@@ -112,6 +114,7 @@ async function benchesNamed([name]: string[]) {
   const { benchFolder } = await import('../../bench/folder.ts')
   const { benchHttp } = await import('../../bench/http.ts')
   const { benchLine } = await import('../../bench/line.ts')
+  const { benchPrivate } = await import('../../bench/private.ts')
   const { benchReach } = await import('../../bench/reach.ts')
   const { benchRecords } = await import('../../bench/records.ts')
   const { benchRepair } = await import('../../bench/repair.ts')
@@ -126,6 +129,7 @@ async function benchesNamed([name]: string[]) {
     repair: benchRepair,
     reach: benchReach,
     folder: benchFolder,
+    private: benchPrivate,
     http: benchHttp,
   }
   const found = Object.entries(all).filter(([each]) => each === name)
