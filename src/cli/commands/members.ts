@@ -47,7 +47,7 @@ export const registerMembers: Register = (parent) => {
       const forgotten = await peer.forget(given, { signal })
       await output.result(forgotten, `${forgotten.peerId} is forgotten`)
       output.say("it still has the cluster's secret: 'potluck rotate --exclude PEER' shuts it out")
-      output.say('recovery keys that it printed for private folders do not open later changes')
+      output.say('if it read private folders, the recovery keys that it printed do not open later changes')
     }),
   })
 }

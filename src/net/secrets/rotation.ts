@@ -290,7 +290,7 @@ export class Rotations implements Worker, AsyncDisposable {
       const { want, take } = offers.decode(await calls.call(peer, encodeOffer({ have: ownRank(held) }), options))
       if (take) await this.#consider(take)
       else if (want) await calls.call(peer, encodeOffer({ take: signed }), options)
-      if (take || this.#held() === held) this.#upToDate.add(peer)
+      this.#upToDate.add(peer)
       return true
     } catch (error) {
       this.#deps.log.debug(`offering the new secret to ${peer}: ${sentenceOf(error)}`)

@@ -120,7 +120,7 @@ export function refused(refusal: Refusal): NodeError {
 }
 
 const sentences: Record<Refusal, string> = {
-  unknown: 'the machine that issued this invite does not know it any more',
+  unknown: 'the machine at the address in this invite does not know it',
   expired: 'this invite has expired',
   used: 'this invite was for one use, and has been used',
   rotated: 'this invite ended when the cluster secret was replaced',

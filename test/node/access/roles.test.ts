@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { mkdirSync, rmdirSync } from 'node:fs'
 import { dirname } from 'node:path'
 import test from 'node:test'
-import { eventually } from '../../pool/cluster.ts'
+import { eventually, proven } from '../../pool/cluster.ts'
 import { Machines, meet, memberAt, secretsAt } from './machines.ts'
 
 const refusal = (message: RegExp) => ({ code: 'ROLE_REFUSED', message })
@@ -96,6 +96,8 @@ test('a machine that has left has no role, and can come back with another', asyn
   await using machines = new Machines()
   const ann = await machines.start('ann')
   const ben = await machines.invite(ann, 'ben', { role: 'storage' })
+  await ann.peer.folders.share(dirname(ann.write('diary/a', 'a')), { private: true })
+  await proven(ann, 'diary', 2, 1)
   await ben.peer.leave()
   assert.equal(await memberAt(ann, ben.id), undefined)
   await ben.peer.join((await ann.peer.invite({ role: 'member' })).line)

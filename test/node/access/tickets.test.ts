@@ -137,3 +137,19 @@ test('a forgotten machine comes back as a new one, and one with content cannot b
   assert.equal(String(await cleo.cat(cid)), 'mine')
   await (await machines.start('dora')).peer.join(storage)
 })
+
+test('a ticket is redeemed through a hub when its issuer cannot be dialed', async () => {
+  await using machines = new Machines()
+  const [ann, hub] = [await machines.start('ann'), await machines.start('hub', { hub: true })]
+  await hub.peer.join((await ann.peer.invite({ hub: true })).line)
+  const bootstrap = hub.peer.identity().addresses
+  await ann.stop()
+  Object.assign(ann.settings, { listen: [], bootstrap })
+  await ann.start()
+  await eventually('ann has a relay', () => ann.peer.identity().addresses.length > 0)
+  const { line } = await ann.peer.invite({ role: 'storage', once: true })
+  await eventually('the hub has the new key', async () => (await secretsAt(hub)).generation === 1)
+  const store = await machines.start('store')
+  await store.peer.join(line)
+  await meet(ann, store)
+})
