@@ -253,6 +253,8 @@ export class Libp2pNetwork implements Network {
       )
     } catch (error) {
       options.signal?.throwIfAborted()
+      // The hang-up can arrive before libp2p has returned the connection.
+      if ((error as Error).name === 'ConnectionClosedError') throw hungUp(target)
       throw dialFailure(error, target)
     }
   }
@@ -301,7 +303,7 @@ export class Libp2pNetwork implements Network {
   }
 }
 
-function hungUp(peer: PeerId): NetError {
+function hungUp(peer: string): NetError {
   const why = 'it may be of a cluster whose secret was replaced, and a new invite line is needed then'
   return new NetError('HUNG_UP', `${peer} hung up right after the handshake: ${why}`, { retryable: true })
 }
