@@ -63,7 +63,9 @@ export class HandOffWorker implements Worker {
       waiting += gone.filter((isGone) => !isGone).length
     }
     if (rings.earlier.length > 0) await rings.settle(await this.#done(signal), epoch)
-    const isBusy = waiting > 0 || rings.earlier.length > 0
+    // A member that is leaving waits for this, and may still write a record or take one as a stand-in.
+    const isLeaving = this.#deps.membership.member(this.#deps.membership.self)?.state === 'leaving'
+    const isBusy = waiting > 0 || rings.earlier.length > 0 || isLeaving
     return { next: 'later', delayMs: isBusy ? times.handOffRetryMs : times.handOffPollMs }
   }
 
