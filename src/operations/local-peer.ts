@@ -35,7 +35,7 @@ import type { Config } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
 import { makeReserve, withReserve } from '../home/reserve.ts'
 import { version } from '../home/version.ts'
-import { admissionStatus, giveRole } from '../node/access/give-role.ts'
+import { giveRole } from '../node/access/give-role.ts'
 import type { Components } from '../node/assemble.ts'
 import { Belonging } from '../node/belonging.ts'
 import type { MachineNames } from '../node/machines.ts'
@@ -385,7 +385,6 @@ export class LocalPeer implements Peer {
     return {
       ...offline,
       ...(await statusOf(this.#online, facts, options)),
-      ...admissionStatus(this.#online.components),
       network,
       ...this.page.shown({ hasPrivate: Boolean(this.#online.folders?.private.all().length) }),
     }

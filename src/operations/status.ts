@@ -7,6 +7,7 @@ import { times } from '../core/times.ts'
 import type { OpenFolder } from '../folders/open-folder.ts'
 import type { Config } from '../home/config.ts'
 import { sentenceOfTrouble } from '../members/problems.ts'
+import { missingAdmission } from '../node/access/give-role.ts'
 import type { Circle } from '../node/circles.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { upgradeText } from '../pins/groups/upgrades.ts'
@@ -44,7 +45,7 @@ export async function statusOf(
     connectionsRelayed: connected.filter(({ relayed }) => relayed).length,
     relaying: host.status().relaying,
     dhtServers: host.dht.size(),
-    membership: components.members.status(),
+    membership: missingAdmission(components)?.what ?? components.members.status(),
     troubles: [
       ...new Set(
         members.flatMap(({ trouble }) =>
@@ -134,10 +135,12 @@ function jointShortage(all: readonly Shortage[]): Omit<Shortage, 'down'> {
 }
 
 /** Whoever the others do not count on has to be told so: nothing else here looks ill. */
-function cutOff({ members }: Online['components'], refusing: readonly string[]): CheckResult | undefined {
+function cutOff(components: Online['components'], refusing: readonly string[]): CheckResult | undefined {
+  const { members } = components
   const { standing, self } = members
   // Members know of each other who has missed a secret; a hub has nothing else to go by.
-  const trouble = members.trouble ?? (standing === 'none' ? outdatedSecret(refusing) : undefined)
+  const trouble =
+    missingAdmission(components) ?? members.trouble ?? (standing === 'none' ? outdatedSecret(refusing) : undefined)
   if (trouble) return { check: 'members', ok: false, message: trouble.what, mend: trouble.mend }
   return standing === 'forgotten'
     ? membersCheck({ standing, self, members: members.members(), membership: members.status() })
@@ -171,7 +174,7 @@ async function factsOf(all: Online, options: Abortable): Promise<OnlineFacts> {
     reach: host.reach(),
     clocksAheadMs,
     members: members.members(),
-    trouble: members.trouble,
+    trouble: missingAdmission(components) ?? members.trouble,
     self: host.network.self,
     standing: members.standing,
     membership: members.status(),

@@ -14,6 +14,8 @@ import { linksOf } from '../../src/files/unixfs/links.ts'
 import { WrittenPieces } from '../../src/files/write/written-pieces.ts'
 import { mergeConfig, readSettings } from '../../src/home/config.ts'
 import { Home } from '../../src/home/home.ts'
+import { signNotice } from '../../src/members/claim.ts'
+import * as membership from '../../src/members/messages.ts'
 import { openOnline } from '../../src/node/online.ts'
 import * as pins from '../../src/pins/messages.ts'
 import { encodeSet, signWrites } from '../../src/records/encoding.ts'
@@ -81,7 +83,7 @@ const protocols = {
   'blocks/1.0.0': 'below',
   'links/1.0.0': 'below',
   'ledger/1': 'ledger.test.ts: each statement is checked, whoever delivers it',
-  'members/1': 'test/members: entries are signed by their subjects or by admins',
+  'members/1': 'below',
   'secret/1': 'test/net/secrets/rotation-roles.test.ts',
   'hub-key/1': 'test/net/secrets: gives out the network key alone',
   'ticket/1': 'test/node/access/tickets.test.ts',
@@ -106,6 +108,7 @@ const askRecords = async (role, prefix, request) => {
 
 test('requests about records', async () => {
   const [key, stamp, none, ballot] = ['key', 'stamp', new Uint8Array(0), [0, 0, 'proposal']]
+  const voter = { peer: idOf('target'), zone: '', capacity: 1, id: '', copies: 1 }
   const requests = {
     get: { key, strict: false },
     issue: { write: none, missing: [] },
@@ -120,6 +123,7 @@ test('requests about records', async () => {
     drop: { keys: [] },
     settled: {},
     status: {},
+    adopt: { layout: { lineage: '', number: 0, voters: [voter], previous: null, older: [], policies: [] } },
     elect: { stamp, ballot, next: null },
     query: { stamp, key, ballot },
     propose: { stamp, key, ballot, set: none, isUnprepared: false },
@@ -138,7 +142,6 @@ test('records, whether their author or an admin delivers them', async () => {
   const rows = [
     [(id) => `name/${id}`, value, members, nobody],
     [(id) => `pin/${id}`, value, members, nobody],
-    [(id) => `link/${id}`, value, members, members],
     [(id) => `group/${id}`, value, members, all],
     [(id) => `period/${id}`, value, members, members],
     [(id) => `folder/${id}`, value, members, members],
@@ -223,4 +226,16 @@ test('blocks, Bitswap, links and gossip', async () => {
     })
   }
   assert.ok(!heard.has('storage'))
+})
+
+test('a notice that a member is forgotten counts from nobody, since only the ledger can say that', async () => {
+  const notice = (role) => signNotice(online[role].host.signer, idOf(role === 'admin' ? 'member' : 'admin')).bytes
+  const send = (role) =>
+    call(
+      role,
+      membership.protocol,
+      membership.requests.encode({ kind: 'exchange', entries: [notice(role)], wanted: [] }),
+    )
+  assert.deepEqual(await allowed(send), all)
+  for (const role of roles) assert.equal(online.target.components.members.member(idOf(role))?.state, 'joined')
 })

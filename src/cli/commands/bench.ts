@@ -12,6 +12,20 @@ import { define, type Register } from '../define.ts'
 /** Pins of the driver that `bench repair` lets plan. */
 const plannedPins = 100_000
 
+const examples = [
+  'potluck bench',
+  'potluck bench add',
+  'potluck bench fetch',
+  'potluck bench records',
+  'potluck bench repair',
+  'potluck bench reach',
+  'potluck bench folder',
+  'potluck bench http',
+  'potluck bench growth --files 10000 --size 200MB --rows edit,gc',
+  'potluck bench growth --million',
+  'potluck bench add --size 4GiB --runs 1 --dir /mnt/disk',
+]
+
 export const registerBench: Register = (parent) =>
   define(parent, {
     name: 'bench',
@@ -38,19 +52,7 @@ export const registerBench: Register = (parent) =>
       ['--million', 'growth: measure only the start of one peer with 1,000,000 files of 100 bytes'],
       ['--dir <path>', 'directory for the test data (default: the temporary directory)'],
     ],
-    examples: [
-      'potluck bench',
-      'potluck bench add',
-      'potluck bench fetch',
-      'potluck bench records',
-      'potluck bench repair',
-      'potluck bench reach',
-      'potluck bench folder',
-      'potluck bench http',
-      'potluck bench growth --files 10000 --size 200MB --rows edit,gc',
-      'potluck bench growth --million',
-      'potluck bench add --size 4GiB --runs 1 --dir /mnt/disk',
-    ],
+    examples,
     async action(context, names, flags) {
       if (names[0] === 'growth') return await growth(context, flags)
       const { output, signal } = context

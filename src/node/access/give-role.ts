@@ -1,8 +1,8 @@
 // The operation behind `potluck role`: finds the machine, checks that nothing would be lost, and assigns the role.
 // Also what a machine reports when it has no role.
 import type { RoleChanged } from '../../api/cluster.ts'
-import type { Status } from '../../api/peer.ts'
 import type { Abortable } from '../../base/abort.ts'
+import type { Trouble } from '../../core/member.ts'
 import type { Role } from '../../core/rights.ts'
 import { NodeError } from '../../home/errors.ts'
 import { parseRole } from '../../home/parse-role.ts'
@@ -32,13 +32,12 @@ export async function giveRole(
   return { peerId: peer, role, previous, ...(rotated && { rotated }) }
 }
 
-/** Replaces the verdict of a machine that the others do not count as a member. Empty for any other. */
-export function admissionStatus({ members, ledger }: Components): Pick<Status, 'safety' | 'membership'> {
-  if (members.standing !== 'member' || ledger.roleOf(members.self)) return {}
-  const message =
+/** Why the others do not count this machine as a member; undefined if they do. */
+export function missingAdmission({ members, ledger }: Components): Trouble | undefined {
+  if (members.standing !== 'member' || ledger.roleOf(members.self)) return undefined
+  const what =
     ledger.standingOf(members.self) === 'left'
       ? 'this machine has left its cluster, and is not admitted any more'
       : 'this machine is not admitted to its cluster: no admin has signed its admission, or that was overruled'
-  const mend = "ask an admin for a new invite, and run 'potluck join LINE'"
-  return { membership: message, safety: { check: 'members', ok: false, message, mend } }
+  return { what, mend: "ask an admin for a new invite, and run 'potluck join LINE'" }
 }

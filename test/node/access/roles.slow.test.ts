@@ -119,6 +119,7 @@ test('of two admins who demote each other while apart one stays, and an overrule
   await ann.peer.connect(ben.peer.identity().addresses[0])
   await eventually('ben is a member', async () => (await memberAt(ben, ben.id)).role === 'member')
   await eventually('cleo knows', async () => /not admitted/.test((await cleo.peer.status()).safety.message))
+  assert.ok((await Array.fromAsync(cleo.peer.doctor())).some(({ ok, message }) => !ok && /not admitted/.test(message)))
   await assert.rejects(cleo.peer.invite(), refusal(/not admitted/))
   await cleo.peer.join((await ann.peer.invite({ role: 'member' })).line)
   await meet(ann, cleo)
