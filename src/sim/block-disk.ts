@@ -38,10 +38,11 @@ export class BlockDisk {
     return this.holds(cid) ? this.#bytesOf(textOf(cid.multihash.bytes))!.slice() : undefined
   }
 
-  /** All blocks that are held, as raw CIDs. */
-  held(): CID[] {
+  /** All blocks that are held, as raw CIDs. `except`: multihashes to leave out, as text. */
+  held(except?: ReadonlySet<string>): CID[] {
     const cidOf = (name: string) => CID.createV1(codecs.raw, Digest.decode(Buffer.from(name, 'latin1')))
-    return Array.from(this.#map('index').keys(), cidOf).filter((cid) => this.#holds(cid))
+    const names = [...this.#map('index').keys()].filter((name) => !except?.has(name))
+    return names.map(cidOf).filter((cid) => this.#holds(cid))
   }
 
   /** True if the catalog has the block, whatever has become of its bytes. */

@@ -54,6 +54,7 @@ export class Gossip {
     for (const [to, delayMs] of this.#reached(from)) {
       if (!this.#listeners.get(to)?.has(topic)) continue
       recipients++
+      to.machine.tap?.(bytes)
       to.machine.sentBytes += passedOn * (bytes.byteLength + envelopeBytes)
       if (random.unit() < this.#fabric.loss) continue
       this.#deliver(to, topic, { from: from.self, bytes }, delayMs * (1 + random.unit()))

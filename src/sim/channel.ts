@@ -208,6 +208,7 @@ class End implements Channel {
   #send(bytes: Uint8Array): void {
     this.#inFlightBytes += bytes.byteLength
     const { other } = this
+    other.#host.machine.tap?.(bytes)
     for (const part of this.#partsOf(bytes)) this.#put(part.byteLength, () => other.#arrive(part))
   }
 

@@ -50,6 +50,8 @@ export interface Machine {
   refuses?: boolean
   /** Undefined: the zones decide how long a segment takes, whatever its size. */
   uplink?: Uplink
+  /** Sees every write to a stream and every broadcast that is sent to this machine. */
+  tap?: (bytes: Uint8Array) => void
 }
 
 export interface FabricOptions {

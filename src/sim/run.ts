@@ -89,6 +89,18 @@ export abstract class Model<P extends Leaving, O extends OperationBase = Operati
     return this.cluster.running().filter((peer) => !this.faults.gone.has(peer))
   }
 
+  /** A machine may crash or leave meanwhile, and then never answers. */
+  protected async onAll(
+    work: (peer: SimulatedPeer<P>, program: P) => Promise<unknown>,
+    limitMs: number,
+  ): Promise<void> {
+    let isDone = false
+    void Promise.allSettled(this.members().map((peer) => work(peer, peer.run!.program!))).then(() => {
+      isDone = true
+    })
+    await this.cluster.time.run(limitMs, () => isDone)
+  }
+
   agree(): boolean {
     return new Set(this.members().map(({ run }) => this.viewOf(run!.program!))).size === 1
   }

@@ -17,25 +17,28 @@ export const registerSim: Register = (parent) =>
     name: 'sim',
     args: '<name>',
     summary:
-      "run a simulation: 'records', 'pins', 'folders' or 'pool' (check guarantees under injected faults), 'members' (traffic by cluster size), 'network' (hundreds of real peers with churn), 'lookup' (routing among ten million nodes), 'sweep' (announcing a million CIDs), 'scale' (cost per member in clusters of up to 1,000) or 'groups' (cost of 100 TB on 50 members)",
+      "run a simulation: 'records', 'pins', 'folders', 'pool' or 'rights' (check guarantees under injected faults), 'members' (traffic by cluster size), 'network' (hundreds of real peers with churn), 'lookup' (routing among ten million nodes), 'sweep' (announcing a million CIDs), 'scale' (cost per member in clusters of up to 1,000) or 'groups' (cost of 100 TB on 50 members)",
     flags: [
       [
         '--seeds <count>',
-        'records, pins, folders, pool: number of runs, each with a different seed (default 100, or 1 with --seed)',
+        'records, pins, folders, pool, rights: number of runs, each with a different seed (default 100, or 1 with --seed)',
       ],
       [
         '--seed <number>',
-        'records, pins, folders, pool, network, lookup, sweep, scale, groups: first seed; a failed run prints its seed (default 1)',
+        'records, pins, folders, pool, rights, network, lookup, sweep, scale, groups: first seed; a failed run prints its seed (default 1)',
       ],
-      ['--peers <count>', 'records, pins, folders, pool: initial number of peers (default 5)'],
-      ['--steps <count>', 'records, pins, folders, pool: client operations per run (default 200; pool: 60)'],
+      ['--peers <count>', 'records, pins, folders, pool, rights: initial number of peers (default 5; rights: 6)'],
+      [
+        '--steps <count>',
+        'records, pins, folders, pool, rights: client operations per run (default 200; pool, rights: 60)',
+      ],
       [
         '--members <counts>',
         'members, scale, groups: cluster sizes (default 5,20,50,100,200,500; for scale 10,100,1000; for groups one size, 50)',
       ],
       [
         '--bug <name>',
-        'inject a bug that must be found; records: ack-before-fsync, wall-clock-wins, no-overlap, dots-per-key, two-proofs or minority-votes; pins: held-too-soon, trims-too-soon or names-blindly; pool: skips-a-block, drops-own-writes, never-releases or ignores-capacity',
+        'inject a bug that must be found; records: ack-before-fsync, wall-clock-wins, no-overlap, dots-per-key, two-proofs or minority-votes; pins: held-too-soon, trims-too-soon or names-blindly; pool: skips-a-block, drops-own-writes, never-releases or ignores-capacity; rights: keeps-old-key, ignores-read-only, trusts-storage or asks-by-plain-cid',
       ],
       ['--plant <name>', 'the same as --bug'],
       ...networkFlags,
@@ -60,6 +63,7 @@ export const registerSim: Register = (parent) =>
       else if (name === 'pins') await simPins(output, signal, flags)
       else if (name === 'folders') await simFolders(output, signal, flags)
       else if (name === 'pool') await simPool(output, signal, flags)
+      else if (name === 'rights') await simRights(output, signal, flags)
       else if (name === 'members') await simMembers(output, signal, flags)
       else if (name === 'network') await simNetwork(output, signal, flags)
       else if (name === 'lookup') await simLookup(output, signal, flags)
@@ -69,7 +73,7 @@ export const registerSim: Register = (parent) =>
       else
         throw new NodeError(
           'REQUEST_INVALID',
-          `there is no simulation '${name}'; there are 'records', 'pins', 'folders', 'pool', 'members', 'network', 'lookup', 'sweep', 'scale' and 'groups'`,
+          `there is no simulation '${name}'; there are 'records', 'pins', 'folders', 'pool', 'rights', 'members', 'network', 'lookup', 'sweep', 'scale' and 'groups'`,
         )
     },
   })
@@ -171,6 +175,26 @@ async function simPool(output: Output, signal: AbortSignal, flags: Record<string
     run: (seed, { isVerbose }) => runPool({ seed, peers, steps, bug, isVerbose }),
     storyOf: poolStoryOf,
     replayOf: (seed) => replayOf('pool', { seed, peers, steps, bug }),
+    signal,
+    say: (sentence) => output.say(sentence),
+  })
+  await tell(output, report)
+}
+
+async function simRights(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
+  const { rightsBugs } = await import('../../sim/rights/injected-bugs.ts')
+  const { poolStoryOf } = await import('../../sim/pool/run.ts')
+  const { peersMin, runRights } = await import('../../sim/rights/run.ts')
+  const { runSeeds } = await import('../../sim/seeds.ts')
+  const bug = bugOf(flags, rightsBugs)
+  const { peers, steps, ...range } = rangeOf({ ...flags, peers: flags.peers ?? '6', steps: flags.steps ?? '60' })
+  if (peers < peersMin)
+    throw new NodeError('REQUEST_INVALID', `the simulation 'rights' needs at least ${peersMin} peers`)
+  const report = await runSeeds({
+    ...range,
+    run: (seed, { isVerbose }) => runRights({ seed, peers, steps, bug, isVerbose }),
+    storyOf: poolStoryOf,
+    replayOf: (seed) => replayOf('rights', { seed, peers, steps, bug }),
     signal,
     say: (sentence) => output.say(sentence),
   })

@@ -7,7 +7,6 @@ import { decodeState } from '../../folders/map/encoding.ts'
 import { Nodes } from '../../folders/map/nodes.ts'
 import type { Directory, Dot, State } from '../../folders/map/types.ts'
 import { keyOfBlock } from '../../pins/groups/manifest.ts'
-import type { Peer } from './machines.ts'
 
 /** A file or an earlier version in a state of the folder. */
 export interface FileEntry {
@@ -19,7 +18,7 @@ export interface FileEntry {
 }
 
 export class Dags {
-  readonly #peers: readonly Peer[]
+  readonly #read: (cid: CID) => Uint8Array | undefined
   readonly #nodes = new Map<string, { block: Block; links: CID[] }>()
   readonly #map: Nodes
   /** What people call a block in a history. */
@@ -27,8 +26,9 @@ export class Dags {
   /** Keys of the blocks of pins that have links. */
   readonly linking = new Set<string>()
 
-  constructor(peers: readonly Peer[]) {
-    this.#peers = peers
+  /** `read` finds a block on any disk. */
+  constructor(read: (cid: CID) => Uint8Array | undefined) {
+    this.#read = read
     const get = async (cid: CID): Promise<Block> =>
       this.#node(cid)?.block ?? Promise.reject(new Error(`${cid} is gone`))
     this.#map = new Nodes({ reader: { get }, writer: { put: async () => {} } })
@@ -82,7 +82,7 @@ export class Dags {
     const key = keyOfBlock(cid)
     const known = this.#nodes.get(key)
     if (known) return known
-    const bytes = impliedBytes(cid) ?? this.#peers.find(({ disk }) => disk.blocks.holds(cid))?.disk.blocks.read(cid)
+    const bytes = impliedBytes(cid) ?? this.#read(cid)
     if (!bytes) return undefined
     const block = Block.known(cid, bytes)
     this.#nodes.set(key, { block, links: linksOf(block) })

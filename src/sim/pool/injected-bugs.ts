@@ -37,7 +37,7 @@ function withKeep(real: Deps, keep: Deps['store']['pins']['keep']): Deps {
   return { ...real, store: overriding(real.store, { pins: overriding(real.store.pins, { keep }) }) }
 }
 
-function overriding<T extends object>(real: T, overrides: Partial<T>): T {
+export function overriding<T extends object>(real: T, overrides: Partial<T>): T {
   return new Proxy(real, {
     get(_, key) {
       const value = Reflect.get(Object.hasOwn(overrides, key) ? overrides : real, key)

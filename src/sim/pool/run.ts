@@ -100,7 +100,7 @@ class PoolModel extends Model<PoolProgram, PoolOperation> {
     this.stepMs = pick(random, [400, 1_000, 2_000])
     this.#shape = shape
     const ledger = new Ledger(cluster, () => this.faults)
-    const dags = new Dags(cluster.peers)
+    const dags = new Dags((cid) => cluster.peers.find(({ disk }) => disk.blocks.holds(cid))?.disk.blocks.read(cid))
     const claims = new Claims({ ledger, dags, history, judged: this.judged })
     const common = { cluster, history, machines, ledger, dags, claims }
     const workload = new PoolWorkload({ ...common, random: fork(random) })
@@ -217,24 +217,15 @@ class PoolModel extends Model<PoolProgram, PoolOperation> {
       return new Set([...content, ...run!.program!.recordVersions])
     }
     const before = new Map(this.members().map((peer) => [peer, stateOf(peer)]))
-    await this.#onAll((peer, program) => ledger.scrub(peer, program))
+    await this.onAll((peer, program) => ledger.scrub(peer, program), round.runMs)
     this.cluster.skip(skipMs)
     this.look()
     await time.run(round.runMs)
-    await this.#onAll((_, program) => program.collect())
+    await this.onAll((_, program) => program.collect(), round.runMs)
     return this.members().flatMap((peer) => {
       const [changed] = stateOf(peer).symmetricDifference(before.get(peer) ?? new Set())
       return changed === undefined ? [] : [`${peer.name} still changes ${changed}`]
     })
-  }
-
-  /** A machine may crash or leave meanwhile, and then never answers. */
-  async #onAll(work: (peer: Peer, program: PoolProgram) => Promise<void>): Promise<void> {
-    let isDone = false
-    void Promise.allSettled(this.members().map((peer) => work(peer, peer.run!.program!))).then(() => {
-      isDone = true
-    })
-    await this.cluster.time.run(round.runMs, () => isDone)
   }
 
   async #unreadable({ readable }: Ending): Promise<Finding[]> {

@@ -1,16 +1,13 @@
-// Users of pins and of one folder. They write, rename, delete and purge, often with content that the folder has had before,
-// so that deduplication races with compaction. They pin, offload, unpin and restore, and keep asking for the status.
-import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { Block, codecs } from '../../core/block.ts'
 import { keyOfBlock } from '../../pins/groups/manifest.ts'
-import { Clients } from '../clients.ts'
 import { ContentMaker, leafMostBytes } from '../pins/content.ts'
 import type { Dag } from '../pins/program.ts'
 import { fork, pick } from '../random.ts'
 import type { ModelDeps } from '../run.ts'
 import type { Claims } from './claims.ts'
+import { PoolClients } from './clients.ts'
 import type { Dags } from './dags.ts'
-import type { PoolHistory, PoolOperation } from './history.ts'
+import type { PoolHistory } from './history.ts'
 import type { Ledger } from './ledger.ts'
 import { hasDirectory, isLean, type Machines, type Peer } from './machines.ts'
 import { type PoolProgram, selected } from './peer.ts'
@@ -37,11 +34,10 @@ interface Text {
 }
 
 const paths = ['a', 'b', 'c', `${selected}/a`, `${selected}/b`, `${selected}/e/a`]
-const patienceMs = 150_000
 const largeLeavesMost = 36
 const askAfterMostMs = 4_000
 
-export class PoolWorkload extends Clients<PoolProgram, PoolOperation> {
+export class PoolWorkload extends PoolClients<PoolProgram> {
   readonly pinned: Pinned[] = []
   readonly texts: Text[] = []
   /** Contents that a machine without a directory has renamed. It did not need to have them. */
@@ -53,7 +49,7 @@ export class PoolWorkload extends Clients<PoolProgram, PoolOperation> {
   #purged: Text[] = []
 
   constructor(deps: WorkloadDeps) {
-    super(deps.cluster, { patienceMs })
+    super(deps)
     this.#deps = deps
     this.#content = new ContentMaker(fork(deps.random))
   }
@@ -67,8 +63,8 @@ export class PoolWorkload extends Clients<PoolProgram, PoolOperation> {
     if (roll < 0.65) this.edit(peer)
     else if (roll < 0.85) this.#usePins(peer)
     else if (roll < 0.88) this.#changeRole(peer)
-    else if (roll < 0.92) void this.#run(peer, 'scrubs', () => ledger.scrub(peer, program))
-    else void this.#run(peer, 'collects', () => program.collect())
+    else if (roll < 0.92) void this.run(peer, 'scrubs', () => ledger.scrub(peer, program))
+    else void this.run(peer, 'collects', () => program.collect())
     this.#ask(
       pick(random, awake),
       random.unit() < 0.5 && this.pinned.length > 0 ? pick(random, this.pinned) : undefined,
@@ -86,17 +82,13 @@ export class PoolWorkload extends Clients<PoolProgram, PoolOperation> {
     if (roll < 0.55) this.#write(peer, path, isOnDisk)
     else if (roll < 0.67) {
       const onPlanned = (content: Block['cid']): void => void this.movedBlindly.add(keyOfBlock(content))
-      void this.#run(peer, `renames ${path} to ${to}${isOnDisk ? '' : ' by a call'}`, async (program) =>
+      void this.run(peer, `renames ${path} to ${to}${isOnDisk ? '' : ' by a call'}`, async (program) =>
         isOnDisk ? disk.rename(path, to) : program.move(path, to, onPlanned),
       )
     } else if (roll < 0.8)
-      void this.#run(peer, `deletes ${path}`, async (program) => (isOnDisk ? disk.remove(path) : program.delete(path)))
+      void this.run(peer, `deletes ${path}`, async (program) => (isOnDisk ? disk.remove(path) : program.delete(path)))
     else this.#purge(peer, random.unit() < 0.5 ? '' : path)
     this.#askLater(peer, undefined)
-  }
-
-  protected giveUp(operation: PoolOperation, error: string): void {
-    this.#deps.history.end(operation, error)
   }
 
   #write(peer: Peer, path: string, isOnDisk: boolean): void {
@@ -107,7 +99,7 @@ export class PoolWorkload extends Clients<PoolProgram, PoolOperation> {
     const written = earlier.length > 0 ? pick(random, earlier) : this.#newText()
     this.#written.set(path, [...(this.#written.get(path) ?? []), written])
     added.add(keyOfBlock(written.block.cid))
-    void this.#run(peer, `${isOnDisk ? 'writes' : 'puts'} ${written.name} to ${path}`, async (program) =>
+    void this.run(peer, `${isOnDisk ? 'writes' : 'puts'} ${written.name} to ${path}`, async (program) =>
       isOnDisk ? disk.write(path, written.text, { isPrivate: false }) : program.put(path, Buffer.from(written.text)),
     )
   }
@@ -129,7 +121,7 @@ export class PoolWorkload extends Clients<PoolProgram, PoolOperation> {
       (each) => this.#written.get(each)?.splice(0, this.#written.get(each)!.length - 1) ?? [],
     )
     if (purged.length > 0) this.#purged = purged
-    void this.#run(peer, `purges ${path || 'all versions'}`, (program) => program.purge(path))
+    void this.run(peer, `purges ${path || 'all versions'}`, (program) => program.purge(path))
   }
 
   #changeRole(peer: Peer): void {
@@ -137,7 +129,7 @@ export class PoolWorkload extends Clients<PoolProgram, PoolOperation> {
     if (!hasDirectory(machine.role)) return
     const role = pick(this.#deps.random, ['whole', 'lean', 'partial'] as const)
     machine.wasLean ||= isLean(role)
-    void this.#run(peer, `becomes ${role}`, async (program) => {
+    void this.run(peer, `becomes ${role}`, async (program) => {
       const { ledger, dags } = this.#deps
       const { cid, roots } = program.folder?.state ?? {}
       if (cid && roots?.keeps === 'all' && isLean(role)) ledger.giveUp(peer, dags.blocksOf(cid))
@@ -153,10 +145,10 @@ export class PoolWorkload extends Clients<PoolProgram, PoolOperation> {
     const removed = this.pinned.filter(({ wasUnpinned }) => wasUnpinned)
     const dag = pick(random, roll >= 0.8 && removed.length > 0 ? removed : this.pinned)
     if (roll < 0.6) return void this.#pin(peer, dag)
-    if (roll >= 0.8) return void this.#run(peer, `restores ${dag.name}`, ({ pins }) => pins.restore(dag.root))
+    if (roll >= 0.8) return void this.run(peer, `restores ${dag.name}`, ({ pins }) => pins.restore(dag.root))
     dag.wasUnpinned = true
     claims.withdraw(dag)
-    void this.#run(peer, `unpins ${dag.name}`, ({ pins }) => pins.unpin(dag.root).finally(() => claims.withdraw(dag)))
+    void this.run(peer, `unpins ${dag.name}`, ({ pins }) => pins.unpin(dag.root).finally(() => claims.withdraw(dag)))
   }
 
   #newDag(): Pinned {
@@ -178,10 +170,10 @@ export class PoolWorkload extends Clients<PoolProgram, PoolOperation> {
     const what = `${isStreamed ? 'streams' : 'pins'} ${dag.name} (${dag.sizeBytes} bytes) with ${copies} copies`
     const add = (program: PoolProgram): Promise<void> =>
       isStreamed ? program.stream(dag, copies) : program.pin(dag, { copies, elsewhere, endsAfterMs: undefined })
-    if (!(await this.#run(peer, elsewhere ? `${what} elsewhere` : what, add))) return
+    if (!(await this.run(peer, elsewhere ? `${what} elsewhere` : what, add))) return
     dag.isAcknowledged = true
     this.#askLater(peer, dag)
-    if (elsewhere) await this.#run(peer, `offloads ${dag.name}`, (program) => program.offload(dag.root, copies))
+    if (elsewhere) await this.run(peer, `offloads ${dag.name}`, (program) => program.offload(dag.root, copies))
   }
 
   /** The first claim after a change is the likeliest to be wrong. */
@@ -196,22 +188,5 @@ export class PoolWorkload extends Clients<PoolProgram, PoolOperation> {
     if (!program || !ledger.members().includes(peer)) return
     if (dag) void claims.ofPin(peer, program, dag).catch(() => {})
     else if (program.folder) void claims.ofFolder(peer, program.folder).catch(() => {})
-  }
-
-  async #run(peer: Peer, what: string, work: (program: PoolProgram) => Promise<unknown>): Promise<boolean> {
-    const program = peer.run?.program
-    if (!program) return false
-    const { history } = this.#deps
-    const operation = history.begin(peer.name, what)
-    const returned = this.track(operation, peer, program)
-    try {
-      await work(program)
-      history.end(operation)
-    } catch (error) {
-      history.end(operation, codeOf(error) ?? sentenceOf(error))
-    } finally {
-      returned()
-    }
-    return operation.outcome === 'done'
   }
 }

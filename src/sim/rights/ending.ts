@@ -1,0 +1,155 @@
+// Judges a healed cluster: the ledgers agree, the readers have one state with every writer's changes, rejected edits are still on
+// their disks, and the copies that the status claims exist.
+import type { CID } from 'multiformats/cid'
+import { isSealed, sha256 } from '../../core/block.ts'
+import { type FolderKey, sealedCid } from '../../core/sealed.ts'
+import { statusOfFolder } from '../../folders/status.ts'
+import type { Finding } from '../history.ts'
+import { Judged } from '../judged.ts'
+import { Dags, type FileEntry } from '../pool/dags.ts'
+import { hasDirectory } from '../pool/machines.ts'
+import type { Peer, RightsProgram } from './peer.ts'
+import type { WorkloadDeps } from './workload.ts'
+
+const checkers = {
+  ledgers: 'all ledgers agree',
+  admin: 'there is an admin',
+  same: 'all readers have the same state',
+  written: 'directories follow the state',
+  inStep: 'readers report that they are in step',
+  kept: 'no write of a writer is lost',
+  stays: 'rejected edits stay on their disk',
+  copies: 'claimed copies exist',
+  safe: 'the folder gets its copies',
+} as const
+
+const programOf = ({ run }: Peer): RightsProgram => run!.program!
+
+export class Ending {
+  readonly findings: Finding[] = []
+  readonly judged = new Judged()
+  readonly #deps: WorkloadDeps
+  readonly #dags: Dags
+
+  private constructor(deps: WorkloadDeps) {
+    this.#deps = deps
+    this.#dags = new Dags((cid) => deps.witness.disks.get(cid)?.bytes)
+    for (const checker of Object.values(checkers)) this.judged.add(checker, 0)
+  }
+
+  /** All machines must be running. */
+  static async judge(deps: WorkloadDeps): Promise<Ending> {
+    const ending = new Ending(deps)
+    deps.witness.look()
+    ending.#rejectedEdits()
+    const members = ending.#members()
+    if (members) await ending.#folder(members)
+    return ending
+  }
+
+  #check(checker: keyof typeof checkers, isKept: boolean, sentence: () => string): boolean {
+    this.judged.add(checkers[checker])
+    if (!isKept) this.findings.push({ checker: checkers[checker], sentence: sentence() })
+    return isKept
+  }
+
+  /** The machines that are admitted, if they agree on that. A machine that all others have forgotten need not know it. */
+  #members(): Peer[] | undefined {
+    const { peers } = this.#deps.cluster
+    const ledgerOf = (peer: Peer) => programOf(peer).components.ledger
+    const members = peers.filter((peer) =>
+      peers.some((other) => other !== peer && ledgerOf(other).roleOf(other.peer) && ledgerOf(other).roleOf(peer.peer)),
+    )
+    const viewOf = (peer: Peer): string =>
+      `${ledgerOf(peer)
+        .heads()
+        .map((id) =>
+          id.slice(0, 6),
+        )} ${peers.map((one) => `${ledgerOf(peer).standingOf(one.peer)}/${programOf(peer).levelOf(one.peer)}`)}`
+    const sentence = (): string => peers.map((peer) => `${peer.name}: ${viewOf(peer)}`).join('; ')
+    if (!this.#check('ledgers', new Set(members.map(viewOf)).size === 1, sentence)) return undefined
+    this.#check(
+      'admin',
+      members.some((peer) => ledgerOf(peer).roleOf(peer.peer) === 'admin'),
+      sentence,
+    )
+    return members
+  }
+
+  #rejectedEdits(): void {
+    const { witness, machines } = this.#deps
+    for (const { name, author, block, isRejected, isOnDisk, isReplaced } of witness.writes) {
+      if (!isRejected || !isOnDisk || isReplaced) continue
+      const isThere = [...machines.get(author.name).disk.tree.values()].includes(block.cid.toString())
+      this.#check('stays', isThere, () => `${name} is gone from the disk of ${author.name}`)
+    }
+  }
+
+  async #folder(members: readonly Peer[]): Promise<void> {
+    const readers = members.filter((peer) => programOf(peer).levelOf() !== 'none')
+    const writers = readers.filter((peer) => programOf(peer).levelOf() === 'write')
+    // An admin can forget the last writer, or make it a storage machine.
+    if (writers.length === 0) return
+    const rootOf = (peer: Peer): string => programOf(peer).folder?.state.root.slice(-8) ?? 'not open'
+    const isSame = new Set(readers.map(rootOf)).size === 1 && programOf(readers[0]!).folder !== undefined
+    const roots = (): string =>
+      readers.map((peer) => `${peer.name} (${programOf(peer).levelOf()}): ${rootOf(peer)}`).join(', ')
+    if (!this.#check('same', isSame, roots)) return
+    const { cid: root, state } = programOf(writers[0]!).folder!.state
+    const files = await this.#dags.filesOf(state.top)
+    this.#writes(writers, files)
+    for (const peer of readers) this.#directory(peer, files)
+    const keys = this.#deps.witness.disks.keys()
+    const copies = (root ? this.#dags.blocksOf(root) : []).map((cid) => ({
+      cid,
+      holders: this.#holders(members, cid, keys),
+    }))
+    const [weakest] = copies.sort((a, b) => a.holders.length - b.holders.length)
+    for (const peer of readers) {
+      const { state: said, why, behind, replication } = await statusOfFolder(programOf(peer).folder!)
+      const reasons = [why, ...behind.map(({ machine, why }) => `${machine}: ${why}`)].filter(Boolean).join('; ')
+      this.#check('inStep', said === 'in step' || said === 'conflicts', () => `${peer.name} says '${said}': ${reasons}`)
+      if (!weakest) continue
+      const claim = `${peer.name} says '${replication.state}' with ${replication.copies} copies`
+      const truth = `${weakest.cid} is on [${weakest.holders.map(({ name }) => name)}]`
+      this.#check('copies', replication.copies <= weakest.holders.length, () => `${claim}, and ${truth}`)
+      this.#check(
+        'safe',
+        replication.state === 'safe' || members.length < replication.wanted,
+        () => `${claim} (${replication.why}); ${truth}`,
+      )
+    }
+  }
+
+  #writes(writers: readonly Peer[], files: readonly FileEntry[]): void {
+    const { witness, machines } = this.#deps
+    for (const { name, text, author, block, isOnDisk, isAcknowledged, mayBePurged } of witness.writes) {
+      const isOwed = isAcknowledged && (!isOnDisk || machines.get(author.name).disk.owed.has(text))
+      if (!isOwed || mayBePurged || !writers.includes(author)) continue
+      this.#check(
+        'kept',
+        files.some(({ cid }) => cid.equals(block.cid)),
+        () => `${name} of ${author.name} is not in the folder`,
+      )
+    }
+  }
+
+  /** A machine that only reads keeps its own changes. */
+  #directory(peer: Peer, files: readonly FileEntry[]): void {
+    const { role, disk } = this.#deps.machines.get(peer.name)
+    if (!hasDirectory(role) || programOf(peer).levelOf() !== 'write') return
+    const { tree } = disk
+    const present = new Set(tree.values())
+    for (const { path, cid } of files.filter(({ isCurrent }) => isCurrent))
+      this.#check('written', present.has(cid.toString()), () => `${peer.name} lacks ${path}`)
+  }
+
+  /** Those that store the ciphertext, or the plaintext and can make the ciphertext from it. */
+  #holders(members: readonly Peer[], cid: CID, keys: readonly FolderKey[]): Peer[] {
+    const { disks } = this.#deps.witness
+    const plain = disks.get(cid)?.bytes
+    const names = plain ? keys.map((key) => sealedCid(sha256(key.seal(plain)))) : []
+    const canSeal = (peer: Peer): boolean => names.some((name) => programOf(peer).components.sealed.store.has(name))
+    return members.filter((peer) => disks.namesOn(peer, cid).some((name) => isSealed(name) || canSeal(peer)))
+  }
+}

@@ -1,0 +1,176 @@
+// Checks secrecy and revocations, from the disks and the messages. It notes what each writer's ledger said at each write, because
+// a revocation binds a machine from the moment at which it hears of it.
+import { type Block, isSealed } from '../../core/block.ts'
+import type { Ledger } from '../../rights/ledger.ts'
+import { levelIn } from '../../rights/state.ts'
+import type { Statement } from '../../rights/statement.ts'
+import type { Cluster } from '../cluster.ts'
+import type { Finding } from '../history.ts'
+import type { Judged } from '../judged.ts'
+import type { Machines } from '../pool/machines.ts'
+import { bytesOn, Disks } from './disks.ts'
+import { Needles } from './needles.ts'
+import { marks, type Peer, type RightsProgram } from './peer.ts'
+
+/** One content that a user has written into the private folder. */
+export interface Write {
+  readonly name: string
+  readonly path: string
+  readonly text: string
+  readonly block: Block
+  readonly author: Peer
+  readonly isOnDisk: boolean
+  /** The IDs of the statements that its author had. */
+  readonly known: ReadonlySet<string>
+  /** Machines that were no readers for its author, and have not been given access since. */
+  readonly barred: Set<Peer>
+  /** Its author knew that it was no writer, and has not been one since. */
+  isRejected: boolean
+  isAcknowledged: boolean
+  /** Its author's user has overwritten or deleted it. */
+  isReplaced: boolean
+  mayBePurged: boolean
+}
+
+const checkers = {
+  wire: 'no message shows the private folder',
+  outsiders: 'machines without access store nothing readable',
+  storage: 'plain content stays off storage machines',
+  revoked: 'a revoked machine gets nothing newer',
+  keys: 'the keys of a revoked machine open nothing newer',
+  rejected: 'rejected edits reach nobody',
+} as const
+
+export class Witness {
+  readonly disks: Disks
+  readonly writes: Write[] = []
+  /** Machines that were admitted as storage, and never get another role. */
+  readonly storage = new Set<Peer>()
+  readonly plain = new Needles<string>()
+  readonly #findings = new Map<string, Finding>()
+  readonly #messages: { to: Peer; bytes: Uint8Array }[] = []
+  readonly #cluster: Cluster<RightsProgram>
+  readonly #machines: Machines
+  readonly #judged: Judged
+
+  constructor({ cluster, machines, judged }: { cluster: Cluster<RightsProgram>; machines: Machines; judged: Judged }) {
+    this.#cluster = cluster
+    this.#machines = machines
+    this.#judged = judged
+    this.disks = new Disks(cluster.peers)
+    this.plain.add(marks.plain, 'a plain name or content')
+    for (const checker of Object.values(checkers)) judged.add(checker, 0)
+  }
+
+  get findings(): Finding[] {
+    return [...this.#findings.values()]
+  }
+
+  tap(to: Peer): void {
+    to.machine.tap = (bytes) => void this.#messages.push({ to, bytes: bytes.slice() })
+  }
+
+  /** Called just before the write. */
+  add(author: Peer, written: Pick<Write, 'name' | 'path' | 'text' | 'block' | 'isOnDisk'>): Write {
+    const program = author.run!.program!
+    const write: Write = {
+      ...written,
+      author,
+      known: new Set(program.components.ledger.all().map(({ id }) => id)),
+      barred: new Set(this.#cluster.peers.filter((peer) => peer !== author && program.levelOf(peer.peer) === 'none')),
+      isRejected: program.levelOf() !== 'write',
+      ...{ isAcknowledged: false, isReplaced: false, mayBePurged: false },
+    }
+    this.writes.push(write)
+    this.#excuseGrants(write)
+    return write
+  }
+
+  /** Called at each start of a machine, and with each change of its ledger. */
+  heard(peer: Peer, ledger: Ledger): void {
+    const [all, { state }] = [ledger.all(), ledger]
+    const [ids, [folder = '']] = [new Set(all.map(({ id }) => id)), state.folders.keys()]
+    this.disks.learn(all)
+    for (const write of this.writes) {
+      if (write.author === peer && levelIn(state, folder, peer.peer) === 'write') write.isRejected = false
+      this.#excuseGrants(write)
+      if (!write.known.isSubsetOf(ids)) continue
+      // The revocation may have been overruled.
+      for (const other of write.barred) if (levelIn(state, folder, other.peer) !== 'none') write.barred.delete(other)
+    }
+  }
+
+  /** Checks revocations against what the disks have now. */
+  look(): void {
+    this.disks.update()
+    const trees = new Map(
+      this.#cluster.peers.map((peer) => [peer, new Set(this.#machines.get(peer.name).disk.tree.values())]),
+    )
+    const rings = new Map(this.#formerReaders().map((peer) => [peer, this.disks.ringOf(peer)]))
+    for (const { name, block, author, barred, isRejected } of this.writes) {
+      const stored = this.disks.get(block.cid)
+      const inFile = (peer: Peer): boolean => trees.get(peer)!.has(block.cid.toString())
+      for (const [peer, ring] of rings) {
+        if (!barred.has(peer)) continue
+        const isHere = inFile(peer) || stored?.names.get(peer)?.some((one) => !isSealed(one))
+        this.#check('revoked', !isHere, `${peer.name} has ${name}, which ${author.name} wrote after its revocation`)
+        for (const keyId of stored?.keyIds ?? [])
+          this.#check(
+            'keys',
+            !ring.byId(keyId),
+            `${peer.name} has the key of ${name}, which ${author.name} wrote after its revocation`,
+          )
+      }
+      if (!isRejected) continue
+      const other = this.#cluster.peers.find((peer) => peer !== author && (inFile(peer) || stored?.names.has(peer)))
+      this.#check('rejected', !other, `${other?.name} has ${name}, which ${author.name} wrote without the right to`)
+    }
+  }
+
+  /** Searches all messages so far, and the stores as they are now. */
+  search(): void {
+    this.look()
+    const hidden = new Needles<string>()
+    hidden.add(marks.private, 'a private name or content')
+    for (const { name, block } of this.writes) hidden.addDigest(block.cid.multihash.digest, `the hash of ${name}`)
+    for (const { cid } of this.disks.blocks.values()) hidden.addDigest(cid.multihash.digest, `the hash of ${cid}`)
+    const look = (checker: keyof typeof checkers, needles: Needles<string>, where: string, bytes: Uint8Array): void => {
+      const [found] = needles.find(bytes)
+      this.#check(checker, found === undefined, `${found} is in ${where}`)
+    }
+    for (const { to, bytes } of this.#messages) {
+      look('wire', hidden, `a message to ${to.name}`, bytes)
+      if (this.storage.has(to)) look('storage', this.plain, `a message to ${to.name}`, bytes)
+    }
+    const readers = this.#formerReaders()
+    for (const peer of this.#cluster.peers.filter((one) => !readers.includes(one)))
+      for (const [where, bytes] of bytesOn(peer)) {
+        look('outsiders', hidden, `${peer.name}: ${where}`, bytes)
+        if (this.storage.has(peer)) look('storage', this.plain, `${peer.name}: ${where}`, bytes)
+      }
+  }
+
+  /** Present readers included. */
+  #formerReaders(): Peer[] {
+    const { statements } = this.disks
+    const admits = ({ author, content }: Statement, { peer }: Peer): boolean =>
+      content.kind === 'share'
+        ? author === peer
+        : content.kind === 'access' && content.peer === peer && isGrant(content)
+    return this.#cluster.peers.filter((peer) => statements.some((statement) => admits(statement, peer)))
+  }
+
+  /** A grant gives access to the whole history, also one of which the author of a write had not heard. */
+  #excuseGrants({ known, barred }: Write): void {
+    for (const { id, content } of this.disks.statements)
+      if (content.kind === 'access' && isGrant(content) && !known.has(id))
+        barred.delete(this.#cluster.peers.find(({ peer }) => peer === content.peer)!)
+  }
+
+  #check(checker: keyof typeof checkers, isKept: boolean, sentence: string): void {
+    this.#judged.add(checkers[checker])
+    if (!isKept) this.#findings.set(sentence, { checker: checkers[checker], sentence })
+  }
+}
+
+const isGrant = ({ level }: { level: string }): boolean => level === 'write' || level === 'read'
