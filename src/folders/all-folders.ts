@@ -5,7 +5,7 @@ import type { Abortable } from '../base/abort.ts'
 import { Turns } from '../base/turns.ts'
 import { CoreError } from '../core/block.ts'
 import { requireName } from '../records/names.ts'
-import { FoldersError } from './errors.ts'
+import { FoldersError, unknownFolder } from './errors.ts'
 import type { Folders, ShareOptions } from './folders.ts'
 import type { OpenFolder } from './open-folder.ts'
 import { requireApart, type Wish } from './open-options.ts'
@@ -94,9 +94,10 @@ export class AllFolders implements AsyncDisposable {
     for (const folders of await this.#sets()) yield* folders.known(options)
   }
 
-  /** True if the members know a plain folder of this name. */
+  /** True if the members know a plain folder of this name. It lists them all: asking for the name would tell it to the members. */
   async isPlain(name: string, options: Abortable): Promise<boolean> {
-    return await isDefined({ records: this.#records, name }, options)
+    for await (const folder of this.#records.list(options)) if (folder.name === name.normalize('NFC')) return true
+    return false
   }
 
   /** True if this machine reads a private folder that has not been removed. */
@@ -127,6 +128,9 @@ export class AllFolders implements AsyncDisposable {
   join(wish: Wish & Abortable): Promise<OpenFolder> {
     return this.#opening.run(async () => {
       const { folders, name } = await this.#route(wish.name, wish)
+      // It may be the name of a private folder whose keys are still on their way.
+      if (folders === this.plain && this.private.awaitsKeys && !(await this.isPlain(name, wish)))
+        throw unknownFolder(name)
       for (const open of this.all()) if (open !== folders.get(name)) requireApart({ ...wish, name }, open.options)
       return await folders.join({ ...wish, name })
     })
@@ -193,7 +197,7 @@ export class AllFolders implements AsyncDisposable {
     }
     if (defined[0]) return { folders: defined[0].folders, name: defined[0].name, private: defined[0] }
     if (!hasPlain && named.some(({ access }) => access === 'none')) throw noAccess(name)
-    return plain
+    return hasPlain ? plain : { folders: named[0]!.folders, name: named[0]!.name }
   }
 
   async #writable(name: string, options: Abortable): Promise<Route> {

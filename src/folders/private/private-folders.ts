@@ -52,7 +52,15 @@ export class PrivateFolders implements Worker, AsyncDisposable {
     return [...this.#open.values()]
   }
 
-  /** The same after the last change of the ledger has been applied. */
+  /** True if this machine has been granted a folder whose name it cannot read yet. */
+  get awaitsKeys(): boolean {
+    const { ledger, membership } = this.deps
+    return ledger.state.folders
+      .keys()
+      .some((id) => !this.#open.has(id) && levelIn(ledger.state, id, membership.self) !== 'none')
+  }
+
+  /** Those that are open after the last change of the ledger has been applied. */
   async current(): Promise<PrivateFolder[]> {
     const { ledger, keys, openVault } = this.deps
     if (ledger.state.folders.size === 0) return this.all()
