@@ -13,4 +13,6 @@ export const privateLimits = {
   aliasGraceMs: 600_000,
   /** How often a failed opening, or the notice of a forgotten reader, is tried again. */
   retryMs: 30_000,
+  /** How long a read-only machine waits for a writer to accept what only its own state has. */
+  rejectedMs: 60_000,
 } as const

@@ -20,6 +20,7 @@ import { HiddenStore } from './hidden-store.ts'
 import { privateLimits } from './limits.ts'
 import { OpeningFetcher } from './opening-fetcher.ts'
 import { PrivateRecords } from './private-records.ts'
+import { RejectedChanges } from './rejected-changes.ts'
 import { privateTable } from './tables.ts'
 
 export type OpenDisk = (
@@ -88,6 +89,7 @@ export class PrivateFolder implements Space, AsyncDisposable {
     await using scope = new Scope()
     const opened = scope.use(new PrivateFolder(deps, folder, table))
     await opened.follow()
+    runWorkers(opened.#scope, deps, [new RejectedChanges(opened)])
     scope.move()
     return opened
   }

@@ -1,0 +1,51 @@
+// Removes changes that no writer has accepted from the state of a read-only machine. They are its own last writes before it lost
+// write access, or those of another former writer. Nobody merges such a state, so it would differ from the others' for ever.
+// The machine takes the writers' state again; its files stay, and those that differ become local changes.
+import type { Abortable } from '../../base/abort.ts'
+import type { StepResult, Worker } from '../../base/worker.ts'
+import type { Folders } from '../folders.ts'
+import { mergeable } from '../head-subscriber.ts'
+import type { OpenFolder } from '../open-folder.ts'
+import type { FolderRecords } from '../records.ts'
+import { readState } from '../state.ts'
+import { privateLimits } from './limits.ts'
+
+export class RejectedChanges implements Worker {
+  readonly name = 'rejected changes of a private folder'
+  readonly #folder: { readonly folders: Folders; readonly records: FolderRecords }
+  /** The folder that had such changes at the last step. A writer may have been merging them just then. */
+  #suspect: OpenFolder | undefined
+
+  constructor(folder: { readonly folders: Folders; readonly records: FolderRecords }) {
+    this.#folder = folder
+  }
+
+  status(): string {
+    return this.#suspect ? 'has changes that no writer has accepted' : 'has none'
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { folders } = this.#folder
+    const [open] = folders.all()
+    const isDue = open?.access === 'read' && !open.options.isPaused && (await this.#isDue(open, { signal }))
+    if (isDue && this.#suspect === open) await folders.startOver(open)
+    this.#suspect = isDue ? open : undefined
+    return { next: 'later', delayMs: privateLimits.rejectedMs }
+  }
+
+  async #isDue({ state: shared, options, others }: OpenFolder, { signal }: Abortable): Promise<boolean> {
+    const { cid, state } = shared
+    if (!cid || mergeable(others).some(({ root }) => root.equals(cid))) return false
+    // Writers that have closed the folder or have left count too.
+    const heads = mergeable(await this.#folder.records.heads(options.id, { signal }))
+    if (heads.length === 0 || heads.some(({ root }) => root.equals(cid))) return false
+    const accepted = await Promise.all(heads.map(({ root }) => readState(shared.reader, root, { signal })))
+    const rejected = [...state.vector].filter(([writer, count]) =>
+      accepted.every(({ vector }) => (vector.get(writer) ?? 0) < count),
+    )
+    const tail = (options.author ?? options.writer).replace(/^.*~/, '~')
+    if (!rejected.some(([writer]) => writer.endsWith(tail))) return rejected.length > 0
+    // Its own changes may exist nowhere else, so they must be in its directory first.
+    return options.path !== undefined && !options.only && shared.done === shared.root
+  }
+}
