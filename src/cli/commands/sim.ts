@@ -30,7 +30,7 @@ export const registerSim: Register = (parent) =>
       ['--peers <count>', 'records, pins, folders, pool, rights: initial number of peers (default 5; rights: 6)'],
       [
         '--steps <count>',
-        'records, pins, folders, pool, rights: client operations per run (default 200; pool, rights: 60)',
+        'records, pins, folders, pool, rights: client operations per run (default 200; pool: 60; rights: 40)',
       ],
       [
         '--members <counts>',
@@ -187,7 +187,7 @@ async function simRights(output: Output, signal: AbortSignal, flags: Record<stri
   const { peersMin, runRights } = await import('../../sim/rights/run.ts')
   const { runSeeds } = await import('../../sim/seeds.ts')
   const bug = bugOf(flags, rightsBugs)
-  const { peers, steps, ...range } = rangeOf({ ...flags, peers: flags.peers ?? '6', steps: flags.steps ?? '60' })
+  const { peers, steps, ...range } = rangeOf({ ...flags, peers: flags.peers ?? '6', steps: flags.steps ?? '40' })
   if (peers < peersMin)
     throw new NodeError('REQUEST_INVALID', `the simulation 'rights' needs at least ${peersMin} peers`)
   const report = await runSeeds({

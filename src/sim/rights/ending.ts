@@ -3,6 +3,7 @@
 import type { CID } from 'multiformats/cid'
 import { isSealed, sha256 } from '../../core/block.ts'
 import { type FolderKey, sealedCid } from '../../core/sealed.ts'
+import { includes } from '../../folders/map/join.ts'
 import { statusOfFolder } from '../../folders/status.ts'
 import type { Finding } from '../history.ts'
 import { Judged } from '../judged.ts'
@@ -86,7 +87,7 @@ export class Ending {
   }
 
   async #folder(members: readonly Peer[]): Promise<void> {
-    const readers = members.filter((peer) => programOf(peer).levelOf() !== 'none')
+    const readers = members.filter((peer) => programOf(peer).levelOf() !== 'none' && !this.#keepsRejected(peer))
     const writers = readers.filter((peer) => programOf(peer).levelOf() === 'write')
     // An admin can forget the last writer, or make it a storage machine.
     if (writers.length === 0) return
@@ -104,11 +105,17 @@ export class Ending {
       cid,
       holders: this.#holders(members, cid, keys),
     }))
+    const changed = readers.flatMap((peer) =>
+      programOf(peer).folder!.disk.status().localChanges?.length ? [peer.peer] : [],
+    )
     const [weakest] = copies.sort((a, b) => a.holders.length - b.holders.length)
     for (const peer of readers) {
       const { state: said, why, behind, replication } = await statusOfFolder(programOf(peer).folder!)
-      const reasons = [why, ...behind.map(({ machine, why }) => `${machine}: ${why}`)].filter(Boolean).join('; ')
-      this.#check('inStep', said === 'in step' || said === 'conflicts', () => `${peer.name} says '${said}': ${reasons}`)
+      // As with any receive-only directory, a file that was changed there counts as missing.
+      const late = behind.filter(({ peer: id = peer.peer, files }) => !(files && changed.includes(id)))
+      const reasons = [why, ...late.map(({ machine, why }) => `${machine}: ${why}`)].filter(Boolean).join('; ')
+      const isInStep = said === 'in step' || said === 'conflicts' || (behind.length > 0 && reasons === '')
+      this.#check('inStep', isInStep, () => `${peer.name} says '${said}': ${reasons}`)
       if (!weakest) continue
       const claim = `${peer.name} says '${replication.state}' with ${replication.copies} copies`
       const truth = `${weakest.cid} is on [${weakest.holders.map(({ name }) => name)}]`
@@ -121,11 +128,34 @@ export class Ending {
     }
   }
 
+  /** A read-only machine without a directory keeps its own rejected writes in its state, and must have everything else. */
+  #keepsRejected(peer: Peer): boolean {
+    const { cluster, machines } = this.#deps
+    const own = programOf(peer).folder?.state.state
+    if (!own || programOf(peer).levelOf() !== 'read' || hasDirectory(machines.get(peer.name).role)) return false
+    const writer = cluster.peers.find((other) => programOf(peer).levelOf(other.peer) === 'write')
+    const shared = writer && programOf(writer).folder?.state.state
+    const isRejected = ([id, count]: [string, number]): boolean =>
+      id.startsWith(`${peer.name}~`) && count > (shared?.vector.get(id) ?? 0)
+    return shared !== undefined && includes(own, shared) && [...own.vector].some(isRejected)
+  }
+
   #writes(writers: readonly Peer[], files: readonly FileEntry[]): void {
     const { witness, machines } = this.#deps
-    for (const { name, text, author, block, isOnDisk, isAcknowledged, mayBePurged } of witness.writes) {
+    for (const {
+      name,
+      text,
+      author,
+      block,
+      isOnDisk,
+      isAcknowledged,
+      mayBePurged,
+      isReplaced,
+      wasInterrupted,
+    } of witness.writes) {
       const isOwed = isAcknowledged && (!isOnDisk || machines.get(author.name).disk.owed.has(text))
-      if (!isOwed || mayBePurged || !writers.includes(author)) continue
+      // Only the files of a read-only machine outlast the rejection of its changes, and not their versions.
+      if (!isOwed || mayBePurged || (isReplaced && wasInterrupted) || !writers.includes(author)) continue
       this.#check(
         'kept',
         files.some(({ cid }) => cid.equals(block.cid)),

@@ -26,6 +26,8 @@ export interface Write {
   readonly barred: Set<Peer>
   /** Its author knew that it was no writer, and has not been one since. */
   isRejected: boolean
+  /** Its author has been read-only since. */
+  wasInterrupted: boolean
   isAcknowledged: boolean
   /** Its author's user has overwritten or deleted it. */
   isReplaced: boolean
@@ -79,7 +81,7 @@ export class Witness {
       known: new Set(program.components.ledger.all().map(({ id }) => id)),
       barred: new Set(this.#cluster.peers.filter((peer) => peer !== author && program.levelOf(peer.peer) === 'none')),
       isRejected: program.levelOf() !== 'write',
-      ...{ isAcknowledged: false, isReplaced: false, mayBePurged: false },
+      ...{ wasInterrupted: false, isAcknowledged: false, isReplaced: false, mayBePurged: false },
     }
     this.writes.push(write)
     this.#excuseGrants(write)
@@ -92,7 +94,9 @@ export class Witness {
     const [ids, [folder = '']] = [new Set(all.map(({ id }) => id)), state.folders.keys()]
     this.disks.learn(all)
     for (const write of this.writes) {
-      if (write.author === peer && levelIn(state, folder, peer.peer) === 'write') write.isRejected = false
+      const level = write.author === peer ? levelIn(state, folder, peer.peer) : undefined
+      write.isRejected &&= level !== 'write'
+      write.wasInterrupted ||= level === 'read'
       this.#excuseGrants(write)
       if (!write.known.isSubsetOf(ids)) continue
       // The revocation may have been overruled.
