@@ -101,6 +101,27 @@ export function recipientsIn(state: State, folder: string): PeerId[] {
   return [...readers, ...recovery.map(([key]) => key)]
 }
 
+/**
+ * The machines that became readers by a statement that the maker of a key did not know. Any reader may have handed them the key,
+ * also one that has not heard of their revocation, and the statement that says so may not have arrived here.
+ */
+function admittedSince(statements: readonly Statement[], folder: string, keyId: string): Set<PeerId> {
+  const made = statements.find(
+    ({ content }) => content.kind === 'keys' && content.folder === folder && content.ids.includes(keyId),
+  )
+  const earlier = new Set(made?.parents)
+  for (const { id, parents } of statements.toReversed())
+    if (earlier.has(id)) for (const parent of parents) earlier.add(parent)
+  const [granted, since] = [new Set<PeerId>(), new Set<PeerId>()]
+  for (const { id, content } of statements) {
+    const isGrant = content.kind === 'access' && content.folder === folder && ['write', 'read'].includes(content.level)
+    const isPromotion = content.kind === 'role' && ['admin', 'member'].includes(content.standing)
+    if (isGrant) granted.add(content.peer)
+    if ((isGrant || isPromotion) && !earlier.has(id)) since.add(content.peer)
+  }
+  return since.intersection(granted)
+}
+
 export interface FolderKeysDeps {
   ledger: Ledger
   self: PeerId
@@ -114,6 +135,8 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
   readonly #deps: FolderKeysDeps
   readonly #turns = new Turns()
   readonly #stop: () => void
+  /** By folder and key ID; valid until the ledger changes. */
+  readonly #admitted = new Map<string, Set<PeerId>>()
   /** Monotonic time of the last change of the ledger. */
   #changedMs: number
   #wake = (): void => {}
@@ -125,6 +148,7 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
     this.read(deps.ledger.all())
     this.#stop = deps.ledger.onChange(() => {
       this.read(deps.ledger.all())
+      this.#admitted.clear()
       this.#changedMs = deps.clock.monotonicMs()
       this.#wake()
     })
@@ -202,7 +226,15 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
     if (levelIn(ledger.state, folder, self) === 'none')
       throw new CoreError('ROLE_REFUSED', 'this machine no longer has access to the private folder')
     const recipients = new Set(recipientsIn(ledger.state, folder))
-    return this.held(folder).findLast(({ holders }) => holders.isSubsetOf(recipients))?.key
+    const isSafe = ({ key, holders }: { key: FolderKey; holders: ReadonlySet<PeerId> }): boolean =>
+      holders.isSubsetOf(recipients) && this.#admittedSince(folder, key.id).isSubsetOf(recipients)
+    return this.held(folder).findLast(isSafe)?.key
+  }
+
+  #admittedSince(folder: string, keyId: string): Set<PeerId> {
+    const name = `${folder} ${keyId}`
+    if (!this.#admitted.has(name)) this.#admitted.set(name, admittedSince(this.#deps.ledger.all(), folder, keyId))
+    return this.#admitted.get(name)!
   }
 
   #readable(): string[] {
