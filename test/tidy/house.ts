@@ -82,7 +82,7 @@ const house: Record<string, Room> = {
   },
   sim: {
     floor: 8,
-    imports: ['base', 'core', 'files', 'folders', 'home', 'node', 'pins', 'placement', 'routing', 'store'],
+    imports: ['base', 'core', 'files', 'folders', 'home', 'node', 'rights', 'pins', 'placement', 'routing', 'store'],
     vendors: words,
   },
   gateway: {

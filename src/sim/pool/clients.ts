@@ -1,4 +1,5 @@
-// Clients whose operations are one line each in the history.
+// Clients whose operations are one line each in the history. The simulations of the pool and of rights decide what they do.
+// A failure is recorded, and never thrown.
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { Clients } from '../clients.ts'
 import type { Cluster, SimulatedPeer } from '../cluster.ts'

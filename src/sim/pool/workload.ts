@@ -1,3 +1,5 @@
+// Users of pins and of one folder. They write, rename, delete and purge, often with content that the folder has had before,
+// so that deduplication races with compaction. They pin, offload, unpin and restore, and keep asking for the status.
 import { Block, codecs } from '../../core/block.ts'
 import { keyOfBlock } from '../../pins/groups/manifest.ts'
 import { ContentMaker, leafMostBytes } from '../pins/content.ts'

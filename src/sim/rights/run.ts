@@ -148,6 +148,9 @@ class RightsModel extends Model<RightsProgram, PoolOperation> {
 
   async judge(): Promise<Finding[]> {
     const { history, witness } = this.#deps
+    // Garbage collection is still to come, and no healing can undo a leak.
+    witness.search()
+    if (witness.findings.length > 0) return witness.findings
     let ending: Ending | undefined
     let restless: string[] = []
     for (let count = 1; count <= round.most; count++) {

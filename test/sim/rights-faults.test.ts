@@ -1,0 +1,34 @@
+// Faults that the simulation of rights has found, each under a script.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { statusOfFolder } from '../../src/folders/status.ts'
+import { marks } from '../../src/sim/rights/peer.ts'
+import { worldOf } from './rights-world.ts'
+
+const file = { isPrivate: false }
+
+test('sharing and opening a private folder sends its name to nobody', async () => {
+  using world = await worldOf(['write', 'none'])
+  const [owner, , late] = world.machines
+  // The grant arrives before the keys.
+  const [folder] = owner!.program.components.ledger.state.folders.keys()
+  const grant = { kind: 'access', folder: folder!, peer: late!.id, level: 'read' } as const
+  await world.call(owner!.program.components.ledger.record(() => grant))
+  await assert.rejects(world.call(late!.program.open('whole')), { code: 'FOLDER_UNKNOWN' })
+  assert.equal(world.messages.filter((bytes) => bytes.includes(marks.private)).length, 0)
+})
+
+test('a machine that was made read-only while apart gets in step again, and keeps its rejected file', async () => {
+  using world = await worldOf(['write'])
+  const [owner, other] = world.machines
+  world.cluster.partition([other!.peer])
+  other!.disk.write('rejected', 'not accepted', file)
+  owner!.disk.write('accepted', 'accepted', file)
+  await world.call(owner!.program.setAccess(other!.id, 'read'))
+  await world.settle()
+  for (const { program } of world.machines)
+    assert.equal((await world.call(statusOfFolder(program.folder!))).state, 'in step')
+  assert.deepEqual([...owner!.disk.tree.keys()].sort(), ['accepted', 'keep'])
+  assert.deepEqual([...other!.disk.tree.keys()].sort(), ['accepted', 'keep', 'rejected'])
+  assert.deepEqual(other!.program.folder!.disk.status().localChanges, [{ path: 'rejected', change: 'added' }])
+})
