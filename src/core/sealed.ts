@@ -1,10 +1,18 @@
 // The encryption of private folders: convergent encryption under a secret. A block's key is the HMAC of its SHA-256, so equal
 // blocks give equal ciphertext and no key ever encrypts two different texts. docs/SECURITY.md has the construction and its
 // limits. Pure.
-import { createCipheriv, createDecipheriv, createHmac, createSecretKey, hkdfSync, type KeyObject } from 'node:crypto'
+import {
+  createCipheriv,
+  createDecipheriv,
+  createHash,
+  createHmac,
+  createSecretKey,
+  hkdfSync,
+  type KeyObject,
+} from 'node:crypto'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
-import { sameBytes } from '../base/bytes.ts'
+import { free, sameBytes } from '../base/bytes.ts'
 import { codecs, hiddenCode, impliedBytes, sealedCode, sha256, sha256Code } from './block.ts'
 
 const version = 1
@@ -56,9 +64,18 @@ export class FolderKey {
 
   /** `digest` must be the SHA-256 of `plain`: with another one a key would be used twice. */
   seal(plain: Uint8Array, digest: Uint8Array = sha256(plain)): Uint8Array {
-    const label = this.labelOf(digest)
-    const cipher = createCipheriv('aes-256-gcm', this.#keyOf(digest), zeroNonce).setAAD(label)
-    return Buffer.concat([label, cipher.update(plain), cipher.final(), cipher.getAuthTag()])
+    const parts = this.#partsOf(plain, digest)
+    const sealed = Buffer.concat(parts)
+    free(parts[1])
+    return sealed
+  }
+
+  /** The CID and label of what `seal` gives, without keeping that in memory. */
+  nameOf(plain: Uint8Array, digest: Uint8Array): { cid: CID; label: Uint8Array } {
+    const [label, text, tag] = this.#partsOf(plain, digest)
+    const cid = sealedCid(createHash('sha256').update(label).update(text).update(tag).digest())
+    free(text)
+    return { cid, label }
   }
 
   /** Undefined for anything that this key has not sealed, or that was altered. */
@@ -75,6 +92,14 @@ export class FolderKey {
     }
     // Whoever has the key could seal other bytes under this hash.
     return sameBytes(sha256(plain), digest) ? { plain, digest } : undefined
+  }
+
+  #partsOf(plain: Uint8Array, digest: Uint8Array): [label: Uint8Array, text: Uint8Array, tag: Uint8Array] {
+    const label = this.labelOf(digest)
+    const cipher = createCipheriv('aes-256-gcm', this.#keyOf(digest), zeroNonce).setAAD(label)
+    const text = cipher.update(plain)
+    cipher.final()
+    return [label, text, cipher.getAuthTag()]
   }
 
   #keyOf(digest: Uint8Array): Uint8Array {

@@ -8,6 +8,7 @@ import { folderHashOf, formatRecoveryKey, parseRecoveryKey, seedOf } from '../..
 
 const counting = (length) => Uint8Array.from({ length }, (_, at) => at)
 const hex = (bytes) => Buffer.from(bytes).toString('hex')
+const sha256 = (bytes) => createHash('sha256').update(bytes).digest()
 const key = new FolderKey(counting(32))
 
 const vectors = {
@@ -29,6 +30,7 @@ test('a block opens with its key alone, and never after it was altered or cut', 
     const sealed = key.seal(plain)
     assert.equal(sealed.length, plain.length + sealingBytes)
     assert.equal(hex(key.open(sealed).plain), hex(plain))
+    assert.equal(hex(key.nameOf(plain, sha256(plain)).cid.multihash.digest), hex(sha256(sealed)))
     assert.equal(other.open(sealed), undefined)
     assert.equal(key.open(sealed.subarray(0, at % sealed.length)), undefined)
     sealed[at % sealed.length] ^= 1 << (at % 8)
@@ -38,7 +40,7 @@ test('a block opens with its key alone, and never after it was altered or cut', 
 })
 
 test('a writer cannot pass off other bytes as a block', () => {
-  assert.equal(key.open(key.seal(Buffer.from('false'), createHash('sha256').update('true').digest())), undefined)
+  assert.equal(key.open(key.seal(Buffer.from('false'), sha256('true'))), undefined)
 })
 
 const printed = 'potluckkey1-aaaqeaye-audaocaj-bifqydio-b4ibceqt-ud5u6ovg-tv4b6ke7-nsb5ra4d-zr7ujjmv'

@@ -5,7 +5,7 @@ import type { Abortable } from '../../base/abort.ts'
 import { eachOf } from '../../base/parallel.ts'
 import { Block, codecs, sha256, sha256Code } from '../../core/block.ts'
 import type { Fetcher } from '../../core/ports.ts'
-import { labelBytes, plainCid, sealedCid } from '../../core/sealed.ts'
+import { plainCid, sealedCid, sealingBytes } from '../../core/sealed.ts'
 import type { Entry } from '../../pins/groups/manifest.ts'
 import type { Sealing } from '../../pins/groups/sealing.ts'
 import type { FolderKeys } from '../../rights/keys.ts'
@@ -48,10 +48,9 @@ export class FolderSealing implements Sealing, Disposable {
         signal?.throwIfAborted()
         if (!plain) return
         const key = await keys.current(this.#id)
-        const bytes = key.seal(plain.bytes, cid.multihash.digest)
-        const name = sealedCid(sha256(bytes))
+        const { cid: name, label } = key.nameOf(plain.bytes, cid.multihash.digest)
         aliases.add(name, { hidden: store.hide(cid), keyId: key.id })
-        sealed[at] = { cid: name, sizeBytes: bytes.byteLength, label: new Uint8Array(bytes.subarray(0, labelBytes)) }
+        sealed[at] = { cid: name, sizeBytes: plain.bytes.byteLength + sealingBytes, label: new Uint8Array(label) }
       } finally {
         plain?.memory?.letGo()
       }
