@@ -4,6 +4,7 @@ import { clusterOperations } from './cluster.ts'
 import { contentOperations } from './content.ts'
 import { eventOperations } from './events.ts'
 import { folderOperations } from './folders.ts'
+import { keyOperations } from './keys.ts'
 import { linkOperations } from './links.ts'
 import { nameOperations } from './names.ts'
 import type { Methods } from './operation.ts'
@@ -19,6 +20,7 @@ export const operations = {
   ...eventOperations,
   names: nameOperations,
   folders: folderOperations,
+  keys: keyOperations,
   links: linkOperations,
   overview: overviewOperations,
 }
@@ -30,5 +32,6 @@ export interface Peer extends Omit<Methods<typeof operations>, 'status'>, AsyncD
 
 export type PeerNames = Peer['names']
 export type PeerFolders = Peer['folders']
+export type PeerKeys = Peer['keys']
 export type PeerLinks = Peer['links']
 export type PeerOverview = Peer['overview']

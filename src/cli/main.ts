@@ -13,6 +13,7 @@ import { registerCar } from './commands/car.ts'
 import { registerCluster } from './commands/cluster.ts'
 import { registerConfig } from './commands/config.ts'
 import { registerFolders } from './commands/folders.ts'
+import { registerKeys } from './commands/keys.ts'
 import { registerLinks } from './commands/links.ts'
 import { registerMembers } from './commands/members.ts'
 import { registerNames } from './commands/names.ts'
@@ -57,6 +58,7 @@ export function program(): Command {
     registerNames,
     registerFolders,
     registerLinks,
+    registerKeys,
     registerCluster,
     registerMembers,
     registerStatus,

@@ -1,5 +1,6 @@
 // Parsers for the values of settings, which come from the command line as text and from config.json as JSON. Each throws an error
 // whose message completes the sentence "the key must be".
+import { isAbsolute } from 'node:path'
 import { CoreError } from '../core/block.ts'
 import { normalizeValue } from '../core/input/text.ts'
 import { limits } from '../core/limits.ts'
@@ -17,6 +18,18 @@ export const hostPort = (example: string) => (value: unknown) => {
   const match = typeof value === 'string' && /^(?:http:\/\/)?([^\s/]+:(\d{1,5}))\/?$/.exec(value)
   if (!match || Number(match[2]) > 65_535) throw invalid(`HOST:PORT, such as ${example}`)
   return match[1]!
+}
+
+/** The address of a listener that is off by default. */
+export function listener(port: number): (value: unknown) => string {
+  const read = hostPort(`127.0.0.1:${port}, or off`)
+  return (value) => (value === '' || value === 'off' ? '' : read(value))
+}
+
+/** A relative path would mean another file to the peer than to the command that sets it. */
+export function absolutePath(value: unknown): string {
+  if (typeof value === 'string' && (value === '' || isAbsolute(value))) return value
+  throw invalid('an absolute path')
 }
 
 export const loopbackPort = (value: unknown): string => {

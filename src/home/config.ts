@@ -8,12 +8,14 @@ import { limits } from '../core/limits.ts'
 import { times } from '../core/times.ts'
 import { exactSize, exactTime, parseRate, parseSize, parseTime } from '../core/units.ts'
 import {
+  absolutePath,
   amount,
   countTo,
   flag,
   hostPort,
   hubUrls,
   invalid,
+  listener,
   loopbackPort,
   oneOf,
   textList,
@@ -31,6 +33,12 @@ export interface Config {
   readonly api: string
   readonly 'api.published': boolean
   readonly gateway: string
+  /** HOST:PORT each; empty: off. */
+  readonly s3: string
+  readonly webdav: string
+  readonly 'tls.cert': string
+  readonly 'tls.key': string
+  readonly insecure: boolean
   /** What links begin with; empty: where the gateway listens. */
   readonly 'links.url': string
   /** `NAME=PATH` each. */
@@ -117,6 +125,23 @@ export const configKeys: KeyDocs = {
     fallback: '127.0.0.1:8101',
     explain: 'HOST:PORT at which browsers and IPFS programs read content; in a private network only this machine may',
     parse: hostPort('127.0.0.1:8101'),
+  },
+  s3: {
+    fallback: '',
+    explain: 'HOST:PORT at which folders are served as S3 buckets; empty: off',
+    parse: listener(9000),
+  },
+  webdav: {
+    fallback: '',
+    explain: 'HOST:PORT at which folders are served over WebDAV; empty: off',
+    parse: listener(8080),
+  },
+  'tls.cert': { fallback: '', explain: 'PEM file with the certificate chain for S3 and WebDAV', parse: absolutePath },
+  'tls.key': { fallback: '', explain: 'PEM file with the private key of that certificate', parse: absolutePath },
+  insecure: {
+    fallback: false,
+    explain: 'allow S3 and WebDAV without TLS on addresses other than loopback',
+    parse: flag,
   },
   'links.url': {
     atOnce: true,

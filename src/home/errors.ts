@@ -25,6 +25,8 @@ export type NodeErrorCode =
   | 'IN_CLUSTER'
   | 'INVITE_REFUSED'
   | 'JOIN_UNREACHED'
+  | 'KEY_EXISTS'
+  | 'KEY_UNKNOWN'
   | 'LINK_ENDED'
   | 'NO_HEIR'
   | 'NO_MEMBER'
@@ -257,6 +259,8 @@ const meanings: Record<AnyErrorCode, Row> = {
   SIMULATION_FAILED: [failed, 500],
   STILL_NAMED: [failed, 409],
   STOPPING: [failed, 503],
+  KEY_EXISTS: [failed, 409],
+  KEY_UNKNOWN: [notFound, 404],
   TOKEN_INVALID: [refused, 401],
   VERIFY_FAILED: [corrupt, 500],
 }

@@ -34,7 +34,6 @@ import type { AllFolders } from '../folders/all-folders.ts'
 import type { Config } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
 import { makeReserve, withReserve } from '../home/reserve.ts'
-import { version } from '../home/version.ts'
 import { giveRole } from '../node/access/give-role.ts'
 import type { Components } from '../node/assemble.ts'
 import { Belonging } from '../node/belonging.ts'
@@ -45,6 +44,7 @@ import { add } from './adding.ts'
 import { importContent, rootOf, writeContent } from './content.ts'
 import { attributesOfRef, peerFolders } from './folders/folders.ts'
 import { invitation } from './invited.ts'
+import { AccessKeys } from './keys/access-keys.ts'
 import { Links } from './links/links.ts'
 import { type Opening, openingOf } from './links/opening.ts'
 import { Live, looksAt } from './live.ts'
@@ -57,7 +57,8 @@ import { previewChange } from './preview.ts'
 import { Reading } from './reading.ts'
 import { guardOperations } from './role-guard.ts'
 import { type RoutingIndex, routingIndex } from './routing-index.ts'
-import { checkup, connectionsOf, statusOf } from './status.ts'
+import { ServedFolders } from './served/folders.ts'
+import { checkup, connectionsOf, wholeStatus } from './status.ts'
 import { peerTrash } from './trash.ts'
 
 export class LocalPeer implements Peer {
@@ -72,6 +73,9 @@ export class LocalPeer implements Peer {
     needOnline: () => this.#needOnline().components,
   })
   readonly folders: PeerFolders
+  readonly keys: AccessKeys
+  /** For the adapters of other protocols. */
+  readonly served: ServedFolders
   readonly links: Links
   readonly overview: Overview
   /** Who can open links. */
@@ -89,13 +93,17 @@ export class LocalPeer implements Peer {
     this.#deps = deps
     this.reading = new Reading({ ...deps, operations: this.#operations, peer: this }, () => this.#online)
     this.routing = routingIndex({ ...deps, operations: this.#operations }, () => this.#needOnline())
-    this.folders = peerFolders({
+    const parts = {
       ...deps,
       operations: this.#operations,
       needFolders: () => this.#needFolders(),
+      needMember: () => this.#needMember(),
       needOnline: () => this.#needOnline(),
       collectSoon: () => this.#online?.collectSoon(),
-    })
+    }
+    this.folders = peerFolders(parts)
+    this.keys = new AccessKeys(parts)
+    this.served = new ServedFolders({ ...parts, reading: this.reading, folders: this.folders })
     this.#belonging = new Belonging(deps, config)
     this.opening = openingOf(deps, this.#belonging)
     const linked = { reading: this.reading, opening: this.opening, peer: this.#belonging }
@@ -306,7 +314,14 @@ export class LocalPeer implements Peer {
         previewChange(components, this.machineNames, preview, { signal }),
       )
     }
-    if (ref === undefined) return await this.#operations.run(options, (signal) => this.#statusOfAll({ signal }))
+    const own = {
+      ...this.#deps,
+      online: this.#online,
+      config: this.#config,
+      page: this.page,
+      startedMs: this.#startedMs,
+    }
+    if (ref === undefined) return await this.#operations.run(options, (signal) => wholeStatus(own, { signal }))
     return await this.reading.run(ref, 'status', options, async (content, resolved, signal) =>
       pinStatus(this.#pinning, await rootOf(content, resolved, signal), { signal }),
     )
@@ -374,19 +389,5 @@ export class LocalPeer implements Peer {
     const { blocks, bytes, kept, incomplete } = await withReserve(home, () => store.gc(options))
     await makeReserve(this.#deps)
     return { blocks, bytes, kept, incomplete: incomplete.map(String) }
-  }
-
-  async #statusOfAll(options: Abortable): Promise<Status> {
-    const { store, home, clock } = this.#deps
-    const offline = { version, home: home.path, running: false, store: store.stats() }
-    if (!this.#online) return offline
-    const facts = { uptimeMs: clock.monotonicMs() - this.#startedMs }
-    const { network } = this.#config
-    return {
-      ...offline,
-      ...(await statusOf(this.#online, facts, options)),
-      network,
-      ...this.page.shown({ hasPrivate: Boolean(this.#online.folders?.private.all().length) }),
-    }
   }
 }

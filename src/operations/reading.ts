@@ -35,6 +35,8 @@ export interface Resolved extends Ref {
 export interface ReadOptions extends LongOptions, Pick<FetchOptions, 'patienceMs'> {
   /** Whoever asks has not shown that it may use this peer, so a CID does not lead into a private folder. */
   isAnonymous?: boolean | undefined
+  /** What the REF means, if the caller knows that already. */
+  resolved?: Resolved
 }
 
 export class Reading {
@@ -101,7 +103,7 @@ export class Reading {
   async *stream<T>(
     ref: string,
     reason: string,
-    options: LongOptions,
+    options: ReadOptions,
     work: (content: Content, resolved: Ref, signal: AbortSignal) => AsyncIterable<T>,
   ): AsyncGenerator<T> {
     const open = (signal: AbortSignal) => this.#open(ref, reason, { ...options, signal })
@@ -114,10 +116,10 @@ export class Reading {
   async #open(
     ref: string,
     reason: string,
-    { signal, onProgress, patienceMs, isAnonymous }: ReadOptions,
+    { signal, onProgress, patienceMs, isAnonymous, resolved: given }: ReadOptions,
   ): Promise<{ content: Content; resolved: Resolved } & AsyncDisposable> {
     const isPublishing = publishing.has(reason)
-    const resolved = await this.resolve(ref, { signal, isAnonymous: isAnonymous || isPublishing })
+    const resolved = given ?? (await this.resolve(ref, { signal, isAnonymous: isAnonymous || isPublishing }))
     const { root, space } = resolved
     if (space && isPublishing)
       throw new NodeError(

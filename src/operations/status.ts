@@ -1,4 +1,4 @@
-// The part of `status` that only a running peer has: where it is reached, whom it knows, what it has moved, and what its
+// What `status` and `doctor` report: where a peer is reached, whom it knows, what it has moved, and what its
 // background work is doing.
 import type { PeerConnection } from '../api/cluster.ts'
 import type { CheckResult, Status } from '../api/peer.ts'
@@ -6,6 +6,7 @@ import type { Abortable } from '../base/abort.ts'
 import { times } from '../core/times.ts'
 import type { OpenFolder } from '../folders/open-folder.ts'
 import type { Config } from '../home/config.ts'
+import { version } from '../home/version.ts'
 import { sentenceOfTrouble } from '../members/problems.ts'
 import { missingAdmission } from '../node/access/give-role.ts'
 import type { Circle } from '../node/circles.ts'
@@ -16,9 +17,29 @@ import { isPrivateId } from '../rights/statement.ts'
 import { diskSpace } from '../store/disk-space.ts'
 import { diagnose, membersCheck, type OnlineFacts, outdatedSecret } from './doctor.ts'
 import { lostContent } from './lost.ts'
+import type { PageLinks } from './page-links.ts'
 import { copiesOfFolder, type FolderCopies, type SafetyFacts, safetyOf } from './safety.ts'
 
-export async function statusOf(
+interface OwnFacts extends Pick<OnlineDeps, 'store' | 'home' | 'clock'> {
+  online: Online | undefined
+  config: Config
+  page: PageLinks
+  startedMs: number
+}
+
+export async function wholeStatus(own: OwnFacts, options: Abortable): Promise<Status> {
+  const { store, home, clock, online, page } = own
+  const offline = { version, home: home.path, running: false, store: store.stats() }
+  if (!online) return offline
+  return {
+    ...offline,
+    ...(await statusOf(online, { uptimeMs: clock.monotonicMs() - own.startedMs }, options)),
+    network: own.config.network,
+    ...page.shown({ hasPrivate: Boolean(online.folders?.private.all().length) }),
+  }
+}
+
+async function statusOf(
   { host, components, machines, loops, folders }: Online,
   { uptimeMs }: { uptimeMs: number },
   options: Abortable,

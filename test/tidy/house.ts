@@ -20,6 +20,7 @@ interface Room {
   vendors: string[]
 }
 
+const adapted = ['api', 'base', 'core', 'files', 'folders', 'home', 'http', 'operations']
 const words = ['multiformats', 'multiformats/*', 'uint8arrays/*']
 const disk = ['node:fs', 'node:fs/promises', 'node:path']
 const component = (vendors: string[], imports: string[] = ['base', 'core']): Room => ({
@@ -99,6 +100,8 @@ const house: Record<string, Room> = {
       'compress-commons',
     ],
   },
+  s3: { floor: 9, imports: adapted, vendors: [...words, 'node:*', 'sax', 'hash-wasm'] },
+  webdav: { floor: 9, imports: adapted, vendors: [...words, 'node:*', 'sax', 'mime'] },
   bench: { floor: 9, imports: 'below', vendors: [...words, 'node:*', 'libp2p', '@libp2p/*'] },
   // Runs in a browser, and knows the peer only by its API.
   page: { floor: 10, imports: [], vendors: ['preact', 'preact/hooks', 'htm/preact', 'uplot', 'uqr'] },

@@ -33,6 +33,9 @@ export const registerStart: Register = (parent) =>
       ['--api <host:port>', 'HTTP API address, loopback only (default 127.0.0.1:5101); port 0 picks a free port'],
       ['--api-published', "in a container: allow the API port to be published on the host's 127.0.0.1"],
       ['--gateway <host:port>', 'HTTP gateway address (default 127.0.0.1:8101); port 0 picks a free port'],
+      ['--s3 <host:port>', "serve folders as S3 buckets; 'potluck key create' makes the credentials"],
+      ['--webdav <host:port>', 'serve folders over WebDAV, each at /NAME/'],
+      ['--insecure', 'allow S3 and WebDAV beyond loopback without tls.cert and tls.key'],
       ['--bootstrap <multiaddr...>', 'peers to contact in order to discover others'],
       ['--network <kind>', 'private (default: only machines with the secret connect) or open (public IPFS)'],
       ['--name <name>', 'name of this machine (default: the host name)'],
@@ -60,7 +63,9 @@ export const registerStart: Register = (parent) =>
   })
 
 function flagsToConfig(flags: Record<string, unknown>, output: Output): Partial<Config> {
-  const named = 'listen api gateway bootstrap network name zone capacity copies hub routing'.split(' ')
+  const named = 'listen api gateway s3 webdav insecure bootstrap network name zone capacity copies hub routing'.split(
+    ' ',
+  )
   const keys = [...named.map((name) => [name, name, name]), ['repairGrace', 'repair.grace', 'repair-grace']]
   const settings = keys.flatMap(([given = '', key = '', flag]) =>
     flags[given] === undefined ? [] : [[key, parseSetting(key, flags[given], `--${flag}`)]],

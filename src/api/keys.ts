@@ -1,0 +1,43 @@
+// Operations on access keys, with which other programs use the cluster over S3, WebDAV, Kubo's RPC and the Pinning Service API.
+import { operation, positional } from './operation.ts'
+import { flag, list, nullable, object, optional, type TypeOf, text } from './schema.ts'
+
+const fields = {
+  name: text(),
+  id: text("S3's access key ID, and WebDAV's user name"),
+  folders: nullable(list(text()), 'null: all folders that are not private, and the content APIs'),
+  readOnly: flag(),
+  maker: text('peer ID of the machine that made it'),
+  made: text('ISO 8601'),
+  problem: optional(text('why it does not work on this machine')),
+}
+const key = object(fields)
+export type KeyInfo = TypeOf<typeof key>
+
+export const keyOperations = {
+  create: operation({
+    path: 'key/create',
+    summary: 'Create an access key for S3, WebDAV, /api/v0 and /pins',
+    allows: 'manage',
+    positional: positional<[name: string]>({ name: text('what the key is for') }),
+    options: {
+      folders: optional(list(text(), 'limit it to these folders; a private folder must be named here')),
+      readOnly: optional(flag('it cannot change anything')),
+    },
+    result: object({ ...fields, secret: text("S3's secret key, WebDAV's password, and a bearer token") }),
+  }),
+  list: operation({
+    path: 'key/ls',
+    summary: 'List the access keys of the cluster, without their secrets',
+    allows: 'manage',
+    gives: 'many',
+    result: key,
+  }),
+  remove: operation({
+    path: 'key/rm',
+    summary: 'Revoke an access key on all machines',
+    allows: 'manage',
+    positional: positional<[name: string]>({ name: text('name or ID of the key') }),
+    result: object({ name: text(), id: text() }),
+  }),
+}

@@ -1,0 +1,48 @@
+// `potluck key`: access keys for S3, WebDAV, Kubo's RPC and the Pinning Service API.
+import type { KeyInfo } from '../../api/keys.ts'
+import { define, onPeer, type Register } from '../define.ts'
+
+export const registerKeys: Register = (parent) => {
+  const key = parent.command('key').description('manage access keys, with which other programs use the cluster')
+  define(key, {
+    name: 'create',
+    args: '<name>',
+    summary: 'create an access key, and print its secret once',
+    flags: [
+      ['--folder <name>', 'limit it to this folder; a private folder must be named; can be repeated', 'repeats'],
+      ['--read-only', 'it cannot change anything'],
+    ],
+    examples: ['potluck key create backup', 'potluck key create tv --folder films --read-only'],
+    action: onPeer(async ({ peer, output, signal }, [name = ''], flags) => {
+      const { folder: folders, readOnly } = flags as { folder?: string[]; readOnly?: true }
+      const made = await peer.keys.create(name, { folders, readOnly, signal })
+      await output.result(made, `ID      ${made.id}\nsecret  ${made.secret}`)
+      output.say(`the key '${made.name}' is for ${scopeOf(made)}; its secret is not shown again`)
+    }),
+  })
+  define(key, {
+    name: 'ls',
+    summary: 'list the access keys of the cluster',
+    examples: ['potluck key ls'],
+    action: onPeer(async ({ peer, output, signal }) => {
+      for await (const one of peer.keys.list({ signal })) {
+        const problem = one.problem ? `  (does not work here: ${one.problem})` : ''
+        await output.result(one, `${one.name}  ${one.id}  ${scopeOf(one)}${problem}`)
+      }
+    }),
+  })
+  define(key, {
+    name: 'rm',
+    args: '<name>',
+    summary: 'revoke an access key on all machines',
+    examples: ['potluck key rm backup'],
+    action: onPeer(async ({ peer, output, signal }, [name = '']) => {
+      const removed = await peer.keys.remove(name, { signal })
+      await output.result(removed, `${removed.name}  is revoked`)
+    }),
+  })
+}
+
+function scopeOf({ folders, readOnly }: KeyInfo): string {
+  return `${folders?.join(', ') ?? 'everything that is not private'}${readOnly ? ', read-only' : ''}`
+}

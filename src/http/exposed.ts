@@ -1,0 +1,135 @@
+// A listener that other machines may reach with an access key: plain HTTP on loopback, and TLS anywhere else unless the user has
+// waived that. It also limits failed logins.
+import { readFile } from 'node:fs/promises'
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import type { Clock } from '../base/clock.ts'
+import { sentenceOf } from '../base/errors.ts'
+import { Lru } from '../base/lru.ts'
+import type { Config } from '../home/config.ts'
+import { NodeError } from '../home/errors.ts'
+import { listen } from './listen.ts'
+import { clientOf } from './request-rate.ts'
+
+const exposedLimits = {
+  connectionsMax: 1_024,
+  headersMs: 30_000,
+  /** A connection on which nothing moves for this long is closed. A large write may take long after its last byte. */
+  idleMs: 600_000,
+  /** Longer than the 60 s after which most clients and proxies close an idle connection themselves. */
+  keepAliveMs: 75_000,
+  /** Failed logins of one client before it has to wait, and how long each one counts. */
+  failuresMax: 20,
+  failureMs: 3_000,
+  clientsMax: 10_000,
+} as const
+
+export interface Exposed extends AsyncDisposable {
+  /** `https://0.0.0.0:9000` */
+  readonly address: string
+}
+
+export interface ExposedOptions {
+  /** HOST:PORT */
+  address: string
+  /** For messages: `S3` and `--s3`. */
+  what: string
+  flag: string
+  settings: Pick<Config, 'tls.cert' | 'tls.key' | 'insecure'>
+}
+
+/** It must never throw or reject. With `Expect: 100-continue` it has to call `writeContinue` before it reads the body. */
+export type Handler = (request: IncomingMessage, response: ServerResponse) => void
+
+/** Throws CONFIG_INVALID and API_FAILED. */
+export async function openExposed(
+  handler: Handler,
+  { address, what, flag, settings }: ExposedOptions,
+): Promise<Exposed> {
+  const [host = '', port = ''] = address.split(/:(?=\d+$)/)
+  const tls = await readCertificate(settings)
+  if (!tls && !settings.insecure && !/^(127(\.\d{1,3}){3}|localhost|\[::1\])$/.test(host))
+    throw new NodeError(
+      'CONFIG_INVALID',
+      `${what} on ${address} would be unencrypted; set tls.cert and tls.key with 'potluck config', or start with --insecure`,
+    )
+  const server = tls ? await secureServer(tls) : createServer()
+  const { connectionsMax, headersMs, idleMs, keepAliveMs } = exposedLimits
+  Object.assign(server, { maxConnections: connectionsMax, headersTimeout: headersMs, keepAliveTimeout: keepAliveMs })
+  Object.assign(server, { requestTimeout: 0, timeout: idleMs })
+  server.on('request', handler).on('checkContinue', handler)
+  const listening = (where: { host: string; port: number }): Promise<void> =>
+    new Promise((resolve, reject) => server.once('error', reject).listen(where, resolve))
+  const bound = await listen({ server, listen: listening }, { host, port: Number(port), what, flag })
+  const close = (): Promise<void> =>
+    new Promise((resolve) => {
+      server.close(() => resolve())
+      server.closeAllConnections()
+    })
+  return { address: `${tls ? 'https' : 'http'}://${host}:${bound}`, [Symbol.asyncDispose]: close }
+}
+
+interface Certificate {
+  cert: Buffer
+  key: Buffer
+}
+
+async function readCertificate(settings: ExposedOptions['settings']): Promise<Certificate | undefined> {
+  if (!settings['tls.cert'] && !settings['tls.key']) return undefined
+  const read = async (name: 'tls.cert' | 'tls.key'): Promise<Buffer> => {
+    if (!settings[name])
+      throw new NodeError('CONFIG_INVALID', `TLS needs both tls.cert and tls.key, and ${name} is not set`)
+    return await readFile(settings[name]).catch((error: unknown) => {
+      throw new NodeError('CONFIG_INVALID', `${name} cannot be read: ${sentenceOf(error)}`)
+    })
+  }
+  return { cert: await read('tls.cert'), key: await read('tls.key') }
+}
+
+async function secureServer(certificate: Certificate): Promise<Server> {
+  const https = await import('node:https')
+  try {
+    return https.createServer(certificate)
+  } catch (error) {
+    throw new NodeError(
+      'CONFIG_INVALID',
+      `tls.cert and tls.key must be a certificate and its key in PEM: ${sentenceOf(error)}`,
+    )
+  }
+}
+
+/**
+ * Counts failed logins by client address. A client that has to wait is refused before its credentials are looked at, unless it has
+ * logged in with the same key ID before: behind a proxy all clients have one address, and one of them must not lock out the rest.
+ */
+export class FailedLogins {
+  readonly #clock: Clock
+  /** By client, the monotonic time at which none of its failures counts any more. */
+  readonly #clearAtMs = new Lru<string, number>(exposedLimits.clientsMax)
+  readonly #admitted = new Lru<string, true>(exposedLimits.clientsMax)
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** 0 if the credentials may be checked now; otherwise the milliseconds until they may. */
+  waitMs(request: IncomingMessage, id: string): number {
+    const leftMs = (this.#clearAtMs.get(this.#bucketOf(request, id)) ?? 0) - this.#clock.monotonicMs()
+    return Math.max(0, leftMs - (exposedLimits.failuresMax - 1) * exposedLimits.failureMs)
+  }
+
+  note(request: IncomingMessage, id: string, isAccepted: boolean): void {
+    if (isAccepted) return void this.#admitted.set(`${addressOf(request)} ${id}`, true)
+    const bucket = this.#bucketOf(request, id)
+    const fromMs = Math.max(this.#clock.monotonicMs(), this.#clearAtMs.get(bucket) ?? 0)
+    this.#clearAtMs.set(bucket, fromMs + exposedLimits.failureMs)
+  }
+
+  #bucketOf(request: IncomingMessage, id: string): string {
+    const own = `${addressOf(request)} ${id}`
+    return this.#admitted.get(own) ? own : addressOf(request)
+  }
+}
+
+function addressOf({ socket }: IncomingMessage): string {
+  return clientOf(socket.remoteAddress ?? '')
+}

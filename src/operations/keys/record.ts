@@ -1,0 +1,83 @@
+// An access key as the cluster stores it, and what it allows. S3 signatures need the secret itself, so every machine that serves a
+// key knows it. The secret of a key for private folders is therefore encrypted with the keys of all of them.
+import { base32upper } from 'multiformats/bases/base32'
+import { sha256 } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { FolderKey } from '../../core/sealed.ts'
+import { bytes, flag, list, map, maybe, message, type TypeOf, text } from '../../core/shapes.ts'
+import { NodeError } from '../../home/errors.ts'
+import type { FolderKeys } from '../../rights/keys.ts'
+import { recipientsIn } from '../../rights/keys.ts'
+import { levelIn, roleIn, type State } from '../../rights/state.ts'
+import { isPrivateId } from '../../rights/statement.ts'
+
+export const keyLimits = {
+  keysMax: 1_000,
+  foldersMax: 64,
+  /** 240 bits, written as the 40 characters that S3 clients expect. */
+  secretBytes: 30,
+  /** How long a key is used without reading its record again, in case the news of its removal was lost. */
+  cachedMs: 5_000,
+} as const
+
+export const keyPrefix = 'key/'
+
+const stored = map('access key', {
+  name: text('name', limits.machineNameBytesMax),
+  secret: bytes('secret', limits.recordValueBytesMax),
+  /** Names of plain folders, and IDs of private ones. */
+  folders: maybe(list('list of folders', text('folder', limits.recordKeyBytesMax), keyLimits.foldersMax)),
+  isReadOnly: flag,
+})
+export type StoredKey = TypeOf<typeof stored>
+export const storedKeys = message(stored, {
+  bytesMax: limits.recordValueBytesMax,
+  refuse: (what) => new NodeError('TOKEN_INVALID', `the record of an access key has ${what}`),
+})
+
+/** What the holder of a key may do on this machine. */
+export interface Grant {
+  readonly id: string
+  readonly name: string
+  readonly secret: string
+  readonly isReadOnly: boolean
+  /** Undefined: all plain folders. Otherwise by name, or by ID if it is private, whether it may be changed. */
+  readonly folders: ReadonlyMap<string, boolean> | undefined
+}
+
+/** The ID follows from the secret, so that a bearer token finds its record. */
+export function idOf(secret: string): string {
+  return `PK${base32upper.baseEncode(sha256(Buffer.from(`potluck access key 1\n${secret}`))).slice(0, 18)}`
+}
+
+export function isKeyId(text: string): boolean {
+  return /^PK[A-Z2-7]{18}$/.test(text)
+}
+
+interface Rights {
+  state: State
+  keys: Pick<FolderKeys, 'keyFor' | 'held'>
+  self: PeerId
+}
+
+/** The grant, or why the key does not work on this machine. */
+export function grantOf({ state, keys, self }: Rights, id: string, key: StoredKey, maker: PeerId): Grant | string {
+  if ((roleIn(state, maker) ?? 'storage') === 'storage') return 'the machine that made it has lost its rights'
+  let secret: Uint8Array | undefined = key.secret
+  for (const folder of (key.folders ?? []).filter(isPrivateId).reverse()) {
+    if (levelIn(state, folder, maker) === 'none') return 'the machine that made it no longer reads its private folder'
+    const used: FolderKey | undefined =
+      secret && levelIn(state, folder, self) !== 'none' ? keys.keyFor(folder, secret) : undefined
+    if (!used || !secret) return 'this machine does not read its private folder'
+    const holders = keys.held(folder).find((one) => one.key.id === used.id)?.holders
+    if (!holders?.isSubsetOf(new Set(recipientsIn(state, folder))))
+      return 'a former reader of its private folder knows its secret; create a new key'
+    secret = used.open(secret)?.plain
+  }
+  const text = Buffer.from(secret ?? []).toString()
+  if (idOf(text) !== id) return 'its record is damaged'
+  const mayWrite = (folder: string): boolean => !isPrivateId(folder) || levelIn(state, folder, maker) === 'write'
+  const folders = key.folders && new Map(key.folders.map((folder) => [folder, mayWrite(folder)]))
+  return { id, name: key.name, secret: text, isReadOnly: key.isReadOnly, folders }
+}

@@ -1,0 +1,141 @@
+// The folders of the cluster as the holder of an access key may use them. The protocol adapters reach folders only through this,
+// so that none of them decides about rights. A folder that is not open on this machine is opened without a directory.
+import type { CID } from 'multiformats/cid'
+import type { PeerFolders } from '../../api/operations.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { Scope } from '../../base/scope.ts'
+import { CoreError } from '../../core/block.ts'
+import { addStream } from '../../files/add/add.ts'
+import { readFile } from '../../files/read/read.ts'
+import { defaultProfile } from '../../files/unixfs/profiles.ts'
+import type { AllFolders } from '../../folders/all-folders.ts'
+import type { OpenFolder } from '../../folders/open-folder.ts'
+import { isPrivateId } from '../../rights/statement.ts'
+import type { Grant } from '../keys/record.ts'
+import type { Operations } from '../operations.ts'
+import type { Reading } from '../reading.ts'
+
+export interface ServedFoldersDeps {
+  operations: Operations
+  reading: Reading
+  folders: Pick<PeerFolders, 'create' | 'remove'>
+  needFolders: () => AllFolders
+  collectSoon: () => void
+}
+
+/** Content in the store that no folder refers to yet. Garbage collection spares it until it is disposed of. */
+export interface Ingested extends AsyncDisposable {
+  readonly cid: CID
+  readonly sizeBytes: number
+  readonly dagBytes: number
+}
+
+export type Use = 'read' | 'write'
+
+export class ServedFolders {
+  readonly #deps: ServedFoldersDeps
+  /** By folder, its first merge of the other machines' states. Its workers keep it current afterwards. */
+  readonly #caughtUp = new WeakSet<OpenFolder>()
+
+  constructor(deps: ServedFoldersDeps) {
+    this.#deps = deps
+  }
+
+  /** Runs a request as one operation of the peer, so that it ends when the peer stops. All other methods belong inside. */
+  run<T>(options: Abortable, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    return this.#deps.operations.run(options, work)
+  }
+
+  /** The names of the folders that a key can read, sorted. */
+  async names(grant: Grant, options: Abortable): Promise<string[]> {
+    const names = new Set<string>()
+    for await (const { name, ids } of this.#deps.needFolders().known(options))
+      if (covers(grant, ids.find(isPrivateId) ?? name)) names.add(name)
+    return [...names].sort()
+  }
+
+  /** Throws FOLDER_UNKNOWN, FOLDER_PAUSED, UPGRADE_NEEDED, and ROLE_REFUSED if the key or this machine may not use it so. */
+  async open(grant: Grant, name: string, use: Use, { signal }: { signal: AbortSignal }): Promise<OpenFolder> {
+    const folders = this.#deps.needFolders()
+    requireUse(grant, (await folders.privateOf(name, { signal }))?.id ?? name.normalize('NFC'), use, name)
+    const folder = await folders.attach(name, signal)
+    const { id, mode } = folder.options
+    requireUse(grant, isPrivateId(id) ? id : folder.options.name, use, name)
+    if (use === 'write' || folder.access === 'none') folder.requireRunning()
+    if (use === 'write' && mode !== 'both') throw refused(`the folder '${name}' is ${mode}-only on this machine`)
+    if (!this.#caughtUp.has(folder)) await folder.catchUp(signal)
+    this.#caughtUp.add(folder)
+    return folder
+  }
+
+  /** Runs one change at a time on the newest state that can be reached, and publishes the result. Throws as `open` does. */
+  async change<T>(
+    grant: Grant,
+    name: string,
+    { signal }: { signal: AbortSignal },
+    work: (folder: OpenFolder) => Promise<T>,
+  ): Promise<T> {
+    await this.open(grant, name, 'write', { signal })
+    return await this.#deps.needFolders().write(name, signal, work)
+  }
+
+  /** Throws FOLDER_EXISTS and ROLE_REFUSED. */
+  async create(grant: Grant, name: string, options: Abortable): Promise<void> {
+    requireUse(grant, name.normalize('NFC'), 'write', name)
+    await this.#deps.folders.create(name, options)
+  }
+
+  /** Moves a folder to the trash. Every member knows the secret of a key, so no key has the rights of an admin. */
+  async remove(grant: Grant, name: string, { signal }: { signal: AbortSignal }): Promise<void> {
+    const folder = await this.open(grant, name, 'write', { signal })
+    if (this.#deps.needFolders().plain.guard.isRestricted || isPrivateId(folder.options.id))
+      throw refused("an access key cannot remove this folder; an admin can run 'potluck folder rm'")
+    await this.#deps.folders.remove(name, { signal })
+  }
+
+  /** Stores bytes durably with the CID that a shared directory gives them. If `content` throws, nothing is kept. */
+  async ingest({ store }: OpenFolder, content: AsyncIterable<Uint8Array>, options: Abortable): Promise<Ingested> {
+    await using scope = new Scope()
+    await using writer = store.writer(scope.use(store.lease('put into a folder')))
+    try {
+      const { cid, dagBytes, sizeBytes } = await addStream({ writer }, content, { ...options, profile: defaultProfile })
+      await writer.flush(options)
+      const kept = scope.move()
+      return { cid, dagBytes, sizeBytes, [Symbol.asyncDispose]: () => kept.close() }
+    } catch (error) {
+      this.#deps.collectSoon()
+      throw error
+    }
+  }
+
+  /** The bytes of a file of a folder. Only the blocks of the range are fetched, and they are cached within a bound. */
+  read(
+    folder: OpenFolder,
+    cid: CID,
+    range: Abortable & { offset?: number | undefined; length?: number | undefined },
+  ): AsyncGenerator<Uint8Array> {
+    const { id } = folder.options
+    const space = this.#deps
+      .needFolders()
+      .private.all()
+      .find((one) => one.id === id)
+    const options = { signal: range.signal, resolved: { root: cid, path: [], space } }
+    return this.#deps.reading.stream(folder.options.name, 'cat', options, (content, _, signal) =>
+      readFile(content, cid, { ...range, signal }),
+    )
+  }
+}
+
+function covers({ folders }: Grant, folder: string): boolean {
+  return folders ? folders.has(folder) : !isPrivateId(folder)
+}
+
+/** `folder`: the ID of a private folder, or the name of a plain one. */
+function requireUse(grant: Grant, folder: string, use: Use, name: string): void {
+  if (!covers(grant, folder))
+    throw refused(`this key is not for the folder '${name}'; 'potluck key create --folder' makes one that is`)
+  if (use === 'write' && (grant.isReadOnly || grant.folders?.get(folder) === false))
+    throw refused('this key can only read')
+}
+
+const refused = (why: string): CoreError => new CoreError('ROLE_REFUSED', why)

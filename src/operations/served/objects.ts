@@ -1,0 +1,76 @@
+// A folder as a bucket of objects: flat keys in byte order, and reads and writes that are linearizable across all members.
+// Shapes only. buckets.ts implements them.
+import type { CID } from 'multiformats/cid'
+import type { OpenFolder } from '../../folders/open-folder.ts'
+import type { Grant } from '../keys/record.ts'
+import type { Ingested, Use } from './folders.ts'
+
+export interface ObjectInfo {
+  readonly key: string
+  readonly cid: CID
+  readonly sizeBytes: number
+  /** Identifies the write. Letters, digits, `-` and `_`. */
+  readonly versionId: string
+  /** When it was written into the folder. */
+  readonly writtenMs: number
+  /** The file's modification time on disks. */
+  readonly mtimeMs: number
+  /** What the writer attached; undefined for a file that came from a disk or another protocol. */
+  readonly extension: Uint8Array | undefined
+}
+
+/** Stands for the deletion of a key whose earlier versions are still kept. */
+export interface DeleteMarker {
+  readonly key: string
+  readonly versionId: string
+  readonly writtenMs: number
+  readonly isDeleteMarker: true
+}
+
+export type ObjectVersion = (ObjectInfo | DeleteMarker) & { readonly isLatest: boolean }
+
+export interface ListQuery {
+  prefix: string
+  /** Empty: none. */
+  delimiter: string
+  /** Only keys and common prefixes that sort after this. If it is a common prefix, nothing below it is listed. */
+  after: string
+  /** Items and common prefixes together. */
+  limit: number
+}
+
+export interface Page<T> {
+  items: T[]
+  prefixes: string[]
+  /** Where the next page begins; undefined at the end. */
+  next: { after: string; afterVersion?: string } | undefined
+}
+
+export interface ObjectWrite {
+  /** Any text of 1 to 1,024 bytes in UTF-8. */
+  key: string
+  /** Undefined deletes the key. The extension has at most 4 KiB. */
+  object: { content: Ingested; mtimeMs: number; extension: Uint8Array } | undefined
+  /** Called with what the key has at the moment of the write, perhaps several times. What it throws refuses this write. */
+  check?: (current: ObjectInfo | undefined) => void
+}
+
+/** It belongs to one request, and ends with that request's signal. Methods throw QUORUM_UNAVAILABLE without a majority. */
+export interface Bucket {
+  /** For `ServedFolders.ingest` and `ServedFolders.read`. */
+  readonly folder: OpenFolder
+  head(key: string, versionId?: string): Promise<ObjectInfo | DeleteMarker | undefined>
+  list(query: ListQuery): Promise<Page<ObjectInfo>>
+  /** Newest first within a key. With `afterVersion`, the page begins within the key `after`. */
+  versions(query: ListQuery & { afterVersion?: string | undefined }): Promise<Page<ObjectVersion>>
+  /**
+   * Resolves once the write is durable on a majority and visible through every member. Concurrent calls share commits. Throws
+   * COPIES_UNAVAILABLE or NO_ROOM, after which nothing was written, and QUORUM_UNAVAILABLE, after which it may have been.
+   */
+  write(write: ObjectWrite): Promise<ObjectInfo | undefined>
+}
+
+export interface Buckets {
+  /** Throws as `ServedFolders.open` does. Call it inside `ServedFolders.run`. */
+  open(grant: Grant, name: string, use: Use, options: { signal: AbortSignal }): Promise<Bucket>
+}
