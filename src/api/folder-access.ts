@@ -62,6 +62,7 @@ export const accessOperations = {
       files: count(),
       size: count('bytes'),
       changed: optional(text('ISO 8601: the last change in what was recovered')),
+      unwritten: optional(text('why recovered files are not in the directory yet; the peer keeps trying')),
       lostFiles: count('files that the holder could not give completely'),
       lostVersions: count('earlier versions that it could not give completely'),
       altered: count('blocks that arrived altered and were dropped'),

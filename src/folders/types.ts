@@ -215,6 +215,8 @@ export interface FolderDisk extends AsyncDisposable {
   prepare?(options?: Abortable): Promise<void>
   /** Looks at everything now; resolves when what was done before the call has been told to the state. */
   scan(options?: Abortable & { rehash?: boolean }): Promise<void>
+  /** Resolves when every file of the state is on the disk or has failed to get there, or when the disk cannot be used. */
+  untilWritten?(options?: Abortable): Promise<void>
   /** Undoes the local changes of a receive-only disk. */
   revert?(options?: Abortable): Promise<Reverted>
   /** True if the folder itself has been deleted, and is not merely on a disk that is away. */

@@ -4,6 +4,7 @@ import { resolve } from 'node:path'
 import type { FolderInfo } from '../../api/folders.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { formatSize } from '../../core/units.ts'
+import { FilesError } from '../../files/errors.ts'
 import { NodeError } from '../../home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { count } from './folder-versions.ts'
@@ -84,11 +85,14 @@ const registerRecover: Register = (folder) =>
       output.say(`it is a new private folder of this machine's cluster, with a new key; ${keyAdvice(got.name)}`)
       if (got.lostVersions > 0)
         output.say(`warning: ${count(got.lostVersions, 'earlier version')} could not be recovered`)
+      const unwritten = `not all files are in ${got.path} yet: ${got.unwritten}. The peer has them and keeps trying; see 'potluck folder status'`
+      if (got.unwritten !== undefined && got.lostFiles === 0) throw new FilesError('DISK_FAILED', unwritten)
+      if (got.unwritten !== undefined) output.say(`warning: ${unwritten}`)
       if (got.lostFiles === 0) return
       const altered = got.altered > 0 ? ` (${count(got.altered, 'block')} arrived altered)` : ''
       throw new NodeError(
         'FILE_MISSING',
-        `${count(got.lostFiles, 'file')} could not be recovered from this holder${altered}; 'potluck folder status' names them, and another holder may have them`,
+        `${count(got.lostFiles, 'file')} could not be recovered from this holder${altered}; 'potluck folder status' names them. To try another holder, recover again with another path and --name`,
       )
     }),
   })

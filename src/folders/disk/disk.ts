@@ -247,6 +247,13 @@ export class Disk implements FolderDisk {
     return reverted
   }
 
+  async untilWritten(options: Abortable = {}): Promise<void> {
+    const { state, clock } = this.#deps
+    const signal = this.#untilClosed(options)
+    const isBusy = (): boolean => !this.#scanning.isScanned || state.done !== state.root || this.#writing.isBusy
+    while (isBusy() && (this.#paused ?? this.#failure) === undefined) await sleep(clock, times.folderDiskLookMs, signal)
+  }
+
   wasRemoved(): Promise<boolean> {
     return this.#root.wasRemoved()
   }

@@ -3,14 +3,13 @@
 import type { FolderInfo } from '../../api/folders.ts'
 import type { PeerFolders } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
-import { type Clock, sleep } from '../../base/clock.ts'
+import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { FoldersError } from '../../folders/errors.ts'
 import type { ShareOptions } from '../../folders/folders.ts'
-import { folderLimits } from '../../folders/limits.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { addRecoveryKey, readersOf, setAccess } from '../../folders/private/access.ts'
 import type { PrivateFolder } from '../../folders/private/private-folder.ts'
@@ -138,12 +137,14 @@ async function recover(
   const absent = async (blocks: Parameters<Parameters<typeof searchLostFiles>[1]['absent']>[0]) =>
     blocks.filter((cid) => !store.has(cid))
   const lost = await searchLostFiles({ state, clock }, { absent, away: [] }, options)
-  const isBlocked = (): boolean => (disk.status().missing.why ?? disk.status().why) !== undefined
-  while (state.done !== state.root && !isBlocked()) await sleep(clock, folderLimits.copiesPollMs, options.signal)
+  await disk.untilWritten?.(options)
+  const { why, failure, missing } = disk.status()
+  const unwritten = why ?? failure ?? (missing.files > (lost?.files ?? 0) ? missing.why : undefined)
   const { files = 0, bytes: size = 0, latestMs } = state.state.top ?? {}
   return {
     ...{ name: opened.name, path, files, size, altered, key: recoveryKey },
     ...(latestMs !== undefined && { changed: timeOf(latestMs) }),
+    ...(unwritten !== undefined && { unwritten }),
     lostFiles: lost?.files ?? 0,
     lostVersions: lost?.versions ?? 0,
   }

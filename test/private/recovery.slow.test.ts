@@ -1,0 +1,48 @@
+// What `folder recover` has done when it returns, with real peers.
+import assert from 'node:assert/strict'
+import { readdirSync, rmSync, statSync } from 'node:fs'
+import { after, before, describe, test } from 'node:test'
+import { Machines } from '../node/access/machines.ts'
+import { bytesOf, MiB, proven } from '../pool/cluster.ts'
+
+describe('a recovery', () => {
+  const machines = new Machines()
+  const names = Array.from({ length: 200 }, (_, at) => `note-${at}.txt`)
+  const photo = bytesOf(2 * MiB, 1)
+  let [holder, fresh, key, from] = []
+
+  before(async () => {
+    const anna = await machines.start('anna')
+    holder = await machines.invite(anna, 'holder', { role: 'storage' })
+    for (const name of names) anna.write(`diary/${name}`, name)
+    anna.write('diary/photo.jpg', photo)
+    await anna.peer.folders.share(anna.at('diary'), { private: true })
+    await proven(anna, 'diary', 2, names.length + 1)
+    ;({ key } = await anna.peer.folders.key('diary'))
+    await anna.stop()
+    fresh = await machines.start('fresh')
+    ;[from] = (await holder.peer.status()).addresses
+  })
+  after(() => machines[Symbol.asyncDispose]())
+
+  test('has written every file, also into a directory that is not empty', async () => {
+    fresh.write('whole/mine.txt', 'mine')
+    const got = await fresh.peer.folders.recover(key, fresh.at('whole'), { from, name: 'whole' })
+    assert.deepEqual(readdirSync(fresh.at('whole')).sort(), ['mine.txt', ...names, 'photo.jpg'].sort())
+    assert.ok(fresh.read('whole/photo.jpg').equals(photo))
+    assert.deepEqual([got.files, got.lostFiles, got.unwritten], [names.length + 2, 0, undefined])
+  })
+
+  test('has written the other files if one is lost', async () => {
+    for (const path of holder.blockFiles().filter((path) => statSync(path).size >= MiB)) rmSync(path)
+    await holder.peer.verify()
+    const got = await fresh.peer.folders.recover(key, fresh.at('damaged'), { from, name: 'damaged' })
+    assert.deepEqual(
+      readdirSync(fresh.at('damaged'))
+        .filter((name) => !name.startsWith('.'))
+        .sort(),
+      names.toSorted(),
+    )
+    assert.deepEqual([got.lostFiles, got.unwritten], [1, undefined])
+  })
+})
