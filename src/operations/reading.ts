@@ -119,12 +119,14 @@ export class Reading {
     { signal, onProgress, patienceMs, isAnonymous, resolved: given }: ReadOptions,
   ): Promise<{ content: Content; resolved: Resolved } & AsyncDisposable> {
     const isPublishing = publishing.has(reason)
-    const resolved = given ?? (await this.resolve(ref, { signal, isAnonymous: isAnonymous || isPublishing }))
+    // The CID of an existing pin means that pin, even if a private folder has the same file.
+    const isAboutPin = isPublishing && reason !== 'pin add'
+    const resolved = given ?? (await this.resolve(ref, { signal, isAnonymous: isAnonymous || isAboutPin }))
     const { root, space } = resolved
     if (space && isPublishing)
       throw new NodeError(
         'REQUEST_INVALID',
-        `'${ref}' is in a private folder, which has no pins; 'potluck folder status' shows its copies`,
+        `'${ref}' is in a private folder, which has no pins; 'potluck folder status' shows its copies, and 'potluck add' publishes a file unencrypted`,
       )
     const store = space?.store.readable ?? this.#store
     const lease = store.lease(`${reason} ${ref}`, { isCache: passingReads.has(reason) })
