@@ -20,6 +20,8 @@ import { FolderMore } from './folder-more.js'
 import { LinkButton } from './links.js'
 import { Viewer } from './viewer.js'
 
+const readerText = ({ machine, peerId, access }) => `${machine ?? peerId}${access === 'read' ? ' (read-only)' : ''}`
+
 export function Folder({ name, path, query }) {
   const folders = useLive((live) => live.folders)
   const folder = folders?.find((one) => one.name === name)
@@ -44,6 +46,7 @@ export function Folder({ name, path, query }) {
       <p class="facts">
         <${FolderState} state=${folder.state} />
         <span class="quiet">${counted(inside.files, 'file')}, ${sizeText(inside.size)}${folder.machines > 0 && `, on ${counted(folder.machines, 'machine')}`}</span>
+        ${folder.readers && html`<span class="quiet">Private, read by ${folder.readers.map(readerText).join(', ')}</span>`}
         <span class="quiet">Versions kept for ${(folder.keepLimit ?? folder).keep}</span>
         ${entries && html`<${DownloadAll} name=${name} cid=${cid ?? folder.cid} path=${path} />`}
         <a href=${query.has('deleted') ? here : `${here}?deleted`}>${query.has('deleted') ? 'Back to the files' : 'Deleted files'}</a>

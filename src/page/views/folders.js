@@ -40,11 +40,11 @@ function AllFolders() {
       open.length > 0 &&
       html`<ul class="card rows list">
         ${open.map(
-          ({ name, path, files, size, machines, state }) => html`
+          ({ name, path, files, size, machines, state, private: isPrivate }) => html`
             <li key=${name}>
               <a href=${to('folders', name)}>
                 <${Icon} name="folder" size=${24} />
-                <span class="name">${name}<small>${path || 'No directory on this machine'}</small></span>
+                <span class="name">${name}<small>${isPrivate ? 'Private · ' : ''}${path || 'No directory on this machine'}</small></span>
                 <span class="quiet wide-only">${counted(files, 'file')}, ${sizeText(size)}</span>
                 <span class="quiet wide-only">${counted(machines, 'machine')}</span>
                 <${FolderState} state=${state} />
