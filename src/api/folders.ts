@@ -36,6 +36,7 @@ const listed = object({
   files: nullable(count(), 'null if the folder is not open on that machine'),
   size: nullable(count('bytes')),
   private: isPrivate,
+  id: optional(text('of a private folder; it can replace a name that several folders have')),
 })
 export type ListedFolder = TypeOf<typeof listed>
 

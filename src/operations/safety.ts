@@ -15,6 +15,9 @@ export interface SafetyFacts {
   folders: readonly FolderCopies[]
   /** Pins, and folders that are not open here, with files that cannot be had. */
   lost?: readonly (LostFiles & { name: string })[]
+  /** Folders with a directory here to which this machine no longer has access. */
+  revoked?: readonly string[]
+  isStorage?: boolean
   /** Machines that can keep copies, this one included. */
   machines: number
 }
@@ -89,11 +92,13 @@ export function safetyOf(facts: SafetyFacts): CheckResult {
       'so many machines are away that the copies of some pins and folders cannot be checked',
       "'potluck members' shows which",
     )
-  if (!check.ok || exceptions.length === 0) return check
-  return {
-    ...check,
-    message: `${check.message}, but ${exceptions.slice(0, 3).join(', and ')}: see 'potluck folder status'`,
-  }
+  const revoked = (facts.revoked ?? []).map(
+    (name) => `changes to ${name} stay on this disk, since this machine has lost its access`,
+  )
+  const shown = [...revoked, ...exceptions].slice(0, 3)
+  if (!check.ok || shown.length === 0) return check
+  const more = facts.isStorage ? '' : ": see 'potluck folder status'"
+  return { ...check, message: `${check.message}, but ${shown.join(', and ')}${more}` }
 }
 
 function safetyOfShared(facts: SafetyFacts): CheckResult {
@@ -151,7 +156,7 @@ function safetyOfShared(facts: SafetyFacts): CheckResult {
   return { ...check, message: `${which} safe on ${least} ${least === 1 ? 'machine' : 'machines'}` }
 }
 
-function copiesCheck({ replicas, waiting }: SafetyFacts): CheckResult {
+function copiesCheck({ replicas, waiting, isStorage }: SafetyFacts): CheckResult {
   if (!replicas || !waiting) return well('copies', 'this machine keeps nothing for a cluster')
   const { driven, underReplicated } = replicas
   if (waiting.pins > 0) {
@@ -160,8 +165,11 @@ function copiesCheck({ replicas, waiting }: SafetyFacts): CheckResult {
       pins,
       held: cause === 'members' || (cause === 'away' && copies > 1) ? copies : 0,
     }))
+    const mend = isStorage
+      ? "'potluck members' shows who is away"
+      : "'potluck pin ls' shows which, and 'potluck members' who is away"
     if (explained < waiting.pins || copies.some(({ held }) => held === 0))
-      return ill('copies', waitingText(waiting), "'potluck pin ls' shows which, and 'potluck members' who is away")
+      return ill('copies', waitingText(waiting), mend)
     const alone = copies.reduce((sum, { pins, held }) => sum + (held === 1 ? pins : 0), 0)
     if (alone > 0)
       return ill(

@@ -109,9 +109,10 @@ async function safetyFacts(
   const { readable, vault: everybody } = components.circles
   const isStorage = components.ledger.roleOf(members.self) === 'storage'
   // After leaving a cluster, a folder without a directory has nothing here.
-  const open = (folders?.all() ?? []).filter(
-    ({ isKnown, options, access }) => access !== 'none' && (isKnown !== false || options.path !== undefined),
-  )
+  const here = (folders?.all() ?? []).filter(({ isKnown, options }) => isKnown !== false || options.path !== undefined)
+  const hasAccess = ({ access }: OpenFolder): boolean => access !== 'none' && !isStorage
+  const open = here.filter(hasAccess)
+  const revoked = here.flatMap((one) => (hasAccess(one) || one.options.path === undefined ? [] : one.options.name))
   const copiesOf = async ({
     options: { name, id },
     replication,
@@ -143,7 +144,8 @@ async function safetyFacts(
   const [replicas, sealed] = [pins.summary(), vault?.summary()]
   replicas.pins += sealed?.pins ?? 0
   replicas.reservedBytes += sealed?.reservedBytes ?? 0
-  return { replicas, waiting, lost, folders: await Promise.all(open.map(copiesOf)), machines: ableIn(everybody) }
+  const copies = await Promise.all(open.map(copiesOf))
+  return { replicas, waiting, lost, revoked, isStorage, folders: copies, machines: ableIn(everybody) }
 }
 
 function jointShortage(all: readonly Shortage[]): Omit<Shortage, 'down'> {

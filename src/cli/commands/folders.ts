@@ -3,7 +3,7 @@
 
 import { basename, resolve } from 'node:path'
 import type { FolderEntry } from '../../api/folder-files.ts'
-import type { FolderInfo } from '../../api/folders.ts'
+import type { FolderInfo, ListedFolder } from '../../api/folders.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -123,6 +123,14 @@ function entryLine({ name, type, size, files }: FolderEntry): string {
   )
 }
 
+function listedLine(
+  { name, path, files, private: isPrivate, id }: ListedFolder,
+  { isAmbiguous }: { isAmbiguous: boolean },
+): string {
+  const kind = isAmbiguous && id ? `  (private; name it by its ID, ${id})` : isPrivate ? '  (private)' : ''
+  return `${name}  ${path ?? (files === null ? 'not open here' : noDirectory)}${kind}`
+}
+
 const registerListings: Register = (folder) => {
   define(folder, {
     name: 'ls',
@@ -133,12 +141,12 @@ const registerListings: Register = (folder) => {
       if (name !== undefined)
         for await (const entry of peer.folders.files(name, directory, { signal }))
           await output.result(entry, entryLine(entry))
-      else
-        for await (const one of peer.folders.list({ signal }))
-          await output.result(
-            one,
-            `${one.name}  ${one.path ?? (one.files === null ? 'not open here' : noDirectory)}${one.private ? '  (private)' : ''}`,
-          )
+      else {
+        const all = await Array.fromAsync(peer.folders.list({ signal }))
+        const byName = Map.groupBy(all, (one) => one.name)
+        for (const one of all)
+          await output.result(one, listedLine(one, { isAmbiguous: byName.get(one.name)!.length > 1 }))
+      }
     }),
   })
   define(folder, {

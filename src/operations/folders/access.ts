@@ -7,6 +7,7 @@ import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
+import { CoreError } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { FoldersError } from '../../folders/errors.ts'
 import type { ShareOptions } from '../../folders/folders.ts'
@@ -39,6 +40,11 @@ export function folderAccess(deps: AccessDeps): Pick<PeerFolders, 'grant' | 'rev
       const { components } = needOnline()
       const folder = await needPrivate(deps, name, { signal })
       const peer = machineNamed(needOnline(), folder, machine, { isFormerAllowed: level === 'none' })
+      if (level !== 'none' && components.ledger.roleOf(peer) === 'storage')
+        throw new CoreError(
+          'ROLE_REFUSED',
+          `${machine} is a storage machine, which holds private folders without a grant and cannot read them; 'potluck role' makes it a member`,
+        )
       if (level !== 'none') await components.pins.pool.upgrades.requireRoles('a private folder', { signal })
       const changed = await setAccess(components, folder, { peer, level, signal })
       return { name: folder.name, peerId: peer, changed, readers: shownReaders(needOnline(), folder.id) }

@@ -121,7 +121,9 @@ function folderMethods(deps: Deps): PeerFolders {
   const statusOf = async (folder: OpenFolder, signal: AbortSignal): Promise<FolderInfo> => {
     const { id } = folder.options
     const access = isPrivateId(id) && { private: true, readers: shownReaders(deps.needOnline(), id) }
-    return { ...(await commonStatusOf(folder, signal)), ...access }
+    const { replication, ...status } = await commonStatusOf(folder, signal)
+    // The copies that others keep are not those of this directory any more.
+    return { ...status, ...(folder.access !== 'none' && { replication }), ...access }
   }
   return {
     ...openings(deps),
@@ -131,7 +133,7 @@ function folderMethods(deps: Deps): PeerFolders {
         const open = new Set(folders.all())
         for await (const { name, ids } of folders.known({ signal })) {
           const found = folders.get(name)
-          const folder = found && isPrivateId(found.options.id) === ids.some(isPrivateId) ? found : undefined
+          const folder = found && privateIdIn(found.ids) === privateIdIn(ids) ? found : undefined
           if (folder) open.delete(folder)
           yield listed(name, folder, ids)
         }
@@ -205,14 +207,17 @@ function retentionOf({ retention, others }: OpenFolder): Pick<FolderInfo, 'keepM
   return { ...period(retention.keepMs), ...(limit && { keepLimit: { ...limit, ...period(limit.keepMs) } }) }
 }
 
+const privateIdIn = (ids: readonly string[]): string | undefined => ids.find(isPrivateId)
+
 function listed(name: string, folder: OpenFolder | undefined, ids: readonly string[]) {
   const top = folder?.state.state.top
+  const id = privateIdIn(ids)
   return {
     name,
     path: folder?.options.path ?? null,
     files: folder ? (top?.files ?? 0) : null,
     size: folder ? (top?.bytes ?? 0) : null,
-    ...(ids.some(isPrivateId) && { private: true }),
+    ...(id !== undefined && { private: true, id }),
   }
 }
 
