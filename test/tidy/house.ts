@@ -79,7 +79,7 @@ const house: Record<string, Room> = {
   http: {
     floor: 8,
     imports: ['api', 'base', 'core', 'home', 'operations'],
-    vendors: [...words, ...disk, 'fastify', 'node:*'],
+    vendors: [...words, ...disk, 'fastify', 'sax', 'node:*'],
   },
   sim: {
     floor: 8,
