@@ -1,6 +1,7 @@
 // Judges a healed cluster: the ledgers agree, the readers have one state with every writer's changes, rejected edits are still on
 // their disks, and the copies that the status claims exist.
 import type { CID } from 'multiformats/cid'
+import { sentenceOf } from '../../base/errors.ts'
 import { isSealed, sha256 } from '../../core/block.ts'
 import { type FolderKey, sealedCid } from '../../core/sealed.ts'
 import { includes } from '../../folders/map/join.ts'
@@ -18,6 +19,7 @@ const checkers = {
   same: 'all readers have the same state',
   written: 'directories follow the state',
   inStep: 'readers report that they are in step',
+  readable: 'readers can read every version',
   kept: 'no write of a writer is lost',
   stays: 'rejected edits stay on their disk',
   copies: 'claimed copies exist',
@@ -100,6 +102,7 @@ export class Ending {
     const files = await this.#dags.filesOf(state.top)
     this.#writes(writers, files)
     for (const peer of readers) this.#directory(peer, files)
+    await Promise.all(readers.map((peer) => this.#versions(peer, files)))
     const keys = this.#deps.witness.disks.keys()
     const copies = (root ? this.#dags.blocksOf(root) : []).map((cid) => ({
       cid,
@@ -167,11 +170,24 @@ export class Ending {
   /** A machine that only reads keeps its own changes. */
   #directory(peer: Peer, files: readonly FileEntry[]): void {
     const { role, disk } = this.#deps.machines.get(peer.name)
-    if (!hasDirectory(role) || programOf(peer).levelOf() !== 'write') return
-    const { tree } = disk
-    const present = new Set(tree.values())
+    if (
+      !hasDirectory(role) ||
+      programOf(peer)
+        .folder!.disk.status()
+        .localChanges?.some(({ change }) => change !== 'added')
+    )
+      return
+    const present = new Set(disk.tree.values())
     for (const { path, cid } of files.filter(({ isCurrent }) => isCurrent))
       this.#check('written', present.has(cid.toString()), () => `${peer.name} lacks ${path}`)
+  }
+
+  async #versions(peer: Peer, files: readonly FileEntry[]): Promise<void> {
+    if (files.length === 0) return
+    const failure = await programOf(peer)
+      .read(files.map(({ cid }) => cid))
+      .then(() => undefined, sentenceOf)
+    this.#check('readable', failure === undefined, () => `${peer.name}: ${failure}`)
   }
 
   /** Those that store the ciphertext, or the plaintext and can make the ciphertext from it. */

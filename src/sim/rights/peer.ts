@@ -1,4 +1,5 @@
 // A simulated peer with a role, wired by the node as in production. It can use one private folder and some plain content.
+import type { CID } from 'multiformats/cid'
 import { withDeadline } from '../../base/abort.ts'
 import { Scope } from '../../base/scope.ts'
 import { Block, codecs, sha256 } from '../../core/block.ts'
@@ -151,6 +152,15 @@ export class RightsProgram implements Leaving {
 
   delete(path: string): Promise<void> {
     return this.#write(folderName, ({ state }) => state.put([{ names: path.split('/'), item: undefined }]))
+  }
+
+  /** Fetches blocks of the private folder without storing them. */
+  read(blocks: readonly CID[]): Promise<void> {
+    return this.#limited(async (signal) => {
+      const { fetcher } = (await this.folders.privateOf(folderName, { signal }))!
+      await using session = fetcher.session(blocks[0]!, undefined, { signal })
+      await Promise.all(blocks.map((cid) => session.get(cid, { signal })))
+    })
   }
 
   purge(): Promise<number> {

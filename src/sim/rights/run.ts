@@ -35,7 +35,7 @@ export function runRights({
   ...options
 }: RunOptions & { bug?: RightsBug | undefined }): Promise<PoolResult> {
   const random = seededRandom(options.seed ^ 0x7157)
-  const machines = new Machines(fork(random), ['whole', 'whole', 'whole', 'bare'])
+  const machines = new Machines(fork(random), ['whole', 'whole', 'whole', 'lean', 'bare'])
   let model: RightsModel
   return runModel(
     {
@@ -69,7 +69,7 @@ class RightsModel extends Model<RightsProgram, PoolOperation> {
     this.#deps = { cluster, history, machines, witness, random: fork(random) }
     this.clients = new RightsWorkload(this.#deps)
     const rot = (peer: Peer): void => this.#rot(peer)
-    const more = [rot, rot, (peer: Peer) => this.faults.cutPowerInWrite(peer)]
+    const more = [rot, rot, () => this.#wipeStorage(), (peer: Peer) => this.faults.cutPowerInWrite(peer)]
     this.faults = new Faults(
       { cluster, history, random: fork(random), clients: this.clients },
       { trouble: 'still', more },
@@ -148,6 +148,8 @@ class RightsModel extends Model<RightsProgram, PoolOperation> {
 
   async judge(): Promise<Finding[]> {
     const { history, witness } = this.#deps
+    // Skipped time would end the calls that are under way.
+    await this.cluster.time.run(round.runMs, () => this.clients.isIdle)
     // Garbage collection is still to come, and no healing can undo a leak.
     witness.search()
     if (witness.findings.length > 0) return witness.findings
@@ -187,6 +189,19 @@ class RightsModel extends Model<RightsProgram, PoolOperation> {
       return changed === undefined ? [] : [`${peer.name} still changes ${changed}`]
     })
     return rate > eventsPerSecondMax ? [...changes, `a worker spins: ${rate} events per second and machine`] : changes
+  }
+
+  /** Once in a run. The machine has to get the ledger from members that it cannot check. */
+  #wipeStorage(): void {
+    const { witness, history, random } = this.#deps
+    const peer = pick(random, [...witness.storage])
+    if (this.faults.wiped.size > 0 || !peer.run?.program) return
+    history.event(`${peer.name} loses its disk`)
+    this.faults.wiped.add(peer.name)
+    this.#admissions.set(peer, [])
+    this.cluster.wipe(peer)
+    this.clients.abandon(peer)
+    this.cluster.time.schedule(5_000, () => this.faults.start(peer))
   }
 
   /** Only blocks that two other machines hold too, so that no loss is excused. */

@@ -4,7 +4,7 @@ import { Block, codecs } from '../../core/block.ts'
 import type { Role } from '../../core/rights.ts'
 import { PoolClients } from '../pool/clients.ts'
 import type { PoolHistory } from '../pool/history.ts'
-import { hasDirectory, type Machines } from '../pool/machines.ts'
+import { hasDirectory, isLean, type Machines } from '../pool/machines.ts'
 import { pick } from '../random.ts'
 import type { ModelDeps } from '../run.ts'
 import { type Level, marks, type Peer, type RightsProgram } from './peer.ts'
@@ -54,7 +54,8 @@ export class RightsWorkload extends PoolClients<RightsProgram> {
     if (!peer.run?.program?.folder || peer.run.clock.asleep) return
     const name = `t${witness.writes.length + 1}`
     const [roll, isOnDisk] = [random.unit(), hasDirectory(role) && random.unit() < 0.85]
-    const short = roll < 0.5 ? name : pick(random, commonPaths)
+    // On a lean disk an edit could destroy the only copy of a version.
+    const short = roll < 0.5 || (isOnDisk && isLean(role)) ? name : pick(random, commonPaths)
     const path = pathOf(short)
     const replaced = isOnDisk ? disk.tree.get(path) : undefined
     for (const write of witness.writes) write.isReplaced ||= write.author === peer && `${write.block.cid}` === replaced
