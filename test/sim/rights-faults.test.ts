@@ -1,6 +1,7 @@
 // Faults that the simulation of rights has found, each under a script.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { PrivateFolder } from '../../src/folders/private/private-folder.ts'
 import { statusOfFolder } from '../../src/folders/status.ts'
 import { marks } from '../../src/sim/rights/peer.ts'
 import { worldOf } from './rights-world.ts'
@@ -31,4 +32,20 @@ test('a machine that was made read-only while apart gets in step again, and keep
   assert.deepEqual([...owner!.disk.tree.keys()].sort(), ['accepted', 'keep'])
   assert.deepEqual([...other!.disk.tree.keys()].sort(), ['accepted', 'keep', 'rejected'])
   assert.deepEqual(other!.program.folder!.disk.status().localChanges, [{ path: 'rejected', change: 'added' }])
+})
+
+test('the only writer gets the versions back when its file list is damaged', async () => {
+  using world = await worldOf(['read'])
+  const { peer, disk } = world.machines[0]!
+  for (const text of ['first', 'second']) {
+    disk.write('file', text, file)
+    await world.cluster.time.run(15_000)
+  }
+  const { cid, root } = peer.run!.program!.folder!.state
+  const [{ store }] = peer.run!.program!.folders.private.all() as [PrivateFolder]
+  world.cluster.crash(peer, { power: false })
+  peer.disk.blocks.lose([store.hide(cid!)])
+  await world.cluster.startAll([peer])
+  await world.settle()
+  for (const { program } of world.machines) assert.equal(program.folder!.state.root, root)
 })

@@ -1,6 +1,7 @@
 // The records of one private folder. They are kept in the vault with encrypted values, under keys that do not show its name, and
 // count only if a machine with the right to it has signed them. The newest head of each machine is remembered, so that a holder
 // cannot set a reader back by offering an older one.
+import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
@@ -93,9 +94,14 @@ export class PrivateRecords extends FolderRecords {
     return !this.#counts(peer)
   }
 
-  /** Anybody can write the record of a group, so its subject is no authorized state. */
-  override async kept(): Promise<[]> {
-    return []
+  /**
+   * Anybody can write the record of a group, so its subject is no authorized state. This machine's own head is one, and a writer
+   * that has lost its state may find no other.
+   */
+  override async kept(): Promise<CID[]> {
+    const own = this.#newest.get(this.#deps.self)
+    const grouped = own && this.#authorized(own).grouped
+    return grouped ? [grouped] : []
   }
 
   #counts(peer: PeerId): boolean {
