@@ -10,8 +10,8 @@ import { shardsIn } from '../files/read/list.ts'
 import { fileBlocks } from '../files/read/read.ts'
 import type { Resolved } from '../files/read/resolve.ts'
 import { NodeError } from '../home/errors.ts'
+import { entityBytes } from '../http/ranges.ts'
 import { type Asked, mediaTypes } from './asked.ts'
-import { entityBytes } from './ranges.ts'
 import type { Shown } from './reply.ts'
 
 const scopes = ['all', 'entity', 'block'] as const

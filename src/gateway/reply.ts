@@ -3,8 +3,8 @@
 import type { CID } from 'multiformats/cid'
 import type { BlockReader } from '../core/ports.ts'
 import type { Resolved } from '../files/read/resolve.ts'
+import { type Bytes, rangeOf } from '../http/ranges.ts'
 import type { Asked } from './asked.ts'
-import { type Bytes, rangeOf } from './ranges.ts'
 import type { Ways } from './ways.ts'
 
 /** Who asks, and what there is to answer with. */

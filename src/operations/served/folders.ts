@@ -5,12 +5,14 @@ import type { PeerFolders } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { Scope } from '../../base/scope.ts'
 import { CoreError } from '../../core/block.ts'
+import type { Table } from '../../core/ports.ts'
 import { addStream } from '../../files/add/add.ts'
 import { readFile } from '../../files/read/read.ts'
 import { defaultProfile } from '../../files/unixfs/profiles.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { isPrivateId } from '../../rights/statement.ts'
+import { type DiskSpace, diskSpace } from '../../store/disk-space.ts'
 import type { Grant } from '../keys/record.ts'
 import type { Operations } from '../operations.ts'
 import type { Reading } from '../reading.ts'
@@ -21,6 +23,8 @@ export interface ServedFoldersDeps {
   folders: Pick<PeerFolders, 'create' | 'remove'>
   needFolders: () => AllFolders
   collectSoon: () => void
+  home: { readonly path: string }
+  store: { table(name: string): Table }
 }
 
 /** Content in the store that no folder refers to yet. Garbage collection spares it until it is disposed of. */
@@ -44,6 +48,16 @@ export class ServedFolders {
   /** Runs a request as one operation of the peer, so that it ends when the peer stops. All other methods belong inside. */
   run<T>(options: Abortable, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     return this.#deps.operations.run(options, work)
+  }
+
+  /** A table in this machine's catalog, for state of an adapter that is not replicated. */
+  table(name: 'webdav'): Table {
+    return this.#deps.store.table(name)
+  }
+
+  /** Of the disk on which ingested content is stored. */
+  diskSpace(): Promise<DiskSpace> {
+    return diskSpace(this.#deps.home.path)
   }
 
   /** The names of the folders that a key can read, sorted. */
