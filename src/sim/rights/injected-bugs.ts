@@ -34,11 +34,11 @@ export const tamperings: Record<RightsBug, (real: Components) => Components> = {
     const current = real.keys.current.bind(real.keys)
     real.keys.current = async (folder) => {
       const key = await current(folder)
-      const seal: typeof key.seal = (plain, digest) => {
-        if (digest) Array.fromAsync(real.exchange.askConnected(plainCid(digest))).catch(() => {})
-        return key.seal(plain, digest)
+      const nameOf: typeof key.nameOf = (plain, digest) => {
+        Array.fromAsync(real.exchange.askConnected(plainCid(digest))).catch(() => {})
+        return key.nameOf(plain, digest)
       }
-      return overriding(key, { seal })
+      return overriding(key, { nameOf })
     }
     return real
   },
