@@ -1,0 +1,71 @@
+// What must hold before a request is carried out: the conditional headers of HTTP, WebDAV's If header, and locks.
+import type { IncomingHttpHeaders } from 'node:http'
+import type { Call } from './call.ts'
+import { holds, tokensIn } from './if-header.ts'
+import type { Change } from './locks.ts'
+import { Refusal, refusalOf } from './refusal.ts'
+import { etagOf, modifiedOf, placeOf, type Resource } from './resources.ts'
+
+export interface Validators {
+  etag: string
+  modified: Date
+}
+
+/** The status of a request whose condition fails, in the order of RFC 9110, section 13.2.2. Pure. */
+export function failedCondition(
+  headers: IncomingHttpHeaders,
+  current: Validators | undefined,
+  isRead: boolean,
+): 304 | 412 | undefined {
+  const matches = (list: string, { isWeak }: { isWeak: boolean }): boolean =>
+    current !== undefined &&
+    list.split(/\s*,\s*/).some((tag) => tag === '*' || tag === current.etag || (isWeak && tag === `W/${current.etag}`))
+  // A missing or malformed date is NaN, with which every comparison is false.
+  const newerMs = (date = ''): number => Number(current?.modified) - Date.parse(date)
+  const { 'if-match': match, 'if-none-match': noneMatch } = headers
+  if (match === undefined ? newerMs(headers['if-unmodified-since']) > 0 : !matches(match, { isWeak: false })) return 412
+  if (noneMatch === undefined) return isRead && newerMs(headers['if-modified-since']) <= 0 ? 304 : undefined
+  if (!matches(noneMatch, { isWeak: true })) return undefined
+  return isRead ? 304 : 412
+}
+
+/** Throws 412, or 304 for a GET or HEAD. `resource` is that of the request. */
+export async function requireConditions(call: Call, resource: Resource): Promise<void> {
+  if (call.lists.length > 0 && !(await ifHolds(call, resource))) throw new Refusal(412, 'the If header does not hold')
+  const { entry } = resource
+  const current = entry && { etag: etagOf(entry), modified: modifiedOf(entry) }
+  const { headers, method } = call.request
+  const status = failedCondition(headers, current, method === 'GET' || method === 'HEAD')
+  if (status)
+    throw new Refusal(status, 'a conditional header does not hold', { headers: current ? { etag: current.etag } : {} })
+}
+
+/** Throws 423 unless the request has the tokens of all locks that the change affects. */
+export function requireUnlocked(call: Call, resource: Resource, change: Change): void {
+  const tokens = tokensIn(call.lists)
+  call.services.locks.requireHeld(
+    placeOf(resource),
+    change,
+    ({ token, keyId }) => tokens.has(token) && keyId === call.grant.id,
+  )
+}
+
+async function ifHolds(call: Call, own: Resource): Promise<boolean> {
+  for (const list of call.lists) {
+    const resource = list.url === undefined ? own : await tagged(call, list.url)
+    const tokens = resource ? call.services.locks.covering(placeOf(resource)).map(({ token }) => token) : []
+    if (holds(list, { etag: resource?.entry && etagOf(resource.entry), tokens })) return true
+  }
+  return false
+}
+
+/** Undefined also for what the key may not read: a condition must not reveal anything about it. */
+async function tagged(call: Call, url: string): Promise<Resource | undefined> {
+  const path = call.pathOf(url)
+  try {
+    return path && (await call.locate('read', path))
+  } catch (error) {
+    if ([403, 404].includes(refusalOf(error).status)) return undefined
+    throw error
+  }
+}

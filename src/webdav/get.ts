@@ -1,0 +1,52 @@
+// GET and HEAD.
+import mime from 'mime'
+import { rangeOf } from '../http/ranges.ts'
+import type { Call } from './call.ts'
+import { requireConditions } from './conditions.ts'
+import { Refusal } from './refusal.ts'
+import { etagOf, modifiedOf, requireEntry } from './resources.ts'
+
+export function mediaTypeOf(name: string): string {
+  return (name.includes('.') && mime.getType(name)) || 'application/octet-stream'
+}
+
+export async function get(call: Call): Promise<void> {
+  const { response, signal } = call
+  if (call.path.length === 0) return describeCollection(call)
+  const resource = await call.locate('read')
+  const entry = requireEntry(resource)
+  await requireConditions(call, resource)
+  const validators = { etag: etagOf(entry), 'last-modified': modifiedOf(entry).toUTCString() }
+  if (entry.item.type !== 'file') return describeCollection(call, validators)
+  const { cid, sizeBytes } = entry.item
+  const ifRange = call.header('if-range')
+  const isRanged =
+    call.request.method === 'GET' && (ifRange === undefined || Object.values(validators).includes(ifRange))
+  const range = isRanged ? rangeOf(call.header('range'), sizeBytes) : undefined
+  if (range === 'none')
+    throw new Refusal(416, 'the range is outside the file', { headers: { 'content-range': `bytes */${sizeBytes}` } })
+  const { offset, length } = range ?? { offset: 0, length: sizeBytes }
+  const status = range ? 206 : 200
+  const headers = {
+    ...validators,
+    'accept-ranges': 'bytes',
+    'content-type': mediaTypeOf(resource.names.at(-1)!),
+    'content-length': length,
+    ...(range && { 'content-range': `bytes ${offset}-${offset + length - 1}/${sizeBytes}` }),
+  }
+  if (call.request.method === 'HEAD' || length === 0) return call.end(status, headers)
+  let sentBytes = 0
+  for await (const bytes of call.services.served.read(resource.folder, cid, { offset, length, signal })) {
+    // Only now, so that content that nobody has gets an error status.
+    if (!response.headersSent) response.writeHead(status, headers)
+    sentBytes += bytes.length
+    await call.write(bytes)
+  }
+  if (sentBytes !== length) throw new Refusal(502, 'the file is shorter than the folder says')
+  response.end()
+}
+
+function describeCollection({ response }: Call, validators: Record<string, string> = {}): void {
+  const text = 'This is a WebDAV directory. Open its URL in a file manager or another WebDAV client.\n'
+  response.writeHead(200, { ...validators, 'content-type': 'text/plain', 'content-length': text.length }).end(text)
+}

@@ -1,0 +1,92 @@
+// LOCK and UNLOCK.
+import { Readable } from 'node:stream'
+import { childrenOf, element, serialize, type XmlElement } from '../http/xml.ts'
+import { type Call, dav, sendXml } from './call.ts'
+import { requireConditions, requireUnlocked } from './conditions.ts'
+import { tokensIn } from './if-header.ts'
+import { davLimits } from './limits.ts'
+import type { Lock, LockRequest } from './locks.ts'
+import { hrefOf } from './paths.ts'
+import { Refusal } from './refusal.ts'
+import { placeOf, type Resource, requireCreatable } from './resources.ts'
+import { fileItem, store } from './write.ts'
+
+export async function lock(call: Call): Promise<void> {
+  const { locks } = call.services
+  const info = await call.xml('lockinfo')
+  if (!info) return await refresh(call)
+  const asked = { ...parseLockInfo(info), keyId: call.grant.id, isDeep: call.depth('0', 'infinity') === 'infinity' }
+  // As a change, so that no write that has passed its lock check is still under way.
+  const [granted, isNew] = await call.change(async (resource): Promise<[Lock, boolean]> => {
+    const { entry } = resource
+    if (!entry) requireCreatable(resource)
+    await requireConditions(call, resource)
+    if (!entry) requireUnlocked(call, resource, 'name')
+    const href = hrefOf(call.path, entry?.item.type === 'folder')
+    const granted = locks.acquire({ ...asked, place: placeOf(resource), href }, secondsOf(call))
+    try {
+      if (!entry) await createEmpty(call, resource)
+    } catch (error) {
+      locks.release(granted)
+      throw error
+    }
+    return [granted, !entry]
+  })
+  // The client has gone without the token, so nobody could release the lock.
+  if (call.signal.aborted) return locks.release(granted)
+  call.response.setHeader('lock-token', `<${granted.token}>`)
+  sendLock(call, isNew ? 201 : 200, granted)
+}
+
+export async function unlock(call: Call): Promise<void> {
+  const { locks } = call.services
+  const token = call.header('lock-token')?.replace(/^<|>$/g, '')
+  if (!token) throw new Refusal(400, 'the Lock-Token header is missing')
+  const held = locks.covering(placeOf(await call.locate('write'))).find((one) => one.token === token)
+  if (!held)
+    throw new Refusal(409, 'there is no such lock here', { condition: element('D:lock-token-matches-request-uri') })
+  if (held.keyId !== call.grant.id) throw new Refusal(403, 'the lock was made with another access key')
+  locks.release(held)
+  call.end(204)
+}
+
+async function refresh(call: Call): Promise<void> {
+  const { locks } = call.services
+  const tokens = tokensIn(call.lists)
+  if (tokens.size === 0) throw new Refusal(400, 'a LOCK needs a body, or a lock token in its If header')
+  const resource = await call.locate('write')
+  await requireConditions(call, resource)
+  const held = locks
+    .covering(placeOf(resource))
+    .find(({ token, keyId }) => tokens.has(token) && keyId === call.grant.id)
+  if (!held)
+    throw new Refusal(412, 'there is no such lock here', { condition: element('D:lock-token-matches-request-uri') })
+  locks.refresh(held, secondsOf(call))
+  sendLock(call, 200, held)
+}
+
+function parseLockInfo(info: XmlElement): Pick<LockRequest, 'isExclusive' | 'owner'> {
+  const has = (parent: string, name: string): boolean =>
+    childrenOf(childrenOf(info, parent, dav)[0], name, dav).length > 0
+  const isExclusive = has('lockscope', 'exclusive')
+  if (!has('locktype', 'write') || isExclusive === has('lockscope', 'shared'))
+    throw new Refusal(400, 'a lock must be an exclusive or a shared write lock')
+  const [owner] = childrenOf(info, 'owner', dav).map(serialize)
+  if (Buffer.byteLength(owner?.xml ?? '') > davLimits.lockOwnerBytesMax)
+    throw new Refusal(413, `the owner of a lock is limited to ${davLimits.lockOwnerBytesMax} bytes`)
+  return { isExclusive, owner }
+}
+
+function secondsOf(call: Call): number {
+  const seconds = /^second-(\d+)/i.exec(call.header('timeout') ?? '')?.[1]
+  return seconds === undefined ? davLimits.lockSecondsMax : Math.max(1, Number(seconds))
+}
+
+async function createEmpty(call: Call, resource: Resource): Promise<void> {
+  await using content = await call.services.served.ingest(resource.folder, Readable.from([]), { signal: call.signal })
+  await store(call, resource, fileItem(call, resource, content))
+}
+
+function sendLock(call: Call, status: number, held: Lock): void {
+  sendXml(call.response, status, 'D:prop', element('D:lockdiscovery', call.services.locks.describe(held)))
+}

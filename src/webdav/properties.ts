@@ -1,0 +1,109 @@
+// The properties that the server computes, and the `response` element of a multi-status answer.
+import { STATUS_CODES } from 'node:http'
+import { type Content, element, type Markup, serialize, type XmlName } from '../http/xml.ts'
+import { dav } from './call.ts'
+import type { DeadProperty } from './dead-properties.ts'
+import { mediaTypeOf } from './get.ts'
+import { lockKind } from './locks.ts'
+import { hrefOf, type Path } from './paths.ts'
+import { type Entry, etagOf, modifiedOf } from './resources.ts'
+
+export const windowsNamespace = 'urn:schemas-microsoft-com:'
+
+/** What is known of one resource of a PROPFIND. */
+export interface Described {
+  readonly path: Path
+  readonly isCollection: boolean
+  /** Undefined for the root and what it lists: folders are not opened for that. */
+  readonly entry?: Entry
+  readonly activeLocks?: readonly Markup[]
+  readonly dead?: readonly DeadProperty[]
+  readonly quota?: { availableBytes: number; usedBytes: number } | undefined
+}
+
+export type Query = { kind: 'propname' } | { kind: 'allprop' | 'prop'; names: readonly XmlName[] }
+
+const supportedLock = [true, false].map((isExclusive) => element('D:lockentry', lockKind(isExclusive)))
+
+/** By name in the DAV: namespace. Undefined: this resource does not have it. */
+const live = new Map<string, (resource: Described) => Content>([
+  ['resourcetype', ({ isCollection }) => (isCollection ? element('D:collection') : '')],
+  ['displayname', ({ path }) => path.at(-1) ?? ''],
+  [
+    'getcontentlength',
+    ({ entry, isCollection }) => (entry?.item.type === 'file' ? entry.item.sizeBytes : isCollection ? undefined : 0),
+  ],
+  ['getcontenttype', ({ path, isCollection }) => (isCollection ? undefined : mediaTypeOf(path.at(-1)!))],
+  ['getetag', ({ entry }) => entry && etagOf(entry)],
+  ['getlastmodified', ({ entry }) => entry && modifiedOf(entry).toUTCString()],
+  // Folders keep no creation time, and Windows shows nonsense without one.
+  ['creationdate', ({ entry }) => entry && modifiedOf(entry).toISOString().replace('.000', '')],
+  ['supportedlock', ({ path }) => (path.length > 0 ? supportedLock : '')],
+  ['lockdiscovery', ({ activeLocks = [] }) => activeLocks],
+  ['quota-available-bytes', ({ quota }) => quota?.availableBytes],
+  ['quota-used-bytes', ({ quota }) => quota?.usedBytes],
+])
+
+/** Quota properties are given only when asked for by name (RFC 4331). */
+export function isQuota({ namespace, name }: XmlName): boolean {
+  return namespace === dav && name.startsWith('quota-')
+}
+
+export function isProtected({ namespace, name }: XmlName): boolean {
+  return namespace === dav && live.has(name) && name !== 'displayname'
+}
+
+/** Windows and rclone set a file's modification time through these. */
+export function isModificationTime({ namespace, name }: XmlName): boolean {
+  return namespace === dav
+    ? name === 'lastmodified'
+    : namespace === windowsNamespace && name === 'Win32LastModifiedTime'
+}
+
+export function isSameName(a: XmlName, b: XmlName): boolean {
+  return a.name === b.name && a.namespace === b.namespace
+}
+
+const usualNames = Array.from(live.keys(), (name) => ({ namespace: dav, name })).filter((name) => !isQuota(name))
+
+export function responseTo(query: Query, resource: Described): Markup {
+  const { path, isCollection, dead = [] } = resource
+  const asked = query.kind === 'propname' ? [] : query.names
+  const usual =
+    query.kind === 'prop' ? [] : [...usualNames.filter((name) => !dead.some((one) => isSameName(one, name))), ...dead]
+  const [found, missing]: [Markup[], Markup[]] = [[], []]
+  for (const name of usual) {
+    const value = asked.some((one) => isSameName(one, name)) ? undefined : propertyOf(resource, name)
+    if (value) found.push(query.kind === 'propname' ? emptyElement(name) : value)
+  }
+  for (const name of asked) {
+    const value = propertyOf(resource, name)
+    ;(value ? found : missing).push(value ?? emptyElement(name))
+  }
+  return element('D:response', [
+    element('D:href', hrefOf(path, isCollection)),
+    (found.length > 0 || missing.length === 0) && propstat(200, found),
+    missing.length > 0 && propstat(404, missing),
+  ])
+}
+
+function propertyOf(resource: Described, { namespace, name }: XmlName): Markup | undefined {
+  const dead = resource.dead?.find((one) => isSameName(one, { namespace, name }))
+  if (dead) return dead
+  if (resource.entry && isModificationTime({ namespace, name }))
+    return serialize({ namespace, name, attributes: [], children: [modifiedOf(resource.entry).toUTCString()] })
+  const value = namespace === dav ? live.get(name)?.(resource) : undefined
+  return value === undefined ? undefined : element(`D:${name}`, value)
+}
+
+export function emptyElement({ namespace, name }: XmlName): Markup {
+  return serialize({ namespace, name, attributes: [], children: [] })
+}
+
+export function propstat(status: number, properties: readonly Markup[]): Markup {
+  return element('D:propstat', [
+    element('D:prop', properties),
+    element('D:status', `HTTP/1.1 ${status} ${STATUS_CODES[status]}`),
+    status === 403 && element('D:error', element('D:cannot-modify-protected-property')),
+  ])
+}

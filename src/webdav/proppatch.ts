@@ -1,0 +1,72 @@
+// PROPPATCH. Either all of its instructions are carried out, or none.
+import { childrenOf, element, serialize, textOf, type XmlElement } from '../http/xml.ts'
+import { type Call, dav, sendXml } from './call.ts'
+import { requireConditions, requireUnlocked } from './conditions.ts'
+import { hrefOf } from './paths.ts'
+import { emptyElement, isModificationTime, isProtected, isSameName, propstat, windowsNamespace } from './properties.ts'
+import { Refusal } from './refusal.ts'
+import { parseTime, placeOf, type Resource, requireEntry } from './resources.ts'
+
+interface Instruction {
+  readonly property: XmlElement
+  readonly isSet: boolean
+}
+
+export async function proppatch(call: Call): Promise<void> {
+  const instructions = childrenOf(await call.xml('propertyupdate'), undefined, dav)
+    .filter(({ name }) => name === 'set' || name === 'remove')
+    .flatMap((one) =>
+      childrenOf(childrenOf(one, 'prop', dav)[0]).map((property) => ({ property, isSet: one.name === 'set' })),
+    )
+  if (instructions.length === 0) throw new Refusal(400, 'a propertyupdate must set or remove a property')
+  const content = await call.change(async (resource) => {
+    const { item } = requireEntry(resource)
+    await requireConditions(call, resource)
+    requireUnlocked(call, resource, 'content')
+    const isRefused = instructions.some(problemOf)
+    const status = isRefused ? 424 : await apply(call, resource, instructions)
+    const byStatus = Map.groupBy(instructions, (one) => problemOf(one) ?? status)
+    return [
+      element('D:href', hrefOf(call.path, item.type === 'folder')),
+      Array.from(byStatus, ([status, some]) =>
+        propstat(
+          status,
+          some.map(({ property }) => emptyElement(property)),
+        ),
+      ),
+    ]
+  })
+  sendXml(call.response, 207, 'D:multistatus', element('D:response', content))
+}
+
+function problemOf({ property, isSet }: Instruction): 403 | 409 | undefined {
+  if (isProtected(property)) return 403
+  return isSet && isModificationTime(property) && timeOf(property) === undefined ? 409 : undefined
+}
+
+function timeOf(property: XmlElement): number | undefined {
+  return parseTime(textOf(property).trim())
+}
+
+async function apply(call: Call, resource: Resource, instructions: readonly Instruction[]): Promise<200 | 507> {
+  const { properties } = call.services
+  const { item } = requireEntry(resource)
+  let dead = properties.get(placeOf(resource))
+  let mtimeMs: number | undefined
+  for (const { property, isSet } of instructions) {
+    dead = dead.filter((one) => !isSameName(one, property))
+    if (isSet && isModificationTime(property)) mtimeMs = timeOf(property)
+    else if (isSet) dead.push({ namespace: property.namespace, name: property.name, xml: serialize(property).xml })
+  }
+  try {
+    await properties.set(placeOf(resource), dead)
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error
+    // Windows sets these on every file, and reports a copy as failed if it cannot.
+    if (instructions.some(({ property }) => property.namespace !== windowsNamespace)) return 507
+  }
+  // Directories have no time of their own.
+  if (mtimeMs !== undefined && item.type === 'file')
+    await resource.folder.state.put([{ names: resource.names, item: { ...item, mtimeMs } }], { signal: call.signal })
+  return 200
+}
