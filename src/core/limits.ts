@@ -236,7 +236,7 @@ export const limits = {
   strangerReservationsMax: 15,
   /** circuits from or to one of them, */
   strangerCircuitsPerPeerMax: 16,
-  /** and bytes through one circuit. */
+  /** and bytes through one circuit in each direction. */
   strangerCircuitBytes: 128 * KiB,
   /** Relays at which a peer behind a NAT has a place: one may die and another refuse, and it is still reached. */
   relaysWanted: 3,

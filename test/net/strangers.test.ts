@@ -29,14 +29,38 @@ async function stranger(t: TestContext): Promise<Node> {
   return made
 }
 
-test('a circuit of strangers ends after its bytes, and both sides see that it broke', async (t) => {
-  await using relay = await testHost({ network: { kind: 'open' }, relay: { alwaysRelay: true, relayRate: 0 } })
+/** A relay, a stranger with a reservation there, and one who dials it. */
+async function relayed(t: TestContext) {
+  const relay = await testHost({ network: { kind: 'open' }, relay: { alwaysRelay: true, relayRate: 0 } })
+  t.after(() => relay[Symbol.asyncDispose]())
   const at = multiaddr(addressOf(relay))
   const [there, here] = [await stranger(t), await stranger(t)]
   const toRelay = await there.node.dial(at)
   const reply = await requestReservation(toRelay, AbortSignal.timeout(10_000))
   const reservation = acceptReservation(reply, { relay: relay.network.self, connection: toRelay, clock: systemClock })
   there.circuit.reservations.set(relay.network.self, reservation)
+  return { there, dial: () => here.node.dial(multiaddr(`${at}/p2p-circuit/p2p/${there.node.peerId}`)) }
+}
+
+test('the byte limit of a circuit applies to each direction separately', async (t) => {
+  const { there, dial } = await relayed(t)
+  const echo = async (stream) => {
+    const channel = new StreamChannel(stream, 'guest' as PeerId, { clock: systemClock })
+    for (let pieces = await channel.read(); pieces; pieces = await channel.read()) await channel.write(pieces)
+  }
+  await there.node.handle('/test/echo', (stream) => echo(stream).catch(() => {}), { runOnLimitedConnection: true })
+  const connection = await dial()
+  const stream = await connection.newStream(['/test/echo'], { runOnLimitedConnection: true })
+  const channel = new StreamChannel(stream, 'there' as PeerId, { clock: systemClock })
+  const bytes = limits.strangerCircuitBytes * 0.75
+  await channel.write([new Uint8Array(bytes)])
+  for (let received = 0; received < bytes; ) for (const piece of (await channel.read())!) received += piece.byteLength
+  const left = Number(connection.limits?.bytes)
+  assert.ok(left > 0 && left < limits.strangerCircuitBytes - bytes, `${left} bytes are left`)
+})
+
+test('a circuit of strangers ends after its bytes, and both sides see that it broke', async (t) => {
+  const { there, dial } = await relayed(t)
   let received = 0
   let end: unknown
   const sink = async (channel: StreamChannel) => {
@@ -53,7 +77,7 @@ test('a circuit of strangers ends after its bytes, and both sides see that it br
     },
     { runOnLimitedConnection: true },
   )
-  const connection = await here.node.dial(multiaddr(`${at}/p2p-circuit/p2p/${there.node.peerId}`))
+  const connection = await dial()
   assert.equal(connection.limits?.bytes !== undefined && connection.limits.bytes <= 128n * 1024n, true)
   assert.ok((connection.limits?.seconds ?? 0) > 100)
   const stream = await connection.newStream(['/test/sink'], { runOnLimitedConnection: true })

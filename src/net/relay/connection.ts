@@ -21,24 +21,20 @@ export function circuitConnection(
   if (!most) return { connection, limits: undefined }
   const { seconds, bytes } = most
   const endMs = clock.monotonicMs() + (seconds ?? 0) * 1000
-  const left: ConnectionLimits = {
-    ...(seconds !== undefined && {
-      get seconds() {
-        return Math.max(0, Math.round((endMs - clock.monotonicMs()) / 1000))
-      },
-    }),
-    ...(bytes !== undefined && {
-      get bytes() {
-        return BigInt(Math.max(0, bytes - connection.movedBytes))
-      },
-    }),
-  }
+  const left: ConnectionLimits = {}
+  // Spreading an object with a getter would read it only once.
+  const define = (name: keyof ConnectionLimits, get: () => number | bigint) =>
+    Object.defineProperty(left, name, { get, enumerable: true })
+  if (seconds !== undefined) define('seconds', () => Math.max(0, Math.round((endMs - clock.monotonicMs()) / 1000)))
+  if (bytes !== undefined)
+    define('bytes', () => BigInt(Math.max(0, bytes - Math.max(connection.sentBytes, connection.receivedBytes))))
   return { connection, limits: left }
 }
 
 class CircuitConnection extends AbstractMultiaddrConnection {
-  /** Both ways. */
-  movedBytes = 0
+  /** A relay's limit applies to each direction separately. */
+  sentBytes = 0
+  receivedBytes = 0
   readonly #stream: Stream
 
   constructor(stream: Stream, remoteAddr: Multiaddr) {
@@ -51,14 +47,14 @@ class CircuitConnection extends AbstractMultiaddrConnection {
       this.close().catch((error) => this.abort(error))
     })
     stream.addEventListener('message', ({ data }) => {
-      this.movedBytes += data.byteLength
+      this.receivedBytes += data.byteLength
       this.onData(data)
     })
     stream.addEventListener('drain', () => this.safeDispatchEvent('drain'))
   }
 
   sendData(data: Uint8ArrayList): { sentBytes: number; canSendMore: boolean } {
-    this.movedBytes += data.byteLength
+    this.sentBytes += data.byteLength
     return { sentBytes: data.byteLength, canSendMore: this.#stream.send(data) }
   }
 

@@ -33,7 +33,7 @@ export interface RelayTerms {
   reservationsMax: number
   circuitsMax: number
   circuitsPerPeerMax: number
-  /** Of one circuit; undefined: as long and as much as it likes. */
+  /** Of one circuit, the bytes in each direction; undefined: as long and as much as it likes. */
   circuit: { ms: number; bytes: number } | undefined
 }
 
@@ -223,9 +223,8 @@ export class RelayServer {
     this.#stop.signal.addEventListener('abort', onStop)
     if (this.#stop.signal.aborted) onStop()
     const cancel = circuit ? clock.timer(circuit.ms, () => end.abort(overLimit())) : () => {}
-    const left = { bytes: circuit?.bytes ?? Number.POSITIVE_INFINITY }
     try {
-      await Promise.all([this.#pump(near, far, left, end.signal), this.#pump(far, near, left, end.signal)])
+      await Promise.all([this.#pump(near, far, end.signal), this.#pump(far, near, end.signal)])
     } catch (error) {
       log.debug(`a circuit between ${near.peer} and ${far.peer} ended: ${sentenceOf(error)}`)
       for (const channel of [near, far]) channel.abort(error as Error)
@@ -236,13 +235,14 @@ export class RelayServer {
     }
   }
 
-  async #pump(from: StreamChannel, to: StreamChannel, left: { bytes: number }, signal: AbortSignal): Promise<void> {
+  async #pump(from: StreamChannel, to: StreamChannel, signal: AbortSignal): Promise<void> {
+    let leftBytes = this.#terms.circuit?.bytes ?? Number.POSITIVE_INFINITY
     for (;;) {
       const pieces = await from.read({ signal })
       if (!pieces) return await to.close({ signal })
       const bytes = pieces.reduce((sum, piece) => sum + piece.byteLength, 0)
-      left.bytes -= bytes
-      if (left.bytes < 0) throw overLimit()
+      leftBytes -= bytes
+      if (leftBytes < 0) throw overLimit()
       await this.#deps.rateLimit.take(bytes, { signal })
       await to.write(pieces, { signal })
       this.#relayedBytes += bytes
