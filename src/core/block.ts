@@ -7,6 +7,7 @@ import { bytesOfText, sameBytes, textOf } from '../base/bytes.ts'
 import { CodedError } from '../base/errors.ts'
 import { varintBytes } from '../base/frames.ts'
 import { cidFrom } from './cid.ts'
+import { type BlakeName, blake, blakeDigestBytes } from './crypto/blake.ts'
 import { limits } from './limits.ts'
 
 export type CoreErrorCode =
@@ -48,9 +49,18 @@ const hashNames = new Map([
   [0x15, 'sha3-384'],
   [0x16, 'sha3-256'],
 ])
+const blakeNames = new Map<number, BlakeName>([
+  [0xb220, 'blake2b-256'],
+  [0x1e, 'blake3'],
+])
 
 const nothing = new Uint8Array(0)
-const digestsOfNothing = new Map([...hashNames].map(([code, name]) => [code, hashed(name, nothing)]))
+const digestsOfNothing = new Map<number, Uint8Array>([
+  ...[...hashNames].map(([code, name]) => [code, hashed(name, nothing)] as const),
+  // Written out, since computing them would load their code at every start.
+  [0xb220, Buffer.from('0e5751c026e543b2e8ab2eb06099daa1d1e5df47778f7787faab45cdf12fe3a8', 'hex')],
+  [0x1e, Buffer.from('af1349b9f5f9a1a6a0404dea36dcc9499bcb25c9adc112b7cc9a93cae41f3262', 'hex')],
+])
 
 /** Memory that is used for something else as soon as nobody holds it any more. */
 export interface LentMemory {
@@ -117,17 +127,20 @@ export function isSealed({ multihash }: CID): boolean {
 export function digestOf(code: number, bytes: Uint8Array): Uint8Array | undefined {
   if (code === identityCode) return bytes.byteLength <= limits.identityBytesMax ? bytes : undefined
   const name = hashNames.get(code)
-  return name === undefined ? undefined : hashed(name, bytes)
+  if (name !== undefined) return hashed(name, bytes)
+  const blakeName = blakeNames.get(code)
+  return blakeName && blake(blakeName, bytes)
 }
 
 /** True if the bytes have the CID's hash. Throws HASH_UNSUPPORTED. */
 export function matches(cid: CID, bytes: Uint8Array): boolean {
   requireKnownHash(cid)
   const { code, digest } = cid.multihash
+  const name = hashNames.get(code)
   // A digest shorter than its hash is a truncation, which would make forgery cheap: it equals nothing.
-  return code === identityCode
-    ? sameBytes(bytes, digest)
-    : hash(hashNames.get(code)!, bytes, 'binary') === textOf(code === hiddenCode ? digest.subarray(-32) : digest)
+  return name === undefined
+    ? sameBytes(code === identityCode ? bytes : blake(blakeNames.get(code)!, bytes), digest)
+    : hash(name, bytes, 'binary') === textOf(code === hiddenCode ? digest.subarray(-32) : digest)
 }
 
 /** Throws HASH_UNSUPPORTED unless we can check blocks of this CID. */
@@ -135,10 +148,16 @@ export function requireKnownHash(cid: CID): void {
   const { code, digest } = cid.multihash
   if (code === identityCode && digest.byteLength > limits.identityBytesMax)
     throw new CoreError('HASH_UNSUPPORTED', `${cid} carries more than ${limits.identityBytesMax} bytes in itself`)
-  if (code !== identityCode && !hashNames.has(code))
+  if (code === identityCode || hashNames.has(code)) return
+  if (!blakeNames.has(code))
     throw new CoreError(
       'HASH_UNSUPPORTED',
-      `${cid} uses multihash 0x${code.toString(16)}, which potluck cannot verify (it knows SHA-2 and SHA-3)`,
+      `${cid} uses multihash 0x${code.toString(16)}, which potluck cannot verify (it knows SHA-2, SHA-3, BLAKE2b-256 and BLAKE3)`,
+    )
+  if (digest.byteLength !== blakeDigestBytes)
+    throw new CoreError(
+      'HASH_UNSUPPORTED',
+      `${cid} has a ${blakeNames.get(code)} digest of ${digest.byteLength} bytes; potluck verifies only those of ${blakeDigestBytes}`,
     )
 }
 

@@ -12,7 +12,7 @@ after(() => program[Symbol.asyncDispose]())
 const home = program.path('home')
 await writeFile(program.path('garbage.car'), 'this is no CAR')
 const absent = 'bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e'
-const blake3 = 'bafkr4ieujft6nsbhg5ibsilzk2ua4eg7kbjpecilsrzjsteusajj6bhtx4'
+const keccak = 'bafkrwiaaaebagbafaydqqcikbmga2dqpcaireeyuculbogazdinryhi6d4'
 
 const cases: [what: string, args: string[], code: number, sentence: RegExp][] = [
   ['no such command', ['fetch', 'x'], 2, /unknown command/],
@@ -34,7 +34,7 @@ const cases: [what: string, args: string[], code: number, sentence: RegExp][] = 
   ['a preview without a peer', ['status', '--preview', 'leave'], 6, /no peer is running/],
   ['not a CID', ['get', 'bafyphotos'], 2, /'bafyphotos' is not a CID/],
   ['a name without a peer', ['get', 'photos'], 6, /names need a running peer/],
-  ['a CID of an unknown hash', ['cat', blake3], 1, /multihash 0x1e/],
+  ['a CID of an unknown hash', ['cat', keccak], 1, /multihash 0x1b/],
   ['a path that climbs', ['get', `${absent}/../..`], 2, /'\.\.'/],
   ['content that is nowhere', ['cat', absent], 6, /no peer is running/],
   ['garbage as CAR', ['import', program.path('garbage.car')], 5, /CAR/],

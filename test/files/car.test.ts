@@ -194,7 +194,7 @@ test('damage is named with its offset', async () => {
   const first = section(good.cid, good.bytes)
   const at = start.byteLength + first.byteLength
   const other = Block.of(codecs.raw, Buffer.from('other'))
-  const blake = CID.createV1(codecs.raw, Digest.create(0xb220, new Uint8Array(32)))
+  const blake = CID.createV1(codecs.raw, Digest.create(0xb260, new Uint8Array(32)))
   const cases: [string, Uint8Array, string, RegExp][] = [
     ['a wrong block', section(other.cid, good.bytes), 'MISMATCH', new RegExp(`byte ${at}: .*${other.cid}`)],
     ['an unknown hash', section(blake, good.bytes), 'HASH_UNSUPPORTED', new RegExp(`byte ${at}`)],

@@ -32,7 +32,11 @@ const component = (vendors: string[], imports: string[] = ['base', 'core']): Roo
 /** The folders of src. One that does not exist yet has its place already. */
 const house: Record<string, Room> = {
   base: { floor: 0, imports: [], vendors: ['node:crypto', 'node:fs', 'node:timers'] },
-  core: { floor: 1, imports: ['base'], vendors: [...words, '@ipld/dag-cbor', 'ipns', 'node:crypto'] },
+  core: {
+    floor: 1,
+    imports: ['base'],
+    vendors: [...words, '@ipld/dag-cbor', 'ipns', 'node:crypto', '@noble/hashes/*', 'hash-wasm'],
+  },
   api: { floor: 2, imports: ['base', 'core'], vendors: [] },
   placement: { floor: 2, imports: ['base', 'core'], vendors: words },
   // `chattr` makes a file that is written in place.

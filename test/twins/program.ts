@@ -25,6 +25,9 @@ export interface RunningPeer {
   api: string
   /** Where a hub answers over HTTP. */
   routing: string | null
+  gateway: string | null
+  /** All that it has written there, once it has ended. */
+  stderr: Promise<string>
   process: ChildProcess
   /** Runs a command for this peer. */
   run(...args: string[]): Promise<Ran>
@@ -81,10 +84,11 @@ export class Program implements AsyncDisposable {
     ended.catch(() => {})
     const first = once(createInterface({ input: child.stdout as NodeJS.ReadableStream }), 'line')
     const [line] = (await Promise.race([first, ended])) as [string]
-    const ready = JSON.parse(line) as { peerId: string; addresses: string[]; api: string; routing: string | null }
+    const ready = JSON.parse(line) as Pick<RunningPeer, 'peerId' | 'addresses' | 'api' | 'routing' | 'gateway'>
     return {
       ...ready,
       home,
+      stderr,
       process: child,
       run: (...args) => this.run(home, args),
       async end(signal) {

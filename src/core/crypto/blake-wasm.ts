@@ -1,0 +1,11 @@
+// The WebAssembly implementations of blake.ts, in a module of their own so that the bundle takes only these two from hash-wasm.
+import { createBLAKE2b, createBLAKE3, type IHasher } from 'hash-wasm'
+
+export async function wasmHashers() {
+  const [second, third] = await Promise.all([createBLAKE2b(256), createBLAKE3(256)])
+  return { 'blake2b-256': oneShot(second), blake3: oneShot(third) }
+}
+
+function oneShot(hasher: IHasher): (bytes: Uint8Array) => Uint8Array {
+  return (bytes) => hasher.init().update(bytes).digest('binary')
+}

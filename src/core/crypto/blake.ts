@@ -1,0 +1,40 @@
+// BLAKE2b-256 and BLAKE3, which Kubo offers and Node.js lacks. Nothing is loaded before the first use. Blocks are verified
+// synchronously, but hash-wasm can only be compiled asynchronously, so JavaScript computes the hashes until it is ready, and
+// wherever WebAssembly is unavailable. That is about six times slower.
+import type { blake2b } from '@noble/hashes/blake2.js'
+import type { blake3 } from '@noble/hashes/blake3.js'
+
+export type BlakeName = 'blake2b-256' | 'blake3'
+type BlakeHashers = Record<BlakeName, (bytes: Uint8Array) => Uint8Array>
+
+export const blakeDigestBytes = 32
+
+let hashers: BlakeHashers | undefined
+
+export function blake(name: BlakeName, bytes: Uint8Array): Uint8Array {
+  if (!hashers) {
+    hashers = scriptHashers()
+    import('./blake-wasm.ts')
+      .then(async ({ wasmHashers }) => {
+        hashers = await wasmHashers()
+      })
+      .catch(() => {})
+  }
+  return hashers[name](bytes)
+}
+
+function scriptHashers(): BlakeHashers {
+  const [second, third] = loadLibrary()
+  return {
+    'blake2b-256': (bytes) => second.blake2b(bytes, { dkLen: blakeDigestBytes }),
+    blake3: (bytes) => third.blake3(bytes),
+  }
+}
+
+function loadLibrary(): [{ blake2b: typeof blake2b }, { blake3: typeof blake3 }] {
+  // The bundler includes only what a plain `require` names. The global one of `node -e` would search the working directory.
+  const isBundled = typeof require === 'function' && !('require' in globalThis)
+  if (isBundled) return [require('@noble/hashes/blake2.js'), require('@noble/hashes/blake3.js')]
+  const load = process.getBuiltinModule('node:module').createRequire(import.meta.url)
+  return [load('@noble/hashes/blake2.js'), load('@noble/hashes/blake3.js')]
+}
