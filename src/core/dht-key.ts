@@ -1,11 +1,22 @@
-// The key under which the DHT knows a block. Servers in the wild keep provider records of SHA-256 multihashes only and drop
-// all others without a word, so content of another hash is announced and looked up under the SHA-256 of its multihash. Peers
-// other than potluck do not look there; for SHA-256, which is nearly everything, the key is the plain multihash.
+// The keys under which the DHT knows a block. The specification and Kubo use the plain multihash. Servers built on js-libp2p,
+// including earlier releases of potluck, accept only SHA-256 multihashes, so content with another hash also has a fallback key:
+// the SHA-256 of its multihash. Only potluck looks there.
 import * as Digest from 'multiformats/hashes/digest'
-import { sha256, sha256Code } from './block.ts'
+import { hiddenCode, sealedCode, sha256, sha256Code } from './block.ts'
 
-/** The DHT's key for a multihash. Applying it twice changes nothing. */
-export function dhtKey(multihash: Uint8Array): Uint8Array {
-  const plain = multihash.byteLength === 34 && multihash[0] === sha256Code && multihash[1] === 32
-  return plain ? multihash : Digest.create(sha256Code, sha256(multihash)).bytes
+/** Kubo's servers refuse longer keys. */
+export const dhtKeyBytesMax = 80
+
+/** Whether every server accepts this key. */
+export function isSha256Key(key: Uint8Array): boolean {
+  return key.byteLength === 34 && key[0] === sha256Code && key[1] === 32
+}
+
+/** The keys to announce and look up for a multihash. */
+export function dhtKeys({ code, bytes }: { code: number; bytes: Uint8Array }): Uint8Array[] {
+  if (isSha256Key(bytes)) return [bytes]
+  const fallback = Digest.create(sha256Code, sha256(bytes)).bytes
+  // No other program knows the codes of private folders, and a hidden multihash contains a secret.
+  const isOwn = code === sealedCode || code === hiddenCode
+  return isOwn || bytes.byteLength > dhtKeyBytesMax ? [fallback] : [bytes, fallback]
 }

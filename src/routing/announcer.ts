@@ -11,7 +11,7 @@ import type { Log } from '../base/log.ts'
 import { Lru } from '../base/lru.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
 import { inlineBytes } from '../core/block.ts'
-import { dhtKey } from '../core/dht-key.ts'
+import { dhtKeys } from '../core/dht-key.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Dht, Table } from '../core/ports.ts'
@@ -49,6 +49,14 @@ export async function openAnnouncer(ports: AnnouncerDeps): Promise<Announcer> {
   const phase = startOf(prefixOf(positionOfPeer(deps.self)))
   const worker = new AnnouncingWorker(deps, { roots, phase })
   const newRoots = new NewRoots(deps, { roots, phase })
+  const add = async (key: Uint8Array) => {
+    const position = positionOf(key)
+    const nowMs = deps.clock.nowMs()
+    // Roots that come in a stream are due together, so that each server is told of many at a time.
+    const batchMs = Math.ceil(nowMs / newRootEveryMs) * newRootEveryMs
+    if (newRoots.hasRoom) await newRoots.add(position, roots.add(key, position, nowMs + 2 * times.newRootMs))
+    else if (await roots.add(key, position, batchMs)) worker.wake()
+  }
   return {
     worker,
     newRoots,
@@ -62,17 +70,11 @@ export async function openAnnouncer(ports: AnnouncerDeps): Promise<Announcer> {
       signal?.throwIfAborted()
       // An identity CID has its content in itself: nobody looks for it.
       if (inlineBytes(cid)) return
-      const key = dhtKey(cid.multihash.bytes)
-      const position = positionOf(key)
-      const nowMs = deps.clock.nowMs()
-      // Roots that come in a stream are due together, so that each server is told of many at a time.
-      const batchMs = Math.ceil(nowMs / newRootEveryMs) * newRootEveryMs
-      if (newRoots.hasRoom) await newRoots.add(position, roots.add(key, position, nowMs + 2 * times.newRootMs))
-      else if (await roots.add(key, position, batchMs)) worker.wake()
+      await Promise.all(dhtKeys(cid.multihash).map(add))
     },
     async withdraw(cid, { signal } = {}) {
       signal?.throwIfAborted()
-      await roots.remove(positionOf(dhtKey(cid.multihash.bytes)))
+      await Promise.all(dhtKeys(cid.multihash).map((key) => roots.remove(positionOf(key))))
     },
   }
 }

@@ -10,12 +10,14 @@ import {
   Block,
   type CoreErrorCode,
   codecs,
+  hiddenCode,
   impliedBytes,
   inlineBytes,
   matches,
   requireKnownHash,
+  sealedCode,
 } from '../../src/core/block.ts'
-import { dhtKey } from '../../src/core/dht-key.ts'
+import { dhtKeys } from '../../src/core/dht-key.ts'
 import { limits } from '../../src/core/limits.ts'
 
 const bytes = fc.uint8Array({ maxLength: 500 })
@@ -80,7 +82,7 @@ test('a truncated digest is refused: it would make forgery cheap', () => {
 })
 
 test('a hash that we do not know is refused, not believed', () => {
-  for (const code of [0x11, 0xd5, 0x22, 0xb220, 0x1e]) {
+  for (const code of [0x11, 0xd5, 0x22, 0xb214, 0xb260]) {
     const cid = cidOf(code, new Uint8Array(32))
     assert.throws(() => Block.verify(cid, Buffer.from('x')), withCode('HASH_UNSUPPORTED'))
     assert.throws(() => requireKnownHash(cid), withCode('HASH_UNSUPPORTED'))
@@ -119,18 +121,23 @@ test('a block over the limit is refused before it is hashed', () => {
   assert.throws(() => Block.verify(cid, new Uint8Array(limits.blockBytesMax + 1)), withCode('BLOCK_TOO_LARGE'))
 })
 
-test('the DHT knows SHA-256 by its multihash, all else by the SHA-256 of it', () => {
+test('the DHT knows SHA-256 by its multihash, all else also by the SHA-256 of it', () => {
   const { multihash } = Block.of(codecs.raw, Buffer.from('x')).cid
-  assert.equal(dhtKey(multihash.bytes), multihash.bytes)
+  assert.deepEqual(dhtKeys(multihash), [multihash.bytes])
+  for (const code of [sealedCode, hiddenCode])
+    assert.deepEqual(
+      dhtKeys(Digest.create(code, multihash.digest)).map(([first]) => first),
+      [0x12],
+    )
   fc.assert(
     fc.property(
       fc.integer({ min: 0x13, max: 0x30 }),
       fc.uint8Array({ minLength: 32, maxLength: 32 }),
       (code, digest) => {
         const { bytes } = Digest.create(code, digest)
-        const key = dhtKey(bytes)
-        assert.deepEqual([...key], [0x12, 32, ...createHash('sha256').update(bytes).digest()])
-        assert.equal(dhtKey(key), key)
+        const [plain, key] = dhtKeys({ code, bytes })
+        assert.equal(plain, bytes)
+        assert.deepEqual([...key!], [0x12, 32, ...createHash('sha256').update(bytes).digest()])
       },
     ),
   )

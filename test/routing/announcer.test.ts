@@ -8,7 +8,7 @@ import { sleep } from '../../src/base/clock.ts'
 import { silentLog } from '../../src/base/log.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { WorkerLoop } from '../../src/base/worker.ts'
-import { dhtKey } from '../../src/core/dht-key.ts'
+import { dhtKeys } from '../../src/core/dht-key.ts'
 import { limits } from '../../src/core/limits.ts'
 import { times } from '../../src/core/times.ts'
 import { openAnnouncer } from '../../src/routing/announcer.ts'
@@ -30,7 +30,7 @@ async function setUp({ servers, seed = 1 }: { servers: number; seed?: number }) 
   const newRoot = () => CID.createV1(0x55, Digest.create(0x12, random.bytes(32)))
   /** When a root's true nearest servers were last told of it, the one told longest ago first; undefined if one never was. */
   const toldMs = (root: CID) => {
-    const key = dhtKey(root.multihash.bytes)
+    const key = root.multihash.bytes
     const told = dht.nearest(key).map(({ peer }) => dht.toldMs(peer, key, self))
     return told.includes(undefined) ? undefined : Math.min(...(told as number[]))
   }
@@ -245,6 +245,17 @@ test('what was withdrawn is not announced again, even if that happens while it i
   assert.match((await open()).worker.status(), /^announced 1 of 1 roots/)
 })
 
+test('a root of another hash is announced and withdrawn under both of its keys', async () => {
+  const { clock, dht, self, random, announcer } = await setUp({ servers: 30 })
+  const root = CID.createV1(0x55, Digest.create(0x13, random.bytes(64)))
+  await announcer.announce(root)
+  await run(clock, announcer, hourMs)
+  for (const key of [root.multihash.bytes, dhtKeys(root.multihash)[1]!])
+    for (const { peer } of dht.nearest(key)) assert.notEqual(dht.toldMs(peer, key, self), undefined)
+  await announcer.withdraw(root)
+  assert.equal(announcer.worker.status(), 'nothing to announce')
+})
+
 test('a server that refuses or hangs costs its own share only', async () => {
   const { clock, dht, self, announcer, newRoot } = await setUp({ servers: 10 })
   const [refusing, hanging] = [...dht.servers.values()]
@@ -253,7 +264,7 @@ test('a server that refuses or hangs costs its own share only', async () => {
   const root = newRoot()
   await announcer.announce(root)
   await run(clock, announcer, 2 * times.announceServerMs)
-  const key = dhtKey(root.multihash.bytes)
+  const key = root.multihash.bytes
   const told = [...dht.servers.values()].filter(({ peer }) => dht.toldMs(peer, key, self) !== undefined)
   assert.equal(told.length, 8)
   assert.match(announcer.worker.status(), /^announced 1 of 1 roots/)

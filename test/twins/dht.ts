@@ -7,7 +7,6 @@ import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../src/base/clock.ts'
 import type { Random } from '../../src/base/random.ts'
 import { sha256 } from '../../src/core/block.ts'
-import { dhtKey } from '../../src/core/dht-key.ts'
 import type { PeerId, PeerInfo } from '../../src/core/peer.ts'
 import type { Dht } from '../../src/core/ports.ts'
 
@@ -90,7 +89,7 @@ export class SimulatedDht {
         const server = servers.get(peer)
         if (!server || server.refuses) throw new Error(`${peer} cannot be reached`)
         if (server.hangs) await new Promise<never>(() => {})
-        for (const multihash of multihashes) this.#record(server, dhtKey(multihash), self)
+        for (const multihash of multihashes) this.#record(server, multihash, self)
       },
       findProviders: (cid) => this.#findProviders(cid),
       putValue: async (key, value) => {
@@ -114,7 +113,7 @@ export class SimulatedDht {
   }
 
   async *#findProviders(cid: CID): AsyncIterable<PeerInfo> {
-    const key = dhtKey(cid.multihash.bytes)
+    const key = cid.multihash.bytes
     const seen = new Set<PeerId>()
     for (const server of this.nearest(key)) {
       for (const [provider, toldMs] of server.records.get(hex(key)) ?? []) {

@@ -16,7 +16,7 @@ import type { Log } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'
 import { merged } from '../../base/merged.ts'
 import { sha256 } from '../../core/block.ts'
-import { dhtKey } from '../../core/dht-key.ts'
+import { dhtKeys, isSha256Key } from '../../core/dht-key.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { Dht, Network } from '../../core/ports.ts'
@@ -93,7 +93,8 @@ export class Libp2pDht implements Dht {
 
   /**
    * Resolves when the server has worked off all of them: each batch ends with a question, and its answer both says so and
-   * keeps us from sending faster than the server writes. Rejects like `Network.open`, or with STREAM_BROKEN.
+   * keeps us from sending faster than the server writes. Takes keys from `dhtKeys`. Rejects like `Network.open`, or with
+   * STREAM_BROKEN.
    */
   async addProviders(server: PeerInfo, multihashes: Uint8Array[], options: Abortable = {}): Promise<void> {
     if (multihashes.length === 0) return
@@ -101,9 +102,16 @@ export class Libp2pDht implements Dht {
     if (addresses.length === 0)
       throw new NetError('NO_DHT_SERVERS', 'this peer has no address to announce: let it listen on one')
     const entry = providerEntry(this.#node.peerId.toMultihash().bytes, addresses)
-    const attempts = this.#networksOf(server).map(({ protocol }) =>
-      this.#announce(server, protocol, entry, multihashes, options),
-    )
+    const usual = multihashes.filter(isSha256Key)
+    const others = multihashes.filter((key) => !isSha256Key(key))
+    const attempts = this.#networksOf(server).map(async ({ protocol }) => {
+      if (usual.length > 0) await this.#announce(server, protocol, entry, usual, options)
+      if (others.length === 0) return
+      // Some servers reset the stream at such a key. They are given its fallback key instead, and must not count as failed.
+      await this.#announce(server, protocol, entry, others, options).catch((error: unknown) => {
+        if (codeOf(error) !== 'STREAM_BROKEN') throw error
+      })
+    })
     const results = await Promise.allSettled(attempts)
     options.signal?.throwIfAborted()
     // A server is in both networks of an open one if it speaks both: one that took them is enough.
@@ -112,15 +120,15 @@ export class Libp2pDht implements Dht {
   }
 
   async *findProviders(cid: CID, options: Lookup = {}): AsyncIterable<PeerInfo> {
-    const key = CID.createV1(rawCodec, Digest.decode(dhtKey(cid.multihash.bytes)))
+    const keys = dhtKeys(cid.multihash).map((key) => CID.createV1(rawCodec, Digest.decode(key)))
     const controller = new AbortController()
     const stop = () => controller.abort(options.signal?.reason)
     options.signal?.addEventListener('abort', stop, { once: true })
     if (options.signal?.aborted) stop()
     const seen = new Set<PeerId>([this.#network.self])
     try {
-      const searches = this.#networks.map((network) =>
-        this.#providersIn(network, key, { signal: controller.signal, path: options.path }),
+      const searches = this.#networks.flatMap((network) =>
+        keys.map((key) => this.#providersIn(network, key, { signal: controller.signal, path: options.path })),
       )
       for await (const info of merged(searches)) {
         if (seen.has(info.peer)) continue
@@ -196,13 +204,13 @@ export class Libp2pDht implements Dht {
       const answers = new ByteReader((readOptions) => channel.read(readOptions))
       for (let at = 0; at < multihashes.length; at += limits.dhtBatchKeys) {
         const batch = multihashes.slice(at, at + limits.dhtBatchKeys)
-        const messages = batch.map((multihash) => addProviderMessage(dhtKey(multihash), entry))
+        const messages = batch.map((multihash) => addProviderMessage(multihash, entry))
         await withDeadline(
           this.#clock,
           times.stallMs,
           `announcing to ${server.peer}`,
           async (signal) => {
-            await channel.write([...messages, findNodeMessage(dhtKey(batch[0]!))], { signal })
+            await channel.write([...messages, findNodeMessage(batch[0]!)], { signal })
             if (!(await answers.frame(limits.dhtMessageBytesMax, { signal })))
               throw new NetError('STREAM_BROKEN', `${server.peer} does not take announcements`, { retryable: true })
           },

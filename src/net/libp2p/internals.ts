@@ -167,7 +167,18 @@ export interface KadResponses {
   safeDispatchEvent(type: string, init: { detail: PeerInfo }): boolean
 }
 
-export type Kad = KadDHT & { readonly routingTable: KadTable; readonly network: KadResponses }
+interface KadMessage {
+  type: string
+  key?: Uint8Array
+  closer?: unknown[]
+}
+
+/** Where kad-dht answers a request of another peer; it can be replaced. */
+export interface KadRpc {
+  handleMessage(peer: Libp2pPeerId, message: KadMessage): Promise<KadMessage | undefined>
+}
+
+export type Kad = KadDHT & { readonly routingTable: KadTable; readonly network: KadResponses; readonly rpc: KadRpc }
 
 export type Gossip = GossipSub & { getMeshPeers(topic: string): string[] }
 
@@ -180,7 +191,8 @@ export interface Internals {
 
 /** Throws LIBP2P_CHANGED if a part is not as this file expects it. To be called before the node starts. */
 export async function checkInternals({ logger, upgrader, kads, gossip }: Internals): Promise<void> {
-  for (const { routingTable, network } of kads) {
+  for (const { routingTable, network, rpc } of kads) {
+    expectMethods('kad-dht', rpc, ['handleMessage'])
     expectMethods('kad-dht', network, ['safeDispatchEvent'])
     expectMethods('kad-dht', routingTable, ['remove', 'safeDispatchEvent'])
     expectMethods('kad-dht', routingTable.kb, ['verify', 'toIterable'])

@@ -15,6 +15,7 @@ import type { Signer } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { DialOrder } from '../connections/dial-order.ts'
 import type { DhtNetwork } from '../dht/dht.ts'
+import { acceptAllMultihashes } from '../dht/provider-keys.ts'
 import { skipRepeatedPeers } from '../dht/repeated-peers.ts'
 import { limitRoutingTable } from '../dht/routing-table.ts'
 import { ipnsValidator } from '../dht/values.ts'
@@ -114,6 +115,7 @@ export async function createNode(
   const dhts = kads.map(({ protocol, datastorePrefix: prefix }) => ({ protocol, prefix, kad: services[protocol]! }))
   await checkInternals({ logger: node.logger, upgrader: components.upgrader, kads: dhts.map(({ kad }) => kad), gossip })
   for (const { kad } of dhts) {
+    acceptAllMultihashes(kad.rpc)
     skipRepeatedPeers(kad.network, deps.clock)
     if (keyring) limitRoutingTable({ node: node as unknown as Libp2p, clock: deps.clock }, kad)
   }

@@ -8,7 +8,7 @@ import * as Digest from 'multiformats/hashes/digest'
 import { seededRandom } from '../../../src/base/random.ts'
 import { Scope } from '../../../src/base/scope.ts'
 import { sha256, sha256Code } from '../../../src/core/block.ts'
-import { dhtKey } from '../../../src/core/dht-key.ts'
+import { dhtKeys } from '../../../src/core/dht-key.ts'
 import type { PeerInfo } from '../../../src/core/peer.ts'
 import { addProviderMessage, findNodeMessage, providerEntry } from '../../../src/net/dht/messages.ts'
 import type { Host } from '../../../src/net/host.ts'
@@ -24,8 +24,8 @@ function someCid(): CID {
 }
 
 async function announce(host: Host, cids: CID[]): Promise<void> {
-  const keys = cids.map((cid) => cid.multihash.bytes)
-  for (const server of await host.dht.closest(dhtKey(keys[0]!))) await host.dht.addProviders(server, keys)
+  const keys = cids.flatMap((cid) => dhtKeys(cid.multihash))
+  for (const server of await host.dht.closest(keys[0]!)) await host.dht.addProviders(server, keys)
 }
 
 async function find(host: Host, cid: CID): Promise<PeerInfo[]> {

@@ -10,7 +10,6 @@ import { varintBytes } from '../../../src/base/frames.ts'
 import { silentLog } from '../../../src/base/log.ts'
 import { sha256Code } from '../../../src/core/block.ts'
 import { openCalls } from '../../../src/core/calls/calls.ts'
-import { dhtKey } from '../../../src/core/dht-key.ts'
 import type { Channel } from '../../../src/core/ports.ts'
 import type { Host } from '../../../src/net/host.ts'
 import { newIdentity, peerIdOf } from '../../../src/net/identity.ts'
@@ -68,7 +67,7 @@ test('DHT, gossip and calls run between peers that meet only through a relay', a
   await here.network.connect(relayed(there)[0]!)
   await until('the DHT knows both', () => here.dht.size() === 2 && there.dht.size() === 2)
   const cid = CID.createV1(0x55, Digest.create(sha256Code, new Uint8Array(32).fill(3)))
-  for (const server of await there.dht.closest(dhtKey(cid.multihash.bytes)))
+  for (const server of await there.dht.closest(cid.multihash.bytes))
     await there.dht.addProviders(server, [cid.multihash.bytes])
   const found: string[] = []
   for await (const { peer, addresses } of here.dht.findProviders(cid)) found.push(peer, ...addresses)
