@@ -7,6 +7,7 @@ import { isLabel } from '../core/input/names.ts'
 import { limits } from '../core/limits.ts'
 import { times } from '../core/times.ts'
 import { exactSize, exactTime, parseRate, parseSize, parseTime } from '../core/units.ts'
+import { isBootstrapAllowed, requireBootstrapAllowed } from './bootstrap.ts'
 import {
   absolutePath,
   amount,
@@ -165,7 +166,8 @@ export const configKeys: KeyDocs = {
   },
   bootstrap: {
     fallback: [],
-    explain: 'multiaddrs (with /p2p/PEERID) of peers to meet others through; `potluck join` adds to it',
+    explain:
+      'multiaddrs (with /p2p/PEERID) of peers to meet others through, and in the open network `public` for the well-known IPFS peers; `potluck join` adds to it',
     parse: textList,
   },
   network: {
@@ -320,8 +322,11 @@ export function settingsText(settings: Partial<Config>): string {
  */
 export async function keepFlags(home: Home, flags: Partial<Config>): Promise<ConfigKey[]> {
   const settings = await readSettings(home)
-  const isNew = (key: string) => !Object.hasOwn(settings, key)
-  if (Object.keys(flags).some(isNew)) await writeSettings(home, { ...flags, ...settings })
+  // Keeping `public` in a home that is open for this start only would prevent its next start.
+  const { bootstrap: _, ...withoutBootstrap } = flags
+  const kept = isBootstrapAllowed(mergeConfig(settings, flags)) ? flags : withoutBootstrap
+  const isNew = (key: string) => Object.hasOwn(kept, key) && !Object.hasOwn(settings, key)
+  if (Object.keys(flags).some(isNew)) await writeSettings(home, { ...kept, ...settings })
   const keys = Object.keys(flags) as ConfigKey[]
   return keys.filter((key) => !isNew(key) && JSON.stringify(flags[key]) !== JSON.stringify(settings[key]))
 }
@@ -340,7 +345,11 @@ export async function configure(home: Home, key?: string, value?: string): Promi
   // Which says that there is no such key.
   if (!Object.hasOwn(configKeys, key)) parseSetting(key, value)
   const parsed = value === undefined ? settings[key as ConfigKey] : parseSetting(key, value)
-  if (value !== undefined) await writeSettings(home, { ...settings, [key]: parsed })
+  if (value !== undefined) {
+    const changed = { ...settings, [key]: parsed }
+    if (key === 'bootstrap' || key === 'network') requireBootstrapAllowed(mergeConfig({}, changed))
+    await writeSettings(home, changed)
+  }
   return { [key]: parsed ?? configKeys[key as ConfigKey].fallback }
 }
 

@@ -50,6 +50,9 @@ const notAboutPeer = new Set([...Object.values(plainReasons), 'no answer in time
 // The upgrader keeps only the message of what went wrong in a handshake, so the message has to tell.
 function dialReason(error: unknown): string {
   const { name = '', message = '' } = error as Error
+  // The code of a failed query is about the DNS server, and not about the peer.
+  if ((error as NodeJS.ErrnoException).syscall === 'queryTxt' && codeOf(error) !== 'ENOTFOUND')
+    return plainReasons.EAI_AGAIN!
   if (/could not negotiate|not admitted/.test(message)) return otherNetworkReason
   if (/does not match expected remote identity key/.test(message)) return anotherPeer
   if (/dial self/i.test(message)) return itself

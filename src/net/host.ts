@@ -181,7 +181,7 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
       await created.announceOnly(announce.map(parseAddress))
       reachable.limitRelaying(relayRate)
     },
-    status: () => statusOf({ network, dht, autoDialer, reachable }),
+    status: () => statusOf({ network, dht, autoDialer, reachable, isOpen: !keyring }),
     reach: reachable.reach,
     onOwnCopy: (listen) => ownCopy.onMet(listen),
     suspectCopyAt: (addresses) => ownCopy.suspect(dialableAddresses(network.self, addresses)),
@@ -216,11 +216,13 @@ function statusOf({
   dht,
   autoDialer,
   reachable,
+  isOpen,
 }: {
   network: Network
   dht: Libp2pDht
   autoDialer: AutoDialer
   reachable: Reachable
+  isOpen: boolean
 }): HostStatus {
   return {
     listening: network.addresses(),
@@ -228,7 +230,8 @@ function statusOf({
     dhtServers: dht.size(),
     relaying: reachable.relaying(),
     unreached: autoDialer.unreached(),
-    refusing: autoDialer.refusing(),
+    // The open network has no secret, and busy peers there hang up too.
+    refusing: isOpen ? [] : autoDialer.refusing(),
     clocksAheadMs: reachable.clocksAheadMs(),
   }
 }

@@ -1,8 +1,10 @@
 // What joining a cluster, and leaving it, changes in a home. Nothing is changed here, except that a ticket is redeemed, for
 // which a new home gets its identity first.
+
 import { createHmac } from 'node:crypto'
 import { equals } from 'uint8arrays/equals'
 import type { Abortable } from '../base/abort.ts'
+import { publicBootstrap } from '../home/bootstrap.ts'
 import type { Change } from '../home/change.ts'
 import { mergeConfig, readSettings, settingsText } from '../home/config.ts'
 import { type Home, secretText } from '../home/home.ts'
@@ -109,7 +111,7 @@ async function changeTo(
 ): Promise<Joining> {
   const settings = await readSettings(home)
   // Peers of another cluster would refuse this one from now on.
-  const known = isSame ? mergeConfig({}, settings).bootstrap : []
+  const known = isSame ? mergeConfig({}, settings).bootstrap.filter((entry) => entry !== publicBootstrap) : []
   const bootstrap = [...new Set([...known, ...addresses])]
   const files: Change['files'] = { 'config.json': settingsText({ ...settings, network: 'private', bootstrap }) }
   if (!(await holds(home, secrets.current.bytes))) files['cluster.key'] = secretText(encodeSecrets(secrets))

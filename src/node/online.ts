@@ -13,6 +13,7 @@ import type { ExchangeOptions } from '../exchange/exchange.ts'
 import { measureDag } from '../files/read/dag.ts'
 import type { WrittenPieces } from '../files/write/written-pieces.ts'
 import type { AllFolders } from '../folders/all-folders.ts'
+import { bootstrapAddresses } from '../home/bootstrap.ts'
 import type { Config } from '../home/config.ts'
 import { noticeCopy } from '../home/copied.ts'
 import type { Home } from '../home/home.ts'
@@ -211,7 +212,7 @@ function hostOptions(config: Config, identity: Uint8Array, secret: Uint8Array | 
   return {
     identity,
     listen: [...config.listen],
-    bootstrap: [...config.bootstrap],
+    bootstrap: bootstrapAddresses(config),
     network: secret ? { kind: 'private', secrets: decodeSecrets(secret) } : { kind: 'open' },
     mdns: config.mdns,
     upnp: config.upnp,

@@ -1,6 +1,7 @@
 // What is wrong with this peer, and how to mend it: a list of checks, each a pure function over facts that were gathered
 // before, so that every sentence can be tested. A check says one thing, as somebody would say it who knows the machine; it
 // mends nothing itself. Without a running peer it looks at the disk alone, and says so.
+
 import { isAbsolute } from 'node:path'
 import type { CheckResult } from '../api/peer.ts'
 import type { WorkerStatus } from '../base/worker.ts'
@@ -8,6 +9,7 @@ import { limits } from '../core/limits.ts'
 import type { Member, Trouble } from '../core/member.ts'
 import { times } from '../core/times.ts'
 import { formatSize, formatTime, givenSize } from '../core/units.ts'
+import { publicBootstrapAddresses, publicBootstrapHint } from '../home/bootstrap.ts'
 import type { Members } from '../members/members.ts'
 import type { Reach } from '../net/reach/verdict.ts'
 import type { HubState } from '../routing/hub-index.ts'
@@ -25,6 +27,8 @@ export interface OnlineFacts extends SafetyFacts {
   self: string
   standing: Members['standing']
   membership: string
+  /** Whether it is in the open network. */
+  isOpen?: boolean
   connections: number
   /** Bootstrap addresses that do not answer. */
   unreached: readonly string[]
@@ -55,7 +59,7 @@ export function diagnose(facts: Facts): CheckResult[] {
   if (!online) return [notRunning(facts), ...local]
   return [
     reachCheck(online),
-    bootstrapCheck(online),
+    online.isOpen ? openBootstrapCheck(online) : bootstrapCheck(online),
     ...online.hubs.map(hubCheck),
     clockCheck(online),
     ...troubleChecks(online),
@@ -119,6 +123,21 @@ export function bootstrapCheck({
       ? "others are connected, so this may wait; if that machine is gone for good, take its address out with 'potluck config bootstrap'"
       : "is that machine on, and can this one reach it? 'potluck invite' on a machine of the cluster gives addresses that work now"
   return { ...ill('bootstrap', `${first}${rest} does not answer`, mend), ok: connections > 0 }
+}
+
+/** A private peer may be alone on purpose; an open one that is alone can neither find nor offer anything. */
+function openBootstrapCheck({ unreached, connections }: Pick<OnlineFacts, 'unreached' | 'connections'>): CheckResult {
+  // The user cannot repair a well-known peer, and one that answers is enough.
+  const own = unreached.filter((address) => !publicBootstrapAddresses.includes(address))
+  if (connections > 0) return bootstrapCheck({ unreached: own, connections })
+  const alone = 'this peer is in the open network but is connected to no peers'
+  if (own.length < unreached.length)
+    return ill(
+      'bootstrap',
+      `${alone}: the public bootstrap peers do not answer`,
+      'check that this machine can resolve DNS names and connect to TCP port 4001 on the internet',
+    )
+  return ill('bootstrap', own.length > 0 ? `${alone}: ${own[0]} does not answer` : alone, publicBootstrapHint)
 }
 
 function hubCheck({ isWell, sentence, from }: HubState): CheckResult {

@@ -201,6 +201,7 @@ async function factsOf(all: Online, options: Abortable): Promise<OnlineFacts> {
     self: host.network.self,
     standing: members.standing,
     membership: members.status(),
+    isOpen: host.secrets() === undefined,
     connections,
     unreached,
     refusing,

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { PeerId } from '../../src/core/peer.ts'
+import { publicBootstrapAddresses } from '../../src/home/bootstrap.ts'
 import { diagnose, type Facts, type OnlineFacts } from '../../src/operations/doctor.ts'
 
 const member = (name: string, liveness: 'alive' | 'dead') => ({
@@ -161,6 +162,15 @@ test('a disk that is smaller than what the machine would give is no fault, and n
 test('background work that fails now and then is no trouble', () => {
   const worker = { name: 'scrub', status: '', errors: 9, failuresInARow: 1, lastError: 'a peer hung up' }
   assert.deepEqual(sick({ workers: [worker] }), [])
+})
+
+test('an open peer without connections is told how to join, or why the public peers may not answer', () => {
+  const alone = { isOpen: true, connections: 0 }
+  assert.match(sick(alone).join(), /connected to no peers.*--bootstrap public/)
+  assert.match(sick({ ...alone, unreached: ['/ip4/10.0.0.1/tcp/4101'] }).join(), /10.0.0.1.*--bootstrap public/)
+  assert.match(sick({ ...alone, unreached: publicBootstrapAddresses }).join(), /public bootstrap peers do not.*DNS/)
+  assert.deepEqual(sick({ isOpen: true, unreached: publicBootstrapAddresses.slice(1) }), [])
+  assert.deepEqual(sick({ connections: 0 }), [])
 })
 
 test('one bootstrap peer that is gone is no trouble while others are connected', () => {

@@ -11,6 +11,7 @@ import { systemRandom } from '../../base/random.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { times } from '../../core/times.ts'
 import type { Gateway } from '../../gateway/server.ts'
+import { publicBootstrapHint } from '../../home/bootstrap.ts'
 import { type Config, keepFlags, parseSetting, showSetting } from '../../home/config.ts'
 import { settingWarning } from '../../home/config-warnings.ts'
 import { exitCodes, NodeError } from '../../home/errors.ts'
@@ -36,7 +37,10 @@ export const registerStart: Register = (parent) =>
       ['--s3 <host:port>', "serve folders as S3 buckets; 'potluck key create' makes the credentials"],
       ['--webdav <host:port>', 'serve folders over WebDAV, each at /NAME/'],
       ['--insecure', 'allow S3 and WebDAV beyond loopback without tls.cert and tls.key'],
-      ['--bootstrap <multiaddr...>', 'peers to contact in order to discover others'],
+      [
+        '--bootstrap <multiaddr...>',
+        "peers to contact in order to discover others; 'public': the well-known IPFS peers",
+      ],
       ['--network <kind>', 'private (default: only machines with the secret connect) or open (public IPFS)'],
       ['--name <name>', 'name of this machine (default: the host name)'],
       ['--zone <name>', 'location of this machine; replicas are spread across zones'],
@@ -56,7 +60,7 @@ export const registerStart: Register = (parent) =>
       'potluck start',
       'potluck --home /srv/potluck start --listen /ip4/0.0.0.0/tcp/4101',
       'potluck --timeout 8h start    stop after eight hours, with exit code 124',
-      'potluck start --network open --bootstrap /dnsaddr/…',
+      'potluck start --network open --bootstrap public',
       'potluck start --hub           help other peers find and reach each other',
     ],
     action: (context, _args, flags) => start(context, flagsToConfig(flags, context.output), logForm(flags.log)),
@@ -141,6 +145,8 @@ async function start(context: Context, flags: Partial<Config>, form: LogForm): P
     ...(hub ? [`this is a hub: it answers light clients at ${hub.address}/routing/v1`] : []),
   ]
   await output.result(ready, people.join('\n'))
+  if (peer.settings.network === 'open' && peer.settings.bootstrap.length === 0)
+    output.say(`no bootstrap peers are set; ${publicBootstrapHint}`)
   output.names = peer.machineNames
   loaded()
   await runUntilStopped({ home, output, signal }, peer, token)
