@@ -100,6 +100,15 @@ export class AllFolders implements AsyncDisposable {
     return false
   }
 
+  /** Asks the members, since the news may not have arrived. Throws FOLDER_UNKNOWN, or FOLDER_PAUSED if its name has been used again. */
+  readonly requireCurrent = async ({ options: { id, name } }: OpenFolder, signal: AbortSignal): Promise<void> => {
+    const known = this.#withId(id) === this.plain ? await this.#records.get(name, { signal }) : undefined
+    if (known) this.plain.heard(known)
+    if (known?.isEnded) throw new FoldersError('FOLDER_UNKNOWN', `the folder '${name}' has been removed`)
+    if (known && !known.ids.includes(id))
+      throw new FoldersError('FOLDER_PAUSED', `the folder '${name}' was replaced; try again`, { retryable: true })
+  }
+
   /** True if this machine reads a private folder that has not been removed. */
   async hasPrivate(options: Abortable = {}): Promise<boolean> {
     for (const folder of await this.private.current())

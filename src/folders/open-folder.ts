@@ -165,6 +165,11 @@ export class OpenFolder implements AsyncDisposable {
     await this.#subscriber.catchUp(signal)
   }
 
+  /** Merges the newest states that can be reached, also beside a directory. */
+  mergeHeads(signal: AbortSignal): Promise<void> {
+    return this.#subscriber.catchUp(signal)
+  }
+
   /** Merges what the others have published, and publishes it. False if this machine has no state in groups although others do. */
   async takeOver(signal: AbortSignal): Promise<boolean> {
     await this.#subscriber.catchUp(signal)

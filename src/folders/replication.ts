@@ -54,6 +54,10 @@ export class FolderReplication implements AsyncDisposable {
     this.workers = [this.#grouping, ...expiry, ...(this.#set.isSealed ? [] : [this.#legacyWorker()])]
   }
 
+  get set(): LiveSet {
+    return this.#set
+  }
+
   /** What this machine tells the others about its copy. */
   head(): Pick<Head, 'isWhole' | 'keeps' | 'grouped'> {
     const { isWhole, keeps } = this.#folder.state.roots

@@ -5,7 +5,6 @@ import { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import { Breaks } from '../base/breaks.ts'
 import type { Clock } from '../base/clock.ts'
-import { codeOf } from '../base/errors.ts'
 import { Listeners } from '../base/listeners.ts'
 import type { Log } from '../base/log.ts'
 import { Turns } from '../base/turns.ts'
@@ -16,8 +15,9 @@ import type { BlockReader, BlockStore, BlockWriter, DagOptions, Fetcher } from '
 import type { GcRoots } from '../store/gc-roots.ts'
 import { Bringing } from './bringing.ts'
 import { type Cost, type CostStore, costOf } from './cost.ts'
+import { DiskProgress } from './disk-progress.ts'
+import { type Draft, makeDraft } from './draft.ts'
 import { FoldersError, nothingThen } from './errors.ts'
-import { wantedAfterEdits } from './map/differences.ts'
 import { type Author, editState } from './map/edits.ts'
 import { decodeState, encodeState } from './map/encoding.ts'
 import { fetchMap } from './map/fetch.ts'
@@ -28,7 +28,7 @@ import { purgeState, type RestoreOptions, restoreState } from './map/restore.ts'
 import type { Directory, State } from './map/types.ts'
 import { type RootsOptions, StateRoots } from './state-roots.ts'
 import { Told, unusedWriter, withoutFuture } from './told.ts'
-import type { Changes, ChangesOptions, Edit, FolderState, Item, Wanted } from './types.ts'
+import type { Changes, ChangesOptions, Edit, FolderState, Item } from './types.ts'
 
 export interface StateDeps {
   store: BlockStore &
@@ -63,14 +63,7 @@ export class SharedState implements FolderState {
   readonly told = new Told()
   #state: State
   #cid: CID | undefined
-  /**
-   * Paths that were edited on the disk, or written to it, since it had all of a state: that state does not know what lies there. Not durable, and so a
-   * disk that was not done when the last process ended is compared with everything.
-   */
-  readonly #edited = new Set<string>()
-  #isUnsure: boolean
-  /** The state that the disk is being brought to. */
-  #target: CID | undefined
+  readonly #progress: DiskProgress
   /** Where blocks come from and go to in the present turn. */
   #reader: BlockReader
   #blocks: BlockWriter | undefined
@@ -89,7 +82,6 @@ export class SharedState implements FolderState {
     this.#cid = cid
     this.#state = state
     if (cid) this.told.include(cid)
-    this.#isUnsure = this.done !== this.root
     this.#reader = deps.store
     this.#bringing = new Bringing(deps)
     this.#breaks = new Breaks(deps.clock)
@@ -104,6 +96,8 @@ export class SharedState implements FolderState {
         },
       },
     })
+    const topOf = async (root: CID): Promise<State['top']> => (await readState(deps.store, root)).top
+    this.#progress = new DiskProgress({ nodes: this.nodes, roots: this.roots, breaks: this.#breaks, topOf })
   }
 
   /** Throws FOLDER_INVALID, and what reading the store throws. */
@@ -135,57 +129,17 @@ export class SharedState implements FolderState {
   }
 
   changes(options: ChangesOptions = {}): Changes {
-    this.#target = this.#cid
-    const isAll = this.#isUnsure || this.#edited.size >= limits.folderSuspectsMost || options.isAll === true
-    return { root: this.root, isAll, wanted: this.#wanted(this.#state, { ...options, isAll }) }
+    return this.#progress.changes({ cid: this.#cid, top: this.#state.top }, options)
   }
 
-  async *#wanted({ top }: State, { isAll, enters, signal }: ChangesOptions): AsyncGenerator<Wanted> {
-    const done = isAll ? undefined : this.roots.done
-    try {
-      const pair = {
-        before: done && (await this.#topOf(done)),
-        now: top,
-        edited: isAll ? [] : [...this.#edited],
-        enters,
-      }
-      for await (const wanted of wantedAfterEdits(this.nodes, pair)) {
-        await this.#breaks.due({ signal })
-        // It may be there, and all the rest not.
-        this.#noteEdited(wanted.path)
-        yield wanted
-      }
-    } catch (error) {
-      // Nobody repairs a state that has been superseded. The next pass does without it.
-      if (codeOf(error) === 'NOT_FOUND' || codeOf(error) === 'CORRUPT') this.#isUnsure = true
-      throw error
-    }
-  }
-
-  /** Of very many it is enough to know that: everything is compared then. */
-  #noteEdited(path: string): void {
-    if (this.#edited.size < limits.folderSuspectsMost) this.#edited.add(path)
-  }
-
-  async #topOf(cid: CID): Promise<State['top']> {
-    return (await readState(this.#deps.store, cid)).top
-  }
-
-  async written(root: string): Promise<void> {
-    await this.#turns.run(async () => {
-      const known = [this.#cid, this.roots.next].find((cid) => cid?.toString() === root)
-      if (!known) return
-      await this.roots.keepDone(known)
-      this.#isUnsure = false
-      // What was edited meanwhile is in a later state.
-      if (known === this.#cid) this.#edited.clear()
-    })
+  written(root: string): Promise<void> {
+    return this.#turns.run(() => this.#progress.written(root, this.#cid))
   }
 
   edit(edits: readonly Edit[], options: Abortable = {}): Promise<(string | undefined)[]> {
     return this.#change(options, async (deps) => {
       const { state, tags } = await editState(deps, await this.#upgraded(deps, edits.length), edits, this.#writing())
-      for (const { path } of edits) this.#noteEdited(path)
+      for (const { path } of edits) this.#progress.noteEdited(path)
       return { state, result: tags, items: edits.map(({ now }) => now) }
     })
   }
@@ -208,6 +162,21 @@ export class SharedState implements FolderState {
       const state = await putState(deps, await this.#upgraded(deps, puts.length), puts, this.#writing('r'))
       return { state, result: undefined, items: puts.map(({ item }) => item) }
     })
+  }
+
+  /** A change that is not part of the state until it is adopted. The caller must hold a lease until then. */
+  draft(decide: (base: State) => Promise<readonly Put[]>, options: Abortable): Promise<Draft> {
+    return this.#change(options, async (deps) => ({
+      state: this.#state,
+      result: await makeDraft(deps, this.#state, await decide(this.#state), this.#writing('s')),
+    }))
+  }
+
+  adopt({ base, state }: Draft): Promise<void> {
+    return this.#change({}, async (deps) => ({
+      state: this.#state === base ? state : await joinStates(deps, this.#state, state),
+      result: undefined,
+    }))
   }
 
   /** Brings a state of an earlier release, or of other options, up to date: its form and what its roots keep. */
@@ -266,8 +235,8 @@ export class SharedState implements FolderState {
     })
   }
 
-  /** `r`: what is restored is not on the disk yet, and so not this disk's own write. */
-  #writing(how: '' | 'r' = ''): Author {
+  /** `r`: what is restored is not on the disk yet, and so not this disk's own write. `s`: a draft. */
+  #writing(how: '' | 'r' | 's' = ''): Author {
     const nowMs = Math.max(0, Math.round(this.#deps.clock.nowMs()))
     return { writer: unusedWriter(this.#state.vector, this.#author() + how), nowMs }
   }
@@ -379,7 +348,7 @@ export class SharedState implements FolderState {
     await writer.flush()
     this.nodes.flushed()
     // The disk will say that it has come to the last state.
-    const next = this.#target === this.#cid ? this.#cid : undefined
+    const next = this.#progress.target === this.#cid ? this.#cid : undefined
     await this.roots.keepState(block.cid, { next, written: written?.cid, isOwn: !joined })
     if (!joined?.equals(block.cid)) this.authored++
     this.#state = state

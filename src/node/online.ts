@@ -13,6 +13,7 @@ import type { ExchangeOptions } from '../exchange/exchange.ts'
 import { measureDag } from '../files/read/dag.ts'
 import type { WrittenPieces } from '../files/write/written-pieces.ts'
 import type { AllFolders } from '../folders/all-folders.ts'
+import type { ObjectFolders } from '../folders/objects/object-folders.ts'
 import { bootstrapAddresses } from '../home/bootstrap.ts'
 import type { Config } from '../home/config.ts'
 import { noticeCopy } from '../home/copied.ts'
@@ -37,6 +38,7 @@ import { assemble, type Components, type Ports } from './assemble.ts'
 import { openFolders } from './folders.ts'
 import { answerTries, tryProtocol } from './link-tries.ts'
 import { Machines } from './machines.ts'
+import { openObjects } from './objects.ts'
 import { offerRecovery } from './recovery.ts'
 import { announceKept, rootsOf } from './roots.ts'
 import { type Access, openClusterSecrets } from './rotate.ts'
@@ -64,6 +66,7 @@ export interface Online extends AsyncDisposable {
   readonly components: Components
   /** Undefined on a machine that is no member. */
   readonly folders: AllFolders | undefined
+  readonly objects: ObjectFolders | undefined
   readonly machines: Machines
   /** Asks members whether links of this machine open. */
   readonly linkTries: Calls
@@ -93,6 +96,7 @@ export async function openOnline(deps: OnlineDeps, config: Config): Promise<Onli
   const hubs = openHubs({ host, clock, log }, config)
   if (config.hub) scope.defer(await serveHubPort(host.network, deps.hubPort))
   const collecting = new Collecting({ store, space: () => diskSpace(home.path), clock, log }, config)
+  const space = { diskFreeBytes: async () => (await diskSpace(home.path)).freeBytes, onLetGo: () => collecting.soon() }
   const components: Components = scope.use(
     await assemble(
       {
@@ -101,8 +105,7 @@ export async function openOnline(deps: OnlineDeps, config: Config): Promise<Onli
         roots: removable(rootsOf(store.pins), home),
         hubs,
         measure: async (cid, { reader = store, signal } = {}) => (await measureDag(reader, cid, { signal })).dagBytes,
-        diskFreeBytes: async () => (await diskSpace(home.path)).freeBytes,
-        onLetGo: () => collecting.soon(),
+        ...space,
         tables: tablesOf(store),
       },
       {
@@ -118,6 +121,8 @@ export async function openOnline(deps: OnlineDeps, config: Config): Promise<Onli
   let inForce = config
   const folders = await openFolders(deps, components, () => inForce)
   if (folders) scope.use(folders)
+  const shared = { ...deps, ...space, components, copies: () => inForce.copies }
+  const { objects, loops: objectLoops = [] } = folders ? await openObjects({ ...shared, folders }, scope) : {}
   scope.defer(offerRecovery(host, components, random))
   const table = store.table(clusterTables.members)
   scope.defer(host.onOwnCopy((place) => components.members.meetCopy(place)))
@@ -130,17 +135,11 @@ export async function openOnline(deps: OnlineDeps, config: Config): Promise<Onli
   const linkTries = scope.use(await components.openCalls({ protocol: tryProtocol, answer }))
   const kept = announceKept(store.pins, components.announcer)
   const housekeeping: Worker[] = [collecting, scrub, missing, deps.pieces, machines, kept, ...workers]
-  const loops = [...host.loops, ...components.loops, ...runWorkers(scope, deps, housekeeping)]
+  const loops = [...host.loops, ...components.loops, ...objectLoops, ...runWorkers(scope, deps, housekeeping)]
   const closing = scope.move()
   return {
-    host,
-    components,
-    folders,
-    machines,
-    linkTries,
-    hubs,
+    ...{ host, components, folders, objects, machines, linkTries, hubs, loops },
     ...secrets,
-    loops,
     async change(config) {
       await changeParts({ host, hubs, components, machines, collecting }, config)
       inForce = config

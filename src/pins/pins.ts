@@ -240,6 +240,10 @@ class OpenPins implements Pins {
     return previewAll(this.#parts, change, options)
   }
 
+  freeBytes(): Promise<number> {
+    return this.#parts.room.freeBytes()
+  }
+
   awayMs(peer: PeerId): number {
     return this.#parts.presence.awayMs(peer)
   }

@@ -80,6 +80,8 @@ export interface Pins extends AsyncDisposable {
   holders(cid: CID, options?: Abortable): AsyncIterable<PeerInfo>
   /** What a change of members would move. Reads all pins of the cluster. */
   preview(change: Change, options?: Abortable): Promise<Preview>
+  /** The smaller of the unused capacity and the free disk space. */
+  freeBytes(): Promise<number>
   /** For how long a member has been away; 0 if it is here, infinite if it is no member any more. */
   awayMs(peer: PeerId): number
   /**

@@ -82,6 +82,7 @@ const protocols = {
   'replicas/1.0.0': 'below',
   'blocks/1.0.0': 'below',
   'links/1.0.0': 'below',
+  'staging/1': 'below',
   'ledger/1': 'ledger.test.ts: each statement is checked, whoever delivers it',
   'members/1': 'below',
   'secret/1': 'test/net/secrets/rotation-roles.test.ts',
@@ -214,7 +215,7 @@ test('blocks, Bitswap, links and gossip', async () => {
       const isServed = async (role) => (await ask(role, blocksProtocol, encodeQuestion(question, [cid])))[0] !== 0
       assert.deepEqual(await allowed(isServed), readers, `${question} ${cid}`)
     }
-  for (const protocol of ['/ipfs/bitswap/1.2.0', '/potluck/links/1.0.0'])
+  for (const protocol of ['/ipfs/bitswap/1.2.0', '/potluck/links/1.0.0', '/potluck/staging/1'])
     assert.deepEqual(await allowed((role) => ask(role, protocol, new Uint8Array(0))), members, protocol)
   const heard = new Set()
   for (const role of roles) scope.defer(online[role].host.broadcast.subscribe('news', () => heard.add(role)))

@@ -1,12 +1,13 @@
 // What somebody did on a disk, written into the map. An edit replaces only what was on that disk: what others wrote meanwhile stays
 // beside it. Whoever edits a file keeps its name: other contents of that name get entries of their own under the names by which
 // they are shown.
-import type { Edit, Item } from '../types.ts'
+import { sameBytes } from '../../base/bytes.ts'
+import type { Edit } from '../types.ts'
 import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './directories.ts'
 import { addEntry, emptyRow, endEntries, isSameContent, keyOfDot } from './entries.ts'
 import { hasConflict, isShown, shownOf } from './shown.ts'
 import { parseTag, type Tag, tagOf } from './tags.ts'
-import type { Directory, Dot, Entry, Row, State } from './types.ts'
+import type { Directory, Dot, Entry, Row, State, StoredItem } from './types.ts'
 
 export interface Author {
   writer: string
@@ -175,7 +176,9 @@ function writtenSince(rows: readonly Row[], dots: ReadonlySet<string>, writer: s
   return standing
 }
 
-function isSameItem(a: Item, b: Item): boolean {
+/** A disk knows nothing of extensions, so one that `b` lacks is no difference. */
+function isSameItem(a: StoredItem, b: StoredItem): boolean {
+  if (b.extension && !(a.extension && sameBytes(a.extension, b.extension))) return false
   if (a.type === 'file' && b.type === 'file') return a.mode === b.mode && a.mtimeMs === b.mtimeMs && isSameContent(a, b)
   if (a.type === 'folder' && b.type === 'folder') return a.mode === b.mode
   return isSameContent(a, b)

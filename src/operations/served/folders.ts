@@ -11,17 +11,21 @@ import { readFile } from '../../files/read/read.ts'
 import { defaultProfile } from '../../files/unixfs/profiles.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
+import type { Online } from '../../node/online.ts'
 import { isPrivateId } from '../../rights/statement.ts'
 import { type DiskSpace, diskSpace } from '../../store/disk-space.ts'
 import type { Grant } from '../keys/record.ts'
 import type { Operations } from '../operations.ts'
 import type { Reading } from '../reading.ts'
+import { bucketsOf } from './buckets.ts'
+import type { Buckets } from './objects.ts'
 
 export interface ServedFoldersDeps {
   operations: Operations
   reading: Reading
   folders: Pick<PeerFolders, 'create' | 'remove'>
   needFolders: () => AllFolders
+  needOnline: () => Online
   collectSoon: () => void
   home: { readonly path: string }
   store: { table(name: string): Table }
@@ -37,12 +41,14 @@ export interface Ingested extends AsyncDisposable {
 export type Use = 'read' | 'write'
 
 export class ServedFolders {
+  readonly buckets: Buckets
   readonly #deps: ServedFoldersDeps
   /** By folder, its first merge of the other machines' states. Its workers keep it current afterwards. */
   readonly #caughtUp = new WeakSet<OpenFolder>()
 
   constructor(deps: ServedFoldersDeps) {
     this.#deps = deps
+    this.buckets = bucketsOf(this, deps.needOnline)
   }
 
   /** Runs a request as one operation of the peer, so that it ends when the peer stops. All other methods belong inside. */

@@ -1,43 +1,14 @@
 // A folder as a bucket of objects: flat keys in byte order, and reads and writes that are linearizable across all members.
 // Shapes only. buckets.ts implements them.
-import type { CID } from 'multiformats/cid'
+import type { ListQuery } from '../../folders/objects/listing.ts'
+import type { DeleteMarker, ObjectInfo } from '../../folders/objects/rows.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { Grant } from '../keys/record.ts'
 import type { Ingested, Use } from './folders.ts'
 
-export interface ObjectInfo {
-  readonly key: string
-  readonly cid: CID
-  readonly sizeBytes: number
-  /** Identifies the write. Letters, digits, `-` and `_`. */
-  readonly versionId: string
-  /** When it was written into the folder. */
-  readonly writtenMs: number
-  /** The file's modification time on disks. */
-  readonly mtimeMs: number
-  /** What the writer attached; undefined for a file that came from a disk or another protocol. */
-  readonly extension: Uint8Array | undefined
-}
-
-/** Stands for the deletion of a key whose earlier versions are still kept. */
-export interface DeleteMarker {
-  readonly key: string
-  readonly versionId: string
-  readonly writtenMs: number
-  readonly isDeleteMarker: true
-}
+export type { DeleteMarker, ListQuery, ObjectInfo }
 
 export type ObjectVersion = (ObjectInfo | DeleteMarker) & { readonly isLatest: boolean }
-
-export interface ListQuery {
-  prefix: string
-  /** Empty: none. */
-  delimiter: string
-  /** Only keys and common prefixes that sort after this. If it is a common prefix, nothing below it is listed. */
-  after: string
-  /** Items and common prefixes together. */
-  limit: number
-}
 
 export interface Page<T> {
   items: T[]

@@ -200,7 +200,10 @@ export class Groups {
   }
 
   /** A group's manifest. It never waits for a node that no member has; `lost` if all that are here have said so. */
-  async contents(pin: GroupPin, options: Abortable = {}): Promise<Contents | 'lost' | undefined> {
+  async contents(
+    pin: Pick<GroupPin, 'cid' | 'holders'>,
+    options: Abortable = {},
+  ): Promise<Contents | 'lost' | undefined> {
     const root = CID.parse(pin.cid)
     await using session = this.#deps.fetcher.session(root, undefined, {
       ...options,

@@ -1,0 +1,278 @@
+// Linearizable writes to a folder. Waiting changes are applied to a draft of the state, which no other machine merges. Its new blocks
+// are staged on a majority, and a compare-and-set of the register commits it. Only then does it become the folder's state.
+import type { CID } from 'multiformats/cid'
+import { abortable, withDeadline } from '../../base/abort.ts'
+import { sleep } from '../../base/clock.ts'
+import { codeOf } from '../../base/errors.ts'
+import { Turns } from '../../base/turns.ts'
+import { PinsError } from '../../pins/errors.ts'
+import { isPrivateId } from '../../rights/statement.ts'
+import type { Draft } from '../draft.ts'
+import { hasSeen } from '../map/entries.ts'
+import type { Put } from '../map/put.ts'
+import type { State } from '../map/types.ts'
+import type { OpenFolder } from '../open-folder.ts'
+import { commitLimits, commitTimes } from './limits.ts'
+import { OrderedView, type OrderedViewDeps, unavailable } from './ordered-view.ts'
+import { type Commit, manifestsIn, mayFollow, type Register, stagedId, withCommit, withoutSettled } from './register.ts'
+import { type Read, readRegister, writeRegister } from './register-record.ts'
+import { provenState, settledIn } from './settled.ts'
+import { blocksOf, listBlocks, nodesSince, type StagersDeps, stageOnMajority } from './stagers.ts'
+
+export interface CommitterDeps extends OrderedViewDeps, StagersDeps {
+  copies: () => number
+  /** Something is staged, so `settle` has work. */
+  onStaged: () => void
+}
+
+export interface Change {
+  /** Changes of one key are ordered. */
+  key: string
+  /** It must be in the store, and leased. */
+  content: { cid: CID; sizeBytes: number } | undefined
+  /** What it changes of a state. It may be called again for a later one; what it throws refuses this change alone. */
+  decide(state: State): Promise<Put[]>
+}
+
+interface Waiting {
+  change: Change
+  /** Of its content, if that is staged already. */
+  manifests: readonly CID[] | undefined
+  signal: AbortSignal
+  done: PromiseWithResolvers<State>
+  refusal?: { error: unknown } | undefined
+}
+
+export class Committer {
+  readonly view: OrderedView
+  readonly #deps: CommitterDeps
+  readonly #folder: OpenFolder
+  /** Writes of the register. */
+  readonly #turns = new Turns()
+  readonly #settled = new Set<string>()
+  #waiting: Waiting[] = []
+  #running: Promise<void> | undefined
+  /** A state whose map a majority has. */
+  #durable: State | undefined
+  /** What this machine has written of the register last, or read in order to settle it. */
+  #last: Register | undefined
+
+  constructor(deps: CommitterDeps, folder: OpenFolder) {
+    this.#deps = deps
+    this.#folder = folder
+    this.view = new OrderedView(deps, folder)
+  }
+
+  /** Resolves with the state right after the change. Throws NO_ROOM, COPIES_UNAVAILABLE, QUORUM_UNAVAILABLE and what it throws. */
+  async commit(change: Change, signal: AbortSignal): Promise<State> {
+    const { content } = change
+    let manifests: readonly CID[] | undefined
+    if (content && content.sizeBytes > commitLimits.inlineBytesMax) {
+      // No transfer is wasted on a change that would be refused now.
+      await this.view.sync(signal)
+      await change.decide(this.#folder.state.state)
+      const blocks = await blocksOf(this.#folder.replication.set, [content.cid], { signal })
+      manifests = (await this.#stage(blocks, content.sizeBytes, signal)).manifests
+    }
+    const done = Promise.withResolvers<State>()
+    this.#waiting.push({ change, manifests, signal, done })
+    this.#running ??= this.#runAll()
+    // Not abortable: the caller's lease must outlast the commit.
+    const state = await done.promise
+    const { wanted, staging } = this.#majority()
+    if (staging < wanted) await this.#untilProven(state, signal)
+    return state
+  }
+
+  /** Takes what the groups have by now off the register. True while some of it is left. */
+  async settle(signal: AbortSignal): Promise<boolean> {
+    const register = this.#running && this.#last ? this.#last : (await this.view.sync(signal)).register
+    this.#last ??= register
+    const { set } = this.#folder.replication
+    const listed = new Set(register.writers.flatMap((one) => one.staged.map((staged) => stagedId(one, staged))))
+    for (const id of this.#settled.difference(listed)) this.#settled.delete(id)
+    if (listed.size === 0) return this.#running !== undefined
+    for (const id of await settledIn(set, register, this.#majority().wanted, { signal })) this.#settled.add(id)
+    // The next commit takes them off.
+    if (this.#running || this.#settled.size === 0) return true
+    await this.#turns.run(async () => {
+      const read = await readRegister(this.#deps, this.view.id, { signal })
+      await this.#write({ ...read, register: withoutSettled(read.register, this.#settled) }, signal)
+    })
+    return true
+  }
+
+  async idle(): Promise<void> {
+    await this.#running
+  }
+
+  async #runAll(): Promise<void> {
+    const { clock, stopped } = this.#deps
+    while (this.#waiting.length > 0) {
+      const batch: Waiting[] = []
+      try {
+        await withDeadline(clock, 3 * commitTimes.deadlineMs, 'committing', (signal) => this.#run(batch, signal), {
+          signal: stopped,
+        })
+      } catch (error) {
+        // Those that have waited for the same majority would each take as long to fail.
+        for (const { done } of batch.length > 0 ? batch : this.#waiting.splice(0)) done.reject(error)
+      }
+    }
+    this.#running = undefined
+  }
+
+  async #run(batch: Waiting[], signal: AbortSignal): Promise<void> {
+    const { clock, random } = this.#deps
+    const { state, store } = this.#folder
+    using _lease = store.lease('a commit')
+    for (let attempt = 0; ; attempt++) {
+      const read = await this.#withRoom(signal)
+      if (attempt === 0) batch.push(...this.#nextBatch())
+      this.#folder.requireRunning()
+      const draft = await state.draft((base) => decideAll(batch, base), { signal })
+      const accepted = batch.filter(({ refusal }) => !refusal)
+      if (draft.state === draft.base || (await this.#commit(draft, accepted, read, signal))) {
+        for (const { refusal, done } of batch) refusal ? done.reject(refusal.error) : done.resolve(draft.state)
+        return
+      }
+      await sleep(clock, random.unit() * commitTimes.contentionMs * Math.min(attempt + 1, 30), signal)
+    }
+  }
+
+  /** At most one change of each key, the oldest first. */
+  #nextBatch(): Waiting[] {
+    const batch = new Map<string, Waiting>()
+    let manifests = 1
+    this.#waiting = this.#waiting.filter((one) => {
+      if (one.signal.aborted) return void one.done.reject(one.signal.reason)
+      const isFull =
+        batch.size >= commitLimits.changesMax || (batch.size > 0 && manifests >= commitLimits.stagedMax / 4)
+      if (isFull || batch.has(one.change.key)) return true
+      manifests += one.manifests?.length ?? 0
+      return void batch.set(one.change.key, one)
+    })
+    return [...batch.values()]
+  }
+
+  /** The register, once it has room for more manifests. */
+  async #withRoom(signal: AbortSignal): Promise<Read> {
+    const { clock, onStaged } = this.#deps
+    for (const sinceMs = clock.monotonicMs(); clock.monotonicMs() - sinceMs < commitTimes.deadlineMs; ) {
+      const read = await this.view.sync(signal)
+      if (manifestsIn(withoutSettled(read.register, this.#settled)).length < commitLimits.stagedMax) return read
+      this.#last = read.register
+      onStaged()
+      await sleep(clock, commitTimes.settleMs / 5, signal)
+    }
+    const why = "earlier writes to this folder have too few copies yet; 'potluck folder status' says why"
+    throw new PinsError('COPIES_UNAVAILABLE', why, { retryable: true })
+  }
+
+  /** False if another commit has touched one of its keys meanwhile. */
+  async #commit(draft: Draft, changes: readonly Waiting[], read: Read, signal: AbortSignal): Promise<boolean> {
+    const { state, replication } = this.#folder
+    const small = changes.flatMap(({ change, manifests }) => (change.content && !manifests ? [change.content] : []))
+    const contents = small.map(({ cid }) => cid)
+    const blocks = [
+      ...(await blocksOf(replication.set, contents, { signal })),
+      ...(await nodesSince(state.nodes, draft.state.top, (await this.#durableState(signal))?.top)),
+      draft.cid,
+    ]
+    const contentBytes = small.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
+    const { manifests, last } = await this.#stage(blocks, contentBytes, signal)
+    const commit: Commit = {
+      ...{ writer: draft.writer, count: draft.state.vector.get(draft.writer)!, state: last },
+      ...{ base: draft.base.vector, era: read.register.era, keys: changes.map(({ change }) => change.key) },
+      manifests: [...changes.flatMap((one) => one.manifests ?? []), ...manifests],
+    }
+    const committing = this.#turns.run(async () => {
+      if (!(await this.#append(commit, read, signal).catch(unavailable))) return false
+      this.#durable = draft.state
+      await state.adopt(draft).catch(unavailable)
+      return true
+    })
+    this.view.committing = committing.catch(() => {})
+    return await committing
+  }
+
+  async #append(commit: Commit, first: Read, signal: AbortSignal): Promise<boolean> {
+    const { id, name } = this.#folder.options
+    for (let read = first; mayFollow(read.register, commit); ) {
+      const register = withCommit(withoutSettled(read.register, this.#settled), commit)
+      if (await this.#write({ ...read, register: { ...register, name: isPrivateId(id) ? undefined : name } }, signal))
+        return true
+      read = await readRegister(this.#deps, this.view.id, { signal })
+    }
+    return false
+  }
+
+  /** False if the register has another version by now. */
+  async #write(next: Read, signal: AbortSignal): Promise<boolean> {
+    try {
+      await writeRegister(this.#deps, this.view.id, next, { signal })
+    } catch (error) {
+      if (codeOf(error) === 'VERSION_MISMATCH') return false
+      throw error
+    }
+    this.#last = next.register
+    this.#deps.staging.noteListed(next.register)
+    this.#deps.onStaged()
+    return true
+  }
+
+  async #stage(blocks: readonly CID[], contentBytes: number, signal: AbortSignal): ReturnType<typeof listBlocks> {
+    const { set } = this.#folder.replication
+    using _lease = this.#folder.store.lease('staging')
+    const listed = await listBlocks(set, blocks, { random: this.#deps.random, signal })
+    const holders = new Set(set.records.values().flatMap(({ holders }) => holders))
+    const wanted = { count: this.#majority().staging, sizeBytes: listed.sizeBytes, holders, signal }
+    await stageOnMajority(this.#deps, { id: this.view.id, manifests: listed.manifests, contentBytes }, wanted)
+    return listed
+  }
+
+  async #durableState(signal: AbortSignal): Promise<State | undefined> {
+    if (this.#durable) return this.#durable
+    const proven = await provenState(this.#folder.replication.set, this.#majority().wanted, { signal })
+    return proven?.weak.every(({ pin }) => pin?.group.kind === 'data') ? proven.state : undefined
+  }
+
+  /** Storage machines count towards the majority of a private folder, and stage nothing. */
+  #majority(): { wanted: number; staging: number } {
+    const { holders, membership, copies } = this.#deps
+    const [all = 0, staging = 0] = [holders(this.#folder), membership].map(
+      (circle) => circle.view().members.filter(({ capacity }) => capacity > 0).length,
+    )
+    const wanted = Math.floor(Math.min(copies(), all) / 2) + 1
+    return { wanted, staging: all > staging ? Math.min(wanted, staging) : wanted }
+  }
+
+  /** Waits until no commit that a state includes is only staged. */
+  async #untilProven({ vector }: State, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#deps
+    const isStaged = (): boolean =>
+      withoutSettled(this.#last!, this.#settled).writers.some(({ writer, staged }) =>
+        staged.some(({ count }) => hasSeen(vector, { writer, count })),
+      )
+    const wait = async (signal: AbortSignal): Promise<void> => {
+      while (this.#last && isStaged()) await sleep(clock, commitTimes.settleMs / 10, signal)
+    }
+    await abortable(
+      withDeadline(clock, 15 * commitTimes.deadlineMs, 'waiting for copies', wait, { signal }),
+      signal,
+    ).catch(unavailable)
+  }
+}
+
+async function decideAll(batch: readonly Waiting[], base: State): Promise<Put[]> {
+  const puts: Put[] = []
+  for (const one of batch) {
+    one.refusal = undefined
+    try {
+      puts.push(...(await one.change.decide(base)))
+    } catch (error) {
+      one.refusal = { error }
+    }
+  }
+  return puts
+}

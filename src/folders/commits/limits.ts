@@ -1,0 +1,39 @@
+// The limits and times of commits, each with its reason.
+const MiB = 1024 * 1024
+
+export const commitLimits = {
+  /** Changes in one commit. */
+  changesMax: 256,
+  /** Larger content is staged before it joins a commit, so that it holds up no other. */
+  inlineBytesMax: MiB,
+  /** Manifests that wait for the folder's groups. Beyond that, writers wait. */
+  stagedMax: 256,
+  /** Manifests of one commit, each for up to 16 GiB. */
+  manifestsMax: 512,
+  /** Writers in a register. With the other limits it stays within the size of a record. */
+  writersMax: 32,
+  /** Commits of each writer whose keys are listed, and the size of a key's hash. A collision only causes a retry. */
+  recentMax: 4,
+  keyBytes: 4,
+  /** The slowest link on which staging is not given up, and the rate below which one more member is asked. */
+  bytesPerMsMin: 100,
+  bytesPerMsExpected: 10_000,
+} as const
+
+export const commitTimes = {
+  /** For a read or a commit, apart from the transfer of content. */
+  deadlineMs: 20_000,
+  /** A member that has not answered by then is not waited for alone. */
+  hedgeMs: 2_000,
+  /** The longest random pause after a lost race, for each attempt. */
+  contentionMs: 10,
+  /** How often the groups are asked while something is staged. */
+  settleMs: 500,
+  /** How long the writer of a commit has to settle it before other machines do. */
+  orphanMs: 30_000,
+  sweep: { firstMs: 2_000, mostMs: 60_000 },
+  /** How long a manifest is kept for a commit that has not been seen. */
+  uncommittedMs: 3_600_000,
+  /** The same for one of a private folder that no writer settles. */
+  abandonedMs: 30 * 86_400_000,
+} as const

@@ -1,0 +1,108 @@
+// Brings a folder's state up to its register, so that a read sees every commit that was acknowledged before it began.
+import { abortable, withDeadline } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import type { Membership } from '../../core/ports.ts'
+import { RecordsError } from '../../records/errors.ts'
+import { hasSeen } from '../map/entries.ts'
+import type { OpenFolder } from '../open-folder.ts'
+import { commitTimes } from './limits.ts'
+import { manifestsIn, type Position, type Register } from './register.ts'
+import { type Read, type RegisterDeps, readRegister } from './register-record.ts'
+
+export interface OrderedViewDeps extends RegisterDeps {
+  /** Everybody who may hold some of the folder. */
+  holders: (folder: OpenFolder) => Membership
+  /** Throws if the folder has been removed, or replaced by another of its name. */
+  requireCurrent: (folder: OpenFolder, signal: AbortSignal) => Promise<void>
+  /** Aborts when the peer stops. */
+  stopped: AbortSignal
+  clock: Clock
+  log: Log
+}
+
+export class OrderedView {
+  readonly #deps: OrderedViewDeps
+  readonly #folder: OpenFolder
+  /** States that no member has. */
+  readonly #lost = new Set<string>()
+  #running: Promise<unknown> = Promise.resolve()
+  /** A round that has not begun yet, which further callers can share. */
+  #next: Promise<Read> | undefined
+  /** Resolves when this machine's own commit in progress is part of its state, or has failed. */
+  committing: Promise<unknown> | undefined
+
+  constructor(deps: OrderedViewDeps, folder: OpenFolder) {
+    this.#deps = deps
+    this.#folder = folder
+  }
+
+  /** Machines that shared a folder under one name at once agree on the register when they have heard of each other. */
+  get id(): string {
+    return this.#folder.ids.toSorted()[0]!
+  }
+
+  /** The register as it was at some moment during the call; the state includes all its commits. Throws QUORUM_UNAVAILABLE. */
+  sync(signal: AbortSignal): Promise<Read> {
+    const { clock, stopped } = this.#deps
+    if (!this.#next) {
+      this.#next = this.#running.then(() => {
+        this.#next = undefined
+        const round = (signal: AbortSignal): Promise<Read> => this.#round(signal)
+        return withDeadline(clock, commitTimes.deadlineMs, 'reading the latest state', round, {
+          signal: stopped,
+        }).catch(unavailable)
+      })
+      this.#running = this.#next.catch(() => {})
+    }
+    return abortable(this.#next, signal)
+  }
+
+  async #round(signal: AbortSignal): Promise<Read> {
+    const [read] = await Promise.all([
+      readRegister(this.#deps, this.id, { signal }),
+      this.#deps.requireCurrent(this.#folder, signal),
+    ])
+    const { writers } = read.register
+    if (writers.some((one) => !this.#hasSeen(one))) await this.committing
+    // The latest commit usually includes the others.
+    for (const position of writers.toReversed())
+      if (!this.#hasSeen(position)) await this.#merge(read.register, position, signal)
+    return read
+  }
+
+  #hasSeen(position: Position): boolean {
+    return hasSeen(this.#folder.state.state.vector, position) || this.#lost.has(position.state.toString())
+  }
+
+  async #merge(register: Register, position: Position, signal: AbortSignal): Promise<void> {
+    const { state, replication, options } = this.#folder
+    const { set } = replication
+    if (options.isPaused) this.#folder.requireRunning()
+    // A state that is not staged any more may have been compacted away, and a search for it takes long.
+    const isStaged = position.staged.length > 0
+    if (!isStaged) await this.#folder.mergeHeads(signal)
+    if (this.#hasSeen(position)) return
+    const probed = isStaged && !set.isSealed ? undefined : await set.deps.groups.probe([position.state], { signal })
+    if (!probed?.absent.length) {
+      await state.join(await set.stateOf(position.state, manifestsIn(register), { signal }), { signal })
+      return
+    }
+    const members = this.#deps.holders(this.#folder).members()
+    if (!probed.isComplete || members.some(({ state, liveness }) => state !== 'left' && liveness !== 'alive'))
+      throw new Error('no machine that is here has its last commit')
+    this.#deps.log.warn(
+      `no member has the last commit of ${position.writer} in the folder '${options.name}'; it is lost`,
+    )
+    this.#lost.add(position.state.toString())
+  }
+}
+
+const passedOn = new Set(['FOLDER_UNKNOWN', 'FOLDER_PAUSED', 'ROLE_REFUSED', 'QUORUM_UNAVAILABLE', 'STOPPING'])
+
+export function unavailable(error: unknown): never {
+  if (passedOn.has(codeOf(error) ?? '')) throw error
+  const why = `a majority of the folder's machines cannot be used now: ${sentenceOf(error)}`
+  throw new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true, cause: error })
+}

@@ -1,0 +1,46 @@
+// Reads and writes the register of one folder as a strict record.
+import type { Abortable } from '../../base/abort.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { RecordsError } from '../../records/errors.ts'
+import type { Found, Records } from '../../records/types.ts'
+import { emptyRegister, type Register, registerPrefix, registers } from './register.ts'
+
+export interface Read {
+  register: Register
+  version: string
+}
+
+export interface RegisterDeps {
+  records: Pick<Records, 'get' | 'put' | 'watch'>
+  /** True for a machine whose states of this folder are merged. */
+  isAuthor: (id: string, peer: PeerId) => boolean
+}
+
+/** Linearizable. Throws QUORUM_UNAVAILABLE. */
+export async function readRegister(deps: RegisterDeps, id: string, { signal }: Abortable): Promise<Read> {
+  const found = await deps.records.get(registerPrefix + id, { strict: true, signal })
+  if (found.stale)
+    throw new RecordsError(
+      'QUORUM_UNAVAILABLE',
+      `only ${found.acks} of the ${found.wanted} machines that must confirm the folder's latest state can be reached`,
+      { retryable: true },
+    )
+  return { register: registerIn(deps, found), version: found.context }
+}
+
+/** Throws VERSION_MISMATCH, after which nothing was written, and QUORUM_UNAVAILABLE, after which it may have been. */
+export async function writeRegister(deps: RegisterDeps, id: string, next: Read, { signal }: Abortable): Promise<Read> {
+  const options = { ifVersion: next.version, signal }
+  const { version } = await deps.records.put(registerPrefix + id, registers.encode(next.register), options)
+  return { register: next.register, version }
+}
+
+/** Any member can write the record, and must not be able to block the folder with a value that nobody can use. */
+export function registerIn({ isAuthor }: Pick<RegisterDeps, 'isAuthor'>, { key, winner }: Found): Register {
+  if (!winner?.value || !isAuthor(key.slice(registerPrefix.length), winner.author)) return emptyRegister
+  try {
+    return registers.decode(winner.value)
+  } catch {
+    return emptyRegister
+  }
+}

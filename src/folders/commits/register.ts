@@ -1,0 +1,107 @@
+// The strict record that orders the commits of a folder. It names the last commit of each writer, and the manifests that members
+// keep until the folder's groups have those blocks. Commits that touch different keys need no order, since states merge. Pure.
+import { sha256 } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import { bytes, cid, count, list, map, maybe, message, row, type TypeOf, text } from '../../core/shapes.ts'
+import { FoldersError } from '../errors.ts'
+import { hasSeen } from '../map/entries.ts'
+import type { Vector } from '../map/types.ts'
+import { commitLimits } from './limits.ts'
+
+const { writersMax, recentMax, changesMax, keyBytes, stagedMax, manifestsMax } = commitLimits
+
+/** `from`: the writer's count before it. */
+const recent = row('commit', { from: count('count'), keys: bytes('keys', changesMax * keyBytes) })
+const staged = row('manifest', { count: count('count'), manifest: cid('manifest') })
+
+const position = row('writer', {
+  writer: text('writer', limits.folderWriterCharactersMax),
+  count: count('count'),
+  /** The state after its last commit; for a private folder, that block's sealed name. */
+  state: cid('state'),
+  recent: list('list of commits', recent, recentMax),
+  staged: list('list of manifests', staged, stagedMax + manifestsMax),
+})
+export type Position = TypeOf<typeof position>
+
+const register = map('register', {
+  /** Absent for a private folder. */
+  name: maybe(text('name', limits.recordKeyBytesMax)),
+  /** Grows whenever writers are dropped. */
+  era: count('era'),
+  writers: list('list of writers', position, limits.membersMax),
+})
+export type Register = TypeOf<typeof register>
+
+export const registers = message(register, {
+  bytesMax: limits.recordValueBytesMax,
+  refuse: (what) => new FoldersError('FOLDER_INVALID', `the record of a folder's commits has ${what}`),
+})
+export const emptyRegister: Register = { name: undefined, era: 0, writers: [] }
+export const registerPrefix = 'commit/'
+
+export interface Commit extends Pick<Position, 'writer' | 'count' | 'state'> {
+  /** What its author had seen, of the folder and of the register. */
+  base: Vector
+  era: number
+  keys: readonly string[]
+  manifests: readonly Position['state'][]
+}
+
+/** False if a commit that its author had not seen may have touched one of its keys. */
+export function mayFollow({ era, writers }: Register, commit: Commit): boolean {
+  const own = new Set(hashesIn(hashesOf(commit.keys)))
+  const isApart = ({ writer, count, recent }: Position): boolean => {
+    const seen = commit.base.get(writer) ?? 0
+    if (seen >= count) return true
+    // An attempt of the same writer has succeeded after all, and has used the same dots.
+    if (writer === commit.writer) return false
+    const first = recent.findLastIndex(({ from }) => from <= seen)
+    return first >= 0 && recent.slice(first).every(({ keys }) => !hashesIn(keys).some((hash) => own.has(hash)))
+  }
+  return era === commit.era && writers.every(isApart)
+}
+
+export function withCommit(before: Register, commit: Commit): Register {
+  const { writer, count, state, base } = commit
+  const last = before.writers.find((one) => one.writer === writer)
+  const own: Position = {
+    ...{ writer, count, state },
+    recent: [...(last?.recent ?? []), { from: base.get(writer) ?? 0, keys: hashesOf(commit.keys) }].slice(-recentMax),
+    staged: [...(last?.staged ?? []), ...commit.manifests.map((manifest) => ({ count, manifest }))],
+  }
+  // The new state stands for the commits that it includes. Only the latest writers are likely to race with anybody.
+  const others = before.writers.filter((one) => one !== last)
+  const kept =
+    others.length < writersMax ? others : others.filter((one) => one.staged.length > 0 || !hasSeen(base, one))
+  const writers = [...kept, own].map((one, at, all) => (at < all.length - recentMax * 2 ? { ...one, recent: [] } : one))
+  return { ...before, era: before.era + Number(kept.length < others.length), writers }
+}
+
+/** `settled`: manifests whose blocks the groups have. */
+export function withoutSettled(before: Register, settled: ReadonlySet<string>): Register {
+  if (settled.size === 0) return before
+  const writers = before.writers.map((one) => ({
+    ...one,
+    staged: one.staged.filter((staged) => !settled.has(stagedId(one, staged))),
+  }))
+  return { ...before, writers }
+}
+
+/** The same manifest may be staged again for a later commit. */
+export function stagedId({ writer }: Position, { count, manifest }: Position['staged'][number]): string {
+  return `${writer} ${count} ${manifest}`
+}
+
+export function manifestsIn({ writers }: Register): Position['state'][] {
+  return writers.flatMap(({ staged }) => staged.map(({ manifest }) => manifest))
+}
+
+function hashesOf(keys: readonly string[]): Uint8Array {
+  return Buffer.concat(keys.map((key) => sha256(Buffer.from(key)).subarray(0, keyBytes)))
+}
+
+function hashesIn(keys: Uint8Array): number[] {
+  const view = Buffer.from(keys.buffer, keys.byteOffset, keys.byteLength)
+  return Array.from({ length: Math.floor(keys.byteLength / keyBytes) }, (_, at) => view.readUInt32BE(at * keyBytes))
+}

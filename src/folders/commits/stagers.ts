@@ -1,0 +1,143 @@
+// Has the blocks of a commit staged on a majority: lists them in manifests, and asks members until enough have them on disk.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import type { Random } from '../../base/random.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Calls, Membership } from '../../core/ports.ts'
+import { PinsError } from '../../pins/errors.ts'
+import { groupLimits } from '../../pins/groups/limits.ts'
+import type { LiveSet } from '../../pins/groups/live-set.ts'
+import { buildManifest, chunksOf, entryOf, noContents } from '../../pins/groups/manifest.ts'
+import { walkBlocks } from '../../pins/groups/walk.ts'
+import { FoldersError } from '../errors.ts'
+import { below, type Nodes } from '../map/nodes.ts'
+import type { Directory } from '../map/types.ts'
+import { commitLimits, commitTimes } from './limits.ts'
+import { type StageRequest, type Staging, stageAnswers, stageRequests } from './staging.ts'
+
+export interface StagersDeps {
+  /** Admins and members. */
+  membership: Membership
+  staging: Staging
+  calls: Calls
+  clock: Clock
+  random: Random
+}
+
+/** Every block of some files. They must be here. */
+export async function blocksOf(set: LiveSet, contents: readonly CID[], options: Abortable): Promise<CID[]> {
+  const blocks: CID[] = []
+  for (const root of contents) await walkBlocks(set.deps, root, (cid) => void blocks.push(cid), options)
+  return blocks
+}
+
+/** The nodes of a map that an earlier one lacks. A merge builds the UnixFS directories itself. */
+export async function nodesSince(
+  nodes: Nodes,
+  now: Directory | undefined,
+  before: Directory | undefined,
+): Promise<CID[]> {
+  const found: CID[] = []
+  const visit = async (cid: CID, old: CID | undefined, at: string, oldRoot: CID | undefined): Promise<void> => {
+    if (old?.equals(cid)) return
+    found.push(cid)
+    const { rows = [], parts = [] } = await nodes.node(cid, at)
+    // Garbage collection may have taken nodes of the earlier map.
+    const oldParts = old && parts.length > 0 ? (await nodes.node(old, at).catch(() => undefined))?.parts : undefined
+    for (const [digit, part] of parts.entries())
+      if (part) await visit(part.cid, oldParts?.[digit]?.cid, below(at, digit), oldRoot)
+    const directories = new Map(rows.flatMap(([name, row]) => (row.below ? [[name, row.below.names]] : [])))
+    const oldRows = await nodes.rowsOf(oldRoot, directories.keys()).catch(() => undefined)
+    for (const [name, names] of directories) {
+      const oldNames = oldRows?.get(name)?.below?.names
+      await visit(names, oldNames, '', oldNames)
+    }
+  }
+  if (now) await visit(now.names, before?.names, '', before?.names)
+  return found
+}
+
+/** Stores manifests of blocks that are here. `last`: the name under which other machines know the last block. Needs a lease. */
+export async function listBlocks(
+  { deps, isSealed }: LiveSet,
+  blocks: readonly CID[],
+  { random, signal }: Abortable & { random: Random },
+): Promise<{ manifests: CID[]; last: CID; sizeBytes: number }> {
+  const { store, readable, sealing } = deps
+  const plain = blocks.map((cid) => entryOf(cid, readable.sizeOf(cid) ?? 0))
+  const entries = (await sealing?.seal(plain, { signal })) ?? plain
+  if (entries.length < plain.length) throw new FoldersError('FOLDER_PAUSED', 'some blocks of this write cannot be read')
+  // Equal content that is written twice must not be released with its first commit.
+  const basis = random.bytes(8)
+  const built = chunksOf(entries, groupLimits.blocksMax).map((live) =>
+    buildManifest({ ...noContents, live }, basis, isSealed),
+  )
+  using lease = store.lease('manifest')
+  await using writer = store.writer(lease)
+  for (const block of built.flatMap(({ blocks }) => blocks)) await writer.put(block, { signal })
+  await writer.flush({ signal })
+  const sizeBytes = entries.reduce((sum, entry) => sum + entry.sizeBytes, 0)
+  return { manifests: built.map(({ root }) => root), last: isSealed ? entries.at(-1)!.cid : blocks.at(-1)!, sizeBytes }
+}
+
+interface Wanted extends Abortable {
+  /** Machines that must have it. */
+  count: number
+  sizeBytes: number
+  /** Asked first, since they will fetch these blocks anyway. */
+  holders: ReadonlySet<PeerId>
+}
+
+/** Throws NO_ROOM or COPIES_UNAVAILABLE. This machine keeps the blocks in any case, and counts if it gives space. */
+export async function stageOnMajority(deps: StagersDeps, request: StageRequest, wanted: Wanted): Promise<void> {
+  const { membership, staging, calls, clock } = deps
+  const { count, sizeBytes, holders, signal } = wanted
+  const rank = (peer: PeerId): number =>
+    peer === membership.self ? 0 : (membership.member(peer)?.liveness === 'alive' ? 1 : 3) + Number(!holders.has(peer))
+  const givers = membership.view().members.flatMap(({ peer, capacity }) => (capacity > 0 ? [peer] : []))
+  const waiting = givers
+    .filter((peer) => membership.member(peer)?.liveness !== 'dead')
+    .sort((a, b) => rank(a) - rank(b))
+  const [refusals, failures]: [string[], string[]] = [[], []]
+  let [staged, running, isKeptHere] = [0, 0, false]
+  let progress = Promise.withResolvers<void>()
+  const timeoutMs = commitTimes.deadlineMs + sizeBytes / commitLimits.bytesPerMsMin
+  const ask = async (peer: PeerId): Promise<void> => {
+    running++
+    try {
+      const noRoom =
+        peer === membership.self
+          ? await staging.stage(request, peer, { signal })
+          : stageAnswers.decode(await calls.call(peer, stageRequests.encode(request), { signal, timeoutMs })).noRoom
+      isKeptHere ||= peer === membership.self && noRoom === undefined
+      if (noRoom === undefined) staged++
+      else refusals.push(noRoom)
+    } catch (error) {
+      failures.push(sentenceOf(error))
+    }
+    running--
+    progress.resolve()
+  }
+  for (let spare = 0; staged < count; ) {
+    while (staged + running < count + spare && waiting.length > 0) void ask(waiting.shift()!)
+    signal?.throwIfAborted()
+    if (staged + running < count) throw shortage({ count, refusals, failures })
+    const cancel = clock.timer(commitTimes.hedgeMs + sizeBytes / commitLimits.bytesPerMsExpected, () => {
+      spare++
+      progress.resolve()
+    })
+    await progress.promise
+    cancel()
+    progress = Promise.withResolvers()
+  }
+  if (!isKeptHere) await staging.keep({ ...request, contentBytes: 0 })
+}
+
+function shortage({ count, refusals, failures }: { count: number; refusals: string[]; failures: string[] }): Error {
+  const needs = `a write must be stored on ${count} ${count === 1 ? 'machine' : 'machines'}`
+  if (refusals[0]) return new PinsError('NO_ROOM', `${needs}, and too few have room: ${refusals[0]}`)
+  const why = `${needs}, and too few that give space can be reached${failures[0] ? `: ${failures[0]}` : ''}`
+  return new PinsError('COPIES_UNAVAILABLE', why, { retryable: true })
+}

@@ -1,0 +1,167 @@
+// Keeps the blocks of recent commits, for this machine and for others. Groups take about a second to prove a change, so a commit is
+// acknowledged once a majority has staged it. A manifest is kept for as long as the folder's register lists it.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import type { StepResult, Worker } from '../../base/worker.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { BlockStore, Fetcher, Membership } from '../../core/ports.ts'
+import { cid, count, list, maybe, message, row, sentence, type TypeOf, text } from '../../core/shapes.ts'
+import { formatSize } from '../../core/units.ts'
+import type { GcRoots } from '../../store/gc-roots.ts'
+import { FoldersError } from '../errors.ts'
+import { commitLimits, commitTimes } from './limits.ts'
+import { manifestsIn, type Register, registerPrefix } from './register.ts'
+import { type RegisterDeps, readRegister, registerIn } from './register-record.ts'
+
+export const stagingProtocol = '/potluck/staging/1'
+
+const request = row('request', {
+  id: text('folder', limits.folderWriterCharactersMax),
+  manifests: list('list of manifests', cid('manifest'), commitLimits.manifestsMax),
+  /** Of the files; a change of the map alone is taken on a full machine too. */
+  contentBytes: count('size'),
+})
+export type StageRequest = TypeOf<typeof request>
+
+const bounds = {
+  bytesMax: limits.callBytesMax,
+  refuse: (what: string) => new FoldersError('FOLDER_INVALID', `a message about staging has ${what}`),
+}
+export const stageRequests = message(request, bounds)
+export const stageAnswers = message(row('answer', { noRoom: maybe(sentence('reason', 512)) }), bounds)
+
+export interface StagingDeps extends RegisterDeps {
+  store: BlockStore & { readonly pins: Pick<GcRoots, 'keep' | 'kept' | 'names'> }
+  fetcher: Fetcher
+  membership: Membership
+  /** What this machine can still take of a folder. */
+  freeBytes: (id: string) => Promise<number>
+  /** Has this machine settle the commits of a folder. False if that has been removed. */
+  adopt: (id: string, register: Register, signal: AbortSignal) => Promise<boolean>
+  onLetGo: () => void
+  clock: Clock
+  log: Log
+}
+
+interface Staged {
+  id: string
+  manifest: string
+  atMs: number
+  contentBytes: number
+  /** The register has listed it. */
+  isCommitted?: boolean
+}
+
+/** The name of a root says all about it, so that staging takes one write. */
+const prefix = 'staged/'
+const nameOf = ({ id, manifest, atMs, contentBytes }: Staged): string =>
+  `${prefix}${atMs}/${contentBytes}/${manifest}/${id}`
+
+export class Staging implements Worker, Disposable {
+  readonly name = 'keeping recent commits'
+  readonly #deps: StagingDeps
+  readonly #staged = new Set<Staged>()
+  readonly #stopWatching: () => void
+  #comingBytes = 0
+  #wake = (): void => {}
+
+  constructor(deps: StagingDeps) {
+    this.#deps = deps
+    for (const name of deps.store.pins.names(prefix)) {
+      const [atMs, contentBytes, manifest = '', ...id] = name.slice(prefix.length).split('/')
+      this.#staged.add({ id: id.join('/'), manifest, atMs: Number(atMs), contentBytes: Number(contentBytes) })
+    }
+    this.#stopWatching = deps.records.watch(registerPrefix, (found) => {
+      if (this.#staged.size > 0) this.noteListed(registerIn(deps, found))
+    })
+  }
+
+  [Symbol.dispose](): void {
+    this.#stopWatching()
+  }
+
+  onWork(wake: () => void): void {
+    this.#wake = wake
+  }
+
+  status(): string {
+    return `keeps ${this.#staged.size} manifests until groups have their blocks`
+  }
+
+  /** Durable when it resolves with undefined; otherwise why there is no room. `from`: the machine that has the blocks. */
+  async stage(asked: StageRequest, from: PeerId, { signal }: Abortable): Promise<string | undefined> {
+    const { store, fetcher, membership } = this.#deps
+    const { id, manifests, contentBytes } = asked
+    const roomBytes = contentBytes > 0 ? await this.#deps.freeBytes(id) : 0
+    const takenBytes = this.#staged.values().reduce((sum, one) => sum + one.contentBytes, this.#comingBytes)
+    const leftBytes = Math.max(0, roomBytes - takenBytes)
+    if (contentBytes > leftBytes) return `it needs ${formatSize(contentBytes)}, and ${formatSize(leftBytes)} are free`
+    this.#comingBytes += contentBytes
+    try {
+      using lease = store.lease('staging')
+      if (from !== membership.self) {
+        const hints = [{ peer: from, addresses: membership.member(from)?.addresses ?? [] }]
+        await using session = fetcher.session(manifests[0]!, lease, { hints, signal })
+        await session.bringAll(manifests, { copiesReferences: true, signal })
+      }
+      await this.keep(asked)
+      return undefined
+    } finally {
+      this.#comingBytes -= contentBytes
+    }
+  }
+
+  /** Keeps blocks that are here, whether or not there is room for them. */
+  async keep({ id, manifests, contentBytes }: StageRequest): Promise<void> {
+    const { store, clock } = this.#deps
+    const atMs = Math.max(0, Math.round(clock.nowMs()))
+    const keepOne = async (root: CID, at: number): Promise<void> => {
+      const staged = { id, manifest: root.toString(), atMs, contentBytes: at === 0 ? contentBytes : 0 }
+      await store.pins.keep(nameOf(staged), root)
+      if (this.#staged.add(staged).size === 1) this.#wake()
+    }
+    await Promise.all(manifests.map(keepOne))
+  }
+
+  noteListed(register: Register): void {
+    const listed = new Set(manifestsIn(register).map(String))
+    for (const staged of this.#staged) staged.isCommitted ||= listed.has(staged.manifest)
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { clock, log } = this.#deps
+    const { firstMs, mostMs } = commitTimes.sweep
+    const ageOf = ({ atMs }: Staged): number => Math.abs(clock.nowMs() - atMs)
+    const due = [...this.#staged].filter((staged) => ageOf(staged) >= firstMs / 2)
+    for (const [id, some] of Map.groupBy(due, ({ id }) => id))
+      await this.#sweep(id, some, ageOf, signal).catch((error: unknown) => {
+        signal.throwIfAborted()
+        log.debug(`the recent commits of ${id} stay: ${sentenceOf(error)}`)
+      })
+    const delayMs = this.#staged.values().reduce<number>((least, one) => Math.min(least, ageOf(one) / 4), mostMs)
+    return { next: 'later', delayMs: Math.max(firstMs, delayMs) }
+  }
+
+  async #sweep(id: string, some: Staged[], ageOf: (staged: Staged) => number, signal: AbortSignal): Promise<void> {
+    const { store, adopt, onLetGo } = this.#deps
+    // One that is committed during the read may not be in its result.
+    const committed = new Set(some.filter(({ isCommitted }) => isCommitted))
+    const { register } = await readRegister(this.#deps, id, { signal })
+    this.noteListed(register)
+    const listed = new Set(manifestsIn(register).map(String))
+    const isOrphaned = some.some((one) => listed.has(one.manifest) && ageOf(one) >= commitTimes.orphanMs)
+    const isRemoved = isOrphaned && !(await adopt(id, register, signal))
+    const isOver = (staged: Staged): boolean =>
+      listed.has(staged.manifest)
+        ? isRemoved || (register.name === undefined && ageOf(staged) >= commitTimes.abandonedMs)
+        : committed.has(staged) || ageOf(staged) >= commitTimes.uncommittedMs
+    const over = some.filter(isOver)
+    await Promise.all(over.map((staged) => store.pins.keep(nameOf(staged), undefined)))
+    for (const staged of over) this.#staged.delete(staged)
+    if (over.some((staged) => !committed.has(staged))) onLetGo()
+  }
+}

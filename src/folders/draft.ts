@@ -1,0 +1,38 @@
+// A state that this machine has made and stored, but that is not the folder's state yet. It has a writer of its own, so one that is
+// abandoned leaves no gap in the dots of any other.
+import type { CID } from 'multiformats/cid'
+import { Block, codecs } from '../core/block.ts'
+import type { BlockWriter } from '../core/ports.ts'
+import type { Author } from './map/edits.ts'
+import { encodeState } from './map/encoding.ts'
+import { upgradeState } from './map/join.ts'
+import type { Nodes } from './map/nodes.ts'
+import { type Put, putState } from './map/put.ts'
+import type { State } from './map/types.ts'
+
+export interface Draft {
+  /** What it was made from; the same object as `state` if it changes nothing. */
+  readonly base: State
+  readonly state: State
+  readonly cid: CID
+  readonly writer: string
+}
+
+/** The result has form 2, in which files can have extensions. */
+export async function makeDraft(
+  deps: { nodes: Nodes; writer: BlockWriter },
+  base: State,
+  puts: readonly Put[],
+  author: Author,
+): Promise<Draft> {
+  const upgraded = puts.length > 0 ? await upgradeState(deps, base) : base
+  const changed = await putState(deps, upgraded, puts, author)
+  const state = changed === upgraded ? base : changed
+  const block = Block.of(codecs.dagCbor, encodeState(state))
+  if (state !== base) {
+    await deps.writer.put(block)
+    await deps.writer.flush()
+    deps.nodes.flushed()
+  }
+  return { base, state, cid: block.cid, writer: author.writer }
+}

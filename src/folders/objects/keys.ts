@@ -1,0 +1,38 @@
+// Maps the keys of objects to paths in a folder, and back. Nearly every key is its own path. A segment that cannot be a file's name is
+// escaped, so that every key is stored faithfully and none leads out of the folder. Pure; the mapping is part of the stored format.
+import { isName } from '../map/encoding.ts'
+
+const mark = '=s3='
+/** Begins a directory that holds the first part of a long segment. */
+const longMark = '=s3+'
+const partBytes = 240
+
+export function pathOfKey(key: string): string[] {
+  return key.split('/').flatMap((segment) => {
+    if (isName(segment) && !segment.startsWith(mark) && !segment.startsWith(longMark)) return [segment]
+    const parts = ['']
+    for (const character of segment.replaceAll('%', '%25').replaceAll('\0', '%00')) {
+      if (Buffer.byteLength(parts.at(-1) + character) > partBytes) parts.push('')
+      parts[parts.length - 1] += character
+    }
+    return parts.map((part, at) => (at < parts.length - 1 ? longMark : mark) + part)
+  })
+}
+
+/** Undefined for a path that no key maps to. */
+export function keyOfPath(names: readonly string[]): string | undefined {
+  const path = names.join('/')
+  if (!path.includes('=s3')) return path
+  const segments: string[] = []
+  let begun = ''
+  for (const name of names) {
+    if (name.startsWith(longMark)) begun += name.slice(longMark.length)
+    else {
+      const escaped = name.startsWith(mark) ? begun + name.slice(mark.length) : undefined
+      segments.push(escaped?.replace(/%(00|25)/g, (_, code) => (code === '00' ? '\0' : '%')) ?? name)
+      begun = ''
+    }
+  }
+  const key = segments.join('/')
+  return key !== '' && pathOfKey(key).join('/') === path ? key : undefined
+}

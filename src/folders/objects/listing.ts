@@ -1,0 +1,63 @@
+// Walks sorted keys as a listing does: within a prefix, after a marker, and with all keys below a delimiter rolled up into one prefix.
+// It seeks past each such prefix, so a page costs the same however many keys there are. Pure.
+
+export interface ListQuery {
+  prefix: string
+  /** Empty: none. */
+  delimiter: string
+  /** Only keys and common prefixes that sort after this. If it is a common prefix, nothing below it is listed. */
+  after: string
+  /** Items and common prefixes together. */
+  limit: number
+}
+
+interface Keyed {
+  key: string
+  bytes: Buffer
+}
+
+/** The keys from some bytes on, in order. */
+type Seek<T> = (first: Buffer) => Iterable<T>
+
+/** Gives keys, and common prefixes as text. `isInclusive`: the key `after` itself is given too. */
+export function* walkKeys<T extends Keyed>(
+  seek: Seek<T>,
+  { prefix, delimiter, after }: Omit<ListQuery, 'limit'>,
+  { isInclusive = false } = {},
+): Generator<T | string> {
+  const [least, marker] = [Buffer.from(prefix), Buffer.from(after)]
+  let first: Buffer | undefined = least.compare(marker) > 0 ? least : marker
+  while (first) {
+    const keys = seek(first)
+    first = undefined
+    for (const one of keys) {
+      if (!one.key.startsWith(prefix)) return
+      const at = delimiter === '' ? -1 : one.key.indexOf(delimiter, prefix.length)
+      if (at < 0) {
+        if (isInclusive || one.key !== after) yield one
+        continue
+      }
+      const common = one.key.slice(0, at + delimiter.length)
+      if (Buffer.from(common).compare(marker) > 0) yield common
+      // No UTF-8 has this byte.
+      first = Buffer.concat([Buffer.from(common), Buffer.of(0xff)])
+      break
+    }
+  }
+}
+
+/** The keys of both, each once. */
+export function* mergeKeys<T extends Keyed>(one: Iterable<T>, other: Iterable<T>): Generator<T> {
+  const rest = other[Symbol.iterator]()
+  try {
+    let next = rest.next()
+    for (const own of one) {
+      for (; !next.done && next.value.bytes.compare(own.bytes) <= 0; next = rest.next())
+        if (next.value.key !== own.key) yield next.value
+      yield own
+    }
+    for (; !next.done; next = rest.next()) yield next.value
+  } finally {
+    rest.return?.()
+  }
+}

@@ -1,0 +1,140 @@
+// The folders of this machine that are used as buckets: the committer and the index of each, and the work that goes on behind them.
+// A folder that nobody uses so costs nothing here.
+import { sleep } from '../../base/clock.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import type { StepResult, Worker } from '../../base/worker.ts'
+import type { Table } from '../../core/ports.ts'
+import { prefixed } from '../../core/prefixed.ts'
+import type { GcRoots } from '../../store/gc-roots.ts'
+import type { AllFolders } from '../all-folders.ts'
+import { Committer, type CommitterDeps } from '../commits/committer.ts'
+import { commitTimes } from '../commits/limits.ts'
+import type { Register } from '../commits/register.ts'
+import type { OpenFolder } from '../open-folder.ts'
+import { clearIndex, indexRootPrefix, ObjectIndex } from './object-index.ts'
+
+export interface ObjectFoldersDeps extends Omit<CommitterDeps, 'onStaged' | 'stopped' | 'requireCurrent'> {
+  folders: AllFolders
+  table: Table
+  roots: Pick<GcRoots, 'keep' | 'kept' | 'names'>
+}
+
+/** How soon an index follows a change, so that a listing has little to catch up on; and how often closed folders are looked for. */
+const [indexMs, idleMs] = [2_000, 600_000]
+
+export class ObjectFolders implements AsyncDisposable {
+  readonly workers: readonly Worker[]
+  readonly #deps: ObjectFoldersDeps
+  readonly #committers = new WeakMap<OpenFolder, Committer>()
+  readonly #indexes = new WeakMap<OpenFolder, ObjectIndex>()
+  readonly #unsettled = new Set<OpenFolder>()
+  readonly #stop = new AbortController()
+  readonly #wake = { settling: (): void => {}, indexing: (): void => {} }
+
+  constructor(deps: ObjectFoldersDeps) {
+    this.#deps = deps
+    const workerOf = (name: 'settling' | 'indexing', status: () => string, step: Worker['step']): Worker => ({
+      ...{ name: `${name} of buckets`, status, step },
+      onWork: (wake) => {
+        this.#wake[name] = wake
+      },
+    })
+    this.workers = [
+      workerOf(
+        'settling',
+        () => `${this.#unsettled.size} have writes that are only staged`,
+        (signal) => this.#settle(signal),
+      ),
+      workerOf(
+        'indexing',
+        () => `${this.#indexedIds().size} have an index`,
+        (signal) => this.#index(signal),
+      ),
+    ]
+  }
+
+  committerOf(folder: OpenFolder): Committer {
+    const known = this.#committers.get(folder)
+    if (known) return known
+    const own = { stopped: this.#stop.signal, onStaged: () => this.#noteStaged(folder) }
+    const committer = new Committer(
+      { ...this.#deps, ...own, requireCurrent: this.#deps.folders.requireCurrent },
+      folder,
+    )
+    this.#committers.set(folder, committer)
+    return committer
+  }
+
+  /** From its first use on, it follows the folder for as long as that is open here. */
+  indexOf(folder: OpenFolder): ObjectIndex {
+    const known = this.#indexes.get(folder)
+    if (known) return known
+    const index = new ObjectIndex(this.#deps.table, folder)
+    this.#indexes.set(folder, index)
+    folder.state.onChange(() => this.#wake.indexing())
+    this.#wake.indexing()
+    return index
+  }
+
+  /** Settles commits whose writer has not. False if the folder has been removed. */
+  async adopt(id: string, { name }: Register, signal: AbortSignal): Promise<boolean> {
+    const { folders } = this.#deps
+    if (name === undefined && folders.private.all().find((one) => one.id === id)?.access !== 'write') return true
+    try {
+      const folder = await folders.attach(name ?? id, signal)
+      if (folder.ids.includes(id)) this.#noteStaged(folder)
+      return folder.ids.includes(id)
+    } catch (error) {
+      if (codeOf(error) === 'FOLDER_UNKNOWN') return false
+      throw error
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#stop.abort(new Error('this peer stops'))
+    for (const folder of this.#deps.folders.all()) await this.#committers.get(folder)?.idle()
+  }
+
+  #noteStaged(folder: OpenFolder): void {
+    if (this.#unsettled.has(folder)) return
+    this.#unsettled.add(folder)
+    this.#wake.settling()
+  }
+
+  async #settle(signal: AbortSignal): Promise<StepResult> {
+    const { folders, clock, log } = this.#deps
+    if (this.#unsettled.size === 0) return { next: 'later', delayMs: idleMs }
+    await sleep(clock, commitTimes.settleMs, signal)
+    for (const folder of [...this.#unsettled]) {
+      this.#unsettled.delete(folder)
+      if (!folders.all().includes(folder) || folder.options.isPaused) continue
+      // After a failure, the members that keep the manifests ask for it again.
+      const isLeft = await this.committerOf(folder)
+        .settle(signal)
+        .catch((error: unknown) =>
+          log.debug(`the commits of '${folder.options.name}' are not settled: ${sentenceOf(error)}`),
+        )
+      if (isLeft) this.#unsettled.add(folder)
+    }
+    return { next: 'now' }
+  }
+
+  async #index(signal: AbortSignal): Promise<StepResult> {
+    const { folders, table, roots, clock } = this.#deps
+    const ids = this.#indexedIds()
+    const used = (): OpenFolder[] => folders.all().filter((one) => this.#indexes.has(one) || ids.has(one.options.id))
+    if (ids.size === 0 && used().length === 0) return { next: 'later', delayMs: idleMs }
+    await sleep(clock, indexMs, signal)
+    for (const id of ids)
+      if (!folders.all().some(({ options }) => options.id === id))
+        await clearIndex(prefixed(table, `${id}/`), roots, id)
+    for (const folder of used()) if (!this.indexOf(folder).isCurrent) await this.indexOf(folder).update({ signal })
+    return { next: 'later', delayMs: idleMs }
+  }
+
+  #indexedIds(): Set<string> {
+    return new Set(
+      this.#deps.roots.names(indexRootPrefix).map((name) => name.slice(indexRootPrefix.length, name.lastIndexOf('/'))),
+    )
+  }
+}

@@ -1,0 +1,175 @@
+// The keys of a folder's objects in byte order. The map is ordered by hash, so listings read this table instead. It follows the state by
+// the differences from the state that it has indexed, and can be dropped and built again at any time.
+import { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { codeOf } from '../../base/errors.ts'
+import { Turns } from '../../base/turns.ts'
+import { sha256Text } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import type { Table, TableOperation } from '../../core/ports.ts'
+import { prefixed } from '../../core/prefixed.ts'
+import { bytes, count, maybe, message, row, text } from '../../core/shapes.ts'
+import type { GcRoots } from '../../store/gc-roots.ts'
+import { FoldersError } from '../errors.ts'
+import { mapLimits } from '../map/limits.ts'
+import type { Directory } from '../map/types.ts'
+import type { OpenFolder } from '../open-folder.ts'
+import { readState } from '../state.ts'
+import { keyOfPath } from './keys.ts'
+import { type ObjectInfo, objectIn } from './rows.ts'
+
+const keyBytesMax = 64 * 1024
+const entries = message(
+  row('object', {
+    key: text('key', keyBytesMax),
+    object: maybe(
+      row('object', {
+        cid: bytes('CID', limits.cidCharactersMax),
+        sizeBytes: count('size'),
+        versionId: text('version', 64),
+        writtenMs: count('time'),
+        mtimeMs: count('time'),
+        extension: maybe(bytes('extension', mapLimits.extensionBytesMax)),
+      }),
+    ),
+  }),
+  { refuse: (what) => new FoldersError('FOLDER_INVALID', `the index of a folder's objects has ${what}`) },
+)
+
+/** `live`: objects. `past`: keys that have earlier versions. */
+export type Space = 'live' | 'past'
+
+export interface Indexed {
+  key: string
+  bytes: Buffer
+  /** In `live`. */
+  object(): ObjectInfo
+}
+
+export const indexRootPrefix = 'object-index/'
+type Roots = Pick<GcRoots, 'keep' | 'kept' | 'names'>
+
+export class ObjectIndex {
+  readonly #folder: OpenFolder
+  readonly #table: Table
+  readonly #turns = new Turns()
+
+  /** `table`: that of all indexes. */
+  constructor(table: Table, folder: OpenFolder) {
+    this.#folder = folder
+    this.#table = prefixed(table, `${folder.options.id}/`)
+  }
+
+  get isCurrent(): boolean {
+    return this.#root('done')?.toString() === this.#folder.state.cid?.toString()
+  }
+
+  /** Resolves once it has the state of the moment of the call, or a later one. */
+  update(options: Abortable): Promise<void> {
+    return this.#turns.run(async () => {
+      try {
+        await this.#follow(options)
+      } catch (error) {
+        // Nobody repairs a state that has been superseded.
+        if (codeOf(error) !== 'NOT_FOUND' && codeOf(error) !== 'CORRUPT') throw error
+        await clearIndex(this.#table, this.#folder.store.pins, this.#folder.options.id)
+        await this.#follow(options)
+      }
+    })
+  }
+
+  /** The keys from these bytes on, in order. */
+  *from(space: Space, first: Buffer): Generator<Indexed> {
+    const sorted = (some: Indexed[]): Indexed[] =>
+      some.filter(({ bytes }) => bytes.compare(first) >= 0).sort((a, b) => a.bytes.compare(b.bytes))
+    let [stem, group]: [string, Indexed[]] = ['', []]
+    for (const [row, value] of this.#table.range({ from: `${space}/${stemOf(first)}`, to: `${space}0` })) {
+      const [own = ''] = row.split(' ')
+      if (own !== stem) yield* sorted(group.splice(0))
+      stem = own
+      const { key, object } = entries.decode(value)
+      group.push({ key, bytes: Buffer.from(key), object: () => ({ ...object!, key, cid: CID.decode(object!.cid) }) })
+    }
+    yield* sorted(group)
+  }
+
+  async #follow(options: Abortable): Promise<void> {
+    const { state, store } = this.#folder
+    const keep = (name: 'next' | 'done', root: CID, more = {}): Promise<void> =>
+      store.pins.keep(this.#rootName(name), root, { metadataOnly: true, ...more })
+    // An interrupted pass has written some rows of its state, which no other pair of states would correct.
+    for (const target of [() => this.#root('next'), () => state.cid]) {
+      const [done, next] = [this.#root('done'), target()]
+      if (!next || done?.equals(next)) continue
+      await keep('next', next)
+      const [before, now] = await Promise.all([done, next].map((root) => root && readState(store, root, options)))
+      const batch: TableOperation[] = []
+      for await (const operation of this.#changes(before?.top, now?.top, [])) {
+        options.signal?.throwIfAborted()
+        if (batch.push(operation) === limits.tableBatchMax) await this.#table.write(batch.splice(0))
+      }
+      await this.#table.write(batch)
+      await keep('done', next, { drops: this.#rootName('next') })
+    }
+  }
+
+  async *#changes(
+    before: Directory | undefined,
+    now: Directory | undefined,
+    above: string[],
+  ): AsyncGenerator<TableOperation> {
+    for await (const some of this.#folder.state.nodes.differences(before?.names, now?.names))
+      for (const [name, one, other] of some) {
+        const names = [...above, name]
+        if (one?.below || other?.below) yield* this.#changes(one?.below, other?.below, names)
+        const key = keyOfPath(names)
+        if (key === undefined || key.length > keyBytesMax) continue
+        const [row, object] = [rowOf(key), objectIn(key, other)]
+        if (object)
+          yield { put: `live/${row}`, value: entries.encode({ key, object: { ...object, cid: object.cid.bytes } }) }
+        else if (one?.live.length) yield { delete: `live/${row}` }
+        if (other?.past.length) yield { put: `past/${row}`, value: entries.encode({ key, object: undefined }) }
+        else if (one?.past.length) yield { delete: `past/${row}` }
+      }
+  }
+
+  #root(name: 'next' | 'done'): CID | undefined {
+    return this.#folder.store.pins.kept(this.#rootName(name))
+  }
+
+  #rootName(name: 'next' | 'done'): string {
+    return `${indexRootPrefix}${this.#folder.options.id}/${name}`
+  }
+}
+
+/** `table`: the part of one folder. The roots go last, so that an interrupted removal is noticed and repeated. */
+export async function clearIndex(table: Table, roots: Roots, id: string): Promise<void> {
+  await roots.keep(`${indexRootPrefix}${id}/done`, undefined)
+  for (;;) {
+    const rows = Array.from(table.range({ limit: limits.tableBatchMax }), ([row]) => ({ delete: row }))
+    if (rows.length === 0) break
+    await table.write(rows)
+  }
+  await roots.keep(`${indexRootPrefix}${id}/next`, undefined)
+}
+
+/** A row's name has room for this much of a key. Longer keys that share it are sorted in memory. */
+const stemBytes = 630
+const [base64, ordered] = [
+  'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_',
+  '-0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ_abcdefghijklmnopqrstuvwxyz',
+]
+const digits = Buffer.alloc(128)
+for (const [at, digit] of [...base64].entries()) digits[digit.charCodeAt(0)] = ordered.charCodeAt(at)
+
+/** Base64 with an alphabet in ASCII order, which sorts as the bytes do. */
+function stemOf(key: Buffer): string {
+  const encoded = Buffer.from(key.subarray(0, stemBytes).toString('base64url'))
+  for (const [at, digit] of encoded.entries()) encoded[at] = digits[digit]!
+  return encoded.toString('latin1')
+}
+
+function rowOf(key: string): string {
+  const bytes = Buffer.from(key)
+  return bytes.byteLength > stemBytes ? `${stemOf(bytes)} ${sha256Text(bytes, 'hex').slice(0, 32)}` : stemOf(bytes)
+}

@@ -1,0 +1,97 @@
+// What a row of a folder's map is as an object, and the puts that write one. A row can have a file and a directory at once, as the keys
+// `a` and `a/b` need. Conflict copies and links are no objects.
+import type { CID } from 'multiformats/cid'
+import { sha256Text } from '../../core/block.ts'
+import { keyOfDot } from '../map/entries.ts'
+import type { Nodes } from '../map/nodes.ts'
+import type { Put } from '../map/put.ts'
+import { candidatesOf, type Shown } from '../map/shown.ts'
+import { tagOf } from '../map/tags.ts'
+import type { Directory, Entry, Row, StoredItem } from '../map/types.ts'
+
+export interface ObjectInfo {
+  readonly key: string
+  readonly cid: CID
+  readonly sizeBytes: number
+  /** Identifies the write. Letters and digits. */
+  readonly versionId: string
+  /** When it was written into the folder. */
+  readonly writtenMs: number
+  /** The file's modification time on disks. */
+  readonly mtimeMs: number
+  /** What the writer attached; undefined for a file that came from a disk or another protocol. */
+  readonly extension: Uint8Array | undefined
+}
+
+/** Stands for the deletion of a key whose earlier versions are still kept. */
+export interface DeleteMarker {
+  readonly key: string
+  readonly versionId: string
+  readonly writtenMs: number
+  readonly isDeleteMarker: true
+}
+
+export interface Place {
+  readonly names: readonly string[]
+  readonly directory: Directory | undefined
+  readonly row: Row | undefined
+}
+
+export async function placeAt(nodes: Nodes, top: Directory | undefined, names: readonly string[]): Promise<Place> {
+  let directory = top
+  for (const name of names.slice(0, -1)) directory = (await nodes.row(directory?.names, name))?.below
+  return { names, directory, row: await nodes.row(directory?.names, names.at(-1)!) }
+}
+
+export function objectIn(key: string, row: Row | undefined): ObjectInfo | undefined {
+  const [shown] = filesIn('', row)
+  const entry = shown?.entries.find(({ item }) => item === shown.item)
+  return entry && infoOf(key, entry)
+}
+
+/** Newest first. */
+export function versionsIn(key: string, row: Row | undefined): (ObjectInfo | DeleteMarker)[] {
+  const ended = row?.past.filter(({ item, isCopy }) => item.type === 'file' && !isCopy) ?? []
+  const past = ended.map((version) => infoOf(key, version)!)
+  const [last] = ended
+  const marker: DeleteMarker | undefined = last && {
+    ...{ key, versionId: idOf(`after ${keyOfDot(last.dot)}`) },
+    ...{ writtenMs: last.untilMs, isDeleteMarker: true },
+  }
+  const latest = objectIn(key, row) ?? marker
+  return latest ? [latest, ...past] : []
+}
+
+/** Without an item they delete the object. */
+export async function putsFor(
+  nodes: Nodes,
+  { names, directory, row }: Place,
+  item: StoredItem | undefined,
+): Promise<Put[]> {
+  const name = names.at(-1)!
+  const [first, ...others] = filesIn(name, row)
+  const put: Put = { names, item, before: first ? tagOf(first) : null }
+  if (item || others.length === 0) return item || objectIn(name, row) ? [put] : []
+  // The loser of a conflict would take over the name, and the object would still be there.
+  const losers = new Set(others.map(tagOf))
+  const copies = (await nodes.related.shown(directory!, [name])).filter((shown) => losers.has(tagOf(shown)))
+  const moves = copies.map((copy) => ({
+    names: [...names.slice(0, -1), copy.name],
+    item: copy.item,
+    before: tagOf(copy),
+    copyOfMs: copy.entries[0]!.atMs,
+  }))
+  return [...moves, put]
+}
+
+function filesIn(name: string, row: Row | undefined): Shown[] {
+  return row?.live.length ? candidatesOf([name, row]).filter(({ item }) => item.type !== 'folder') : []
+}
+
+function infoOf(key: string, { dot, item, atMs, isCopy }: Entry): ObjectInfo | undefined {
+  if (item.type !== 'file' || isCopy) return undefined
+  const { cid, sizeBytes, mtimeMs, extension } = item
+  return { key, cid, sizeBytes, versionId: idOf(keyOfDot(dot)), writtenMs: atMs, mtimeMs, extension }
+}
+
+const idOf = (text: string): string => sha256Text(text, 'hex').slice(0, 32)

@@ -1,0 +1,59 @@
+// Wires the commits and indexes of folders that are used as buckets. Every member stages commits for the others, whether or not it
+// serves S3 itself.
+import type { Clock } from '../base/clock.ts'
+import type { Log } from '../base/log.ts'
+import type { Random } from '../base/random.ts'
+import type { Scope } from '../base/scope.ts'
+import { runWorkers, type WorkerLoop } from '../base/worker.ts'
+import type { PeerId } from '../core/peer.ts'
+import type { AnswerCall } from '../core/ports.ts'
+import type { AllFolders } from '../folders/all-folders.ts'
+import { Staging, stageAnswers, stageRequests, stagingProtocol } from '../folders/commits/staging.ts'
+import { ObjectFolders } from '../folders/objects/object-folders.ts'
+import { isAuthorIn } from '../rights/state.ts'
+import { isPrivateId } from '../rights/statement.ts'
+import type { Store } from '../store/open.ts'
+import type { Components } from './assemble.ts'
+
+export interface ObjectsDeps {
+  store: Store
+  components: Components
+  folders: AllFolders
+  copies: () => number
+  diskFreeBytes: () => Promise<number>
+  onLetGo: () => void
+  clock: Clock
+  random: Random
+  log: Log
+}
+
+export async function openObjects(
+  deps: ObjectsDeps,
+  scope: Scope,
+): Promise<{ objects: ObjectFolders; loops: WorkerLoop[] }> {
+  const { store, folders, components } = deps
+  const { records, ledger, circles, exchange, pins } = components
+  const isAuthor = (id: string, peer: PeerId): boolean => !isPrivateId(id) || isAuthorIn(ledger.state, id, peer)
+  const common = { ...deps, records, isAuthor, membership: circles.readable.membership }
+  // A machine with the whole folder holds it whatever its capacity.
+  const isWhole = (id: string): boolean =>
+    folders.all().some(({ ids, state }) => ids.includes(id) && state.roots.keeps === 'all')
+  const staging = scope.use(
+    new Staging({
+      ...common,
+      fetcher: exchange,
+      freeBytes: (id) => (isWhole(id) ? deps.diskFreeBytes() : pins.freeBytes()),
+      adopt: (...given) => objects.adopt(...given),
+    }),
+  )
+  const answer: AnswerCall = async (bytes, from, options) =>
+    stageAnswers.encode({ noRoom: await staging.stage(stageRequests.decode(bytes), from, options) })
+  const calls = scope.use(await components.openCalls({ protocol: stagingProtocol, answer }))
+  const objects: ObjectFolders = scope.use(
+    new ObjectFolders({
+      ...{ ...common, staging, calls, table: store.table('objects'), roots: store.pins },
+      holders: ({ options }) => circles[isPrivateId(options.id) ? 'vault' : 'readable'].membership,
+    }),
+  )
+  return { objects, loops: runWorkers(scope, deps, [staging, ...objects.workers]) }
+}
