@@ -43,6 +43,8 @@ export type NodeErrorCode =
   | 'STILL_NAMED'
   | 'STOPPING'
   | 'TOKEN_INVALID'
+  | 'UPLOAD_UNKNOWN'
+  | 'UPLOADS_FULL'
   | 'VERIFY_FAILED'
 
 export class NodeError extends CodedError<NodeErrorCode> {}
@@ -258,6 +260,8 @@ const meanings: Record<AnyErrorCode, Row> = {
   SERVICE_FAILED: [failed, 500],
   SIMULATION_FAILED: [failed, 500],
   STILL_NAMED: [failed, 409],
+  UPLOAD_UNKNOWN: [notFound, 404],
+  UPLOADS_FULL: [failed, 503],
   STOPPING: [failed, 503],
   KEY_EXISTS: [failed, 409],
   KEY_UNKNOWN: [notFound, 404],

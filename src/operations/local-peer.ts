@@ -58,6 +58,7 @@ import { Reading } from './reading.ts'
 import { guardOperations } from './role-guard.ts'
 import { type RoutingIndex, routingIndex } from './routing-index.ts'
 import { ServedFolders } from './served/folders.ts'
+import { Uploads } from './served/uploads.ts'
 import { checkup, connectionsOf, wholeStatus } from './status.ts'
 import { peerTrash } from './trash.ts'
 
@@ -76,6 +77,7 @@ export class LocalPeer implements Peer {
   readonly keys: AccessKeys
   /** For the adapters of other protocols. */
   readonly served: ServedFolders
+  readonly uploads: Uploads
   readonly links: Links
   readonly overview: Overview
   /** Who can open links. */
@@ -104,6 +106,7 @@ export class LocalPeer implements Peer {
     this.folders = peerFolders(parts)
     this.keys = new AccessKeys(parts)
     this.served = new ServedFolders({ ...parts, reading: this.reading, folders: this.folders })
+    this.uploads = new Uploads({ ...parts, space: () => this.served.diskSpace() })
     this.#belonging = new Belonging(deps, config)
     this.opening = openingOf(deps, this.#belonging)
     const linked = { reading: this.reading, opening: this.opening, peer: this.#belonging }
@@ -133,7 +136,7 @@ export class LocalPeer implements Peer {
 
   async goOnline(): Promise<void> {
     await this.#belonging.open()
-    runWorkers(this.#scope, this.#deps, [this.links, this.overview])
+    runWorkers(this.#scope, this.#deps, [this.links, this.overview, this.uploads])
   }
 
   /** What machines are called; changes as others tell. */

@@ -104,7 +104,7 @@ const house: Record<string, Room> = {
       'compress-commons',
     ],
   },
-  s3: { floor: 9, imports: adapted, vendors: [...words, 'node:*', 'sax', 'hash-wasm'] },
+  s3: { floor: 9, imports: adapted, vendors: [...words, 'node:*', 'mime', 'hash-wasm'] },
   webdav: { floor: 9, imports: adapted, vendors: [...words, 'node:*', 'sax', 'mime'] },
   bench: { floor: 9, imports: 'below', vendors: [...words, 'node:*', 'libp2p', '@libp2p/*'] },
   // Runs in a browser, and knows the peer only by its API.

@@ -1,0 +1,22 @@
+// Access is decided by access keys, so every bucket and object has the one ACL that S3 calls private.
+import { element } from '../http/xml.ts'
+import type { Call, Reply } from './call.ts'
+import { fields, owner, readDocument, resultDocument } from './documents.ts'
+import { notImplemented } from './errors.ts'
+
+const grantee = element('Grantee', owner, {
+  'xmlns:xsi': 'http://www.w3.org/2001/XMLSchema-instance',
+  'xsi:type': 'CanonicalUser',
+})
+const grant = element('Grant', [grantee, element('Permission', 'FULL_CONTROL')])
+
+export const privateAcl: Reply = {
+  xml: resultDocument('AccessControlPolicy', fields({ Owner: owner, AccessControlList: grant })),
+}
+
+/** The router has refused every other value of the header. */
+export async function acceptPrivateAcl(call: Call): Promise<Reply> {
+  if ((await readDocument(call.body(), 'AccessControlPolicy')) || !call.request.headers.has('x-amz-acl'))
+    throw notImplemented('an ACL other than the canned one called private')
+  return {}
+}

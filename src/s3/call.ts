@@ -1,0 +1,122 @@
+// One authenticated request as its operation sees it, and how the reply is sent.
+import { once } from 'node:events'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Clock } from '../base/clock.ts'
+import { element, type Markup, xmlDeclaration } from '../http/xml.ts'
+import type { Grant } from '../operations/keys/record.ts'
+import type { ServedFolders, Use } from '../operations/served/folders.ts'
+import type { Bucket } from '../operations/served/objects.ts'
+import type { Uploads } from '../operations/served/uploads.ts'
+import type { Caller } from './authenticate.ts'
+import { type BodyOptions, type DigestedContent, openBody } from './body.ts'
+import { fields } from './documents.ts'
+import { S3Error } from './errors.ts'
+import { s3Limits } from './limits.ts'
+import type { S3Request } from './request.ts'
+
+export interface Reply {
+  status?: number
+  headers?: Record<string, string | undefined>
+  xml?: Markup
+  content?: AsyncIterable<Uint8Array>
+}
+
+export interface CallParts {
+  served: ServedFolders
+  uploads: Uploads
+  clock: Clock
+  incoming: IncomingMessage
+  response: ServerResponse
+  request: S3Request
+  caller: Caller
+  signal: AbortSignal
+}
+
+export class Call {
+  readonly served: ServedFolders
+  readonly uploads: Uploads
+  readonly clock: Clock
+  readonly request: S3Request
+  readonly grant: Grant
+  readonly region: string | undefined
+  readonly signal: AbortSignal
+  readonly #parts: CallParts
+
+  constructor(parts: CallParts) {
+    this.#parts = parts
+    this.served = parts.served
+    this.uploads = parts.uploads
+    this.clock = parts.clock
+    this.request = parts.request
+    this.grant = parts.caller.grant
+    this.region = parts.caller.region
+    this.signal = parts.signal
+  }
+
+  bucket(use: Use, name = this.request.bucket): Promise<Bucket> {
+    return this.served.buckets.open(this.grant, name, use, { signal: this.signal })
+  }
+
+  body(options?: BodyOptions): DigestedContent {
+    return openBody(this.request, this.#parts.caller.signatures, this.#wire(), options)
+  }
+
+  /**
+   * For work whose time grows with the size of an object. If it takes long, status 200 is sent early and followed by spaces, and a
+   * failure is then reported in the body. S3 clients expect that of copies and of completed uploads.
+   */
+  keepAlive(): Disposable {
+    const { response } = this.#parts
+    const tick = (): void => {
+      if (response.headersSent) response.write(' ')
+      else response.writeHead(200, { 'content-type': 'application/xml' }).write(xmlDeclaration)
+      cancel = this.clock.timer(s3Limits.keepAliveMs, tick)
+    }
+    let cancel = this.clock.timer(s3Limits.keepAliveMs, tick)
+    return { [Symbol.dispose]: () => cancel() }
+  }
+
+  async *#wire(): AsyncGenerator<Buffer> {
+    const { incoming, response } = this.#parts
+    if (incoming.headers.expect?.toLowerCase() === '100-continue') response.writeContinue()
+    try {
+      // The connection must survive a refused body, to carry the error.
+      yield* incoming.iterator({ destroyOnReturn: false })
+    } catch {
+      throw new S3Error('IncompleteBody', 'the body is cut off')
+    }
+  }
+}
+
+export async function sendReply(response: ServerResponse, reply: Reply, signal: AbortSignal): Promise<void> {
+  if (!reply.content) return sendDocument(response, reply)
+  // The head waits for the first bytes, so that an unreachable object gets an error and not a broken connection.
+  for await (const piece of reply.content) {
+    if (!response.headersSent) writeHead(response, reply)
+    if (!response.write(piece)) await once(response, 'drain', { signal })
+  }
+  if (!response.headersSent) writeHead(response, reply)
+  response.end()
+}
+
+export function sendError(response: ServerResponse, { status, headers, code, message }: S3Error): void {
+  // Only a reply that `keepAlive` has begun is chunked. Within an object's bytes, an error can only break the connection.
+  if (response.headersSent && !response.chunkedEncoding) return void response.destroy()
+  sendDocument(response, { status, headers, xml: element('Error', fields({ Code: code, Message: message })) })
+}
+
+function sendDocument(response: ServerResponse, reply: Reply): void {
+  if (response.headersSent) return void response.end(reply.xml?.xml)
+  const body = reply.xml && Buffer.from(xmlDeclaration + reply.xml.xml)
+  const length = reply.status === 204 || reply.status === 304 ? undefined : String(body?.byteLength ?? 0)
+  const headers = { 'content-length': length, 'content-type': body && 'application/xml', ...reply.headers }
+  writeHead(response, { ...reply, headers })
+  response.end(body)
+}
+
+function writeHead(response: ServerResponse, { status = 200, headers = {} }: Reply): void {
+  // Node decodes Content-Disposition as UTF-8 if it follows Content-Length, which would corrupt its bytes.
+  const { 'content-length': length, ...others } = headers
+  const all = Object.entries({ ...others, 'content-length': length })
+  response.writeHead(status, Object.fromEntries(all.filter(([, value]) => value !== undefined)))
+}

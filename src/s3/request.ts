@@ -1,0 +1,112 @@
+// Parses the line and headers of a path-style request. Paths are never normalized: `a//b` and `../x` are keys like any other.
+import { S3Error } from './errors.ts'
+import { s3Limits } from './limits.ts'
+
+export interface S3Request {
+  readonly method: string
+  /** As it was sent. */
+  readonly rawPath: string
+  /** Empty if the request names none. */
+  readonly bucket: string
+  readonly key: string
+  readonly query: ReadonlyMap<string, string>
+  /** By lowercase name, with one character for each byte of the value. Includes the `x-amz-` parameters of a presigned URL. */
+  readonly headers: ReadonlyMap<string, string>
+  /** The same without those parameters. */
+  readonly sentHeaders: ReadonlyMap<string, string>
+}
+
+const signatureParameter = /^X-Amz-(Algorithm|Credential|Date|Expires|SignedHeaders|Signature)$/
+
+export function parseRequest(method: string, url: string, rawHeaders: readonly string[]): S3Request {
+  const [rawPath, rawQuery] = splitOnce(url, '?')
+  if (!rawPath.startsWith('/') || /[^\x21-\x7e]/.test(url)) throw invalidUri()
+  const sentHeaders = new Map<string, string>()
+  for (let at = 0; at < rawHeaders.length; at += 2) {
+    const [name, value] = [rawHeaders[at]!.toLowerCase(), rawHeaders[at + 1]!]
+    sentHeaders.set(name, sentHeaders.has(name) ? `${sentHeaders.get(name)},${value}` : value)
+  }
+  const query = parseQuery(rawQuery)
+  const headers = query.size > 0 ? new Map(sentHeaders) : sentHeaders
+  for (const [name, value] of query)
+    if (/^x-amz-/i.test(name) && !signatureParameter.test(name)) {
+      if (!isHeaderName(name.toLowerCase())) throw invalidUri()
+      headers.set(name.toLowerCase(), headerValueOf(value))
+    }
+  return { method, rawPath, ...parseObjectPath(rawPath.slice(1)), query, headers, sentHeaders }
+}
+
+/** `bucket/key`, percent-encoded. */
+export function parseObjectPath(path: string): { bucket: string; key: string } {
+  const [bucket, key] = splitOnce(decode(path), '/')
+  if (bucket === '' && path !== '') throw invalidUri()
+  return { bucket, key: checkedKey(key) }
+}
+
+export function checkedKey(key: string): string {
+  if (Buffer.byteLength(key) > s3Limits.keyBytesMax)
+    throw new S3Error('KeyTooLongError', `a key has at most ${s3Limits.keyBytesMax} bytes`)
+  return key
+}
+
+export function parseQuery(text: string): Map<string, string> {
+  const query = new Map<string, string>()
+  for (const pair of text.split('&')) {
+    if (pair === '') continue
+    const [name, value] = splitOnce(pair.replaceAll('+', ' '), '=').map(decode) as [string, string]
+    if (query.has(name)) throw new S3Error('InvalidArgument', 'a query parameter is given twice')
+    query.set(name, value)
+  }
+  return query
+}
+
+export function splitOnce(text: string, separator: string): [string, string] {
+  const at = text.indexOf(separator)
+  return at < 0 ? [text, ''] : [text.slice(0, at), text.slice(at + separator.length)]
+}
+
+function decode(text: string): string {
+  try {
+    return decodeURIComponent(text)
+  } catch {
+    throw invalidUri()
+  }
+}
+
+/** Escapes everything except the unreserved characters of RFC 3986. */
+export function encodeComponent(text: string): string {
+  return encodeURIComponent(text).replace(/[!'()*]/g, (one) => `%${one.charCodeAt(0).toString(16).toUpperCase()}`)
+}
+
+export const encodePath = (text: string): string => encodeComponent(text).replaceAll('%2F', '/')
+
+export const isHeaderName = (name: string): boolean => /^[-!#$%&'*+.^_`|~0-9a-z]+$/.test(name)
+export const isHeaderValue = (value: string): boolean => !/[^\t\x20-\x7e\x80-\xff]/.test(value)
+
+/** Text as the bytes of a header. */
+export function headerValueOf(text: string): string {
+  const value = Buffer.from(text).toString('latin1')
+  if (!isHeaderValue(value)) throw new S3Error('InvalidArgument', 'a header cannot contain control characters')
+  return value
+}
+
+/** Undefined if it is absent. */
+export function wholeNumber(text: string | undefined, name: string): number | undefined {
+  if (text === undefined) return undefined
+  if (!/^\d{1,15}$/.test(text)) throw new S3Error('InvalidArgument', `${name} must be a whole number`)
+  return Number(text)
+}
+
+/** The number of items that a client asks for, within the limit of a page. */
+export function pageSize(values: ReadonlyMap<string, string>, name: string): number {
+  return Math.min(wholeNumber(values.get(name), name) ?? s3Limits.pageItemsMax, s3Limits.pageItemsMax)
+}
+
+export function partNumberOf(text: string | undefined): number {
+  const number = wholeNumber(text, 'the part number') ?? 0
+  if (number < 1 || number > s3Limits.partsMax)
+    throw new S3Error('InvalidArgument', `the part number must be between 1 and ${s3Limits.partsMax}`)
+  return number
+}
+
+const invalidUri = (): S3Error => new S3Error('InvalidURI', 'the URI is not percent-encoded UTF-8')

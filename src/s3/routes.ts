@@ -1,0 +1,107 @@
+// Chooses the operation of a request. Query parameters and `x-amz-` headers that are not known to be honored are refused, so that a
+// request for encryption, locks or a public ACL never seems to succeed.
+import { standardHeaders } from './attributes.ts'
+import * as buckets from './buckets.ts'
+import type { Call, Reply } from './call.ts'
+import { algorithms, checksumHeader } from './checksums.ts'
+import { deleteObject, deleteObjects } from './delete.ts'
+import { notImplemented, S3Error } from './errors.ts'
+import { listObjects, listVersions } from './listing.ts'
+import { abortUpload, completeUpload, createUpload, uploadPart } from './multipart.ts'
+import { listParts, listUploads } from './multipart-listing.ts'
+import { getAttributes, getObject, getObjectAcl, getTagging, putObjectAcl } from './read.ts'
+import type { S3Request } from './request.ts'
+import { putObject } from './write.ts'
+
+export type Operation = (call: Call) => Promise<Reply>
+type Route = readonly [subresource: string | undefined, operation: Operation, parameters?: string]
+
+const listing = 'prefix delimiter encoding-type'
+const reading = `versionId partNumber ${standardHeaders.map((name) => `response-${name}`).join(' ')}`
+
+/** The first route whose subresource is in the query applies. */
+const routes: Record<string, readonly Route[]> = {
+  'GET service': [[undefined, buckets.listBuckets, 'prefix max-buckets continuation-token']],
+  'HEAD bucket': [[undefined, buckets.headBucket]],
+  'GET bucket': [
+    ['location', buckets.getLocation],
+    ['versioning', buckets.getVersioning],
+    ['acl', buckets.getBucketAcl],
+    ['versions', listVersions, `${listing} max-keys key-marker version-id-marker`],
+    ['uploads', listUploads, `${listing} max-uploads key-marker upload-id-marker`],
+    ['list-type', listObjects, `${listing} max-keys continuation-token start-after fetch-owner`],
+    [undefined, listObjects, `${listing} max-keys marker`],
+  ],
+  'PUT bucket': [
+    ['acl', buckets.putBucketAcl],
+    [undefined, buckets.createBucket],
+  ],
+  'POST bucket': [['delete', deleteObjects]],
+  'DELETE bucket': [[undefined, buckets.deleteBucket]],
+  'HEAD object': [[undefined, getObject, reading]],
+  'GET object': [
+    ['uploadId', listParts, 'max-parts part-number-marker encoding-type'],
+    ['attributes', getAttributes, 'versionId'],
+    ['tagging', getTagging, 'versionId'],
+    ['acl', getObjectAcl, 'versionId'],
+    [undefined, getObject, reading],
+  ],
+  'PUT object': [
+    ['uploadId', uploadPart, 'partNumber'],
+    ['acl', putObjectAcl, 'versionId'],
+    [undefined, putObject],
+  ],
+  'POST object': [
+    ['uploads', createUpload],
+    ['uploadId', completeUpload],
+  ],
+  'DELETE object': [
+    ['uploadId', abortUpload],
+    [undefined, deleteObject, 'versionId'],
+  ],
+}
+
+const generalParameter = /^(x-amz-.*|x-id|AWSAccessKeyId|Signature|Expires|content-type|content-md5)$/i
+
+const knownHeaders = new Set([
+  ...algorithms.map(checksumHeader),
+  ...`api-version bypass-governance-retention checksum-algorithm checksum-mode checksum-type content-sha256 copy-source
+  copy-source-if-match copy-source-if-modified-since copy-source-if-none-match copy-source-if-unmodified-since copy-source-range date
+  decoded-content-length if-match-last-modified-time if-match-size max-parts metadata-directive mp-object-size object-attributes
+  optional-object-attributes part-number-marker request-payer sdk-checksum-algorithm tagging-directive te trailer user-agent`
+    .split(/\s+/)
+    .map((name) => `x-amz-${name}`),
+])
+
+/** Headers of features that are missing, with the values that ask for what happens anyway. */
+const defaultValues: Record<string, readonly string[]> = {
+  'x-amz-acl': ['', 'private', 'bucket-owner-full-control'],
+  'x-amz-bucket-object-lock-enabled': ['false', 'False'],
+  'x-amz-object-ownership': ['BucketOwnerEnforced'],
+  'x-amz-security-token': [''],
+  'x-amz-storage-class': ['', 'STANDARD'],
+  'x-amz-tagging': [''],
+}
+
+const unsupportedInWrites = ['content-range', 'if-modified-since', 'if-unmodified-since']
+
+export function operationOf({ method, bucket, key, query, headers }: S3Request): Operation {
+  const target = bucket === '' ? 'service' : key === '' ? 'bucket' : 'object'
+  const candidates = routes[`${method} ${target}`]
+  if (!candidates) throw new S3Error('MethodNotAllowed', `${method} is not allowed here`)
+  const route = candidates.find(([subresource]) => subresource === undefined || query.has(subresource))
+  if (!route) throw notImplemented(`this kind of ${method} request`)
+  const [subresource, operation, parameters = ''] = route
+  for (const name of query.keys())
+    if (name !== subresource && !generalParameter.test(name) && !parameters.split(' ').includes(name))
+      throw notImplemented(`${method} with the parameter '${name}'`)
+  const isWrite = method !== 'GET' && method !== 'HEAD'
+  for (const [name, value] of headers)
+    if (name.startsWith('x-amz-') ? !isHonored(name, value) : isWrite && unsupportedInWrites.includes(name))
+      throw notImplemented(`what the header ${name} asks for`)
+  return operation
+}
+
+function isHonored(name: string, value: string): boolean {
+  return knownHeaders.has(name) || name.startsWith('x-amz-meta-') || defaultValues[name]?.includes(value) === true
+}

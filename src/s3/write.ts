@@ -1,0 +1,101 @@
+// PutObject and CopyObject.
+import type { Ingested } from '../operations/served/folders.ts'
+import type { Bucket, ObjectInfo } from '../operations/served/objects.ts'
+import {
+  type Attributes,
+  attributesOf,
+  checksumFields,
+  encodeAttributes,
+  etagOf,
+  headersToStore,
+  mtimeOf,
+  type StoredHeaders,
+} from './attributes.ts'
+import { DigestedContent } from './body.ts'
+import type { Call, Reply } from './call.ts'
+import { algorithmNamed } from './checksums.ts'
+import { isModified, preconditionFailed, writeCheck } from './conditions.ts'
+import { dateOf, fields, resultDocument } from './documents.ts'
+import { S3Error } from './errors.ts'
+import { checksumHeaders, findObject } from './read.ts'
+import { parseObjectPath, parseQuery, type S3Request, splitOnce } from './request.ts'
+
+export async function putObject(call: Call): Promise<Reply> {
+  const { request } = call
+  if (request.headers.has('x-amz-copy-source')) return await copyObject(call)
+  requireLength(request)
+  const [headers, body] = [headersToStore(request.headers), call.body()]
+  const [object, attributes] = await storeObject(call, await call.bucket('write'), body, headers)
+  return { headers: { etag: etagOf(attributes), 'x-amz-version-id': object.versionId, ...checksumHeaders(attributes) } }
+}
+
+/** Without either header, HTTP reads an empty body, which would replace the object. */
+export function requireLength({ headers }: S3Request): void {
+  if (!headers.has('content-length') && !headers.has('transfer-encoding'))
+    throw new S3Error('MissingContentLength', 'an upload needs Content-Length or Transfer-Encoding')
+}
+
+async function copyObject(call: Call): Promise<Reply> {
+  const { request, served, signal } = call
+  const directive = request.headers.get('x-amz-metadata-directive') ?? 'COPY'
+  if (directive !== 'COPY' && directive !== 'REPLACE')
+    throw new S3Error('InvalidArgument', 'x-amz-metadata-directive must be COPY or REPLACE')
+  if (request.headers.has('x-amz-copy-source-range'))
+    throw new S3Error('InvalidArgument', 'only the copy of a part can have a range')
+  const algorithm = algorithmNamed(request.headers.get('x-amz-checksum-algorithm'))
+  const bucket = await call.bucket('write')
+  const source = await copySource(call)
+  if (source.isTarget && directive === 'COPY' && !algorithm)
+    throw new S3Error('InvalidRequest', 'an object can be copied onto itself only to replace its metadata')
+  const before = attributesOf(source.object)
+  const headers = directive === 'COPY' ? before.headers : headersToStore(request.headers)
+  const pieces = served.read(source.bucket.folder, source.object.cid, { signal })
+  using _ = call.keepAlive()
+  const content = new DigestedContent(pieces, algorithm ?? before.checksum?.algorithm)
+  const [object, attributes] = await storeObject(call, bucket, content, headers)
+  const result = { LastModified: dateOf(object.writtenMs).toISOString(), ETag: etagOf(attributes) }
+  return {
+    headers: { 'x-amz-version-id': object.versionId, 'x-amz-copy-source-version-id': source.object.versionId },
+    xml: resultDocument('CopyObjectResult', fields({ ...result, ...checksumFields(attributes) })),
+  }
+}
+
+/** The object that `x-amz-copy-source` names, if the key may read it and the conditions on it hold. */
+export async function copySource(call: Call): Promise<{ bucket: Bucket; object: ObjectInfo; isTarget: boolean }> {
+  const { request } = call
+  const text = Buffer.from(request.headers.get('x-amz-copy-source') ?? '', 'latin1').toString()
+  const [path, query] = splitOnce(text, '?')
+  const { bucket: name, key } = parseObjectPath(path.replace(/^(\/|%2F)/i, ''))
+  const versionId = parseQuery(query).get('versionId')
+  if (key === '' || (query !== '' && versionId === undefined))
+    throw new S3Error('InvalidArgument', 'x-amz-copy-source must be BUCKET/KEY, percent-encoded')
+  const bucket = await call.bucket('read', name)
+  const object = await findObject(bucket, key, versionId)
+  if (!isModified(request.headers, 'x-amz-copy-source-', etagOf(attributesOf(object)), object.writtenMs))
+    throw preconditionFailed()
+  return { bucket, object, isTarget: name === request.bucket && key === request.key && versionId === undefined }
+}
+
+async function storeObject(
+  call: Call,
+  bucket: Bucket,
+  pieces: DigestedContent,
+  headers: StoredHeaders,
+): Promise<[ObjectInfo, Attributes]> {
+  await using content = await call.served.ingest(bucket.folder, pieces, { signal: call.signal })
+  const attributes = { md5: pieces.md5, checksum: pieces.checksum, headers, multipart: undefined }
+  return [await commitObject(call, bucket, content, attributes), attributes]
+}
+
+/** Writes stored content to the request's key, under the request's conditions. */
+export async function commitObject(
+  { request, clock }: Call,
+  bucket: Bucket,
+  content: Ingested,
+  attributes: Attributes,
+): Promise<ObjectInfo> {
+  const check = writeCheck(request.headers)
+  const mtimeMs = mtimeOf(attributes.headers) ?? clock.nowMs()
+  const object = { content, mtimeMs, extension: encodeAttributes(attributes) }
+  return (await bucket.write({ key: request.key, object, ...(check && { check }) }))!
+}
