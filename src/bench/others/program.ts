@@ -40,6 +40,10 @@ export class Program implements AsyncDisposable {
     this.#child.on('error', () => {})
   }
 
+  get pid(): number | undefined {
+    return this.#child.pid
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     const { pid, exitCode, signalCode } = this.#child
     if (pid === undefined || exitCode !== null || signalCode !== null) return

@@ -21,6 +21,7 @@ const examples = [
   'potluck bench reach',
   'potluck bench folder',
   'potluck bench http',
+  'potluck bench s3 --files 1000000',
   'potluck bench growth --files 10000 --size 200MB --rows edit,gc',
   'potluck bench growth --million',
   'potluck bench add --size 4GiB --runs 1 --dir /mnt/disk',
@@ -31,16 +32,19 @@ export const registerBench: Register = (parent) =>
     name: 'bench',
     args: '[name]',
     summary:
-      "run benchmarks: 'compare' (against rsync, Syncthing, Kubo and etcd, if installed), 'add' (importing files), 'line' (a slow link with latency) and 'rest' (an idle peer) run by default; the others are 'fetch' (two processes), 'records' (three members), 'etcd' (only the records of 'compare'), 'repair' (five members), 'reach' (relays), 'folder' (sync, against Syncthing), 'private' (a private folder, against a plain one), 'http' (the gateway, against nginx) and 'growth' (costs at 1, 10 and 100 times the size)",
+      "run benchmarks: 'compare' (against rsync, Syncthing, Kubo and etcd, if installed), 'add' (importing files), 'line' (a slow link with latency) and 'rest' (an idle peer) run by default; the others are 'fetch' (two processes), 'records' (three members), 'etcd' (only the records of 'compare'), 'repair' (five members), 'reach' (relays), 'folder' (sync, against Syncthing), 'private' (a private folder, against a plain one), 'http' (the gateway, against nginx), 's3' (three members, against Garage) and 'growth' (costs at 1, 10 and 100 times the size)",
     flags: [
       [
         '--runs <count>',
         'number of runs; medians are shown (default 5; 3 without a name; 1 for repair and folder); growth: edits per size',
       ],
-      ['--size <size>', 'size of the large file (default 256MiB); growth: of the largest folder (default 2GB)'],
+      [
+        '--size <size>',
+        'size of the large file (default 256MiB; s3: 64MiB); growth: of the largest folder (default 2GB)',
+      ],
       [
         '--files <count>',
-        'number of 4 KiB files (default 10000); growth: of files in the largest folder (default 100000)',
+        'number of 4 KiB files (default 10000); s3: of objects in the listed bucket; growth: of files in the largest folder (default 100000)',
       ],
       ['--pins <count>', 'repair: number of pins stored while members are killed (default 200)'],
       ['--pinned <size>', 'repair: total size of the pins (default 2GiB)'],
@@ -62,7 +66,7 @@ export const registerBench: Register = (parent) =>
       const text = (flag: string, fallback: string) => (flags[flag] as string | undefined) ?? fallback
       const directory = await mkdtemp(join(resolve(text('dir', tmpdir())), 'potluck-bench-'))
       const sizes = {
-        sizeBytes: parseSize(text('size', '256MiB')),
+        sizeBytes: parseSize(text('size', names[0] === 's3' ? '64MiB' : '256MiB')),
         files: count(text('files', '10000')),
         pins: count(text('pins', '200')),
         pinnedBytes: parseSize(text('pinned', '2GiB')),
@@ -121,6 +125,7 @@ async function benchesNamed([name]: string[]) {
   const { benchRecords } = await import('../../bench/records.ts')
   const { benchRepair } = await import('../../bench/repair.ts')
   const { benchRest } = await import('../../bench/rest.ts')
+  const { benchS3 } = await import('../../bench/s3.ts')
   const beside = { compare: benchCompare, add: benchAdd, line: benchLine, rest: benchRest }
   if (name === undefined) return Object.entries(beside)
   const all = {
@@ -133,6 +138,7 @@ async function benchesNamed([name]: string[]) {
     folder: benchFolder,
     private: benchPrivate,
     http: benchHttp,
+    s3: benchS3,
   }
   const found = Object.entries(all).filter(([each]) => each === name)
   if (found.length > 0) return found
