@@ -33,6 +33,20 @@ describe('a recovery', () => {
     assert.deepEqual([got.files, got.lostFiles, got.unwritten], [names.length + 2, 0, undefined])
   })
 
+  test('leaves no folder if the directory cannot be created', async () => {
+    await assert.rejects(fresh.peer.folders.recover(key, fresh.write('taken', 'a file'), { from }))
+    assert.deepEqual(await Array.fromAsync(fresh.peer.folders.list(), ({ name }) => name), ['whole'])
+  })
+
+  test('that was interrupted does not keep the machine from joining a cluster', async () => {
+    const other = await machines.start('other')
+    const stop = new AbortController()
+    const options = { from, signal: stop.signal, onProgress: () => stop.abort() }
+    await assert.rejects(other.peer.folders.recover(key, other.at('diary'), options))
+    const host = await machines.start('host')
+    await other.peer.join((await host.peer.invite()).line)
+  })
+
   test('has written the other files if one is lost', async () => {
     for (const path of holder.blockFiles().filter((path) => statSync(path).size >= MiB)) rmSync(path)
     await holder.peer.verify()

@@ -12,6 +12,7 @@ import type { Reporting } from '../../core/progress.ts'
 import type { Envelopes } from '../../core/rights.ts'
 import { plainCid } from '../../core/sealed.ts'
 import { times } from '../../core/times.ts'
+import { makeFolders } from '../../files/system/disk.ts'
 import { walkBlocks } from '../../pins/groups/walk.ts'
 import { KeyRing } from '../../rights/keys.ts'
 import { decodeStatement, folderIdOf } from '../../rights/statement.ts'
@@ -51,6 +52,8 @@ export async function recoverFolder(
   const download = new Download(visit)
   const name = await download.begin()
   const { signal } = visit
+  // Failing here costs no download, and leaves no folder that takes the name.
+  if (wish.path !== undefined) await makeFolders(wish.path)
   const chosen = { name: wish.name ?? name, path: wish.path, mode: 'both', signal } as const
   return await folders.createPrivate(chosen, async (target) => {
     using lease = target.store.lease('recover a folder')

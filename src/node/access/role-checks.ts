@@ -51,8 +51,13 @@ export async function countSoleReads(
   options: Abortable,
 ): Promise<number> {
   const ids = new Set(ledger.soleReaderOf(peer))
-  for (const { id, name, records } of (await folders?.private.current()) ?? [])
-    if (ids.has(id) && (await records.get(name, options))?.isEnded) ids.delete(id)
+  for (const folder of (await folders?.private.current()) ?? []) {
+    if (!ids.has(folder.id)) continue
+    const found = await folder.records.find(folder.name, options)
+    // An interrupted recovery leaves keys for a folder that never came to exist.
+    const isAbandoned = found === undefined && peer === folder.self && folder.folders.all().length === 0
+    if (isAbandoned || (found !== 'unreached' && found?.isEnded)) ids.delete(folder.id)
+  }
   return ids.size
 }
 
