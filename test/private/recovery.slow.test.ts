@@ -1,6 +1,6 @@
 // What `folder recover` has done when it returns, with real peers.
 import assert from 'node:assert/strict'
-import { readdirSync, rmSync, statSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { after, before, describe, test } from 'node:test'
 import { Machines } from '../node/access/machines.ts'
 import { bytesOf, MiB, proven } from '../pool/cluster.ts'
@@ -48,8 +48,11 @@ describe('a recovery', () => {
   })
 
   test('has written the other files if one is lost', async () => {
-    for (const path of holder.blockFiles().filter((path) => statSync(path).size >= MiB)) rmSync(path)
-    await holder.peer.verify()
+    for (const path of holder.blockFiles().filter((path) => statSync(path).size >= MiB)) {
+      const altered = readFileSync(path).fill(0, 100, 200)
+      rmSync(path)
+      writeFileSync(path, altered)
+    }
     const got = await fresh.peer.folders.recover(key, fresh.at('damaged'), { from, name: 'damaged' })
     assert.deepEqual(
       readdirSync(fresh.at('damaged'))

@@ -84,8 +84,12 @@ async function sendBlocks(deps: RecoveryServerDeps, id: string, send: Send, opti
   let absentCount = 0
   for (const root of Array.from(new Set([...recorded, ...held]), (text) => CID.parse(text))) {
     await using session = fetcher.session(root, undefined, { ...options, hints: groups.reachable(groups.here()) })
-    const get = async (cid: CID) =>
-      (await groups.probe([cid], options)).absent.length > 0 ? await readable.get(cid) : await session.get(cid, options)
+    // Reading comes first, because it reveals a corrupt block. The session would wait for one that no member has.
+    const get = (cid: CID) =>
+      readable.get(cid).catch(async (error: unknown) => {
+        if ((await groups.probe([cid], options)).absent.length > 0) throw error
+        return await session.get(cid, options)
+      })
     const contents = await readManifest({ get }, root, options).catch(() => void options.signal?.throwIfAborted())
     const last = contents?.live.at(-1)?.cid
     const all = [...(contents?.live ?? []), ...(contents?.retired ?? [])].map(({ cid }) => cid)
