@@ -21,6 +21,7 @@ function internals(): Internals {
   const kad = {
     routingTable: { kb, remove: nothing, safeDispatchEvent: nothing },
     network: { safeDispatchEvent: nothing },
+    rpc: { handleMessage: nothing },
   }
   return { logger, upgrader, kads: [kad], gossip: { getMeshPeers: nothing } } as unknown as Internals
 }
