@@ -32,6 +32,11 @@ describe('a bucket on three members', () => {
     assert.deepEqual(rest.items, earlier)
   })
 
+  test('releases what it staged once groups have it', async () => {
+    for (const member of [a, b, c])
+      await eventually('nothing is staged', async () => (await member.staged()).length === 0)
+  })
+
   test('loses no increment of a counter that all members change conditionally, beside other writes', async () => {
     const increment = async (member) => {
       for (let attempt = 0; attempt < 100; attempt++) {
@@ -90,11 +95,6 @@ describe('a bucket on three members', () => {
     assert.equal(files.filter((name) => name.startsWith('both (conflict')).length, 1)
   })
 
-  test('releases what it staged once groups have it', async () => {
-    for (const member of [a, b, c])
-      await eventually('nothing is staged', async () => (await member.staged()).length === 0)
-  })
-
   test('has an acknowledged write after its member is lost, and refuses everything without a majority', async () => {
     const large = bytesOf(3 * MiB, 1)
     await Promise.all([a.put('large', large), a.put('small', 'last words')])
@@ -133,7 +133,8 @@ test('a private bucket counts storage machines, and shows nothing to those who s
   await assert.rejects(client(anna, 'diary').keys(), { code: 'ROLE_REFUSED' })
   const key = await anna.peer.keys.bySecret((await anna.peer.keys.create('s3', { folders: ['diary'] })).secret)
   await client(anna, 'diary', key).put('name-secret', 'confidential')
-  assert.ok((await anna.folder('diary')).replication.copies >= 3)
+  const { replication } = await anna.folder('diary')
+  assert.ok(replication.copies >= 3, JSON.stringify(replication))
   for (const machine of [ben, store])
     assert.deepEqual(leaksIn(machine.at('home'), ['-secret', 'confidential', key.secret]), [])
   await anna.peer.folders.grant('diary', 'ben')

@@ -32,8 +32,8 @@ export const commitTimes = {
   /** How long the writer of a commit has to settle it before other machines do. */
   orphanMs: 30_000,
   sweep: { firstMs: 2_000, mostMs: 60_000 },
-  /** How long a manifest is kept for a commit that has not been seen. */
-  uncommittedMs: 3_600_000,
+  /** How long a manifest is kept for a commit that has not been seen, besides the time that others may take to fetch it. */
+  uncommittedMs: 300_000,
   /** The same for one of a private folder that no writer settles. */
   abandonedMs: 30 * 86_400_000,
 } as const

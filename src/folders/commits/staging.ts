@@ -155,10 +155,11 @@ export class Staging implements Worker, Disposable {
     const listed = new Set(manifestsIn(register).map(String))
     const isOrphaned = some.some((one) => listed.has(one.manifest) && ageOf(one) >= commitTimes.orphanMs)
     const isRemoved = isOrphaned && !(await adopt(id, register, signal))
+    const slowestMs = Math.max(...some.map(({ contentBytes }) => contentBytes)) / commitLimits.bytesPerMsMin
     const isOver = (staged: Staged): boolean =>
       listed.has(staged.manifest)
         ? isRemoved || (register.name === undefined && ageOf(staged) >= commitTimes.abandonedMs)
-        : committed.has(staged) || ageOf(staged) >= commitTimes.uncommittedMs
+        : committed.has(staged) || ageOf(staged) >= commitTimes.uncommittedMs + slowestMs
     const over = some.filter(isOver)
     await Promise.all(over.map((staged) => store.pins.keep(nameOf(staged), undefined)))
     for (const staged of over) this.#staged.delete(staged)
