@@ -1,7 +1,7 @@
 // potluck as a library: the same peer that `potluck start` runs, in your own process.
 
 import type { Peer as Operations } from './api/operations.ts'
-import type { Log } from './base/log.ts'
+import { type Log, silentLog } from './base/log.ts'
 import { type Config, parseSetting } from './home/config.ts'
 import { settingWarning } from './home/config-warnings.ts'
 import { Home, homePath } from './home/home.ts'
@@ -60,4 +60,29 @@ export async function createPeer({ home, log, signal, ...settings }: CreatePeerO
   const flags = Object.fromEntries(entries.map(([key, value]) => [key, parseSetting(key, value, 'createPeer')]))
   for (const warning of entries.flatMap(([key, value]) => settingWarning(key, value) ?? [])) log?.warn(warning)
   return await openPeer({ home: opened, online: true, doing: 'start', flags, ...(log && { log }), signal })
+}
+
+export interface ServeOptions {
+  /** HOST:PORT; port 0 picks a free one. Beyond loopback the peer needs the settings `tls.cert` and `tls.key`, or `insecure`. */
+  address: string
+  /** Gets internal errors. Default: none. */
+  log?: Log
+}
+
+/** A listener. Close it before its peer. */
+export interface Listener extends AsyncDisposable {
+  /** Its URL. */
+  readonly address: string
+}
+
+/** Serves the folders of a peer as S3 buckets. Throws CONFIG_INVALID and API_FAILED. */
+export async function serveS3(peer: LocalPeer, { address, log = silentLog }: ServeOptions): Promise<Listener> {
+  const { openS3 } = await import('./s3/server.ts')
+  return await openS3(peer, { address: parseSetting('s3', address, 'serveS3') as string, log })
+}
+
+/** Serves the folders of a peer over WebDAV. Throws CONFIG_INVALID and API_FAILED. */
+export async function serveWebdav(peer: LocalPeer, { address, log = silentLog }: ServeOptions): Promise<Listener> {
+  const { openWebdav } = await import('./webdav/server.ts')
+  return await openWebdav(peer, { address: parseSetting('webdav', address, 'serveWebdav') as string, log })
 }

@@ -8,6 +8,7 @@ import { sentenceOf } from '../../base/errors.ts'
 import { leave } from '../../base/leave.ts'
 import { type LogForm, lineLog, logForms } from '../../base/log.ts'
 import { systemRandom } from '../../base/random.ts'
+import { Scope } from '../../base/scope.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { times } from '../../core/times.ts'
 import type { Gateway } from '../../gateway/server.ts'
@@ -24,6 +25,7 @@ import { type Context, Interrupted } from '../context.ts'
 import { define, type Register } from '../define.ts'
 import { loaded } from '../loaded.ts'
 import { type Output, visible } from '../output.ts'
+import { openProtocols } from '../protocols.ts'
 
 export const registerStart: Register = (parent) =>
   define(parent, {
@@ -105,6 +107,9 @@ async function start(context: Context, flags: Partial<Config>, form: LogForm): P
   })
   await using peer = await openPeer({ home, online: true, doing: 'start', flags, log, signal })
   peer.shutDown = async () => stop.abort(new Interrupted('request'))
+  await using scope = new Scope()
+  // Before the flags are saved, so that one that cannot work is not.
+  const protocols = await openProtocols({ peer, log, scope }, flags)
   for (const key of await keepFlags(home, flags)) {
     const kept = `'potluck config ${key} ${shellWord(showSetting(key, peer.settings[key]))}' keeps it`
     output.say(`for this start ${key} is ${showSetting(key, peer.settings[key])}, and not what was set before; ${kept}`)
@@ -131,6 +136,7 @@ async function start(context: Context, flags: Partial<Config>, form: LogForm): P
     api: server.address,
     gateway: gateway?.address ?? null,
     routing: hub?.address ?? null,
+    ...protocols.addresses,
     page: peer.page.link(),
     home: home.path,
   }
@@ -139,6 +145,7 @@ async function start(context: Context, flags: Partial<Config>, form: LogForm): P
     ...addresses.map((address) => `  ${address}`),
     `API ${server.address}, home ${home.path}`,
     ...(gateway ? [readingText(gateway, peer.page.gateway)] : []),
+    ...protocols.lines,
     isLogged(form)
       ? "see it in a browser: 'potluck ui'"
       : `see it in a browser: ${ready.page} (once; later 'potluck ui')`,

@@ -33,7 +33,9 @@ export async function settledIn(
 ): Promise<string[]> {
   const proven = await provenState(set, count, options)
   // Waiting does not help a group that no machine has.
-  if (!proven || proven.weak.some((one) => one.pin?.group.kind !== 'data' && !isDown(one))) return []
+  if (!proven || proven.weak.some((one) => one.pin?.group.kind !== 'data' && !(one.report && isDown(one)))) return []
+  // The index of the blocks is being built again.
+  if (!set.covered || !set.groupOf(set.covered)) return []
   const weak = new Set(proven.weak.map(({ key }) => key))
   const missing = new Set(set.ungrouped().map(keyOfBlock))
   const settled: string[] = []

@@ -113,7 +113,8 @@ export class AccessKeys implements PeerKeys {
     const [cache, nowMs] = [this.#cache(), this.#deps.clock.monotonicMs()]
     const cached = cache.get(id)
     if (cached && nowMs < cached.untilMs) return cached.known
-    const known = records.get(keyPrefix + id).then(knownIn)
+    // A member that is cut off goes on with what it knew, as one that owns the record does.
+    const known = records.get(keyPrefix + id).then(knownIn, (error: unknown) => cached?.known ?? Promise.reject(error))
     cache.set(id, { known, untilMs: nowMs + keyLimits.cachedMs })
     // A key that another machine has just made must work at once.
     const forget = (): void => void cache.delete(id)
