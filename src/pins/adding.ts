@@ -21,7 +21,8 @@ export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promi
   if (!Number.isInteger(copies) || copies < 1 || copies > limits.copiesMax)
     throw new PinsError('COPIES_INVALID', `a pin may have 1 to ${limits.copiesMax} copies, not ${copies}`)
   const key = pinKey(cid)
-  const id = bytesToString(random.bytes(wishIdBytes), 'base64url')
+  const unique = bytesToString(random.bytes(wishIdBytes), 'base64url')
+  const id = options.tag === undefined ? unique : `${options.tag}~${unique.slice(0, 8)}`
   const endsMs = expiresMs === undefined ? undefined : Math.max(0, Math.round(time.atMs(expiresMs)))
   const by = membership.self
   const wish = { id, by, copies, expiresMs: endsMs, offload }

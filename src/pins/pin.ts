@@ -240,7 +240,7 @@ export function withWish(
 ): Pin {
   const before = { ...(pin ?? { cid: cid.toString(), sizeBytes, wishes: [], ended: [], holders: [] }), series }
   // Whoever adds the same every night has one wish, not one for each night.
-  const others = before.wishes.filter((other) => !covers(wish, other))
+  const others = before.wishes.filter((other) => tagOf(other) !== tagOf(wish) || !covers(wish, other))
   if (others.length >= limits.pinWishesMax)
     throw new PinsError(
       'COPIES_INVALID',
@@ -268,6 +268,11 @@ export function withoutWishes(pin: Pin, isOver: (wish: Wish) => boolean, nowMs: 
 export function turnsOf(id: string): { stem: string; turns: number } {
   const [stem = '', turns = '0'] = id.split('.')
   return { stem, turns: Number(turns) }
+}
+
+/** The tag that a wish was made with; its ID is then `TAG~abc`. */
+export function tagOf({ id }: Pick<Wish, 'id'>): string | undefined {
+  return id.includes('~') ? id.slice(0, id.indexOf('~')) : undefined
 }
 
 export function isRemoved({ id }: Pick<Wish, 'id'>): boolean {

@@ -13,7 +13,7 @@ import type { Holdings } from './holdings.ts'
 import { encodePin, isTrash, isWanted, mergePins, type Pin, pinKey, pinOf } from './pin.ts'
 import type { PinRecord, PinRecords, PinsSettings } from './ports.ts'
 import type { ReconcileWorker } from './reconcile.ts'
-import { removed, restored } from './trash.ts'
+import { removed, removedTag, restored } from './trash.ts'
 import type { UnpinOptions } from './types.ts'
 
 export interface RemovingDeps {
@@ -32,7 +32,7 @@ export interface RemovingDeps {
 export async function unpin(
   deps: RemovingDeps,
   cid: CID,
-  { signal, isFinal = false, isAutomatic = false }: UnpinOptions,
+  { signal, isFinal = false, isAutomatic = false, tag }: UnpinOptions,
 ): Promise<boolean> {
   const { records, time, reconciler, holdings, options, history } = deps
   if (isFinal && !isAutomatic) requireAdmin(deps.rights, deps.membership.self, 'remove a pin without the trash')
@@ -46,15 +46,17 @@ export async function unpin(
   if (!known || (known.wishes.length === 0 && !kept))
     return releases && isFinal && (await history.releaseEndedPin(cid, known, { signal }))
   if (trashMs > 0 && isTrash(known)) return false
+  const after =
+    tag === undefined ? removed(known, time.nowMs(), trashMs) : removedTag(known, tag, time.nowMs(), trashMs)
+  if (after === known) return false
   // First, so that the command can be repeated if this fails.
   if (releases) await history.releasePin(cid, known, trashMs, { signal })
   if (known.wishes.length > 0) {
-    const after = removed(known, time.nowMs(), trashMs)
     await records.put(key, encodePin(after), { context: record.context, signal })
     await alignGroups(deps, after, signal)
   }
   // Who pinned it anew meanwhile here keeps it: that wish has not been ended.
-  if (trashMs === 0 && holdings.ownPin(key) === kept) await holdings.removeOwn(key)
+  if (trashMs === 0 && after.wishes.length === 0 && holdings.ownPin(key) === kept) await holdings.removeOwn(key)
   reconciler.release([key])
   return true
 }

@@ -4,7 +4,18 @@
 import type { Abortable } from '../base/abort.ts'
 import type { HeldPin } from './held-pin.ts'
 import type { Holdings } from './holdings.ts'
-import { endOf, isRemoved, isTrash, isWanted, type Pin, pinOf, turnsOf, type Wish, withoutWishes } from './pin.ts'
+import {
+  endOf,
+  isRemoved,
+  isTrash,
+  isWanted,
+  type Pin,
+  pinOf,
+  tagOf,
+  turnsOf,
+  type Wish,
+  withoutWishes,
+} from './pin.ts'
 import type { PinRecords } from './ports.ts'
 
 /** The pin after these of its wishes have gone to the trash, where they stay until `untilMs`. */
@@ -16,6 +27,16 @@ function toTrash(pin: Pin, isOver: (wish: Wish) => boolean, nowMs: number, until
 /** The pin after everybody's wishes have gone to the trash for so long; without a time they end. */
 export function removed(pin: Pin, nowMs: number, trashMs: number): Pin {
   return trashMs > 0 ? toTrash(pin, () => true, nowMs, nowMs + trashMs) : withoutWishes(pin, () => true, nowMs)
+}
+
+/** The pin without the wish that has this tag. It goes to the trash only if no other wish stands, and replaces tagged ones there. */
+export function removedTag(pin: Pin, tag: string, nowMs: number, trashMs: number): Pin {
+  const isMeant = (wish: Wish): boolean => tagOf(wish) === tag && !isRemoved(wish)
+  if (!pin.wishes.some(isMeant)) return pin
+  if (trashMs === 0 || pin.wishes.some((wish) => !isMeant(wish) && !isRemoved(wish)))
+    return withoutWishes(pin, isMeant, nowMs)
+  const rest = withoutWishes(pin, (wish) => isRemoved(wish) && tagOf(wish) !== undefined, nowMs)
+  return toTrash(rest, isMeant, nowMs, nowMs + trashMs)
 }
 
 /** The same for wishes whose time is over: they go to the trash, and from there for good. */

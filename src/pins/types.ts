@@ -30,6 +30,8 @@ export interface PinOptions extends Abortable {
   series?: Series | undefined
   /** What people call it. */
   label?: string | undefined
+  /** Names this wish, so that it can be ended alone: at most 16 letters and digits. */
+  tag?: string | undefined
   /** It gets new groups even if those that its record names seem usable. */
   regroups?: boolean | undefined
 }
@@ -38,6 +40,8 @@ export interface UnpinOptions extends Abortable {
   isFinal?: boolean | undefined
   /** No user has asked for it. Any role may do it, and the holders' custody is not released. */
   isAutomatic?: boolean | undefined
+  /** Ends only the wish with this tag. Use it with `isAutomatic`. */
+  tag?: string | undefined
 }
 
 export interface Pins extends AsyncDisposable {
