@@ -44,6 +44,7 @@ const house: Record<string, Room> = {
   // `sync` makes many files durable at once, and a thread writes them.
   files: component([
     'ipfs-unixfs',
+    'modern-tar',
     '@ipld/*',
     '@multiformats/murmur3',
     '@napi-rs/xattr',
@@ -83,7 +84,7 @@ const house: Record<string, Room> = {
   http: {
     floor: 8,
     imports: ['api', 'base', 'core', 'home', 'operations'],
-    vendors: [...words, ...disk, 'fastify', 'sax', 'node:*'],
+    vendors: [...words, ...disk, 'fastify', '@fastify/busboy', 'sax', 'node:*'],
   },
   sim: {
     floor: 8,
@@ -93,16 +94,7 @@ const house: Record<string, Room> = {
   gateway: {
     floor: 9,
     imports: ['base', 'core', 'files', 'home', 'http', 'operations'],
-    vendors: [
-      ...words,
-      'node:crypto',
-      'node:http',
-      'node:stream',
-      'node:stream/promises',
-      'mime',
-      'modern-tar',
-      'compress-commons',
-    ],
+    vendors: [...words, 'node:crypto', 'node:http', 'node:stream', 'node:stream/promises', 'mime', 'compress-commons'],
   },
   s3: { floor: 9, imports: adapted, vendors: [...words, 'node:*', 'mime', 'hash-wasm'] },
   webdav: { floor: 9, imports: adapted, vendors: [...words, 'node:*', 'sax', 'mime'] },

@@ -1,5 +1,5 @@
 // Shared by the TAR and ZIP writers: safe entry paths, and the buffer between an archive library and the response.
-import { Refused } from './reply.ts'
+import { FilesError } from '../errors.ts'
 
 const batchBytes = 64 * 1024
 
@@ -40,12 +40,15 @@ export class ArchiveOutput {
   }
 }
 
-/** The segments of a path, with `.` and `..` resolved. Throws Refused if the path leaves its root. */
+/** The segments of a path, with `.` and `..` resolved. Throws NAME_INVALID if the path leaves its root. */
 export function insideOf(path: string): string[] {
   const inside: string[] = []
   for (const name of path.split('/')) {
     if (name === '..' && inside.pop() === undefined)
-      throw new Refused(422, `the folder has an entry '${path.slice(0, 80)}', which would be outside of it`)
+      throw new FilesError(
+        'NAME_INVALID',
+        `the folder has an entry '${path.slice(0, 80)}', which would be outside of it`,
+      )
     if (name !== '' && name !== '.' && name !== '..') inside.push(name)
   }
   return inside
