@@ -40,6 +40,7 @@ export interface Config {
   readonly 'tls.cert': string
   readonly 'tls.key': string
   readonly insecure: boolean
+  readonly 'pins.origins': boolean
   /** What links begin with; empty: where the gateway listens. */
   readonly 'links.url': string
   /** `NAME=PATH` each. */
@@ -142,6 +143,12 @@ export const configKeys: KeyDocs = {
   insecure: {
     fallback: false,
     explain: 'allow S3 and WebDAV without TLS on addresses other than loopback',
+    parse: flag,
+  },
+  'pins.origins': {
+    atOnce: true,
+    fallback: false,
+    explain: 'in a private cluster, let the Pinning Service API fetch from the origins that a request names',
     parse: flag,
   },
   'links.url': {

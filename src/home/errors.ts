@@ -13,6 +13,7 @@ import type { RoutingErrorCode } from '../routing/errors.ts'
 import type { StoreErrorCode } from '../store/errors.ts'
 
 export type NodeErrorCode =
+  | 'ACCESS_DENIED'
   | 'ADD_INCOMPLETE'
   | 'ALREADY_RUNNING'
   | 'API_FAILED'
@@ -28,6 +29,7 @@ export type NodeErrorCode =
   | 'KEY_EXISTS'
   | 'KEY_UNKNOWN'
   | 'LINK_ENDED'
+  | 'LOGINS_LIMITED'
   | 'NO_HEIR'
   | 'NO_MEMBER'
   | 'NO_PEER'
@@ -38,6 +40,7 @@ export type NodeErrorCode =
   | 'PEER_OUTDATED'
   | 'REF_NOT_FOUND'
   | 'REQUEST_INVALID'
+  | 'REQUESTS_FULL'
   | 'SERVICE_FAILED'
   | 'SIMULATION_FAILED'
   | 'STILL_NAMED'
@@ -234,6 +237,9 @@ const meanings: Record<AnyErrorCode, Row> = {
   UPGRADE_NEEDED: [failed, 409],
   PINS_UNREACHED: [unavailable, 503],
 
+  ACCESS_DENIED: [refused, 403],
+  LOGINS_LIMITED: [refused, 429],
+  REQUESTS_FULL: [failed, 409],
   ADD_INCOMPLETE: [failed, 422],
   ALREADY_RUNNING: [failed, 409],
   API_FAILED: [failed, 500],

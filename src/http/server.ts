@@ -2,6 +2,7 @@
 // its port can be published), wants a bearer token, and refuses requests whose Host or Origin is not its own, so that no web
 // page can reach it through a browser.
 // It is not a gateway: content for browsers is served from another port, which is another origin.
+import type { IncomingMessage } from 'node:http'
 import Fastify, { type FastifyInstance } from 'fastify'
 import { named } from '../api/operation.ts'
 import { operations, type Peer } from '../api/operations.ts'
@@ -10,8 +11,10 @@ import { sentenceOf } from '../base/errors.ts'
 import { limits } from '../core/limits.ts'
 import { describeError, NodeError } from '../home/errors.ts'
 import type { RoutingIndex } from '../operations/routing-index.ts'
+import type { Rpc } from '../operations/rpc/rpc.ts'
 import { serveOperations } from './answers.ts'
 import { serveEvents } from './events.ts'
+import { ForeignProtocols, foreignRootOf } from './foreign.ts'
 import { legacyRoutes } from './legacy.ts'
 import { hasToken, listen, noSchemas } from './listen.ts'
 import { metricsOf, metricsText } from './metrics.ts'
@@ -35,6 +38,8 @@ export interface ApiServerOptions {
   index?: RoutingIndex
   /** Without it there is no page. */
   page?: PageDeps
+  /** Without it there is no `/api/v0` and no `/pins`. */
+  rpc?: Rpc
 }
 
 /** Starts the API of a peer. Throws NodeError ADDRESS_IN_USE. */
@@ -44,6 +49,8 @@ export async function openApiServer(peer: Peer, options: ApiServerOptions): Prom
     forceCloseConnections: true,
     routerOptions: { maxParamLength: 1_000 },
     schemaController: noSchemas,
+    // The `ipfs` command puts its secret into the query, and Fastify quotes URLs in its errors.
+    rewriteUrl: ({ url = '' }) => foreignRootOf(url) ?? url,
   })
   app.addContentTypeParser('application/octet-stream', (_request, payload, done) => done(null, payload))
   guard(app, options)
@@ -74,18 +81,23 @@ export async function openApiServer(peer: Peer, options: ApiServerOptions): Prom
   return { address: `http://${host}:${port}`, [Symbol.asyncDispose]: async () => app.close() }
 }
 
-function guard(app: FastifyInstance, { token, page }: Pick<ApiServerOptions, 'token' | 'page'>): void {
-  app.addHook('onRequest', async (request) => {
-    if (!isLoopback(request.headers.host))
-      throw new NodeError('TOKEN_INVALID', 'this API answers to loopback names only')
-    const { origin } = request.headers
-    if (origin !== undefined && origin !== `http://${request.headers.host}`)
-      throw new NodeError('TOKEN_INVALID', 'this API does not answer other web sites')
+function guard(app: FastifyInstance, { token, page, rpc }: Pick<ApiServerOptions, 'token' | 'page' | 'rpc'>): void {
+  const foreign = rpc && new ForeignProtocols(rpc, token)
+  app.addHook('onRequest', async (request, reply) => {
+    const refusal = refusalOf(request.raw)
+    if (foreign && foreignRootOf(request.originalUrl))
+      return await foreign.serve(request.raw, reply.hijack().raw, request.originalUrl, refusal)
+    if (refusal) throw new NodeError('TOKEN_INVALID', refusal)
     if (request.url === '/health' || request.url === '/metrics') return
     if (page && (isOpen(request.url) || page.sessions.admits(request))) return
     if (!hasToken(request, token))
       throw new NodeError('TOKEN_INVALID', 'the token is missing or wrong; it is in api.json in the home')
   })
+}
+
+function refusalOf({ headers: { host, origin } }: IncomingMessage): string | undefined {
+  if (!isLoopback(host)) return 'this API answers to loopback names only'
+  return origin === undefined || origin === `http://${host}` ? undefined : 'this API does not answer other web sites'
 }
 
 function isLoopback(host: string | undefined): boolean {

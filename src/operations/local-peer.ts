@@ -57,6 +57,7 @@ import { previewChange } from './preview.ts'
 import { Reading } from './reading.ts'
 import { guardOperations } from './role-guard.ts'
 import { type RoutingIndex, routingIndex } from './routing-index.ts'
+import { Rpc } from './rpc/rpc.ts'
 import { ServedFolders } from './served/folders.ts'
 import { Uploads } from './served/uploads.ts'
 import { checkup, connectionsOf, wholeStatus } from './status.ts'
@@ -78,6 +79,7 @@ export class LocalPeer implements Peer {
   /** For the adapters of other protocols. */
   readonly served: ServedFolders
   readonly uploads: Uploads
+  readonly rpc: Rpc
   readonly links: Links
   readonly overview: Overview
   /** Who can open links. */
@@ -107,6 +109,7 @@ export class LocalPeer implements Peer {
     this.keys = new AccessKeys(parts)
     this.served = new ServedFolders({ ...parts, reading: this.reading, folders: this.folders })
     this.uploads = new Uploads({ ...parts, space: () => this.served.diskSpace() })
+    this.rpc = new Rpc({ ...parts, peer: this, pinning: () => this.#pinning })
     this.#belonging = new Belonging(deps, config)
     this.opening = openingOf(deps, this.#belonging)
     const linked = { reading: this.reading, opening: this.opening, peer: this.#belonging }
@@ -137,6 +140,7 @@ export class LocalPeer implements Peer {
   async goOnline(): Promise<void> {
     await this.#belonging.open()
     runWorkers(this.#scope, this.#deps, [this.links, this.overview, this.uploads])
+    await this.#scope.use(this.rpc).resume()
   }
 
   /** What machines are called; changes as others tell. */

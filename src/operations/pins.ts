@@ -77,7 +77,7 @@ export async function pinContent(
   pinning: PinningDeps,
   cid: CID,
   wish: PinWish,
-  { dagBytes, ...options }: Abortable & { dagBytes?: number } & Pick<PinOptions, 'blocks' | 'streamed'>,
+  { dagBytes, ...options }: Abortable & { dagBytes?: number } & Pick<PinOptions, 'blocks' | 'streamed' | 'tag'>,
 ): Promise<PinInfo> {
   const { signal } = options
   const pins = clusterPins(pinning)
@@ -185,10 +185,10 @@ function heldByOthers({ components }: PinningDeps, { places, held, groups }: Pin
 export async function unpinContent(
   pinning: PinningDeps,
   cid: CID,
-  { now = false, signal }: Abortable & { now?: boolean | undefined },
+  { now = false, isAutomatic, signal }: Abortable & { now?: boolean | undefined; isAutomatic?: boolean },
 ): Promise<PinInfo> {
   const pins = clusterPins(pinning)
-  const wished = (await pins?.unpin(cid, { isFinal: now, signal })) ?? false
+  const wished = (await pins?.unpin(cid, { isFinal: now, isAutomatic, signal })) ?? false
   // What the cluster has kept, src/pins lets go of, on this peer too.
   if (!wished && ((await pins?.isRemoved(cid, { signal })) || !(await rootsIn(pinning).remove(cid))))
     throw notPinned(cid)
@@ -240,7 +240,7 @@ export async function* listPins(
 }
 
 /** The pins of a member; undefined on a peer that has only itself. */
-function clusterPins({ components }: PinningDeps): Pins | undefined {
+export function clusterPins({ components }: PinningDeps): Pins | undefined {
   return components?.members.standing === 'member' ? components.pins : undefined
 }
 
@@ -266,7 +266,7 @@ function localInfo(pinning: PinningDeps, cid: CID): PinInfo {
 const nowhere = { size: null, places: [], bytesToGo: 0, bytesPerSecond: 0 }
 
 /** Members that may hold something, without those in `except`. */
-function holdersPossible({ components }: PinningDeps, except: PeerId | undefined): number {
+export function holdersPossible({ components }: PinningDeps, except: PeerId | undefined): number {
   const members = components?.members.members() ?? []
   return members.filter(({ peer, state, capacity }) => state === 'joined' && capacity > 0 && peer !== except).length
 }

@@ -55,10 +55,7 @@ function guard(owner: object, path: readonly string[], gives: Gives, { home, onl
     if (action && ledger && members?.standing === 'member') requireAdmin(ledger, members.self, action)
     if (!isStorage) return method(...given)
     if (emptyOnStorage.has(name)) return []
-    throw new CoreError(
-      'ROLE_REFUSED',
-      'this is a storage machine: it keeps encrypted data for others, and has no content, pins, names, folders or links',
-    )
+    throw storageRefusal()
   }
   const guarded = (...given: never[]): unknown => {
     const running = online()
@@ -68,6 +65,18 @@ function guard(owner: object, path: readonly string[], gives: Gives, { home, onl
     return gives === 'one' ? answer() : streamOf(answer)
   }
   Reflect.set(owner, key, guarded)
+}
+
+/** For operations on content that are not in the table. Throws ROLE_REFUSED. */
+export function refuseOnStorage(online: Online): void {
+  if (isStorageMachine(online)) throw storageRefusal()
+}
+
+function storageRefusal(): CoreError {
+  return new CoreError(
+    'ROLE_REFUSED',
+    'this is a storage machine: it keeps encrypted data for others, and has no content, pins, names, folders or links',
+  )
 }
 
 async function* streamOf(answer: () => Promise<unknown>): AsyncGenerator<unknown> {

@@ -118,7 +118,8 @@ async function start(context: Context, flags: Partial<Config>, form: LogForm): P
   const index = peer.routing
   const { api, 'api.published': published } = peer.settings
   const page = { links: peer.page, sessions: await sessionsOf(home) }
-  await using server = await openApiServer(peer, { ...hostPort(api), published, token, version, index, page })
+  const { rpc } = peer
+  await using server = await openApiServer(peer, { ...hostPort(api), published, token, version, index, page, rpc })
   peer.page.address = server.address
   await using hub = peer.settings.hub ? await openIndex(index, peer.settings.routing) : undefined
   await using gateway = await openReading(peer, token, output)

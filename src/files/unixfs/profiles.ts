@@ -17,6 +17,12 @@ export interface Profile {
   shardAboveBytes: number
   /** Bits of a name's hash that one level of a HAMT takes: 8 gives Kubo's fan-out of 256. */
   shardBits: 6 | 8
+  /** Multihash code of all blocks; default: SHA-256. Any other needs CIDv1. */
+  hashCode?: number
+  /** A block of at most this size is embedded in its CID. */
+  inlineBytes?: number | undefined
+  /** Kubo's trickle layout instead of the balanced one. Only uploads support it. */
+  isTrickle?: boolean
 }
 
 export const unixfsV1: Profile = {

@@ -3,8 +3,10 @@
 // their bytes (`more`), so that CIDs equal Kubo's.
 // Format: https://specs.ipfs.tech/unixfs/
 import { UnixFS } from 'ipfs-unixfs'
-import type { CID } from 'multiformats/cid'
-import { Block, codecs, type LentMemory } from '../../core/block.ts'
+import { CID } from 'multiformats/cid'
+import { create as createDigest } from 'multiformats/hashes/digest'
+import { identity } from 'multiformats/hashes/identity'
+import { Block, CoreError, codecs, digestOf, type LentMemory, sha256Code } from '../../core/block.ts'
 import { FilesError } from '../errors.ts'
 import type { Attributes } from '../system/disk.ts'
 import { attributesIn } from './attributes.ts'
@@ -93,8 +95,8 @@ export function leafBlock(
   bytes: Uint8Array,
   { more, memory }: { more?: Uint8Array | undefined; memory?: LentMemory | undefined } = {},
 ): Block {
-  if (profile.rawLeaves) return Block.of(codecs.raw, bytes, 1, memory)
-  return nodeBlock(profile, new UnixFS({ type: 'file', data: bytes }), [], more)
+  if (profile.rawLeaves) return blockOf(profile, codecs.raw, bytes, memory)
+  return nodeBlock(profile, new UnixFS({ type: profile.isTrickle ? 'raw' : 'file', data: bytes }), [], more)
 }
 
 /** An inner node of a file. */
@@ -124,7 +126,21 @@ export function symlinkBlock(profile: Profile, target: Uint8Array, more?: Uint8A
 
 function nodeBlock(profile: Profile, unixfs: UnixFS, links: Link[], more?: Uint8Array): Block {
   const data = more ? Buffer.concat([unixfs.marshal(), more]) : unixfs.marshal()
-  return Block.of(codecs.dagPb, encodePb(data, links), profile.cidVersion)
+  return blockOf(profile, codecs.dagPb, encodePb(data, links))
+}
+
+function blockOf(profile: Profile, codec: number, bytes: Uint8Array, memory?: LentMemory): Block {
+  const { cidVersion, hashCode = sha256Code, inlineBytes = -1 } = profile
+  if (bytes.byteLength <= inlineBytes) return hashedBlock(codec, identity.code, bytes)
+  if (hashCode !== sha256Code) return hashedBlock(codec, hashCode, bytes, memory)
+  return Block.of(codec, bytes, codec === codecs.raw ? 1 : cidVersion, memory)
+}
+
+/** A new block with a CIDv1 of any known hash. Throws HASH_UNSUPPORTED. */
+export function hashedBlock(codec: number, hashCode: number, bytes: Uint8Array, memory?: LentMemory): Block {
+  const digest = digestOf(hashCode, bytes)
+  if (!digest) throw new CoreError('HASH_UNSUPPORTED', `multihash 0x${hashCode.toString(16)} is not supported`)
+  return Block.known(CID.createV1(codec, createDigest(hashCode, digest)), bytes, memory)
 }
 
 /** The part whose root is this block, with these parts below it, which may claim any size. */

@@ -1,0 +1,31 @@
+// What a command of Kubo's RPC declares, and what it is given.
+import type { ForeignCall } from '../foreign-call.ts'
+import type { Options } from './options.ts'
+
+export interface Call extends ForeignCall {
+  args: string[]
+  options: Options
+  /** Sends a line ahead of the answer, unless the client is not reading. */
+  progress(line: object): void
+}
+
+export interface Bytes {
+  bytes: AsyncIterable<Uint8Array> | Iterable<Uint8Array>
+  type?: string
+  sizeBytes?: number
+}
+
+export type Command = {
+  /** A read-only key may not call it. */
+  writes?: true
+  /** The least and the most arguments; default: none. */
+  args?: readonly [least: number, most: number]
+  /** As `Options` takes them. Those that only change how the `ipfs` command prints are listed and not read. */
+  options?: string
+} & (
+  | { one(call: Call): Promise<object> | object }
+  | { many(call: Call): AsyncIterable<object> }
+  | { bytes(call: Call): Promise<Bytes> | Bytes }
+)
+
+export const several = Number.POSITIVE_INFINITY

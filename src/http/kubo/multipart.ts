@@ -1,0 +1,94 @@
+// The parts of a multipart request, one at a time and only as fast as they are read. It uses busboy's splitter and not its form
+// parser, which silently skips parts that it does not understand.
+
+import type { Readable } from 'node:stream'
+import { Dicer } from '@fastify/busboy'
+import { invalid } from '../foreign-call.ts'
+
+export interface Part {
+  /** The media type, in lower case. */
+  type: string
+  /** The parameters of Content-Disposition, a character for each byte. */
+  name: string
+  filename: string
+  /** Valid until the next part is asked for. */
+  content: AsyncIterable<Uint8Array>
+}
+
+type Headers = Record<string, string[] | undefined>
+type Event = { headers: Headers } | { bytes: Uint8Array } | 'end of part'
+
+const boundaryMax = 200
+
+/** Ends only after the closing boundary and the end of the body. Throws REQUEST_INVALID, and what the body throws. */
+export async function* partsOf(contentType: string | undefined, body: AsyncIterable<Uint8Array>): AsyncGenerator<Part> {
+  const boundary = /^multipart\//i.test(contentType ?? '') ? parametersOf(contentType!).get('boundary') : undefined
+  if (!boundary || boundary.length > boundaryMax) throw invalid('the files must be sent as multipart/form-data')
+  const events = eventsOf(boundary, body)
+  let isInPart = false
+  const nextBytes = async (): Promise<Uint8Array | undefined> => {
+    const { value } = isInPart ? await events.next() : { value: undefined }
+    if (typeof value === 'object' && 'bytes' in value) return value.bytes
+    isInPart = false
+    return undefined
+  }
+  async function* content(): AsyncGenerator<Uint8Array> {
+    for (let bytes = await nextBytes(); bytes; bytes = await nextBytes()) yield bytes
+  }
+  try {
+    for await (const event of events) {
+      const headers = typeof event === 'object' && 'headers' in event ? event.headers : {}
+      const [disposition] = headers['content-disposition'] ?? []
+      if (disposition === undefined) throw invalid('a part of the request has no Content-Disposition')
+      const { name = '', filename = '' } = Object.fromEntries(parametersOf(disposition))
+      const [type = ''] = (headers['content-type']?.[0] ?? '').split(';')
+      isInPart = true
+      yield { type: type.trim().toLowerCase(), name, filename, content: content() }
+      while (await nextBytes());
+    }
+  } finally {
+    void events.return(undefined)
+  }
+}
+
+async function* eventsOf(boundary: string, body: AsyncIterable<Uint8Array>): AsyncGenerator<Event, undefined> {
+  const splitter = new Dicer({ boundary })
+  const events: Event[] = []
+  const isComplete = new Promise<boolean>((resolve) => {
+    splitter.on('finish', () => resolve(true)).on('error', () => resolve(false))
+  })
+  splitter.on('part', (part: Readable) => {
+    part.on('header', (headers: Headers) => events.push({ headers })).on('error', () => {})
+    // Pieces are taken as they are pushed: a short one may be a view of a buffer that the splitter overwrites right afterwards.
+    const push = part.push.bind(part)
+    part.push = (bytes: Buffer | null): boolean => {
+      if (!bytes) events.push('end of part')
+      else events.push({ bytes: bytes.byteLength <= boundaryMax + 4 ? Buffer.from(bytes) : bytes })
+      return bytes !== null || push(null)
+    }
+    part.resume()
+  })
+  for await (const piece of body) {
+    if (splitter.writable) await new Promise((resolve) => splitter.write(piece, resolve))
+    yield* events.splice(0)
+  }
+  splitter.end()
+  if (!(await isComplete)) throw invalid('the multipart body ends before its closing boundary')
+  yield* events
+}
+
+/** The parameters of a header such as `form-data; name="file"`. Throws REQUEST_INVALID. */
+function parametersOf(header: string): Map<string, string> {
+  const parameters = new Map<string, string>()
+  const rest = header
+    .replace(/^[^;]*/, '')
+    .replace(
+      /;\s*([\w-]+)=(?:"((?:[^"\\]|\\.)*)"|([^;"\s]*))\s*/gy,
+      (_all, name: string, quoted?: string, bare = '') => {
+        parameters.set(name.toLowerCase(), quoted?.replace(/\\([()<>@,;:\\"/[\]?=])/g, '$1') ?? bare)
+        return ''
+      },
+    )
+  if (!/^;?\s*$/.test(rest)) throw invalid('a multipart header has malformed parameters')
+  return parameters
+}

@@ -1,0 +1,72 @@
+// The options of an RPC call, read as Kubo reads them. Unlike Kubo, an option that a command does not know is refused.
+import { invalid } from '../foreign-call.ts'
+
+/** Clients send these with any command. `headers` is an option of kubo-rpc-client that it also puts into the query. */
+const common = 'arg encoding|enc stream-channels timeout api api-auth headers offline repo-dir config-file|c debug|D'
+
+export class Options {
+  readonly #values = new Map<string, string>()
+
+  /** `known` lists a command's options, each as `name` or `name|alias`. */
+  constructor(query: URLSearchParams, known: string) {
+    const names = `${common} ${known}`.split(/\s+/).map((both) => both.split('|'))
+    for (const [given, value] of query) {
+      const [name] = names.find((both) => both.includes(given)) ?? []
+      // Neither a malformed name nor any value is repeated: it may be a misplaced secret.
+      if (!name) throw invalid(`${/^[a-z-]{1,30}$/.test(given) ? `option "${given}"` : 'an option'} is not supported`)
+      if (name !== 'arg' && this.#values.has(name)) throw invalid(`option "${name}" is given more than once`)
+      this.#values.set(name, value)
+    }
+    this.only('encoding', 'json')
+    this.onlyFlag('offline', false)
+  }
+
+  text(name: string): string | undefined {
+    return this.#values.get(name)
+  }
+
+  flag(name: string): boolean | undefined {
+    const text = this.text(name)
+    if (text === undefined) return undefined
+    if (!/^(|1|t|true|0|f|false)$/i.test(text)) throw invalid(`option "${name}" must be true or false`)
+    return !/^[0f]/i.test(text)
+  }
+
+  /** As in Go, a leading zero means octal. */
+  integer(name: string, least = 0, most = Number.MAX_SAFE_INTEGER): number | undefined {
+    const text = this.text(name)
+    if (text === undefined) return undefined
+    const [, sign, digits] = /^([+-]?)(0x[\da-f]+|0o?[0-7]*|[1-9]\d*)$/i.exec(text) ?? []
+    const value = Number(digits?.replace(/^0(?=\d)/, '0o')) * (sign === '-' ? -1 : 1)
+    if (!(value >= least && value <= most))
+      throw invalid(`option "${name}" must be an integer from ${least} to ${most}`)
+    return value + 0
+  }
+
+  /** A duration in Go's form, such as `1h30m`. */
+  durationMs(name: string): number | undefined {
+    const text = this.text(name)
+    if (text === undefined) return undefined
+    if (text === '0') return 0
+    let totalMs = 0
+    const rest = text.replace(/(\d{1,15}(?:\.\d{1,15})?)(ns|us|µs|ms|s|m|h)/gy, (_all, count: string, unit: string) => {
+      totalMs += Number(count) * unitsMs[unit]!
+      return ''
+    })
+    if (rest !== '' || text === '') throw invalid(`option "${name}" must be a duration such as 30s or 1h30m`)
+    return totalMs
+  }
+
+  /** The option's value, which must be one of those that are supported. The first is the default. */
+  only(name: string, ...supported: string[]): string {
+    const value = this.text(name) ?? supported[0]!
+    if (!supported.includes(value)) throw invalid(`option "${name}" supports only ${supported.join(', ')}`)
+    return value
+  }
+
+  onlyFlag(name: string, supported: boolean): void {
+    if (this.flag(name) === !supported) throw invalid(`option "${name}=${!supported}" is not supported`)
+  }
+}
+
+const unitsMs: Record<string, number> = { ns: 1e-6, us: 1e-3, µs: 1e-3, ms: 1, s: 1e3, m: 6e4, h: 36e5 }

@@ -1,0 +1,28 @@
+// The limits of Kubo's RPC and of the Pinning Service API.
+
+export const rpcLimits = {
+  /** Entries of one upload, or of an answer that is not streamed. Each is kept in memory until the request ends. */
+  entriesMax: 500_000,
+  /** Arguments, blocks or CAR files of one request. */
+  argumentsMax: 10_000,
+  /** The path of an uploaded entry, and the target of a link. */
+  pathBytesMax: 4_096,
+  /** Blocks, pins or states that one request works on at a time. */
+  atOnce: 16,
+} as const
+
+export const requestLimits = {
+  /** Requests on one machine. All are kept in memory. */
+  requestsMax: 10_000,
+  /** Half of the wishes that a pin may have, so that the user can still pin it. */
+  perCidMax: 32,
+  /** The JSON of one request. */
+  bodyBytesMax: 16 * 1024,
+  whyCharactersMax: 500,
+  fetchesAtOnce: 4,
+  /** Attempts before a request fails. The waits between them add up to about half an hour. */
+  attemptsMax: 8,
+  retry: { firstMs: 15_000, mostMs: 900_000 },
+  /** A listing reuses the verdict `pinned` for this long, instead of asking about every pin again. */
+  verdictMs: 10_000,
+} as const
