@@ -20,6 +20,7 @@ const files = {
   'photos/summer/beach.jpg': 'sand and sun',
   'notes/todo.txt': 'swim',
   'notes/todo (conflict of ben, 2026-12-24 18.05.11).txt': 'swim and read',
+  'diary/monday.txt': 'rain',
   'beach.jpg': 'a third beach',
   'film.mov': Buffer.alloc(100_000, 1),
   'handbook/intro.md': '# Welcome',
@@ -49,12 +50,15 @@ function machineOf({ text, comment, block }: Line): string {
   if (/rented machine/.test(comment) || /start --hub/.test(text)) return 'hub'
   if (/potluck join potluck1-/.test(block)) return 'attic'
   if (/departing machine/.test(comment)) return 'attic'
+  if (/folder recover/.test(text)) return 'new'
   if (/^potluck service/.test(text)) return 'server'
   return 'desk'
 }
 
 const running = new Map<string, () => Promise<number | null>>()
-const known = { cid: '', invite: '', hubInvite: '', hub: '' }
+const known = { cid: '', invite: '', hubInvite: '', hub: '', key: '', holder: '' }
+/** Lines that turn roles on, which ends the invites that other pages use. They are typed before the last page. */
+const postponed: Line[] = []
 
 /** The line as it can be typed here and now. */
 async function real(machine: string, text: string): Promise<string> {
@@ -62,12 +66,14 @@ async function real(machine: string, text: string): Promise<string> {
   return text
     .replace(/\bCID\b/g, known.cid)
     .replace(/potluck1-…/g, known.invite)
+    .replace(/potluckkey1-…(.*--from) \S+/, `${known.key}$1 ${known.holder}`)
+    .replace(/\btablet\b/, 'attic')
     .replace(/potluckhub1-…/g, known.hubInvite)
     .replace(/\/ip4\/[\d.]+\/tcp\/\d+\/p2p\/12D3KooW…/g, known.hub)
     .replace(/http:\/\/127\.0\.0\.1:5101/g, api)
     .replace(/http:\/\/127\.0\.0\.1:8101/g, gateway)
     .replace(/(?<=[ >])\/tmp\//g, `${shell.home(machine)}/tmp/`)
-    .replace(/--at (10m|'[^']*')/, `--at '${new Date().toISOString()}'`)
+    .replace(/--at (10m|1d|'[^']*')/, `--at '${new Date().toISOString()}'`)
 }
 
 async function start(machine: string, text: string): Promise<void> {
@@ -82,6 +88,12 @@ async function prepare({ text }: Line): Promise<void> {
     await until('its files are in it', async () =>
       /conflict/.test((await shell.type('desk', 'potluck ls notes')).stdout),
     )
+  }
+  if (/share ~\/diary/.test(text) && known.key) await said('desk', 'potluck folder rm diary')
+  if (/^potluck pin restore/.test(text)) await shell.type('desk', `potluck pin rm --force ${known.cid}`)
+  if (/folder recover/.test(text)) {
+    known.holder = (await said('desk', 'potluck --json status')).match(/\/ip4[^"]*/)![0]
+    await start('new', 'potluck start')
   }
   if (!/forget laptop/.test(text)) return
   await running.get('laptop')!()
@@ -109,6 +121,8 @@ async function type(line: Line): Promise<void> {
   assert.ok(code === 0 || (code === 1 && /doctor/.test(text)), `${line.text}\n${text}\n${code} ${stdout}${stderr}`)
   if (/^potluck add /.test(text)) known.cid = stdout.trim()
   if (/^potluck invite$/.test(text)) known.invite = stdout.trim()
+  if (/^potluck folder key/.test(text)) known.key = stdout.trim()
+  if (/folder recover/.test(text)) await running.get('new')!()
   if (/^potluck invite --hub$/.test(text)) known.hubInvite = stdout.trim()
 }
 
@@ -138,10 +152,14 @@ for (const path of order) {
   test(`${path} can be typed from its first line to its last`, { timeout: 280_000 }, async () => {
     if (path === 'README.md') {
       for (const name of ['desk', 'laptop']) await shell.machine(name, files)
-      for (const name of ['attic', 'hub']) await shell.machine(name)
+      for (const name of ['attic', 'hub', 'new']) await shell.machine(name)
       await shell.machine('server', {}, { ordinary: true })
     } else known.cid = (await said('desk', 'potluck add photos')).trim()
-    for (const line of lines) await type(line)
+    if (path === order.at(-1)) for (const line of postponed) await type(line)
+    for (const line of lines) {
+      if (/invite --role/.test(line.text)) postponed.push(line)
+      else await type(line)
+    }
     if (path !== 'README.md') return
     // A third member, for what wants three copies.
     await said('laptop', `potluck join ${known.invite}`)
