@@ -40,6 +40,7 @@ export class HeadPublisher implements Worker {
   #isClosed = false
   #told = ''
   #toldRoot: CID | undefined
+  #toldAtMs = Number.NEGATIVE_INFINITY
   /** Since when it has had something to tell that can wait. */
   #waitingSinceMs: number | undefined
   #wake = () => {}
@@ -100,17 +101,18 @@ export class HeadPublisher implements Worker {
       const head = { root, machine, atMs, files, bytes, why, trouble, ...replica }
       await records.tell(options.id, { peer: membership.self, ...head }, { signal })
       this.#told = now
+      this.#toldAtMs = clock.monotonicMs()
       this.#toldRoot = replica.grouped ?? root
     }
     this.#waitingSinceMs = undefined
     return { next: 'later', delayMs: times.folderEchoMs }
   }
 
-  /** A state that nobody has told of does not wait. */
+  /** A state that nobody has told of does not wait, unless it is one of a series of commits. */
   #waitMs(root: CID): number {
     const isKnown = [this.#toldRoot, ...this.#folder.others.map((head) => head.root)].some((told) => told?.equals(root))
-    if (!isKnown) return 0
     const nowMs = this.#deps.clock.monotonicMs()
+    if (!isKnown) return this.#folder.state.isCommitted ? this.#toldAtMs + folderLimits.committedHeadMs - nowMs : 0
     this.#waitingSinceMs ??= nowMs
     return this.#waitingSinceMs + times.folderEchoMs - nowMs
   }

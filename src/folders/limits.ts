@@ -7,6 +7,8 @@ export const folderLimits = {
   absentHeadMs: 3_000,
   /** How often the last state of a former member is looked for. It may have been lost with that machine. */
   formerHeadMs: 3_600_000,
+  /** Between the heads of successive commits. Each makes every other machine merge. */
+  committedHeadMs: 1_000,
   /** How long a write waits for its head to be published. The write is durable either way. */
   publishMs: 2_000,
   /** A view outlives its last read by this long, so that a series of commands fetches the file list once. */

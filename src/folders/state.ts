@@ -58,6 +58,8 @@ export class SharedState implements FolderState {
   readonly roots: StateRoots
   /** Grows with each state that was made here, and not only received. */
   authored = 0
+  /** The result of the last commit, which a majority has staged. */
+  #committed: State | undefined
   /** True while every member can read the newer form of the map. */
   mayUpgrade: () => boolean = () => false
   readonly told = new Told()
@@ -173,10 +175,15 @@ export class SharedState implements FolderState {
   }
 
   adopt({ base, state }: Draft): Promise<void> {
-    return this.#change({}, async (deps) => ({
-      state: this.#state === base ? state : await joinStates(deps, this.#state, state),
-      result: undefined,
-    }))
+    return this.#change({}, async (deps) => {
+      this.#committed = this.#state === base ? state : await joinStates(deps, this.#state, state)
+      return { state: this.#committed, result: undefined }
+    })
+  }
+
+  /** True if the last change is on a majority already, so that telling and grouping it is not urgent. */
+  get isCommitted(): boolean {
+    return this.#state === this.#committed
   }
 
   /** Brings a state of an earlier release, or of other options, up to date: its form and what its roots keep. */

@@ -10,6 +10,7 @@ import type { AnswerCall } from '../core/ports.ts'
 import type { AllFolders } from '../folders/all-folders.ts'
 import { Staging, stageAnswers, stageRequests, stagingProtocol } from '../folders/commits/staging.ts'
 import { ObjectFolders } from '../folders/objects/object-folders.ts'
+import type { Config } from '../home/config.ts'
 import { isAuthorIn } from '../rights/state.ts'
 import { isPrivateId } from '../rights/statement.ts'
 import type { Store } from '../store/open.ts'
@@ -19,7 +20,7 @@ export interface ObjectsDeps {
   store: Store
   components: Components
   folders: AllFolders
-  copies: () => number
+  settings: () => Pick<Config, 'copies' | 'limit.upload' | 'limit.download'>
   diskFreeBytes: () => Promise<number>
   onLetGo: () => void
   clock: Clock
@@ -31,7 +32,7 @@ export async function openObjects(
   deps: ObjectsDeps,
   scope: Scope,
 ): Promise<{ objects: ObjectFolders; loops: WorkerLoop[] }> {
-  const { store, folders, components } = deps
+  const { store, folders, components, settings } = deps
   const { records, ledger, circles, exchange, pins } = components
   const isAuthor = (id: string, peer: PeerId): boolean => !isPrivateId(id) || isAuthorIn(ledger.state, id, peer)
   const common = { ...deps, records, isAuthor, membership: circles.readable.membership }
@@ -47,11 +48,17 @@ export async function openObjects(
     }),
   )
   const answer: AnswerCall = async (bytes, from, options) =>
-    stageAnswers.encode({ noRoom: await staging.stage(stageRequests.decode(bytes), from, options) })
+    stageAnswers.encode({
+      noRoom: await staging.stage(stageRequests.decode(bytes), from, options),
+      takesBlocks: !settings()['limit.download'],
+    })
   const calls = scope.use(await components.openCalls({ protocol: stagingProtocol, answer }))
   const objects: ObjectFolders = scope.use(
     new ObjectFolders({
       ...{ ...common, staging, calls, table: store.table('objects'), roots: store.pins },
+      copies: () => settings().copies,
+      unlimited: new Set(),
+      isUploadLimited: () => settings()['limit.upload'] > 0,
       holders: ({ options }) => circles[isPrivateId(options.id) ? 'vault' : 'readable'].membership,
     }),
   )

@@ -121,7 +121,7 @@ export async function openOnline(deps: OnlineDeps, config: Config): Promise<Onli
   let inForce = config
   const folders = await openFolders(deps, components, () => inForce)
   if (folders) scope.use(folders)
-  const shared = { ...deps, ...space, components, copies: () => inForce.copies }
+  const shared = { ...deps, ...space, components, settings: () => inForce }
   const { objects, loops: objectLoops = [] } = folders ? await openObjects({ ...shared, folders }, scope) : {}
   scope.defer(offerRecovery(host, components, random))
   const table = store.table(clusterTables.members)

@@ -17,7 +17,7 @@ import { OrderedView, type OrderedViewDeps, unavailable } from './ordered-view.t
 import { type Commit, manifestsIn, mayFollow, type Register, stagedId, withCommit, withoutSettled } from './register.ts'
 import { type Read, readRegister, writeRegister } from './register-record.ts'
 import { provenState, settledIn } from './settled.ts'
-import { blocksOf, listBlocks, nodesSince, type StagersDeps, stageOnMajority } from './stagers.ts'
+import { blocksOf, type Listed, listBlocks, nodesSince, type StagersDeps, stageOnMajority } from './stagers.ts'
 
 export interface CommitterDeps extends OrderedViewDeps, StagersDeps {
   copies: () => number
@@ -41,6 +41,7 @@ interface Waiting {
   signal: AbortSignal
   done: PromiseWithResolvers<State>
   refusal?: { error: unknown } | undefined
+  isIdle?: boolean
 }
 
 export class Committer {
@@ -56,6 +57,8 @@ export class Committer {
   #durable: State | undefined
   /** What this machine has written of the register last, or read in order to settle it. */
   #last: Register | undefined
+  /** The register after the last commit, while more changes wait and the state includes all of it. */
+  #written: Read | undefined
 
   constructor(deps: CommitterDeps, folder: OpenFolder) {
     this.#deps = deps
@@ -115,10 +118,12 @@ export class Committer {
           signal: stopped,
         })
       } catch (error) {
+        this.#written = undefined
         // Those that have waited for the same majority would each take as long to fail.
         for (const { done } of batch.length > 0 ? batch : this.#waiting.splice(0)) done.reject(error)
       }
     }
+    this.#written = undefined
     this.#running = undefined
   }
 
@@ -127,11 +132,16 @@ export class Committer {
     const { state, store } = this.#folder
     using _lease = store.lease('a commit')
     for (let attempt = 0; ; attempt++) {
-      const read = await this.#withRoom(signal)
+      // Right after a commit the register is known, and the next compare-and-set confirms that.
+      const known = attempt === 0 && this.#written && this.#hasRoom(this.#written) ? this.#written : undefined
+      this.#written = undefined
+      const read = known ?? (await this.#withRoom(signal))
       if (attempt === 0) batch.push(...this.#nextBatch())
       this.#folder.requireRunning()
       const draft = await state.draft((base) => decideAll(batch, base), { signal })
       const accepted = batch.filter(({ refusal }) => !refusal)
+      // Nothing confirms the state on which a change was refused, or changed nothing.
+      if (known && (draft.state === draft.base || batch.some(({ isIdle }) => isIdle))) continue
       if (draft.state === draft.base || (await this.#commit(draft, accepted, read, signal))) {
         for (const { refusal, done } of batch) refusal ? done.reject(refusal.error) : done.resolve(draft.state)
         return
@@ -160,13 +170,17 @@ export class Committer {
     const { clock, onStaged } = this.#deps
     for (const sinceMs = clock.monotonicMs(); clock.monotonicMs() - sinceMs < commitTimes.deadlineMs; ) {
       const read = await this.view.sync(signal)
-      if (manifestsIn(withoutSettled(read.register, this.#settled)).length < commitLimits.stagedMax) return read
+      if (this.#hasRoom(read)) return read
       this.#last = read.register
       onStaged()
       await sleep(clock, commitTimes.settleMs / 5, signal)
     }
     const why = "earlier writes to this folder have too few copies yet; 'potluck folder status' says why"
     throw new PinsError('COPIES_UNAVAILABLE', why, { retryable: true })
+  }
+
+  #hasRoom({ register }: Read): boolean {
+    return manifestsIn(withoutSettled(register, this.#settled)).length < commitLimits.stagedMax
   }
 
   /** False if another commit has touched one of its keys meanwhile. */
@@ -180,7 +194,10 @@ export class Committer {
       draft.cid,
     ]
     const contentBytes = small.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
-    const { manifests, last } = await this.#stage(blocks, contentBytes, signal)
+    const [{ manifests, last }] = await Promise.all([
+      this.#stage(blocks, contentBytes, signal),
+      this.#deps.requireCurrent(this.#folder, signal).catch(unavailable),
+    ])
     const commit: Commit = {
       ...{ writer: draft.writer, count: draft.state.vector.get(draft.writer)!, state: last },
       ...{ base: draft.base.vector, era: read.register.era, keys: changes.map(({ change }) => change.key) },
@@ -200,34 +217,34 @@ export class Committer {
     const { id, name } = this.#folder.options
     for (let read = first; mayFollow(read.register, commit); ) {
       const register = withCommit(withoutSettled(read.register, this.#settled), commit)
-      if (await this.#write({ ...read, register: { ...register, name: isPrivateId(id) ? undefined : name } }, signal))
-        return true
+      const named = { ...register, name: isPrivateId(id) ? undefined : name }
+      const written = await this.#write({ ...read, register: named }, signal)
+      this.#written = read === first ? written : undefined
+      if (written) return true
       read = await readRegister(this.#deps, this.view.id, { signal })
     }
     return false
   }
 
-  /** False if the register has another version by now. */
-  async #write(next: Read, signal: AbortSignal): Promise<boolean> {
-    try {
-      await writeRegister(this.#deps, this.view.id, next, { signal })
-    } catch (error) {
-      if (codeOf(error) === 'VERSION_MISMATCH') return false
-      throw error
-    }
+  /** Undefined if the register has another version by now. */
+  async #write(next: Read, signal: AbortSignal): Promise<Read | undefined> {
+    const written = await writeRegister(this.#deps, this.view.id, next, { signal }).catch((error: unknown) => {
+      if (codeOf(error) !== 'VERSION_MISMATCH') throw error
+    })
+    if (!written) return undefined
     this.#last = next.register
     this.#deps.staging.noteListed(next.register)
     this.#deps.onStaged()
-    return true
+    return written
   }
 
-  async #stage(blocks: readonly CID[], contentBytes: number, signal: AbortSignal): ReturnType<typeof listBlocks> {
+  async #stage(blocks: readonly CID[], contentBytes: number, signal: AbortSignal): Promise<Listed> {
     const { set } = this.#folder.replication
     using _lease = this.#folder.store.lease('staging')
     const listed = await listBlocks(set, blocks, { random: this.#deps.random, signal })
     const holders = new Set(set.records.values().flatMap(({ holders }) => holders))
     const wanted = { count: this.#majority().staging, sizeBytes: listed.sizeBytes, holders, signal }
-    await stageOnMajority(this.#deps, { id: this.view.id, manifests: listed.manifests, contentBytes }, wanted)
+    await stageOnMajority(this.#deps, { ...listed, id: this.view.id, contentBytes }, wanted)
     return listed
   }
 
@@ -267,9 +284,11 @@ export class Committer {
 async function decideAll(batch: readonly Waiting[], base: State): Promise<Put[]> {
   const puts: Put[] = []
   for (const one of batch) {
-    one.refusal = undefined
+    Object.assign(one, { refusal: undefined, isIdle: true })
     try {
-      puts.push(...(await one.change.decide(base)))
+      const own = await one.change.decide(base)
+      puts.push(...own)
+      one.isIdle = own.length === 0
     } catch (error) {
       one.refusal = { error }
     }

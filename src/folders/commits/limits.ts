@@ -6,6 +6,9 @@ export const commitLimits = {
   changesMax: 256,
   /** Larger content is staged before it joins a commit, so that it holds up no other. */
   inlineBytesMax: MiB,
+  /** Blocks that travel in the request, which saves the round trips of a fetch. They must fit into a call. */
+  pushedBytesMax: 1.5 * MiB,
+  pushedBlocksMax: 2_048,
   /** Manifests that wait for the folder's groups. Beyond that, writers wait. */
   stagedMax: 256,
   /** Manifests of one commit, each for up to 16 GiB. */

@@ -4,12 +4,13 @@ import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
+import type { Block } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Calls, Membership } from '../../core/ports.ts'
 import { PinsError } from '../../pins/errors.ts'
 import { groupLimits } from '../../pins/groups/limits.ts'
 import type { LiveSet } from '../../pins/groups/live-set.ts'
-import { buildManifest, chunksOf, entryOf, noContents } from '../../pins/groups/manifest.ts'
+import { buildManifest, chunksOf, type Entry, entryOf, noContents } from '../../pins/groups/manifest.ts'
 import { walkBlocks } from '../../pins/groups/walk.ts'
 import { FoldersError } from '../errors.ts'
 import { below, type Nodes } from '../map/nodes.ts'
@@ -22,6 +23,9 @@ export interface StagersDeps {
   membership: Membership
   staging: Staging
   calls: Calls
+  /** Members that have said that they take blocks in a request. Those bypass the limits of block traffic. */
+  unlimited: Set<PeerId>
+  isUploadLimited: () => boolean
   clock: Clock
   random: Random
 }
@@ -59,12 +63,18 @@ export async function nodesSince(
   return found
 }
 
-/** Stores manifests of blocks that are here. `last`: the name under which other machines know the last block. Needs a lease. */
+export interface Listed extends Pick<StageRequest, 'manifests' | 'blocks'> {
+  /** The name under which other machines know the last block. */
+  last: CID
+  sizeBytes: number
+}
+
+/** Stores manifests of blocks that are here. Needs a lease. */
 export async function listBlocks(
   { deps, isSealed }: LiveSet,
   blocks: readonly CID[],
   { random, signal }: Abortable & { random: Random },
-): Promise<{ manifests: CID[]; last: CID; sizeBytes: number }> {
+): Promise<Listed> {
   const { store, readable, sealing } = deps
   const plain = blocks.map((cid) => entryOf(cid, readable.sizeOf(cid) ?? 0))
   const entries = (await sealing?.seal(plain, { signal })) ?? plain
@@ -76,10 +86,17 @@ export async function listBlocks(
   )
   using lease = store.lease('manifest')
   await using writer = store.writer(lease)
-  for (const block of built.flatMap(({ blocks }) => blocks)) await writer.put(block, { signal })
-  await writer.flush({ signal })
+  const nodes = built.flatMap(({ blocks }) => blocks)
+  for (const block of nodes) await writer.put(block, { signal })
   const sizeBytes = entries.reduce((sum, entry) => sum + entry.sizeBytes, 0)
-  return { manifests: built.map(({ root }) => root), last: isSealed ? entries.at(-1)!.cid : blocks.at(-1)!, sizeBytes }
+  const isSmall = sizeBytes <= commitLimits.pushedBytesMax && entries.length <= commitLimits.pushedBlocksMax / 2
+  const read = async ({ cid }: Entry): Promise<Pick<Block, 'cid' | 'bytes'>> => ({
+    cid,
+    bytes: await readable.unverified(cid),
+  })
+  const [pushed] = await Promise.all([isSmall ? Promise.all(entries.map(read)) : undefined, writer.flush({ signal })])
+  const last = isSealed ? entries.at(-1)!.cid : blocks.at(-1)!
+  return { manifests: built.map(({ root }) => root), blocks: pushed ? [...pushed, ...nodes] : [], last, sizeBytes }
 }
 
 interface Wanted extends Abortable {
@@ -92,7 +109,7 @@ interface Wanted extends Abortable {
 
 /** Throws NO_ROOM or COPIES_UNAVAILABLE. This machine keeps the blocks in any case, and counts if it gives space. */
 export async function stageOnMajority(deps: StagersDeps, request: StageRequest, wanted: Wanted): Promise<void> {
-  const { membership, staging, calls, clock } = deps
+  const { membership, staging, clock } = deps
   const { count, sizeBytes, holders, signal } = wanted
   const rank = (peer: PeerId): number =>
     peer === membership.self ? 0 : (membership.member(peer)?.liveness === 'alive' ? 1 : 3) + Number(!holders.has(peer))
@@ -107,10 +124,7 @@ export async function stageOnMajority(deps: StagersDeps, request: StageRequest, 
   const ask = async (peer: PeerId): Promise<void> => {
     running++
     try {
-      const noRoom =
-        peer === membership.self
-          ? await staging.stage(request, peer, { signal })
-          : stageAnswers.decode(await calls.call(peer, stageRequests.encode(request), { signal, timeoutMs })).noRoom
+      const noRoom = await stageAt(deps, peer, request, { signal, timeoutMs })
       isKeptHere ||= peer === membership.self && noRoom === undefined
       if (noRoom === undefined) staged++
       else refusals.push(noRoom)
@@ -133,6 +147,20 @@ export async function stageOnMajority(deps: StagersDeps, request: StageRequest, 
     progress = Promise.withResolvers()
   }
   if (!isKeptHere) await staging.keep({ ...request, contentBytes: 0 })
+}
+
+async function stageAt(
+  { membership, staging, calls, unlimited, isUploadLimited }: StagersDeps,
+  peer: PeerId,
+  request: StageRequest,
+  options: Abortable & { timeoutMs: number },
+): Promise<string | undefined> {
+  if (peer === membership.self) return await staging.stage(request, peer, options)
+  const blocks = unlimited.has(peer) && !isUploadLimited() ? request.blocks : []
+  const answer = stageAnswers.decode(await calls.call(peer, stageRequests.encode({ ...request, blocks }), options))
+  if (answer.takesBlocks) unlimited.add(peer)
+  else unlimited.delete(peer)
+  return answer.noRoom
 }
 
 function shortage({ count, refusals, failures }: { count: number; refusals: string[]; failures: string[] }): Error {

@@ -6,11 +6,13 @@ import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
+import { Block } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { BlockStore, Fetcher, Membership } from '../../core/ports.ts'
-import { cid, count, list, maybe, message, row, sentence, type TypeOf, text } from '../../core/shapes.ts'
+import type { BlockStore, Fetcher, Lease, Membership } from '../../core/ports.ts'
+import { bytes, cid, count, flag, list, maybe, message, row, sentence, type TypeOf, text } from '../../core/shapes.ts'
 import { formatSize } from '../../core/units.ts'
+import { keyOfBlock, readManifest } from '../../pins/groups/manifest.ts'
 import type { GcRoots } from '../../store/gc-roots.ts'
 import { FoldersError } from '../errors.ts'
 import { commitLimits, commitTimes } from './limits.ts'
@@ -24,6 +26,12 @@ const request = row('request', {
   manifests: list('list of manifests', cid('manifest'), commitLimits.manifestsMax),
   /** Of the files; a change of the map alone is taken on a full machine too. */
   contentBytes: count('size'),
+  /** Some or all of the blocks; the rest is fetched. */
+  blocks: list(
+    'list of blocks',
+    row('block', { cid: cid('CID'), bytes: bytes('block', limits.blockBytesMax) }),
+    commitLimits.pushedBlocksMax,
+  ),
 })
 export type StageRequest = TypeOf<typeof request>
 
@@ -32,7 +40,10 @@ const bounds = {
   refuse: (what: string) => new FoldersError('FOLDER_INVALID', `a message about staging has ${what}`),
 }
 export const stageRequests = message(request, bounds)
-export const stageAnswers = message(row('answer', { noRoom: maybe(sentence('reason', 512)) }), bounds)
+export const stageAnswers = message(
+  row('answer', { noRoom: maybe(sentence('reason', 512)), takesBlocks: flag }),
+  bounds,
+)
 
 export interface StagingDeps extends RegisterDeps {
   store: BlockStore & { readonly pins: Pick<GcRoots, 'keep' | 'kept' | 'names'> }
@@ -103,7 +114,7 @@ export class Staging implements Worker, Disposable {
     this.#comingBytes += contentBytes
     try {
       using lease = store.lease('staging')
-      if (from !== membership.self) {
+      if (from !== membership.self && !(await this.#take(asked, lease, { signal }))) {
         const hints = [{ peer: from, addresses: membership.member(from)?.addresses ?? [] }]
         await using session = fetcher.session(manifests[0]!, lease, { hints, signal })
         await session.bringAll(manifests, { copiesReferences: true, signal })
@@ -113,6 +124,18 @@ export class Staging implements Worker, Disposable {
     } finally {
       this.#comingBytes -= contentBytes
     }
+  }
+
+  /** Stores the blocks of a request. True if nothing else is needed. */
+  async #take({ manifests, blocks }: StageRequest, lease: Lease, options: Abortable): Promise<boolean> {
+    if (blocks.length === 0) return false
+    await using writer = this.#deps.store.writer(lease)
+    const given = new Map(blocks.map(({ cid, bytes }) => [keyOfBlock(cid), Block.verify(cid, bytes)]))
+    for (const block of given.values()) await writer.put(block, options)
+    await writer.flush(options)
+    const reader = { get: async (cid: CID) => given.get(keyOfBlock(cid)) ?? Promise.reject(new Error('not given')) }
+    const contents = await readManifest(reader, manifests[0]!).catch(() => undefined)
+    return manifests.length === 1 && contents?.live.every(({ cid }) => given.has(keyOfBlock(cid))) === true
   }
 
   /** Keeps blocks that are here, whether or not there is room for them. */

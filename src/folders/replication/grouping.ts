@@ -178,7 +178,8 @@ export class Grouping implements Worker {
     const isDue = isRecovering || nowMs >= adoptAtMs
     const role =
       this.#folder.access !== 'write' ? 'check' : isDue ? 'adopt' : isOwn || isAuthor || isAlone ? 'author' : 'check'
-    const pauseMs = this.#appendedAtMs + groupTimes.appendEveryMs - nowMs
+    const isUrgent = !this.#folder.state.isCommitted || this.#set.isSealed
+    const pauseMs = this.#appendedAtMs + (isUrgent ? groupTimes.appendEveryMs : groupTimes.appendStagedMs) - nowMs
     if (role !== 'check' && pauseMs > 0) return pauseMs
     if (role === 'adopt') {
       await this.#refresh(signal)

@@ -64,6 +64,8 @@ export const groupTimes = {
   openingMs: 10_000,
   /** A folder that changes continuously appends at most this often. */
   appendEveryMs: 1_000,
+  /** The same for changes that a majority has staged; less than other machines wait for them. */
+  appendStagedMs: 3_000,
   /** How long a machine waits for the author of a change to group it, for each machine ahead of it. */
   adoptMs: 5_000,
   /** The same while the author keeps making progress. */
