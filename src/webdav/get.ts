@@ -1,4 +1,4 @@
-// GET and HEAD.
+// GET and HEAD, with ranges. Only the blocks that hold the requested bytes are fetched.
 import mime from 'mime'
 import { rangeOf } from '../http/ranges.ts'
 import type { Call } from './call.ts'

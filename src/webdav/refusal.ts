@@ -1,4 +1,4 @@
-// Errors as WebDAV clients get them.
+// Errors as WebDAV clients get them: an HTTP status with a sentence or a precondition element.
 import { describeError } from '../home/errors.ts'
 import { type Markup, XmlError } from '../http/xml.ts'
 

@@ -1,4 +1,4 @@
-// How much can still be written into a folder through this member.
+// How much can still be written into a folder through this member, for the quota properties and for refusing uploads.
 import type { Clock } from '../base/clock.ts'
 import type { OpenFolder } from '../folders/open-folder.ts'
 import type { LocalPeer } from '../operations/local-peer.ts'

@@ -1,4 +1,4 @@
-// PUT, MKCOL and DELETE.
+// PUT, MKCOL and DELETE. An upload enters the folder only after all of it has been stored and checked.
 import { createHash } from 'node:crypto'
 import type { Item } from '../folders/types.ts'
 import type { Ingested } from '../operations/served/folders.ts'
