@@ -31,7 +31,9 @@ export async function withoutState(
   before: OpenFolderOptions,
   disk?: FolderDisk,
 ): Promise<OpenFolderOptions> {
-  log.warn(`the file list of the folder '${before.name}' is damaged here; it is taken from the other machines again`)
+  log.warn(
+    `the file list of the folder '${before.name}' cannot be used here; it is taken from the other machines again`,
+  )
   const after = { ...before, writer: newWriter(machine(), random), author: undefined }
   await new StateRoots(store.pins, before).leaveDisk()
   // The row changes before the state: with its old index and an earlier state, the disk would take its newer files for deleted ones.

@@ -52,6 +52,10 @@ describe('storage machines', () => {
       assert.deepEqual(leaksIn(store.at('home'), secrets), [])
     }
     assert.ok(logged.length > 0)
+    assert.deepEqual(
+      logged.filter((line) => /releases of members/.test(line)),
+      [],
+    )
     assert.ok(leaksIn(anna.at('home'), secrets).length > 10)
   })
 

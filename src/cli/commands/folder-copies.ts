@@ -38,7 +38,7 @@ function replicationLines({ state, wanted, copies, copiesWithAway, groups, why, 
   const away = copiesWithAway > copies ? `, ${copiesWithAway - copies} more on machines that are away` : ''
   const limit = copiesWithAway < wanted ? '; no other member can store one' : ''
   const lines = [
-    `copies: ${copies} of ${wanted} proven${away}${state === 'safe' && !why ? limit : `; ${state}${reason}`}`,
+    `copies: ${copies > wanted ? copies : `${copies} of ${wanted}`} proven${away}${state === 'safe' && !why ? limit : `; ${state}${reason}`}`,
   ]
   if (!lost || lost.files + lost.versions === 0) return lines
   const paths = lost.paths.slice(0, pathsMost)

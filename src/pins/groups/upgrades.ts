@@ -93,14 +93,18 @@ export class Upgrades implements Worker {
     const { records, membership, table } = this.#deps
     await Promise.all(this.#pendingMembers().map((member) => this.#ask(member, signal)))
     const key = prefix + membership.self
-    if (levelOf(table.get(key)) < poolLevel && membership.member(membership.self)) {
+    const isDue = levelOf(table.get(key)) < poolLevel && membership.member(membership.self) !== undefined
+    // A storage machine sees nobody who could keep a readable record.
+    const hasOwners = membership.view().members.some(({ capacity }) => capacity > 0)
+    if (isDue && hasOwners) {
       const { siblings, context } = await abortable(records.get(key, { signal }), signal)
       const level = Uint8Array.of(poolLevel)
       if (!siblings.some(({ value }) => levelOf(value) >= poolLevel)) await records.put(key, level, { context, signal })
       await table.write([{ put: key, value: level }])
     }
     const waits = { firstMs: groupTimes.upgradesFirstMs, mostMs: groupTimes.upgradesMostMs }
-    return { next: 'later', delayMs: this.pending().length > 0 ? backOffMs(++this.#attempts, waits) : waits.mostMs }
+    const isWaiting = this.pending().length > 0 || (isDue && !hasOwners)
+    return { next: 'later', delayMs: isWaiting ? backOffMs(++this.#attempts, waits) : waits.mostMs }
   }
 
   #pendingMembers(level = levels.groups): Member[] {
