@@ -90,6 +90,8 @@ export class Call {
 
 export async function sendReply(response: ServerResponse, reply: Reply, signal: AbortSignal): Promise<void> {
   if (!reply.content) return sendDocument(response, reply)
+  // The size comes from another member's entry. If the content disagrees, the connection breaks instead of losing its framing.
+  response.strictContentLength = true
   // The head waits for the first bytes, so that an unreachable object gets an error and not a broken connection.
   for await (const piece of reply.content) {
     if (!response.headersSent) writeHead(response, reply)
