@@ -1,4 +1,4 @@
-// Operations on buckets, which are the folders of the cluster.
+// Operations on buckets. A bucket is a folder of the cluster, so deleting one only moves that folder to the trash.
 import { codeOf } from '../base/errors.ts'
 import { childrenOf, element } from '../http/xml.ts'
 import { acceptPrivateAcl, privateAcl } from './acl.ts'

@@ -1,4 +1,4 @@
-// Conditional requests and byte ranges.
+// Conditional requests and byte ranges. The conditions of a write become a check that the bucket runs at the moment of the commit.
 import { type Bytes, rangeOf } from '../http/ranges.ts'
 import type { ObjectInfo } from '../operations/served/objects.ts'
 import { attributesOf, etagOf } from './attributes.ts'

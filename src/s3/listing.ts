@@ -1,4 +1,4 @@
-// ListObjects in both versions, and ListObjectVersions.
+// ListObjects in both versions, and ListObjectVersions. The bucket selects and orders the keys; this parses the query and writes the XML.
 import { type Content, element, type Markup } from '../http/xml.ts'
 import type { ObjectInfo, ObjectVersion, Page } from '../operations/served/objects.ts'
 import { attributesOf, etagOf } from './attributes.ts'

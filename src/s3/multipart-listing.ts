@@ -1,4 +1,4 @@
-// ListMultipartUploads and ListParts, for the uploads of this member.
+// ListMultipartUploads and ListParts. Uploads are not replicated, so these show only those that were created on this member.
 import { element } from '../http/xml.ts'
 import type { Page } from '../operations/served/objects.ts'
 import type { Upload } from '../operations/served/uploads.ts'

@@ -1,4 +1,4 @@
-// Operations that read one object or one of its versions.
+// Operations that read one object or one of its versions. Content is streamed, and only the blocks of the requested range are fetched.
 import mime from 'mime'
 import type { Bytes } from '../http/ranges.ts'
 import { element } from '../http/xml.ts'

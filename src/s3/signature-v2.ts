@@ -1,4 +1,4 @@
-// AWS Signature Version 2, with which boto3 presigns URLs by default.
+// AWS Signature Version 2, with which boto3 presigns URLs by default. It covers neither the body nor most query parameters.
 import { createHmac } from 'node:crypto'
 import { S3Error } from './errors.ts'
 import { type S3Request, splitOnce } from './request.ts'

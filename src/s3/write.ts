@@ -1,4 +1,4 @@
-// PutObject and CopyObject.
+// PutObject and CopyObject. Content is stored and verified first, and becomes the object in one commit afterwards.
 import type { Ingested } from '../operations/served/folders.ts'
 import type { Bucket, ObjectInfo } from '../operations/served/objects.ts'
 import {
