@@ -6,6 +6,7 @@ import { UnixFS } from 'ipfs-unixfs'
 import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
 import { identity } from 'multiformats/hashes/identity'
+import { varintField } from '../../base/protobuf.ts'
 import { Block, CoreError, codecs, digestOf, type LentMemory, sha256Code } from '../../core/block.ts'
 import { FilesError } from '../errors.ts'
 import type { Attributes } from '../system/disk.ts'
@@ -34,6 +35,8 @@ export type UnixfsNode =
   | { type: 'node'; links: Link[] }
 
 const nothing = new Uint8Array(0)
+/** Field 1, `Type`, with the value `File`. */
+const fileType = Uint8Array.of(0x08, 2)
 
 /** `begins`: of a folder only links with such names, which takes much less time. Throws DAG_INVALID. */
 export function unixfsOf(block: Block, begins?: string): UnixfsNode {
@@ -41,7 +44,7 @@ export function unixfsOf(block: Block, begins?: string): UnixfsNode {
     return { type: 'file', sizeBytes: block.bytes.byteLength, data: block.bytes, links: [], linkSizes: [] }
   if (block.cid.code !== codecs.dagPb) return { type: 'node', links: [] }
   const { data, links } = decodedAs(block, (bytes) => decodePb(bytes, begins))
-  const unixfs = data && unmarshal(data)
+  const unixfs = data && (withoutDamagedSize(data, links.length) ?? unmarshal(data))
   if (begins && !unixfs?.isDirectory()) return unixfsOf(block)
   switch (unixfs?.type) {
     case 'file':
@@ -72,6 +75,15 @@ function unmarshal(data: Uint8Array): UnixFS | undefined {
   }
 }
 
+/** Earlier releases wrote five junk bytes as the size of a file of 2 to 4 GiB. The sizes of its links follow them intact. */
+function withoutDamagedSize(data: Uint8Array, links: number): UnixFS | undefined {
+  if (data[0] !== fileType[0] || data[1] !== fileType[1] || data[2] !== 0x18 || data[8] !== 0x20) return undefined
+  const unixfs = unmarshal(Buffer.concat([fileType, data.subarray(8)]))
+  const sizeBytes = Number(unixfs?.fileSize())
+  const isDamaged = sizeBytes >= 2 ** 31 && sizeBytes < 2 ** 32 && data[3] === sizeBytes % 256
+  return isDamaged && unixfs?.blockSizes.length === links ? unixfs : undefined
+}
+
 function fileOf(block: Block, unixfs: UnixFS, links: Link[]): UnixfsNode {
   const linkSizes = unixfs.blockSizes.map(Number)
   const data = unixfs.data ?? nothing
@@ -99,15 +111,13 @@ export function leafBlock(
   return nodeBlock(profile, new UnixFS({ type: profile.isTrickle ? 'raw' : 'file', data: bytes }), [], more)
 }
 
-/** An inner node of a file. */
+/** An inner node of a file. Not encoded by ipfs-unixfs: protons-runtime 7.1.2 writes junk for numbers from 2^31 to 2^32. */
 export function fileBlock(profile: Profile, parts: Part[], more?: Uint8Array): Block {
-  const unixfs = new UnixFS({ type: 'file', blockSizes: parts.map((part) => BigInt(part.sizeBytes)) })
-  return nodeBlock(
-    profile,
-    unixfs,
-    parts.map(({ cid, tsize }) => ({ name: '', cid, tsize })),
-    more,
-  )
+  const sizeBytes = parts.reduce((sum, part) => sum + part.sizeBytes, 0)
+  const linkSizes = parts.flatMap((part) => varintField(4, part.sizeBytes))
+  const data = Buffer.concat([fileType, ...varintField(3, sizeBytes), ...linkSizes, more ?? nothing])
+  const links = parts.map(({ cid, tsize }) => ({ name: '', cid, tsize }))
+  return blockOf(profile, codecs.dagPb, encodePb(data, links))
 }
 
 export function directoryBlock(profile: Profile, links: Link[], more?: Uint8Array): Block {
