@@ -78,10 +78,10 @@ class Upload {
     signal?.throwIfAborted()
     const { path, type } = entry
     if (type === 'directory' && path.length === 0) throw new FilesError('NAME_INVALID', 'a directory needs a name')
-    const isAlone = !wrap && type !== 'directory' && path.length <= 1
     const rootName = wrap ? '' : (path[0] ?? '')
-    if (isAlone || this.#open?.name !== rootName) await this.finishRoot()
-    if (isAlone) {
+    const startsRoot = !wrap && path.length <= 1
+    if (startsRoot || this.#open?.name !== rootName) await this.finishRoot()
+    if (startsRoot && type !== 'directory') {
       const run = this.#newRun()
       return this.#addRoot(rootName, await this.#addLeaf(run, entry), run)
     }

@@ -20,7 +20,7 @@ interface TarEntry extends TarHeader {
 }
 
 export interface TarOptions extends Abortable {
-  /** Keeps the modes and times that nodes have; entries without a time get this one. */
+  /** For Kubo's clients: modes and times are kept, entries without a time get this one, and no name ends in a slash. */
   defaultMtimeMs?: number
 }
 
@@ -62,18 +62,19 @@ async function* entriesOf(
   top: string,
   { defaultMtimeMs, ...options }: TarOptions,
 ): AsyncGenerator<TarEntry> {
+  const slash = defaultMtimeMs === undefined ? '/' : ''
   const attributesAt = async (cid: CID, block?: Block): Promise<Partial<TarHeader>> => {
     if (defaultMtimeMs === undefined) return {}
     const { mode, mtimeMs = defaultMtimeMs } = attributesOf(block ?? (await reader.get(cid, options)))
     return { mtime: new Date(Math.min(Math.max(mtimeMs, 0), mtimeMsMax)), ...(mode && { mode }) }
   }
-  if (type === 'directory') yield { name: `${top}/`, type, size: 0, ...(await attributesAt(cid)) }
+  if (type === 'directory') yield { name: top + slash, type, size: 0, ...(await attributesAt(cid)) }
   const entries =
     type === 'directory' ? listDirectory(reader, cid, { recursive: true, ...options }) : [{ name: '', cid, type }]
   for await (const entry of entries) {
     const name = [top, ...insideOf(entry.name)].join('/')
     if (entry.type === 'directory') {
-      yield { name: `${name}/`, type: 'directory', size: 0, ...(await attributesAt(entry.cid)) }
+      yield { name: name + slash, type: 'directory', size: 0, ...(await attributesAt(entry.cid)) }
       continue
     }
     const block = await reader.get(entry.cid, options)

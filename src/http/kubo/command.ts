@@ -1,4 +1,4 @@
-// What a command of Kubo's RPC declares, and what it is given.
+// What a command of Kubo's RPC declares, and what it is given. Its answer is one JSON document, lines of JSON, or bytes.
 import type { ForeignCall } from '../foreign-call.ts'
 import type { Options } from './options.ts'
 

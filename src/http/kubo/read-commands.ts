@@ -1,4 +1,4 @@
-// The commands of Kubo's RPC that read content.
+// The commands of Kubo's RPC that read content: files, archives, listings, blocks and links, in the forms that Kubo answers with.
 import { pipeline, Readable } from 'node:stream'
 import { createGzip } from 'node:zlib'
 import { rpcLimits } from '../../operations/rpc/limits.ts'

@@ -1,4 +1,4 @@
-// The limits of Kubo's RPC and of the Pinning Service API.
+// The limits of Kubo's RPC and of the Pinning Service API. They bound the memory and the background work that clients can cause.
 
 export const rpcLimits = {
   /** Entries of one upload, or of an answer that is not streamed. Each is kept in memory until the request ends. */
