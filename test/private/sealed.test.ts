@@ -3,8 +3,10 @@ import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import test from 'node:test'
 import fc from 'fast-check'
-import { FolderKey, sealingBytes } from '../../src/core/sealed.ts'
+import { seededRandom } from '../../src/base/random.ts'
+import { FolderKey, plainCid, sealingBytes } from '../../src/core/sealed.ts'
 import { folderHashOf, formatRecoveryKey, parseRecoveryKey, seedOf } from '../../src/folders/private/recovery-key.ts'
+import { LiveIndex } from '../../src/pins/groups/live-index.ts'
 
 const counting = (length) => Uint8Array.from({ length }, (_, at) => at)
 const hex = (bytes) => Buffer.from(bytes).toString('hex')
@@ -61,4 +63,18 @@ test('every wrong or missing character of a recovery key is noticed', () => {
       assert.throws(() => parseRecoveryKey(printed.slice(0, at) + instead + printed.slice(at + 1)), {
         code: 'RECOVERY_KEY_INVALID',
       })
+})
+
+test('the index of the groups is built again when a key arrives that its labels need', () => {
+  const digest = sha256('block')
+  let hasKey = false
+  const index = new LiveIndex({
+    random: seededRandom(1),
+    sealing: { plainOf: () => (hasKey ? plainCid(digest) : undefined) },
+  })
+  index.begin()
+  index.add('group', { live: [{ ...key.nameOf(Buffer.from('block'), digest), sizeBytes: 74 }], missing: [] })
+  assert.equal(index.isBuilt, true)
+  hasKey = true
+  assert.equal(index.isBuilt, false)
 })

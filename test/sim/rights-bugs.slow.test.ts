@@ -24,3 +24,7 @@ for (const bug of rightsBugs) {
     assert.fail(`'${checker}' found nothing in ${tries} seeds`)
   })
 }
+
+test('a read-only machine gives up a purge that no writer has accepted', async () => {
+  assert.deepEqual((await runRights({ seed: 199, peers: 6, steps: 25 })).findings, [])
+})

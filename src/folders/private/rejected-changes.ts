@@ -5,6 +5,8 @@ import type { Abortable } from '../../base/abort.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import type { Folders } from '../folders.ts'
 import { mergeable } from '../head-subscriber.ts'
+import { includes } from '../map/join.ts'
+import type { State } from '../map/types.ts'
 import type { OpenFolder } from '../open-folder.ts'
 import type { FolderRecords } from '../records.ts'
 import { readState } from '../state.ts'
@@ -43,8 +45,12 @@ export class RejectedChanges implements Worker {
     const rejected = [...state.vector].filter(([writer, count]) =>
       accepted.every(({ vector }) => (vector.get(writer) ?? 0) < count),
     )
+    // A purge adds no write, so only the state's CID shows that it was rejected.
+    const hasSameWrites = (other: State): boolean =>
+      other.forgottenMs === state.forgottenMs && includes(other, state) && includes(state, other)
+    if (rejected.length === 0) return accepted.some(hasSameWrites)
     const tail = (options.author ?? options.writer).replace(/^.*~/, '~')
-    if (!rejected.some(([writer]) => writer.endsWith(tail))) return rejected.length > 0
+    if (!rejected.some(([writer]) => writer.endsWith(tail))) return true
     // Its own changes may exist nowhere else, so they must be in its directory first.
     return options.path !== undefined && !options.only && shared.done === shared.root
   }

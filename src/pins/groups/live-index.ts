@@ -1,13 +1,17 @@
 // Which group of a folder lists which block, in memory. For a private folder the blocks are those of the plaintext, so it does not
 // matter under which key a block was sealed. live-set.ts keeps it in step with the manifests.
+
 import type { CID } from 'multiformats/cid'
 import type { Random } from '../../base/random.ts'
+import { keyIdIn } from '../../core/sealed.ts'
 import { BlockIndex } from './block-index.ts'
 import type { Contents, Entry } from './manifest.ts'
 import type { Sealing } from './sealing.ts'
 
 /** The block was live once, and is not any more. */
 const unlisted = 0
+/** Any holder can add groups whose labels name keys that do not exist. */
+const unreadableKeysMax = 1_024
 
 interface LiveIndexDeps {
   random: Random
@@ -20,19 +24,23 @@ export class LiveIndex {
   /** From a live block to the number of the first group, by key, that lists it. */
   #blocks: BlockIndex | undefined
   #keys: string[] = ['']
+  /** By the ID of a folder key that has not arrived yet, one entry that needs it. */
+  readonly #unreadable = new Map<string | undefined, Entry>()
 
   constructor(deps: LiveIndexDeps) {
     this.#deps = deps
   }
 
+  /** False also once entries can be read that could not when they were added. */
   get isBuilt(): boolean {
-    return this.#blocks !== undefined
+    return this.#blocks !== undefined && !this.#unreadable.values().some((entry) => this.#deps.sealing?.plainOf(entry))
   }
 
   begin(): void {
     this.#blocks = new BlockIndex(this.#deps.random)
     this.#keys = ['']
     this.missing.clear()
+    this.#unreadable.clear()
   }
 
   drop(): void {
@@ -59,7 +67,12 @@ export class LiveIndex {
   }
 
   #plain(entries: readonly Entry[]): readonly Entry[] {
-    return this.#deps.sealing ? (plainEntries(this.#deps, entries, { orSealed: true }) ?? []) : entries
+    if (!this.#deps.sealing) return entries
+    const plain = plainEntries(this.#deps, entries, { orSealed: true }) ?? []
+    for (const [at, entry] of entries.entries())
+      if (entry.label && plain[at]!.cid === entry.cid && this.#unreadable.size < unreadableKeysMax)
+        this.#unreadable.set(keyIdIn(entry.label), entry)
+    return plain
   }
 }
 
