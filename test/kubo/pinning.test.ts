@@ -31,16 +31,21 @@ async function remove(id, client = api, machine = a) {
 
 test("removing a request ends neither another request nor the user's pin", async () => {
   const cid = await other.add('wanted by three', 'pin=false')
-  const [one, two] = [await ask({ cid }), await ask({ cid })]
-  for (const id of [one, two]) await api.reaches(id, 'pinned')
+  const pinned = async () => {
+    const id = await ask({ cid })
+    await api.reaches(id, 'pinned')
+    return id
+  }
+  const [one, two] = [await pinned(), await pinned()]
   assert.equal((await a.peer.status(cid)).held, 2)
   await remove(two)
   assert.ok(await isPinned(a, cid))
   await a.peer.pinAdd(cid)
   await remove(one)
   assert.ok(await isPinned(a, cid))
-  const three = await ask({ cid })
-  await api.reaches(three, 'pinned')
+  await remove(await pinned())
+  assert.ok(await isPinned(a, cid))
+  const three = await pinned()
   await a.peer.pinRemove(cid)
   await api.reaches(three, 'failed')
   await remove(three)

@@ -59,11 +59,10 @@ async function* eventsOf(boundary: string, body: AsyncIterable<Uint8Array>): Asy
   })
   splitter.on('part', (part: Readable) => {
     part.on('header', (headers: Headers) => events.push({ headers })).on('error', () => {})
-    // Pieces are taken as they are pushed: a short one may be a view of a buffer that the splitter overwrites right afterwards.
+    // Pieces are taken as they are pushed: 'data' events come later, and in no order between parts.
     const push = part.push.bind(part)
     part.push = (bytes: Buffer | null): boolean => {
-      if (!bytes) events.push('end of part')
-      else events.push({ bytes: bytes.byteLength <= boundaryMax + 4 ? Buffer.from(bytes) : bytes })
+      events.push(bytes ? { bytes } : 'end of part')
       return bytes !== null || push(null)
     }
     part.resume()
