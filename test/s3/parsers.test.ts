@@ -163,7 +163,8 @@ test('a damaged URL or Authorization header is refused or means the same request
 })
 
 test('any key survives the URL', () => {
-  const keys = fc.string({ unit: fc.oneof(fc.constantFrom(...'/.+% ?'), fc.string({ unit: 'binary', maxLength: 1 })) })
+  const anyCharacter = fc.nat(0x2000).map((code) => String.fromCodePoint(code))
+  const keys = fc.array(fc.oneof(fc.constantFrom(...'/.+% ?😀'), anyCharacter)).map((all) => all.join(''))
   fc.assert(
     fc.property(keys, (key) => requestOf('GET', `/bucket/${encodePath(key)}`, {}).key === key),
     seeded,
