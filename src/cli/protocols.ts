@@ -18,9 +18,10 @@ export async function openProtocols(
   flags: Partial<Config>,
 ): Promise<{ addresses: Record<Protocol, string | null>; lines: string[] }> {
   const addresses: Record<Protocol, string | null> = { s3: null, webdav: null }
+  const wanted = { s3: peer.settings.s3, webdav: peer.settings.webdav }
   const lines: string[] = []
   for (const protocol of Object.keys(adapters) as Protocol[]) {
-    const [{ what, load }, address] = [adapters[protocol], peer.settings[protocol]]
+    const [{ what, load }, address] = [adapters[protocol], wanted[protocol]]
     if (!address) continue
     try {
       addresses[protocol] = scope.use(await (await load())(peer, { address, log })).address

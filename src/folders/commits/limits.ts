@@ -1,4 +1,5 @@
 // The limits and times of commits, each with its reason.
+// The lengths of the register's lists are part of the stored format: a release refuses a longer one.
 const MiB = 1024 * 1024
 
 export const commitLimits = {

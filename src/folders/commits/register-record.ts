@@ -1,4 +1,5 @@
 // Reads and writes the register of one folder as a strict record.
+// It knows the encoding and who may write it; register.ts decides what goes into it.
 import type { Abortable } from '../../base/abort.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { RecordsError } from '../../records/errors.ts'

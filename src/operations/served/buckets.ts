@@ -9,12 +9,15 @@ import { objectIn, type Place, placeAt, putsFor, versionsIn } from '../../folder
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Online } from '../../node/online.ts'
-import type { ServedFolders } from './folders.ts'
 import type { Bucket, Buckets, ObjectInfo, ObjectVersion, Page } from './objects.ts'
 
 const keyBytesMax = 1_024
 
-export function bucketsOf(served: Pick<ServedFolders, 'open'>, needOnline: () => Online): Buckets {
+interface Served {
+  open(...given: Parameters<Buckets['open']>): Promise<OpenFolder>
+}
+
+export function bucketsOf(served: Served, needOnline: () => Online): Buckets {
   return {
     async open(grant, name, use, { signal }) {
       const folder = await served.open(grant, name, use, { signal })

@@ -18,7 +18,7 @@ import type { Grant } from '../keys/record.ts'
 import type { Operations } from '../operations.ts'
 import type { Reading } from '../reading.ts'
 import { bucketsOf } from './buckets.ts'
-import type { Buckets } from './objects.ts'
+import type { Buckets, Ingested, Use } from './objects.ts'
 
 export interface ServedFoldersDeps {
   operations: Operations
@@ -31,14 +31,7 @@ export interface ServedFoldersDeps {
   store: { table(name: string): Table }
 }
 
-/** Content in the store that no folder refers to yet. Garbage collection spares it until it is disposed of. */
-export interface Ingested extends AsyncDisposable {
-  readonly cid: CID
-  readonly sizeBytes: number
-  readonly dagBytes: number
-}
-
-export type Use = 'read' | 'write'
+export type { Ingested, Use }
 
 export class ServedFolders {
   readonly buckets: Buckets

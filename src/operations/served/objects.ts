@@ -1,12 +1,21 @@
 // A folder as a bucket of objects: flat keys in byte order, and reads and writes that are linearizable across all members.
 // Shapes only. buckets.ts implements them.
+import type { CID } from 'multiformats/cid'
 import type { ListQuery } from '../../folders/objects/listing.ts'
 import type { DeleteMarker, ObjectInfo } from '../../folders/objects/rows.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { Grant } from '../keys/record.ts'
-import type { Ingested, Use } from './folders.ts'
 
 export type { DeleteMarker, ListQuery, ObjectInfo }
+
+/** Content in the store that no folder refers to yet. Garbage collection spares it until it is disposed of. */
+export interface Ingested extends AsyncDisposable {
+  readonly cid: CID
+  readonly sizeBytes: number
+  readonly dagBytes: number
+}
+
+export type Use = 'read' | 'write'
 
 export type ObjectVersion = (ObjectInfo | DeleteMarker) & { readonly isLatest: boolean }
 
