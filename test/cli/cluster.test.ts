@@ -145,6 +145,7 @@ test('watch tells of changes as they happen', async () => {
 test('a peer that leaves is out of the ring, keeps nothing and is alone; the names stay', async () => {
   const left = await cleo().run('leave')
   assert.equal(left.code, 0, left.stderr)
+  assert.match(left.stderr, /access keys that it made no longer work/)
   await until('the others see it go', async () => {
     const { lines } = await anna().run('members')
     return lines.find(({ peerId }) => peerId === cleo().peerId)?.state === 'left'
@@ -164,7 +165,9 @@ test('a lost member can be forgotten, one that is alive cannot', async () => {
   assert.match(refused.stderr, /is alive/)
   await ben().end('SIGKILL')
   await until('its death is noticed', async () => !(await alive(anna())).includes(ben().peerId))
-  assert.equal((await anna().run('forget', ben().peerId)).code, 0)
+  const forgotten = await anna().run('forget', ben().peerId)
+  assert.equal(forgotten.code, 0)
+  assert.match(forgotten.stderr, /access keys that it made no longer work/)
   const { lines } = await anna().run('members')
   assert.ok(!lines.some(({ peerId }) => peerId === ben().peerId))
   assert.equal((await get(anna(), 'door', '-r', 'all')).acks, 1)

@@ -7,6 +7,8 @@ import { parseRole } from '../../home/parse-role.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { sayRotated } from './cluster.ts'
 
+const accessKeysEnded = "access keys that it made no longer work; 'potluck key ls' on a member marks them"
+
 export const registerMembers: Register = (parent) => {
   define(parent, {
     name: 'members',
@@ -32,6 +34,7 @@ export const registerMembers: Register = (parent) => {
     action: onPeer(async ({ peer, output, signal }) => {
       const left = await peer.leave({ signal, onProgress: output.progress })
       await output.result(left, 'left: all that this peer kept for others is with them')
+      output.say(accessKeysEnded)
       if (left.short)
         output.say(
           `too few members remain for all wanted copies of ${left.short === 1 ? '1 pin or folder' : `${left.short} pins and folders`}; run 'potluck invite' on one of them to add a machine`,
@@ -49,6 +52,7 @@ export const registerMembers: Register = (parent) => {
       output.say("it still has the cluster's secret: 'potluck rotate --exclude PEER' shuts it out")
       output.say('if it read private folders, the recovery keys that it printed do not open later changes')
       output.say("a private folder that only it read now opens only with its key: 'potluck folder recover'")
+      output.say(accessKeysEnded)
     }),
   })
 }
@@ -73,6 +77,7 @@ function demotionWarnings({ role, previous }: RoleChanged): string[] {
   if (role === 'member') return [invites]
   return [
     'it keeps the files and keys that it already had; recovery keys that it printed do not open later changes',
+    accessKeysEnded,
     invites,
   ]
 }

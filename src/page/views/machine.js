@@ -61,7 +61,7 @@ function reachedText(member, connections) {
 const ways = {
   leave: () => ({
     title: 'Leave the cluster?',
-    text: 'This machine first hands over what it keeps for others. Its own files stay where they are.',
+    text: 'This machine first hands over what it keeps for others. Its own files stay where they are. Access keys that it made stop working.',
     preview: 'leave',
     verb: 'Leave',
     run: () => follow('leave'),
@@ -69,7 +69,7 @@ const ways = {
   }),
   forget: (member) => ({
     title: `Is ${nameOf(member)} lost for good?`,
-    text: 'The others make its copies anew. If it is only away, do nothing: it goes on by itself when it is back.',
+    text: 'The others make its copies anew. If it is only away, do nothing: it goes on by itself when it is back. Access keys that it made stop working when it is forgotten.',
     preview: `forget=${member.peerId}`,
     verb: 'Forget it',
     run: () => ask('forget', { peer: member.peerId }),
