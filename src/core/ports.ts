@@ -109,6 +109,8 @@ export interface BlockStore extends BlockReader {
   has(cid: CID): boolean
   /** True if its bytes are only in a user's file, which the user may change or delete. */
   isReference?(cid: CID): boolean
+  /** True if a block that is made from other bytes can still be made. That is cheaper than making it. */
+  canDerive?(cid: CID): Promise<boolean>
   /** Size in bytes; undefined if the block is not here. */
   sizeOf(cid: CID): number | undefined
   /**

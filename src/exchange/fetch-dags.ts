@@ -1,7 +1,7 @@
 // Going through DAGs while their blocks come: what is here is taken from the store, the rest is wanted, as far ahead as the links that
 // are known allow. Whom to ask for it is the session's business.
 import type { CID } from 'multiformats/cid'
-import { type Block, codecs, requireKnownHash } from '../core/block.ts'
+import { type Block, codecs, isSealed, requireKnownHash } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { BlockStore, BlockWriter, DagOptions, LinksOf } from '../core/ports.ts'
 import type { Awaiting, Listener } from './arrivals.ts'
@@ -68,7 +68,8 @@ export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: 
       requireKnownHash(cid)
       const isListed = isKept && !isCopied(cid) && writer.touch(cid)
       const needsBytes = cid.code !== codecs.raw || rereads || onLeaf !== undefined
-      if ((isListed && !needsBytes) || ((isListed || store.has(cid)) && (await readHere(cid))))
+      const isDerived = isListed && rereads && !onLeaf && isSealed(cid) && (await store.canDerive?.(cid)) === true
+      if ((isListed && !needsBytes) || isDerived || ((isListed || store.has(cid)) && (await readHere(cid))))
         tally.wasHere(store.sizeOf(cid) ?? 0)
       else want(cid)
     }

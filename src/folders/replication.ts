@@ -1,5 +1,6 @@
 // Replication of one folder: the workers that put its blocks into groups, and what is proven about their copies.
 // It is the only part of an open folder that talks to the pins. replication/legacy.ts serves members of release e252ece.
+
 import type { CID } from 'multiformats/cid'
 import type { Replication } from '../api/pins.ts'
 import { type Abortable, abortable } from '../base/abort.ts'
@@ -8,6 +9,7 @@ import { sentenceOf } from '../base/errors.ts'
 import { Scope } from '../base/scope.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
 import { times } from '../core/times.ts'
+import { groupLimits } from '../pins/groups/limits.ts'
 import type { LiveSet } from '../pins/groups/live-set.ts'
 import { type GroupState, holdersOf, isReplicated, isSubject, summarize } from '../pins/groups/summary.ts'
 import { copiesOf } from '../pins/pin.ts'
@@ -33,6 +35,7 @@ export class FolderReplication implements AsyncDisposable {
   readonly #scope = new Scope()
   /** Monotonic time since when holding has waited for the disk. */
   #yieldingSinceMs: number | undefined
+  #hadFiles = false
   /** Whole copies count until the groups have been proven once. */
   #isMigrating: boolean
   /** Many set-aside files ask in a row. */
@@ -48,7 +51,8 @@ export class FolderReplication implements AsyncDisposable {
     this.#grouping = new Grouping(folder, deps, this.#set)
     this.#scope.defer(this.#set.deps.store.onLost(() => this.#grouping.noteLoss()))
     this.#lostFiles = new LostFileFinder(folder.state, this.#set)
-    if (!isView && folder.access !== 'none') this.#scope.use(pool.gate(id, (signal) => this.#mayFetch(signal)))
+    if (!isView && folder.access !== 'none')
+      this.#scope.use(pool.gate(id, (signal, sizeBytes) => this.#mayFetch(signal, sizeBytes)))
     folder.state.mayUpgrade = () => this.#set.isSealed || pool.upgrades.pending().length === 0
     const expiry = folder.access === 'write' ? [new VersionExpiry(folder, deps)] : []
     this.workers = [this.#grouping, ...expiry, ...(this.#set.isSealed ? [] : [this.#legacyWorker()])]
@@ -157,16 +161,25 @@ export class FolderReplication implements AsyncDisposable {
   }
 
   /** The files that people wait for go first. They are most of what is missing, and are not fetched twice. */
-  async #mayFetch(signal: AbortSignal): Promise<void> {
+  async #mayFetch(signal: AbortSignal, sizeBytes = 0): Promise<void> {
     const { clock } = this.#deps
     const { disk, options } = this.#folder
     if (options.isPaused) throw new FoldersError('FOLDER_PAUSED', `the folder '${options.name}' is paused there`)
-    while (disk.isFetching) {
+    while (disk.isFetching || (sizeBytes >= groupLimits.collectBytes && this.#awaitsFirstFiles)) {
       this.#yieldingSinceMs ??= clock.monotonicMs()
       if (clock.monotonicMs() - this.#yieldingSinceMs >= times.folderDiskFirstMs) return
       await sleep(clock, times.folderDiskLookMs, signal)
     }
     this.#yieldingSinceMs = undefined
+  }
+
+  /** The groups of a private folder come before its state. Fetched first, they would be stored encrypted and then once more. */
+  get #awaitsFirstFiles(): boolean {
+    const { state, options } = this.#folder
+    if (!this.#set.isSealed || options.path === undefined || this.#hadFiles) return false
+    this.#hadFiles =
+      Boolean(state.state.top?.files) && (state.done === state.root || this.#folder.disk.isFetching === true)
+    return !this.#hadFiles
   }
 
   /** A member that has only just joined is not known to be upgraded, but changes nothing until it is known not to be. */

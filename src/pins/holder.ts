@@ -44,7 +44,7 @@ export interface HolderDeps extends Pick<ProofDeps, 'linksOf' | 'random'> {
 }
 
 /** Resolves when the groups of a set may be fetched. What it throws is reported as the reason why they are not. */
-export type Gate = (signal: AbortSignal) => Promise<void>
+export type Gate = (signal: AbortSignal, sizeBytes: number) => Promise<void>
 
 export class HolderWorker implements Worker {
   readonly name = 'holding copies'
@@ -283,7 +283,7 @@ export class HolderWorker implements Worker {
     if (!held.pin.group) return await fetchWhole(deps, held, signal)
     held.retryAtMs = this.#firstFetchAtMs(held)
     if (held.retryAtMs > this.#deps.clock.monotonicMs()) return
-    await this.#gates.get(setOfKey(held.key))?.(signal)
+    await this.#gates.get(setOfKey(held.key))?.(signal, held.pin.sizeBytes)
     await fetchGroup(deps, held, { isDoubted, signal })
   }
 

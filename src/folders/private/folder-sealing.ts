@@ -1,10 +1,12 @@
 // Encrypts and decrypts the blocks of one private folder, and connects its plaintext CIDs with the sealed ones in its groups.
 // Every block that passes through here gets an alias, so that the store can make its ciphertext again.
+
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
+import { free } from '../../base/bytes.ts'
 import { eachOf } from '../../base/parallel.ts'
 import { Block, codecs, sha256, sha256Code } from '../../core/block.ts'
-import type { Fetcher } from '../../core/ports.ts'
+import type { BlockWriter, Fetcher } from '../../core/ports.ts'
 import { plainCid, sealedCid, sealingBytes } from '../../core/sealed.ts'
 import type { Entry } from '../../pins/groups/manifest.ts'
 import type { Sealing } from '../../pins/groups/sealing.ts'
@@ -76,14 +78,19 @@ export class FolderSealing implements Sealing, Disposable {
     return this.index.namesOf(blocks, options)
   }
 
-  /** The plaintext of a verified sealed block, as `cid`. Undefined if it is that of another block, or was made wrongly. */
-  open(sealed: Block, cid: CID): Block | undefined {
+  /** The plaintext of a verified sealed block, as `cid`; the caller lets go of its memory. Undefined if it is that of another block, or was made wrongly. */
+  open(sealed: Block, cid: CID, lender?: Pick<BlockWriter, 'lend'>): Block | undefined {
     const { keys, aliases, store } = this.#deps
     const key = keys.keyFor(this.#id, sealed.bytes)
     const opened = key?.open(sealed.bytes)
     if (!key || !opened || !plainCid(opened.digest, cid.code).equals(cid.toV1())) return undefined
     aliases.add(sealed.cid, { hidden: store.hide(plainCid(opened.digest)), keyId: key.id })
-    return Block.known(cid, opened.plain)
+    // Lent memory is aligned, and so can be written to disk directly.
+    const memory = cid.code === codecs.raw ? lender?.lend?.(opened.plain.byteLength) : undefined
+    if (!memory) return Block.known(cid, opened.plain)
+    memory.bytes.set(opened.plain)
+    free(opened.plain)
+    return Block.known(cid, memory.bytes, memory)
   }
 
   flush(): Promise<void> {

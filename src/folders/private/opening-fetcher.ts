@@ -98,7 +98,7 @@ class OpeningSession implements FetchSession {
   async get(cid: CID, options: Abortable = {}): Promise<Block> {
     let found: Block | undefined
     const keep = async (block: Block): Promise<void> => {
-      found = block
+      found = block.lasting()
     }
     await this.use(cid, keep, options)
     return found!
@@ -110,10 +110,18 @@ class OpeningSession implements FetchSession {
     signal?.throwIfAborted()
     const here = await blockFromHere({ store: this.#store, writer: this.#writer }, cid, signal, { isKept })
     if (here) return await work(here)
-    const { promise, resolve, reject } = Promise.withResolvers<Block>()
+    const { promise, resolve, reject } = Promise.withResolvers<void>()
     const onLacking = skipsLacking ? (): void => reject(unavailable(cid)) : undefined
-    this.#want(cid, resolve, { isKept, onLacking }, reject)
-    await work(await this.#inner.until(promise, signal))
+    let isOver = false
+    const begin = (block: Block): void => {
+      if (isOver) return
+      block.memory?.hold()
+      resolve(work(block).finally(() => block.memory?.letGo()))
+    }
+    this.#want(cid, begin, { isKept, onLacking }, reject)
+    await this.#inner.until(promise, signal).finally(() => {
+      isOver = true
+    })
   }
 
   fetchDag(root: CID, options: DagOptions = {}): Promise<void> {
@@ -199,8 +207,9 @@ class OpeningSession implements FetchSession {
   }
 
   async #deliver({ cid }: Wanted, sealed: Block): Promise<boolean> {
-    const block = this.#deps.sealing.open(sealed, cid)
+    const block = this.#deps.sealing.open(sealed, cid, this.#writer)
     if (!block) return false
+    using _held = { [Symbol.dispose]: () => block.memory?.letGo() }
     if (this.#arrivals.isKept(cid)) await this.#writer.put(block)
     this.#wanted.delete(nameOf(cid))
     this.#arrivals.tell(block)

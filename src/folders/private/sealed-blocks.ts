@@ -1,8 +1,10 @@
 // The store as other machines see it once there are private folders. Sealed blocks that have an alias are encrypted from the
 // stored plaintext when they are read, so a reader holds, serves and proves ciphertext without storing it a second time. Hidden
 // plaintext does not exist in this view.
+
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
+import { free } from '../../base/bytes.ts'
 import { Block, hiddenCode, isSealed, type LentMemory } from '../../core/block.ts'
 import type { BlockStore, BlockWriter, Lease, LeaseOptions, Passing } from '../../core/ports.ts'
 import { type FolderKey, sealingBytes } from '../../core/sealed.ts'
@@ -62,7 +64,15 @@ export class SealedBlocks implements BlockStore {
   }
 
   async lendUnverified(cid: CID): Promise<LentMemory | undefined> {
-    return this.#isVisible(cid) && !this.sourceOf(cid) ? await this.#deps.store.lendUnverified?.(cid) : undefined
+    if (!this.#isVisible(cid)) return undefined
+    return this.sourceOf(cid) ? ownedMemory((await this.get(cid)).bytes) : await this.#deps.store.lendUnverified?.(cid)
+  }
+
+  async canDerive(cid: CID): Promise<boolean> {
+    const source = this.sourceOf(cid)
+    const plain = source && (await this.#deps.store.get(source.hidden, { isPassing: true }).catch(() => undefined))
+    plain?.memory?.letGo()
+    return plain !== undefined
   }
 
   lease(reason: string, options?: LeaseOptions): Lease {
@@ -104,4 +114,10 @@ export class SealedBlocks implements BlockStore {
   #requireVisible(cid: CID): void {
     if (!this.#isVisible(cid)) throw new StoreError('NOT_FOUND', `block ${cid} is not in this store`)
   }
+}
+
+/** Frees ciphertext as soon as it has been sent. Left to the garbage collector, it costs more than the encryption. */
+function ownedMemory(bytes: Uint8Array): LentMemory {
+  let holders = 1
+  return { bytes, hold: () => void holders++, letGo: () => void (--holders === 0 && free(bytes)) }
 }
