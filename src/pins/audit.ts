@@ -169,7 +169,9 @@ export class AuditWorker implements Worker {
     } else if (verdict === 'failed' || isMute) {
       this.#failed++
       if (answer.failedAudits++ < limits.auditsFailedMax)
-        log.warn(`${peer} could not prove that it has block ${block} of ${driven.pin.cid}`)
+        log.warn(
+          `${peer} ${isMute ? 'does not answer whether' : 'could not prove that'} it has block ${block} of ${driven.pin.cid}`,
+        )
       driver.recheck(driven.key)
     }
   }

@@ -92,7 +92,7 @@ async function prepare({ text }: Line): Promise<void> {
   if (/share ~\/diary/.test(text) && known.key) await said('desk', 'potluck folder rm diary')
   if (/^potluck pin restore/.test(text)) await shell.type('desk', `potluck pin rm --force ${known.cid}`)
   if (/folder recover/.test(text)) {
-    known.holder = (await said('desk', 'potluck --json status')).match(/\/ip4[^"]*/)![0]
+    known.holder = (await said('attic', 'potluck --json status')).match(/\/ip4[^"]*/)![0]
     await start('new', 'potluck start')
   }
   if (!/forget laptop/.test(text)) return
