@@ -90,9 +90,11 @@ async function peakMegabytes(pid: number | undefined): Promise<number> {
   return (Number(/^VmHWM:\s*(\d+)/m.exec(status)?.[1] ?? 0) * 1024) / 1e6
 }
 
-const nameOf = (index: number): string => `object-${String(index).padStart(9, '0')}`
+/** A thousand in each directory, so that filling takes linear time. The index of the keys is flat either way. */
+const nameOf = (index: number): string =>
+  `${String(Math.floor(index / 1_000)).padStart(6, '0')}/object-${String(index).padStart(9, '0')}`
 
-/** For each run, the median time of a page that begins at different keys, on one peer with so many objects in one directory. */
+/** For each run, the median time of a page that begins at different keys, on one peer with so many objects. */
 async function pageMs({ directory, runs, files, signal, say }: BenchOptions, objects: number): Promise<number[]> {
   const home = join(directory, `listing-${objects}`)
   say(`filling a bucket with ${objects} objects`)
@@ -128,7 +130,7 @@ async function fill(home: string, objects: number, signal: AbortSignal): Promise
     const item = { type: 'file', cid, sizeBytes, dagBytes, mode: 0o644, mtimeMs: systemClock.nowMs() } as const
     for (let from = 0; from < objects; from += fillBatch) {
       const length = Math.min(fillBatch, objects - from)
-      const puts = Array.from({ length }, (_, at) => ({ names: [nameOf(from + at)], item }))
+      const puts = Array.from({ length }, (_, at) => ({ names: nameOf(from + at).split('/'), item }))
       await folder.state.put(puts, { signal })
     }
   })

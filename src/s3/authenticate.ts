@@ -45,7 +45,8 @@ export async function authenticate(
   requireAdmitted()
   let isAccepted = false
   try {
-    if (!grant) throw new S3Error('InvalidAccessKeyId', "the access key is unknown or does not work here; see 'potluck key ls'")
+    if (!grant)
+      throw new S3Error('InvalidAccessKeyId', "the access key is unknown or does not work here; see 'potluck key ls'")
     const signatures = claim.verify(grant.secret)
     isAccepted = true
     return { grant, region: claim.region, signatures }

@@ -188,7 +188,9 @@ test('no machine tells what another one has, and garbage keeps no copies from be
     keeps: 'all',
   }
   await records.tell('id', head)
-  assert.deepEqual(await records.heads('id'), [{ ...head, readsRetention: true, grouped: undefined, sequence: undefined, isClosed: undefined }])
+  assert.deepEqual(await records.heads('id'), [
+    { ...head, readsRetention: true, grouped: undefined, sequence: undefined, isClosed: undefined },
+  ])
   author = eve
   assert.deepEqual(await records.heads('id'), [])
   await records.setPinned('id', ['garbage', root.toString()])
