@@ -105,7 +105,7 @@ async function pageMs({ directory, runs, files, signal, say }: BenchOptions, obj
   const keys = Math.min(1_000, Math.ceil(files / 10))
   const page = async (index: number): Promise<number> => {
     const after = nameOf(Math.floor((index * (objects - keys)) / pagesTimed))
-    const target = `/${benchBucket}?list-type=2&max-keys=${keys}&start-after=${after}`
+    const target = `/${benchBucket}?list-type=2&max-keys=${keys}&start-after=${encodeURIComponent(after)}`
     return 1_000 * (await secondsOf(() => client.send('GET', target)))
   }
   say(`the first page, which builds the index, took ${Math.round(await page(0))} ms`)
