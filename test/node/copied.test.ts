@@ -19,12 +19,14 @@ test('a home that was copied, or restored over its own files, counts its records
     const [path, copy] = [join(folder, 'home'), join(folder, 'copy')]
     await mkdir(join(path, 'catalog'), { recursive: true })
     for (const name of ['catalog/data.mdb', 'identity.key']) await writeFile(join(path, name), name)
-    const tables = new Map(['home', 'records', 'folders', 'replicas'].map((name) => [name, new MemoryTable()]))
+    const tables = new Map(['home', 'records', 'folders', 'replicas', 'members'].map((name) => [name, new MemoryTable()]))
     const store = { table: (name: string) => tables.get(name)! }
     const records = store.table('records')
     const isCopy = async (at: string) => {
       await records.write([{ put: storeRow, value: Buffer.from('store') }])
+      await store.table('members').write([{ put: `vault/records/${storeRow}`, value: Buffer.from('store') }])
       await noticeCopy({ home: new Home(at), store, random: seededRandom(1), log: silentLog })
+      assert.deepEqual(store.table('members').get(`vault/records/${storeRow}`), records.get(storeRow))
       return records.get(storeRow) === undefined
     }
     assert.equal(await isCopy(path), false, 'the first time')
