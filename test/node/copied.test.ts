@@ -19,7 +19,9 @@ test('a home that was copied, or restored over its own files, counts its records
     const [path, copy] = [join(folder, 'home'), join(folder, 'copy')]
     await mkdir(join(path, 'catalog'), { recursive: true })
     for (const name of ['catalog/data.mdb', 'identity.key']) await writeFile(join(path, name), name)
-    const tables = new Map(['home', 'records', 'folders', 'replicas', 'members'].map((name) => [name, new MemoryTable()]))
+    const tables = new Map(
+      ['home', 'records', 'folders', 'replicas', 'members'].map((name) => [name, new MemoryTable()]),
+    )
     const store = { table: (name: string) => tables.get(name)! }
     const records = store.table('records')
     const isCopy = async (at: string) => {
