@@ -38,6 +38,9 @@ export function useLive(pick) {
   return latest.current.picked
 }
 
+/** Who is using the page: undefined for the owner, `{ name, isReadOnly }` on a paired device. Known before any view is drawn. */
+export const useDevice = () => useLive((live) => live.device)
+
 /** The present moment, drawn anew each half minute: for texts such as `3 minutes ago`. Or more often, to look again at what no event tells. */
 export function useNow(everyMs = 30_000) {
   const [now, set] = useState(nowMs)
