@@ -23,12 +23,7 @@ import { sleep } from '../base/clock.ts'
 import { Scope } from '../base/scope.ts'
 import { runWorkers } from '../base/worker.ts'
 import type { PeerId } from '../core/peer.ts'
-import { fetchingAndWriting } from '../core/progress.ts'
-import { lastName } from '../core/ref.ts'
 import { times } from '../core/times.ts'
-import { exportCar } from '../files/read/car.ts'
-import { listDirectory } from '../files/read/list.ts'
-import { readFile } from '../files/read/read.ts'
 import { resolvePath } from '../files/read/resolve.ts'
 import type { AllFolders } from '../folders/all-folders.ts'
 import type { Config } from '../home/config.ts'
@@ -41,8 +36,9 @@ import type { MachineNames } from '../node/machines.ts'
 import { forgetMember, memberInfos, requireMember } from '../node/membership.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { add } from './adding.ts'
-import { importContent, rootOf, writeContent } from './content.ts'
-import { attributesOfRef, peerFolders } from './folders/folders.ts'
+import { importContent, rootOf } from './content.ts'
+import { ContentReads } from './content-reads.ts'
+import { peerFolders } from './folders/folders.ts'
 import { invitation } from './invited.ts'
 import { AccessKeys } from './keys/access-keys.ts'
 import { Links } from './links/links.ts'
@@ -90,6 +86,7 @@ export class LocalPeer implements Peer {
   /** Whoever serves the page says here where it is. */
   readonly page: PageLinks
   readonly #live: Live
+  readonly #reads: ContentReads
   readonly #trash: ReturnType<typeof peerTrash>
 
   /** `opened` is what must be closed after this peer: the store and the lock. */
@@ -105,6 +102,7 @@ export class LocalPeer implements Peer {
       needOnline: () => this.#needOnline(),
       collectSoon: () => this.#online?.collectSoon(),
     }
+    this.#reads = new ContentReads({ ...parts, reading: this.reading, online: () => this.#online })
     this.folders = peerFolders(parts)
     this.keys = new AccessKeys(parts)
     this.served = new ServedFolders({ ...parts, reading: this.reading, folders: this.folders })
@@ -166,46 +164,6 @@ export class LocalPeer implements Peer {
     })
   }
 
-  get(ref: string, given: GetOptions = {}): Promise<Got> {
-    const options = { ...given, onProgress: fetchingAndWriting(given.onProgress) }
-    const deps = { ...this.#deps, table: this.#deps.store.table('written') }
-    return this.reading.run(ref, 'get', options, async (content, resolved, signal) => {
-      const folders = options.preserveMode || options.preserveMtime ? this.#online?.folders : undefined
-      const attributesAt = await attributesOfRef(folders, content, { ref, path: resolved.path, signal })
-      // Recorded pieces are served to other machines.
-      const writing = resolved.space ? { ...deps, pieces: undefined } : deps
-      return await writeContent(content, resolved, writing, { ...options, name: lastName(ref), attributesAt, signal })
-    })
-  }
-
-  async *cat(ref: string, options: CatOptions = {}): AsyncGenerator<Uint8Array> {
-    const { offset, length } = options
-    yield* this.reading.stream(ref, 'cat', options, async function* (content, resolved, signal) {
-      const target = await resolvePath(content, resolved, { signal })
-      yield* readFile(content, target.cid, { offset, length, signal })
-    })
-  }
-
-  async *ls(ref: string, options: LongOptions & { recursive?: boolean | undefined } = {}): AsyncGenerator<Entry> {
-    const { recursive = false } = options
-    yield* this.reading.stream(ref, 'ls', options, async function* (content, resolved, signal) {
-      const target = await resolvePath(content, resolved, { signal })
-      for await (const { name, cid, sizeBytes, type } of listDirectory(content, target.cid, { recursive, signal }))
-        yield { name, cid: cid.toString(), size: sizeBytes ?? null, type }
-    })
-  }
-
-  async *find(ref: string, options: LongOptions = {}): AsyncGenerator<Found> {
-    const { findProviders } = this.#needOnline().components
-    const resolve = (signal: AbortSignal) => this.reading.resolve(ref, { signal })
-    yield* this.#operations.stream(options, async function* (signal) {
-      const { root, space } = await resolve(signal)
-      if (space) return
-      for await (const { peer, addresses, via } of findProviders(root, { signal }))
-        yield { peerId: peer, addresses, via }
-    })
-  }
-
   pinAdd(ref: string, options: PinOptions = {}): Promise<PinInfo> {
     return this.#operations.run(options, async (signal) => {
       const kept = { ...options, signal }
@@ -236,12 +194,24 @@ export class LocalPeer implements Peer {
     })
   }
 
-  async *exportCar(ref: string, options: LongOptions = {}): AsyncGenerator<Uint8Array> {
-    yield* this.reading.stream(ref, 'export', options, async function* (content, resolved, signal) {
-      const target = await resolvePath(content, resolved, { signal })
-      await content.bring(target.cid, { signal })
-      yield* exportCar(content, [target.cid], { signal })
-    })
+  get(ref: string, options: GetOptions = {}): Promise<Got> {
+    return this.#reads.get(ref, options)
+  }
+
+  cat(ref: string, options: CatOptions = {}): AsyncGenerator<Uint8Array> {
+    return this.#reads.cat(ref, options)
+  }
+
+  ls(ref: string, options: LongOptions & { recursive?: boolean | undefined } = {}): AsyncGenerator<Entry> {
+    return this.#reads.ls(ref, options)
+  }
+
+  find(ref: string, options: LongOptions = {}): AsyncGenerator<Found> {
+    return this.#reads.find(ref, options)
+  }
+
+  exportCar(ref: string, options: LongOptions = {}): AsyncGenerator<Uint8Array> {
+    return this.#reads.exportCar(ref, options)
   }
 
   importCar(car: AsyncIterable<Uint8Array>, { pin = true, ...options }: ImportOptions = {}): Promise<Imported[]> {
