@@ -2,6 +2,7 @@
 import type { PeerId } from '../core/peer.ts'
 import { accessOperations, readers } from './folder-access.ts'
 import { aFile, byName, fileOperations, inFolder } from './folder-files.ts'
+import { readOperations } from './folder-reads.ts'
 import { operation, positional } from './operation.ts'
 import { replication } from './pins.ts'
 import { count, flag, list, nullable, object, optional, path, quantity, type TypeOf, text, word } from './schema.ts'
@@ -186,6 +187,7 @@ const localOperations = {
 
 export const folderOperations = {
   ...fileOperations,
+  ...readOperations,
   ...accessOperations,
   ...localOperations,
   create: operation({

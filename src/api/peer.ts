@@ -121,7 +121,6 @@ export const peerStatus = object({
   workers: optional(list(worker)),
   uptimeSeconds: optional(count()),
   gateway: optional(text('gateway URL for browsers on this machine')),
-  gatewayKey: optional(text('as `?key=`, it lets the gateway show the content of private folders by CID')),
 })
 export type Status = TypeOf<typeof peerStatus>
 

@@ -47,7 +47,7 @@ export class AllFolders implements AsyncDisposable {
     return this.get(name) ?? this.plain.need(name)
   }
 
-  readonly read: Folders['read'] = (name, signal) => this.#on(name, { signal }, 'read', [signal])
+  readonly read: Folders['read'] = (name, signal, options) => this.#on(name, { signal }, 'read', [signal, options])
   readonly requireNotClosed: Folders['requireNotClosed'] = (name, options) =>
     this.#on(name, options, 'requireNotClosed', [options])
   readonly attach: Folders['attach'] = (name, signal) => this.#on(name, { signal }, 'attach', [signal])

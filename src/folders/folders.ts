@@ -34,7 +34,7 @@ import type { Definition } from './records.ts'
 import { retentionKey } from './retention.ts'
 import { isStateLost, withoutState } from './start-over.ts'
 import { dropState, keptState } from './state-roots.ts'
-import { type FolderHandle, FolderViews } from './views.ts'
+import { type FolderHandle, FolderViews, type ViewOptions } from './views.ts'
 
 export interface FoldersDeps extends OpenFolderDeps {
   store: MapRepairDeps['store']
@@ -116,11 +116,11 @@ export class Folders implements AsyncDisposable {
   }
 
   /** Any folder of the cluster in the newest state that can be reached. Throws FOLDER_UNKNOWN, FOLDER_PAUSED and UPGRADE_NEEDED. */
-  async read(name: string, signal: AbortSignal): Promise<FolderHandle> {
+  async read(name: string, signal: AbortSignal, { isKnown }: ViewOptions = {}): Promise<FolderHandle> {
     const open = this.get(name)
     const handle = open ? { folder: open, [Symbol.dispose]: () => {} } : await this.#view(name, signal)
     try {
-      await handle.folder.catchUp(signal)
+      if (!(await isKnown?.(handle.folder))) await handle.folder.catchUp(signal)
       return handle
     } catch (error) {
       handle[Symbol.dispose]()

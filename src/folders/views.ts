@@ -13,6 +13,11 @@ export interface FolderHandle extends Disposable {
   readonly folder: OpenFolder
 }
 
+export interface ViewOptions {
+  /** True if this machine's state has what the reader wants, so that the other machines need not be asked. */
+  isKnown?: (folder: OpenFolder) => Promise<boolean>
+}
+
 interface View {
   folder: OpenFolder
   readers: number

@@ -16,8 +16,6 @@ export interface Listener {
   network: 'private' | 'open'
   /** Where it listens. */
   host: string
-  /** The page of this peer, which shows content that it does not have itself. */
-  page?: string | undefined
 }
 
 export interface Refusal {
@@ -37,7 +35,7 @@ export function showsContent({ network, host }: Pick<Listener, 'network' | 'host
 }
 
 /** Undefined: it may. */
-export function refusalOf(asker: Asker, { network, host: listener, page }: Listener, kind: Kind): Refusal | undefined {
+export function refusalOf(asker: Asker, { network, host: listener }: Listener, kind: Kind): Refusal | undefined {
   if (network === 'open') return undefined
   const { address, host, headers, hasToken } = asker
   const refused = (why: string): Refusal => ({ status: 403, why: `the gateway of a private network ${why}` })
@@ -48,20 +46,18 @@ export function refusalOf(asker: Asker, { network, host: listener, page }: Liste
   if (!loopbackAddress.test(address)) return refused('answers the machine that it runs on, and no other')
   if (forwarding.some((name) => headers[name] !== undefined)) return refused('passes on links alone to a web server')
   if (!loopbackHost.test(host)) return refused('answers to loopback names only, such as localhost')
-  if (isForeignPage(headers, host, page)) return refused('does not answer web sites')
+  if (isForeignPage(headers, host)) return refused('does not answer web sites')
   if (kind !== 'ipfs' && !hasToken)
     return { status: 401, why: 'names need the token of this peer; it is in api.json in its home' }
   return undefined
 }
 
 /** Following a link is no reading by the page that has it. A sandboxed page of ours has no origin, but tells where it is from. */
-function isForeignPage(headers: Asker['headers'], host: string, page: string | undefined): boolean {
+function isForeignPage(headers: Asker['headers'], host: string): boolean {
   const own = `http://${host}`
   if (headers.origin !== undefined && headers.origin !== own) return true
   const site = headers['sec-fetch-site']
   if (site === undefined || site === 'same-origin' || site === 'none') return false
-  // Where a request is from is told by the browser alone: no site can name another one.
-  if (page !== undefined && String(headers.referer).startsWith(`${page}/`)) return false
   const isVisit = headers['sec-fetch-mode'] === 'navigate' && headers['sec-fetch-dest'] === 'document'
   return !isVisit && !String(headers.referer).startsWith(`${own}/`)
 }

@@ -26,8 +26,6 @@ export interface AnswerDeps {
   reading: Pick<Reading, 'run' | 'isHere' | 'dnslinks'>
   routing: Pick<RoutingIndex, 'ipns'>
   clock: Pick<Clock, 'nowMs'>
-  /** Whether a key lets a CID lead into a private folder; none does by default. */
-  opensPrivate?: (key: string | null) => boolean
 }
 
 /** What is remembered from one request to the next. */
@@ -86,7 +84,7 @@ function addressOf({ url = '', headers, socket }: IncomingMessage, { network }: 
 }
 
 async function serve(
-  { reading, routing, clock, ways, opensPrivate }: AnswerDeps & Remembered,
+  { reading, routing, clock, ways }: AnswerDeps & Remembered,
   { network, token }: AnswerOptions,
   asked: Asked,
   address: Address,
@@ -107,8 +105,7 @@ async function serve(
   if (format === 'ipns-record') throw new Refused(400, 'only /ipns/NAME has a record')
   const ref = [...(kind === 'name' ? [] : ['', kind]), ...names].join('/')
   const freshSeconds = kind === 'ipfs' ? undefined : times.ipnsFreshMs / 1000
-  const key = new URLSearchParams(address.url.split('?')[1]).get('key')
-  const isAnonymous = !opensPrivate?.(key) && !hasToken(request, token)
+  const isAnonymous = !hasToken(request, token)
   const options = { signal, patienceMs: times.gatewayPatienceMs, isAnonymous }
   await reading.run(ref, 'gateway', options, async (content, resolved, signal) => {
     const isHere = (cid: CID) => reading.isHere(cid)

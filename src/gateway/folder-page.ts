@@ -3,7 +3,7 @@
 // named is escaped.
 import { limits } from '../core/limits.ts'
 import { formatSize } from '../core/units.ts'
-import { typeByName } from './media-type.ts'
+import { typeByName } from '../http/media-type.ts'
 import { escaped, pageHead } from './page.ts'
 
 export interface PageEntry {

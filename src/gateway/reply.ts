@@ -1,8 +1,10 @@
 // What an answer of the gateway is, before anybody sends it: a status, headers and content that is read as the reader takes it. And
 // the headers that all answers share: what the content is, how long it may be kept, and whether the reader has it already.
+
 import type { CID } from 'multiformats/cid'
 import type { BlockReader } from '../core/ports.ts'
 import type { Resolved } from '../files/read/resolve.ts'
+import { called, isKnown } from '../http/content-headers.ts'
 import { type Bytes, rangeOf } from '../http/ranges.ts'
 import type { Asked } from './asked.ts'
 import type { Ways } from './ways.ts'
@@ -70,24 +72,6 @@ export function headersOf(
     'x-ipfs-roots': way.join(','),
     ...((filename !== undefined || how === 'attachment') && { 'content-disposition': `${how}${called(filename)}` }),
   }
-}
-
-/** How a header names a file. */
-export function called(filename: string | undefined): string {
-  if (filename === undefined) return ''
-  const plain = filename.replace(/[^\x20-\x7e]|["\\]/gu, '_')
-  const encoded = encodeURIComponent(filename.toWellFormed()).replace(
-    /['()*]/g,
-    (character) => `%${character.charCodeAt(0).toString(16)}`,
-  )
-  return `; filename="${plain}"; filename*=UTF-8''${encoded}`
-}
-
-/** Whether `If-None-Match` names what would be sent. */
-export function isKnown(header: string | undefined, etag: string): boolean {
-  if (header === undefined) return false
-  const strong = (tag: string) => tag.trim().replace(/^W\//, '')
-  return header.trim() === '*' || header.split(',').some((tag) => strong(tag) === strong(etag))
 }
 
 /** `give` is called unless the reader has the same already. */

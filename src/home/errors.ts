@@ -160,6 +160,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   PROFILE_UNKNOWN: [usage, 400],
   CODEC_UNSUPPORTED: [failed, 422],
   DAG_INVALID: [corrupt, 422],
+  ARCHIVES_FULL: [failed, 503],
   DAG_TOO_LARGE: [failed, 422],
   PATH_NOT_FOUND: [notFound, 404],
   PATH_TO_VALUE: [notFound, 501],

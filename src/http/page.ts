@@ -38,18 +38,17 @@ const importMap = JSON.stringify({
   imports: Object.fromEntries(Object.keys(libraries).map((name) => [name, `/page/lib/${name}.js`])),
 })
 
-/** What the page may load: itself, and content from the gateway, which is another origin and gets no script into this one. */
-function policy(gateway: string | undefined): string {
-  const content = gateway ?? ''
+/** The page loads nothing from other origins. */
+function policy(): string {
   const map = createHash('sha256').update(importMap).digest('base64')
   return [
     "default-src 'none'",
     `script-src 'self' 'sha256-${map}'`,
     "style-src 'self'",
     "connect-src 'self'",
-    `img-src 'self' ${content}`,
-    `media-src 'self' ${content}`,
-    `frame-src 'self' ${content}`,
+    "img-src 'self'",
+    "media-src 'self'",
+    "frame-src 'self'",
     "base-uri 'none'",
     "form-action 'none'",
     "frame-ancestors 'none'",
@@ -68,7 +67,7 @@ export function servePage(app: FastifyInstance, { links, sessions }: PageDeps): 
     return reply
       .headers({
         ...always,
-        'content-security-policy': policy(links.gateway),
+        'content-security-policy': policy(),
         'content-type': 'text/html; charset=utf-8',
       })
       .send(text.replace('<!-- imports -->', () => `<script type="importmap">${importMap}</script>`))
@@ -108,6 +107,7 @@ const always = {
   // A newer release must not run with files of the last one.
   'cache-control': 'no-cache',
   'x-content-type-options': 'nosniff',
+  'referrer-policy': 'same-origin',
   'cross-origin-opener-policy': 'same-origin',
   'cross-origin-resource-policy': 'same-origin',
 }

@@ -1,7 +1,6 @@
 // The HTTP API of a running peer, which the commands and the page talk to. It listens on loopback only (in a container, if asked, where
 // its port can be published), wants a bearer token, and refuses requests whose Host or Origin is not its own, so that no web
 // page can reach it through a browser.
-// It is not a gateway: content for browsers is served from another port, which is another origin.
 import type { IncomingMessage } from 'node:http'
 import Fastify, { type FastifyInstance } from 'fastify'
 import { named } from '../api/operation.ts'
@@ -14,6 +13,7 @@ import type { RoutingIndex } from '../operations/routing-index.ts'
 import type { Rpc } from '../operations/rpc/rpc.ts'
 import { serveOperations } from './answers.ts'
 import { serveEvents } from './events.ts'
+import { isFileRequest, serveFiles } from './files.ts'
 import { ForeignProtocols, foreignRootOf } from './foreign.ts'
 import { legacyRoutes } from './legacy.ts'
 import { hasToken, listen, noSchemas } from './listen.ts'
@@ -72,6 +72,7 @@ export async function openApiServer(peer: Peer, options: ApiServerOptions): Prom
   app.get('/api/v1/openapi.json', async () => openApi(options.version))
   serveOperations(app, peer, [...named(operations), ...legacyRoutes])
   serveEvents(app, peer)
+  serveFiles(app, () => peer)
   if (options.page) servePage(app, options.page)
   if (options.index) routeRouting(app, { index: options.index, clock: systemClock }, { hubs: true })
   const { host } = options
@@ -90,6 +91,7 @@ function guard(app: FastifyInstance, { token, page, rpc }: Pick<ApiServerOptions
     if (refusal) throw new NodeError('TOKEN_INVALID', refusal)
     if (request.url === '/health' || request.url === '/metrics') return
     if (page && (isOpen(request.url) || page.sessions.admits(request))) return
+    if (isFileRequest(request) && page?.sessions.admitsReader(request)) return
     if (!hasToken(request, token))
       throw new NodeError('TOKEN_INVALID', 'the token is missing or wrong; it is in api.json in the home')
   })

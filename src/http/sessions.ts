@@ -7,6 +7,17 @@ import type { FastifyRequest } from 'fastify'
 import type { Clock } from '../base/clock.ts'
 import { times } from '../core/times.ts'
 
+type Request = Pick<FastifyRequest, 'headers' | 'query'>
+type Query = Record<string, unknown> | undefined
+
+/**
+ * Addresses of files end up in histories and logs, so they carry only the first 132 of a pass's 256 bits. That reads files, and
+ * reveals nothing about the rest. src/page/content.js does the same.
+ */
+function fileKeyOf(pass: string): string {
+  return pass.slice(0, 22)
+}
+
 export class Sessions {
   readonly #secret: Uint8Array
   readonly #clock: Clock
@@ -28,14 +39,24 @@ export class Sessions {
   }
 
   /** An event stream cannot have headers of its own: there, the half of the page is in the query. */
-  admits({ headers, query }: Pick<FastifyRequest, 'headers' | 'query'>): boolean {
-    const cookies = (headers.cookie ?? '').split(/; */)
-    const value = cookies.find((cookie) => cookie.startsWith(`${this.#cookie}=`))?.slice(this.#cookie.length + 1)
-    const [until = '', nonce = '', half = ''] = (value ?? '').split('.')
+  admits({ headers, query }: Request): boolean {
+    const pass = this.#passFor(headers.cookie)
+    return pass !== undefined && isSame(String(headers['x-potluck-page'] ?? (query as Query)?.pass), pass)
+  }
+
+  /** Whether the request may read files: it has the cookie, and the file key as `key`. */
+  admitsReader({ headers, query }: Request): boolean {
+    const pass = this.#passFor(headers.cookie)
+    return pass !== undefined && isSame(String((query as Query)?.key), fileKeyOf(pass))
+  }
+
+  /** The pass that belongs to a valid cookie. */
+  #passFor(header = ''): string | undefined {
+    const cookie = header.split(/; */).find((one) => one.startsWith(`${this.#cookie}=`))
+    const [until = '', nonce = '', half = ''] = (cookie?.slice(this.#cookie.length + 1) ?? '').split('.')
     const session = `${until}.${nonce}`
-    const pass = headers['x-potluck-page'] ?? (query as Record<string, unknown> | undefined)?.pass
-    const isWhole = isSame(half, this.#half('cookie', session)) && isSame(String(pass), this.#half('page', session))
-    return isWhole && this.#clock.nowMs() < Number.parseInt(until, 36)
+    const isValid = isSame(half, this.#half('cookie', session)) && this.#clock.nowMs() < Number.parseInt(until, 36)
+    return isValid ? this.#half('page', session) : undefined
   }
 
   #half(use: string, session: string): string {

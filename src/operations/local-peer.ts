@@ -103,7 +103,7 @@ export class LocalPeer implements Peer {
       collectSoon: () => this.#online?.collectSoon(),
     }
     this.#reads = new ContentReads({ ...parts, reading: this.reading, online: () => this.#online })
-    this.folders = peerFolders(parts)
+    this.folders = peerFolders({ ...parts, reading: this.reading })
     this.keys = new AccessKeys(parts)
     this.served = new ServedFolders({ ...parts, reading: this.reading, folders: this.folders })
     this.uploads = new Uploads({ ...parts, space: () => this.served.diskSpace() })

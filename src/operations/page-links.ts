@@ -4,7 +4,6 @@
 import { toString as bytesToString } from 'uint8arrays/to-string'
 import type { Clock } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
-import { sha256Text } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import { times } from '../core/times.ts'
 import { NodeError } from '../home/errors.ts'
@@ -17,23 +16,10 @@ export class PageLinks {
   /** `http://127.0.0.1:5101`; undefined while nothing is served. */
   address: string | undefined
   gateway: string | undefined
-  #gatewayKey: string | undefined
 
   constructor({ clock, random }: { clock: Clock; random: Random }) {
     this.#clock = clock
     this.#random = random
-  }
-
-  /** What the page needs to show content. The key is made when it is first needed, and ends with the process. */
-  shown({ hasPrivate }: { hasPrivate: boolean }): { gateway: string | undefined; gatewayKey?: string } {
-    if (!hasPrivate || !this.gateway) return { gateway: this.gateway }
-    this.#gatewayKey ??= bytesToString(this.#random.bytes(24), 'base64url')
-    return { gateway: this.gateway, gatewayKey: this.#gatewayKey }
-  }
-
-  /** Whether this key lets the gateway show a private folder's content by its CID. */
-  opensPrivate(key: string | null): boolean {
-    return key !== null && this.#gatewayKey !== undefined && sha256Text(key) === sha256Text(this.#gatewayKey)
   }
 
   /** Throws API_FAILED. */

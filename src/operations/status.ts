@@ -35,7 +35,7 @@ export async function wholeStatus(own: OwnFacts, options: Abortable): Promise<St
     ...offline,
     ...(await statusOf(online, { uptimeMs: clock.monotonicMs() - own.startedMs }, options)),
     network: own.config.network,
-    ...page.shown({ hasPrivate: Boolean(online.folders?.private.all().length) }),
+    gateway: page.gateway,
   }
 }
 

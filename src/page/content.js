@@ -1,6 +1,6 @@
-// Content of files: where a browser loads it from, and what can be shown of it. It comes from the gateway, which is another site to the
-// browser: whatever is in a file, it never is a part of this page. Text is the exception; it is fetched, and shown as text.
-import { askBytes } from './peer.js'
+// Content of files: where a browser loads it from, and what can be shown of it. A file is `{ folder, path, cid }`: `path` is a string,
+// and `cid`, which is optional, selects a version and lets the browser cache it.
+import { load, pass } from './peer.js'
 
 const kinds = {
   image: 'jpg jpeg png gif webp avif bmp ico svg',
@@ -15,23 +15,26 @@ export function kindOf(name) {
   return Object.keys(kinds).find((kind) => kinds[kind].split(' ').includes(ending)) ?? 'file'
 }
 
-/** `gateway` as `useGateway` gives it. `path` are names below the CID, and `name` what it is saved as. */
-export function addressOf({ gateway, key }, { cid, path = [], name }, { download = false, format } = {}) {
-  if (!gateway || !cid) return undefined
-  // A gateway decodes this name twice.
-  const filename = encodeURIComponent(name)
+/** The part of the pass that can only read files; see src/http/sessions.ts. */
+const fileKey = () => pass().slice(0, 22)
+
+/** `format: 'zip'` archives a directory, or the entries of it that `only` names. `size` asks for a thumbnail. */
+export function addressOf({ folder, path = '', cid }, { download = false, format, size, only = [] } = {}) {
   const query = new URLSearchParams({
-    filename,
-    ...(key && { key }),
+    ...(cid && !format && { cid }),
     ...(download && { download }),
     ...(format && { format }),
+    ...(size && { size }),
+    key: fileKey(),
   })
-  return `${gateway}/ipfs/${[cid, ...path.map(encodeURIComponent)].join('/')}?${query}`
+  for (const name of only) query.append('only', name)
+  const names = [folder, ...path.split('/').filter(Boolean)]
+  return `/file/${names.map((name) => encodeURIComponent(name.toWellFormed())).join('/')}?${query}`
 }
 
 /** The beginning of a file as text; `isCut` if there is more. */
-export async function textOf(cid, { most = 200_000, signal } = {}) {
-  const bytes = await askBytes('cat', { ref: cid, length: most + 1 }, { signal })
+export async function textOf(file, { most = 200_000, signal } = {}) {
+  const bytes = await load(addressOf(file), { most: most + 1, signal })
   return { text: decoded(bytes.subarray(0, most)), isCut: bytes.byteLength > most }
 }
 

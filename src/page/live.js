@@ -107,8 +107,3 @@ async function lose() {
   disconnect()
   change({ link: 'refused' })
 }
-
-/** The gateway of this machine, if it has one, and the key with which that shows private folders. */
-export function useGateway() {
-  return { gateway: useLive(({ status }) => status?.gateway), key: useLive(({ status }) => status?.gatewayKey) }
-}

@@ -33,7 +33,8 @@ async function send(path, { headers, ...options }) {
   })
   const warning = response.headers.get('x-potluck-warning')
   if (response.ok && warning) sayWrong({ message: `Check this value: ${warning}` })
-  if (response.ok) return response
+  // An empty file has no range.
+  if (response.ok || response.status === 416) return response
   const { error } = await response.json().catch(() => ({}))
   throw new PeerError(error ?? { code: 'INTERNAL', message: `potluck answered ${response.status}` })
 }
@@ -48,13 +49,13 @@ export async function ask(operation, args = {}, { signal } = {}) {
   return await response.json()
 }
 
-/** The same for an operation that gives content. */
-export async function askBytes(operation, args, { signal } = {}) {
-  const response = await send(`/api/v1/${operation}`, { headers: json, body: JSON.stringify(args), signal })
+/** The first `most` bytes at the address of a file. */
+export async function load(address, { most, signal }) {
+  const response = await send(address, { method: 'GET', headers: { range: `bytes=0-${most - 1}` }, signal })
   return new Uint8Array(await response.arrayBuffer())
 }
 
-/** The same for what takes long: calls `onProgress` on the way, and `onResult` for each result. Gives the last one. */
+/** Like `ask`, for what takes long: calls `onProgress` on the way, and `onResult` for each result. Gives the last one. */
 export async function follow(operation, args = {}, { signal, onProgress, onResult } = {}) {
   const response = await send(`/api/v1/${operation}`, { headers: json, body: JSON.stringify(args), signal })
   let [text, last] = ['', undefined]

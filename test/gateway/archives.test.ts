@@ -9,7 +9,7 @@ import { encode } from '@ipld/dag-pb'
 import { UnixFS } from 'ipfs-unixfs'
 import { Block } from '../../src/core/block.ts'
 import { tarOf } from '../../src/files/read/tar.ts'
-import { Room, zipOf } from '../../src/gateway/zip.ts'
+import { Room, zipOf } from '../../src/files/read/zip.ts'
 import { blocks, entry, fileIn, folder, kept, leaf } from '../twins/gateway.ts'
 import { settled } from '../twins/until.ts'
 

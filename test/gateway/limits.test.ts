@@ -11,10 +11,10 @@ import { Block, codecs } from '../../src/core/block.ts'
 import { limits } from '../../src/core/limits.ts'
 import type { Resolved } from '../../src/files/read/resolve.ts'
 import { tarOf } from '../../src/files/read/tar.ts'
+import { Room, zipOf } from '../../src/files/read/zip.ts'
 import { type Asker, refusalOf } from '../../src/gateway/access.ts'
 import { dataPage } from '../../src/gateway/data-page.ts'
 import { UnderWay } from '../../src/gateway/under-way.ts'
-import { Room, zipOf } from '../../src/gateway/zip.ts'
 import { rangeOf } from '../../src/http/ranges.ts'
 import { blocks, entry, fileIn, folder, gatewayAt, leaf, state } from '../twins/gateway.ts'
 import { settled } from '../twins/until.ts'
@@ -164,7 +164,7 @@ test('an archive of folders without number is sent while it is made', async () =
   }
   // What has a list at its end cannot go on for ever.
   const room = new Room(100_000)
-  await assert.rejects(Array.fromAsync(zipOf({ get }, found, { name: 'x', atMs: 0, room })), { status: 503 })
+  await assert.rejects(Array.fromAsync(zipOf({ get }, found, { name: 'x', atMs: 0, room })), { code: 'ARCHIVES_FULL' })
   assert.doesNotThrow(() => room.take(100_000), 'what it took is free again')
 })
 

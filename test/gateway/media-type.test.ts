@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import other from 'mime/types/other.js'
 import standard from 'mime/types/standard.js'
-import { refineType, typeByName } from '../../src/gateway/media-type.ts'
+import { refineType, typeByName } from '../../src/http/media-type.ts'
 import established from './media-types.json' with { type: 'json' }
 
 const extensions = [...Object.values({ ...standard, ...other }).flat(), ...Object.keys(established)]

@@ -67,7 +67,7 @@ export class Viewer implements AsyncDisposable {
     const server = await serve(0)
     peer.page.address = server.address
     const { reading, routing, links } = peer
-    const shown = { ...common, network: 'private' as const, page: server.address }
+    const shown = { ...common, network: 'private' as const }
     const gateway = scope.use(await openGateway({ reading, routing, links, clock: systemClock }, shown))
     peer.page.gateway = gateway.address
     peer.opening.servedAt(gateway.address)

@@ -211,12 +211,8 @@ async function openReading(peer: LocalPeer, token: string, output: Output): Prom
   const { reading, routing, links, settings } = peer
   const { network, gateway } = settings
   try {
-    const { address: page } = peer.page
-    const served = { ...hostPort(gateway), network, token, page }
-    const opened = await openGateway(
-      { reading, routing, links, clock: systemClock, opensPrivate: (key) => peer.page.opensPrivate(key) },
-      served,
-    )
+    const served = { ...hostPort(gateway), network, token }
+    const opened = await openGateway({ reading, routing, links, clock: systemClock }, served)
     peer.opening.servedAt(opened.address)
     return opened
   } catch (error) {

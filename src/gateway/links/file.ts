@@ -5,7 +5,7 @@ import { limits } from '../../core/limits.ts'
 import type { BlockReader } from '../../core/ports.ts'
 import { readFile } from '../../files/read/read.ts'
 import type { Resolved } from '../../files/read/resolve.ts'
-import { typeByBytes, typeByName } from '../media-type.ts'
+import { typeByBytes, typeByName } from '../../http/media-type.ts'
 import { hrefOf, kindOf, shortSize } from './folder.ts'
 import { cardPage, escaped, pageBegin, pageEnd, signs } from './look.ts'
 

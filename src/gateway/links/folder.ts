@@ -3,7 +3,7 @@
 
 import { limits } from '../../core/limits.ts'
 import type { Entry } from '../../files/read/list.ts'
-import { typeByName } from '../media-type.ts'
+import { typeByName } from '../../http/media-type.ts'
 import { escaped, pageBegin, pageEnd, type Sign, signs } from './look.ts'
 
 export interface FolderPage {

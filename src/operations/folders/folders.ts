@@ -34,9 +34,10 @@ import { requireReplicated } from './copies.ts'
 import { type FolderFilesDeps, folderFiles } from './files.ts'
 import { changeOf, folderHistory, timeOf } from './history.ts'
 import { localOptions, readSelection, selectionIn, withDirectory } from './local-options.ts'
+import { type FolderReadsDeps, folderReads } from './reads.ts'
 
-export type PeerFoldersDeps = FolderFilesDeps & Omit<AccessDeps, 'placeOf'>
-type Deps = FolderFilesDeps & AccessDeps
+export type PeerFoldersDeps = FolderFilesDeps & FolderReadsDeps & Omit<AccessDeps, 'placeOf'>
+type Deps = FolderFilesDeps & FolderReadsDeps & AccessDeps
 
 export function peerFolders(deps: PeerFoldersDeps): PeerFolders {
   const placeOf = async (path: string): Promise<string> => {
@@ -154,6 +155,7 @@ function folderMethods(deps: Deps): PeerFolders {
     ...folderAccess(deps),
     ...folderChecks(deps, statusOf),
     ...folderFiles(deps),
+    ...folderReads(deps),
     ...localOptions(deps),
     remove: (name, options = {}) =>
       operations.run(options, async (signal) => {

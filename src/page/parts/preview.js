@@ -1,22 +1,20 @@
-// What is in a file, as far as a browser can show it: pictures, films, sound and text. All but text comes from the gateway, by ranges where
-// it is long; what cannot be shown can be downloaded.
+// What is in a file, as far as a browser can show it: pictures, films, sound and text. Long files are loaded by ranges;
+// what cannot be shown can be downloaded.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { addressOf, kindOf, textOf } from '../content.js'
-import { useGateway } from '../live.js'
 import { sentence } from '../words.js'
 import { Icon } from './icon.js'
 
-/** `file` is `{ name, cid }`. */
+/** `file` is `{ folder, path, cid, name }`. */
 export function Preview({ file }) {
-  const gateway = useGateway()
   const [isBroken, setBroken] = useState(false)
   useEffect(() => setBroken(false), [file.cid])
   const kind = kindOf(file.name)
-  const src = addressOf(gateway, file)
+  const src = addressOf(file)
   const fail = () => setBroken(true)
-  if (kind === 'text') return html`<${Text} key=${file.cid} cid=${file.cid} />`
-  if (!src || isBroken || kind === 'file') return html`<${Nothing} kind=${kind} isBroken=${isBroken} />`
+  if (kind === 'text') return html`<${Text} key=${file.cid} file=${file} />`
+  if (isBroken || kind === 'file') return html`<${Nothing} kind=${kind} isBroken=${isBroken} />`
   if (kind === 'image') return html`<img class="preview" key=${src} src=${src} alt=${file.name} onError=${fail} />`
   if (kind === 'video') return html`<video class="preview" key=${src} src=${src} controls onError=${fail}></video>`
   return html`<div class="preview sound"><${Icon} name="sound" size=${48} /><audio key=${src} src=${src} controls onError=${fail}></audio></div>`
@@ -29,13 +27,13 @@ const Nothing = ({ kind, isBroken }) => html`
   </div>
 `
 
-function Text({ cid }) {
+function Text({ file }) {
   const [{ text, isCut, error }, set] = useState({})
   useEffect(() => {
     const left = new AbortController()
-    textOf(cid, left).then(set, (error) => left.signal.aborted || set({ error }))
+    textOf(file, left).then(set, (error) => left.signal.aborted || set({ error }))
     return () => left.abort()
-  }, [cid])
+  }, [file.cid])
   if (error) return html`<p class="preview none">${sentence(error.message)}</p>`
   return html`
     <div class="preview text" tabindex="0">

@@ -45,7 +45,7 @@ function Compare({ name, conflict: { path, file, machine, at }, onClose }) {
       <section>
         <h3>${heading}</h3>
         <p class="quiet">${about}, ${sizeText(entry.size)}</p>
-        <${Preview} file=${{ name: title, cid: entry.cid }} />
+        <${Preview} file=${{ folder: name, path: entry === sides[0] ? file : path, name: title, cid: entry.cid }} />
         <${Act} class="main" run=${keep(which)}>Keep this one<//>
       </section>
     `

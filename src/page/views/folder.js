@@ -5,7 +5,7 @@ import { html } from 'htm/preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { after, nowMs } from '../clock.js'
 import { addressOf, kindOf } from '../content.js'
-import { useGateway, useLive, useNow } from '../live.js'
+import { useLive, useNow } from '../live.js'
 import { FolderState } from '../parts/folder-state.js'
 import { Icon } from '../parts/icon.js'
 import { LongList } from '../parts/long-list.js'
@@ -25,7 +25,7 @@ const readerText = ({ machine, peerId, access }) => `${machine ?? peerId}${acces
 export function Folder({ name, path, query }) {
   const folders = useLive((live) => live.folders)
   const folder = folders?.find((one) => one.name === name)
-  const [entries, failure, cid] = useEntries(name, path, folder)
+  const [entries, failure] = useEntries(name, path, folder)
   useEffect(() => scrollTo(0, 0), [])
   if (!folders) return html`<p class="quiet" role="status">Looking at your folders …</p>`
   if (!folder) return html`<${Missing} name=${name} />`
@@ -48,7 +48,7 @@ export function Folder({ name, path, query }) {
         <span class="quiet">${counted(inside.files, 'file')}, ${sizeText(inside.size)}${folder.machines > 0 && `, on ${counted(folder.machines, 'machine')}`}</span>
         ${folder.readers && html`<span class="quiet">Private, read by ${folder.readers.map(readerText).join(', ')}</span>`}
         <span class="quiet">Versions kept for ${(folder.keepLimit ?? folder).keep}</span>
-        ${entries && html`<${DownloadAll} name=${name} cid=${cid ?? folder.cid} path=${path} />`}
+        ${inside.files > 0 && html`<${DownloadAll} name=${name} path=${path} />`}
         <a href=${query.has('deleted') ? here : `${here}?deleted`}>${query.has('deleted') ? 'Back to the files' : 'Deleted files'}</a>
       </p>
       ${folder.why && html`<p class="banner care">${sentence(folder.why)}</p>`}
@@ -70,11 +70,9 @@ export function Folder({ name, path, query }) {
 }
 
 /** All that is in this place, as one archive. */
-function DownloadAll({ name, cid, path }) {
-  const gateway = useGateway()
-  const archive = { cid, path, name: `${path.at(-1) ?? name}.zip` }
-  const address = addressOf(gateway, archive, { format: 'zip', download: true })
-  return address && html`<a href=${address} download>Download all</a>`
+function DownloadAll({ name, path }) {
+  const address = addressOf({ folder: name, path: path.join('/') }, { format: 'zip' })
+  return html`<a href=${address} download>Download all</a>`
 }
 
 /** What lies in the folder on this machine and the others cannot have. */
@@ -102,7 +100,7 @@ function useEntries(name, path, folder) {
       const [startMs, before] = [nowMs(), own.mark]
       own.isBusy = true
       const found = await ask('folder/files', { name, file: place }, left).then(
-        async (entries) => [sorted(entries), undefined, await currentRoot(name, left)],
+        (entries) => [sorted(entries)],
         (error) => [undefined, error],
       )
       if (left.signal.aborted) return
@@ -120,12 +118,6 @@ function useEntries(name, path, folder) {
     if (folder && !asked.current.isBusy) asked.current.look()
   }, [mark])
   return state
-}
-
-/** The root CID of the last status event can be older than a listing, and then lacks paths that the listing shows. */
-async function currentRoot(name, options) {
-  const [status] = await ask('folder/status', { name }, options).catch(() => [])
-  return status?.cid
 }
 
 /** Comparing as people do takes long: of so many, the page would stand still. They stay in the order of the peer, which is that of letters. */
@@ -183,7 +175,6 @@ const rowHeight = 60
 
 function Files({ entries, here, name, path }) {
   const now = useNow()
-  const gateway = useGateway()
   if (entries.length === 0)
     return html`<div class="empty drop"><${Icon} name="up" size=${36} /><h2>Nothing in it yet</h2><p>Drop files or folders here, or add them with the button.</p></div>`
   const row = (entry) => {
@@ -193,7 +184,7 @@ function Files({ entries, here, name, path }) {
       : `${here}?${new URLSearchParams({ file: entry.name })}`
     return html`
       <a href=${href}>
-        <${Thumbnail} entry=${entry} gateway=${gateway} />
+        <${Thumbnail} entry=${entry} file=${{ folder: name, path: [...path, entry.name].join('/'), cid: entry.cid }} />
         <span class="name">
           <span class="cut">${entry.name}</span>
           <small>${isFolder ? `${counted(entry.files, 'file')}, ${sizeText(entry.size)}` : sizeText(entry.size)}</small>
@@ -209,10 +200,10 @@ function Files({ entries, here, name, path }) {
 /** Of a picture that is too large the browser would load all to show a little. */
 const thumbnailMost = 12_000_000
 
-function Thumbnail({ entry, gateway }) {
+function Thumbnail({ entry, file }) {
   const kind = entry.type === 'folder' ? 'folder' : kindOf(entry.name)
   const [isBroken, setBroken] = useState(false)
-  const src = kind === 'image' && entry.size <= thumbnailMost && !isBroken && addressOf(gateway, entry)
+  const src = kind === 'image' && entry.size <= thumbnailMost && !isBroken && addressOf(file)
   if (!src) return html`<span class=${`thumbnail ${kind}`}><${Icon} name=${kind} size=${22} /></span>`
   return html`<img class="thumbnail" src=${src} alt="" loading="lazy" decoding="async" onError=${() => setBroken(true)} />`
 }

@@ -2,7 +2,7 @@
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { addressOf } from '../content.js'
-import { useGateway, useNow } from '../live.js'
+import { useNow } from '../live.js'
 import { Act } from '../parts/act.js'
 import { Dialog } from '../parts/dialog.js'
 import { Icon } from '../parts/icon.js'
@@ -15,10 +15,9 @@ import { LinkButton } from './links.js'
 
 export function Viewer({ name, path, entries, entry, onClose }) {
   const file = [...path, entry.name].join('/')
-  const gateway = useGateway()
   const [old, setOld] = useState()
-  const shown = { name: entry.name, cid: old?.cid ?? entry.cid }
-  const download = addressOf(gateway, shown, { download: true })
+  const shown = { folder: name, path: file, name: entry.name, cid: old?.cid ?? entry.cid }
+  const download = addressOf(shown, { download: true })
   const files = entries.filter(({ type }) => type !== 'folder')
   const at = files.indexOf(entry)
   useEffect(() => {

@@ -4,14 +4,14 @@
 import { PassThrough } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import type { ZipArchiveEntry, ZipArchiveOutputStream } from 'compress-commons'
-import type { Abortable } from '../base/abort.ts'
-import { limits } from '../core/limits.ts'
-import type { BlockReader } from '../core/ports.ts'
-import { ArchiveOutput, insideOf } from '../files/read/archive.ts'
-import { listDirectory } from '../files/read/list.ts'
-import { fileOf, readFile } from '../files/read/read.ts'
-import type { Resolved } from '../files/read/resolve.ts'
-import { Refused } from './reply.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { limits } from '../../core/limits.ts'
+import type { BlockReader } from '../../core/ports.ts'
+import { FilesError } from '../errors.ts'
+import { ArchiveOutput, insideOf } from './archive.ts'
+import { type Entry as Listed, listDirectory } from './list.ts'
+import { fileOf, readFile } from './read.ts'
+import { type Resolved, resolvePath } from './resolve.ts'
 import { compactDirectory } from './zip-directory.ts'
 
 const storedBytesMax = 256 * 1024
@@ -29,9 +29,9 @@ export class Room {
     this.#bytes = bytes
   }
 
-  /** Throws Refused if the budget is exhausted. */
+  /** Throws ARCHIVES_FULL if the budget is exhausted. */
   take(bytes: number): void {
-    if (bytes > this.#bytes) throw new Refused(503, 'there is too much in this folder for an archive')
+    if (bytes > this.#bytes) throw new FilesError('ARCHIVES_FULL', 'there is too much in this folder for an archive')
     this.#bytes -= bytes
   }
 
@@ -47,6 +47,8 @@ export interface ZipOptions extends Abortable {
   name: string
   /** The modification time of every entry. */
   atMs: number
+  /** The names of the directory's entries to include; default: all. */
+  only?: readonly string[] | undefined
   room?: Room
 }
 
@@ -54,8 +56,11 @@ export interface ZipOptions extends Abortable {
 export async function* zipOf(
   reader: BlockReader,
   { cid }: Pick<Resolved, 'cid'>,
-  { name: top, atMs, signal, room = roomForAll }: ZipOptions,
+  { name: top, atMs, only, signal, room = roomForAll }: ZipOptions,
 ): AsyncGenerator<Uint8Array> {
+  const entries = only
+    ? await selected(reader, cid, only, { signal })
+    : listDirectory(reader, cid, { recursive: true, signal })
   const { ZipArchiveEntry: Entry, ZipArchiveOutputStream: Zip } = await import('compress-commons')
   // The package's type declarations omit the `zlib` option.
   const zip = new Zip({ zlib: { level: 0, chunkSize: storedBytesMax } } as object)
@@ -66,7 +71,7 @@ export async function* zipOf(
   ended.catch(() => {})
   let takenBytes = 0
   try {
-    for await (const { name, type, cid: child } of listDirectory(reader, cid, { recursive: true, signal })) {
+    for await (const { name, type, cid: child } of entries) {
       if (type !== 'file' && type !== 'directory') continue
       const path = pathOf(top, name, type)
       const entry = new Entry()
@@ -91,11 +96,34 @@ export async function* zipOf(
   }
 }
 
+/** Looks up all names first, so that a missing one fails before the archive begins. */
+async function selected(
+  reader: BlockReader,
+  root: Resolved['cid'],
+  names: readonly string[],
+  { signal }: Abortable,
+): Promise<AsyncIterable<Omit<Listed, 'sizeBytes'>>> {
+  const tops: Omit<Listed, 'sizeBytes'>[] = []
+  for (const name of new Set(names)) {
+    const { cid, type } = await resolvePath(reader, { root, path: [name] }, { signal })
+    tops.push({ name, cid, type })
+  }
+  return (async function* () {
+    for (const top of tops) {
+      yield top
+      if (top.type !== 'directory') continue
+      for await (const entry of listDirectory(reader, top.cid, { recursive: true, signal }))
+        yield { ...entry, name: `${top.name}/${entry.name}` }
+    }
+  })()
+}
+
 /** Backslashes and a leading drive name are replaced, because ZIP readers would treat them as path syntax. */
 function pathOf(top: string, name: string, type: 'file' | 'directory'): string {
   const root = insideOf(top.replaceAll('/', '_').replace(/^(\w+):/, '$1_')).join('/') || 'files'
   const path = [root, ...insideOf(name)].join('/').replaceAll('\\', '_') + (type === 'directory' ? '/' : '')
-  if (Buffer.byteLength(path) > pathBytesMax) throw new Refused(422, 'a path in this folder is too long for ZIP')
+  if (Buffer.byteLength(path) > pathBytesMax)
+    throw new FilesError('DAG_TOO_LARGE', 'a path in this folder is too long for ZIP')
   return path
 }
 

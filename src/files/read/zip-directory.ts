@@ -1,7 +1,7 @@
 // Keeps the central directory of a ZIP archive in serialized form. compress-commons would retain about 400 bytes of objects per
 // entry and serialize them all in one blocking call. This is the only use of its private members, and why its version is pinned.
 import type { ZipArchiveEntry, ZipArchiveOutputStream } from 'compress-commons'
-import { ArchiveOutput } from '../files/read/archive.ts'
+import { ArchiveOutput } from './archive.ts'
 
 interface Internals {
   _entries: { length: number; push(entry: ZipArchiveEntry): void; forEach(): void }

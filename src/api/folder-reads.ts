@@ -1,0 +1,39 @@
+// Operations that read a folder's content by path. They need no local directory.
+import { aFile, byName, inFolder } from './folder-files.ts'
+import { operation, positional } from './operation.ts'
+import { count, list, nullable, object, optional, text, word } from './schema.ts'
+
+const aPath = positional<[name: string, file?: string]>({ ...byName.fields, file: optional(inFolder) })
+const cid = optional(text('a version of this path, as `folder/versions` lists them; default: the current one'))
+
+export const readOperations = {
+  stat: operation({
+    path: 'folder/stat',
+    summary: 'Describe one path of a folder, or one of its versions',
+    allows: 'read',
+    positional: aPath,
+    options: { cid },
+    result: object({
+      name: text(),
+      type: word(['file', 'link', 'folder']),
+      cid: nullable(text(), 'null for an empty directory'),
+      size: count('bytes; for a directory, the total of its contents'),
+    }),
+  }),
+  read: operation({
+    path: 'folder/read',
+    summary: 'Read a file of a folder, or one of its versions',
+    allows: 'read',
+    positional: aFile,
+    options: { cid, offset: optional(count('first byte')), length: optional(count('number of bytes')) },
+    gives: 'bytes',
+  }),
+  zip: operation({
+    path: 'folder/zip',
+    summary: 'Read a folder or one of its directories as a ZIP archive',
+    allows: 'read',
+    positional: aPath,
+    options: { only: optional(list(text(), 'names of the entries to include; default: all')) },
+    gives: 'bytes',
+  }),
+}
