@@ -128,7 +128,13 @@ export class AccessKeys implements PeerKeys {
     if (known) return known
     const cache = new Lru<string, { known: Promise<Known | undefined>; untilMs: number }>(keyLimits.keysMax)
     this.#caches.set(records, cache)
-    records.watch(keyPrefix, ({ key }) => cache.delete(key.slice(keyPrefix.length)))
+    records.watch(keyPrefix, (found) => {
+      const id = found.key.slice(keyPrefix.length)
+      const cached = cache.get(id)
+      // The news of a key's creation can follow its first use, and must not take away what a cut-off member goes on with.
+      if (cached && knownIn(found)) cache.set(id, { ...cached, untilMs: -Infinity })
+      else cache.delete(id)
+    })
     return cache
   }
 
