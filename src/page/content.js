@@ -3,7 +3,7 @@
 import { load, pass } from './peer.js'
 
 const kinds = {
-  image: 'jpg jpeg png gif webp avif bmp ico svg',
+  image: 'jpg jpeg png gif webp avif bmp ico svg tif tiff heic heif',
   video: 'mp4 m4v webm mov ogv mkv',
   sound: 'mp3 m4a aac ogg oga opus wav flac',
   text: 'txt md csv tsv log json xml yaml yml toml ini conf js mjs ts css html htm py rb go rs c h cpp java sh sql tex srt vtt',
@@ -18,7 +18,11 @@ export function kindOf(name) {
 /** The part of the pass that can only read files; see src/http/sessions.ts. */
 const fileKey = () => pass().slice(0, 22)
 
-/** `format: 'zip'` archives a directory, or the entries of it that `only` names. `size` asks for a thumbnail. */
+/**
+ * `format: 'zip'` archives a directory, or the entries of it that `only` names. `size` asks for a thumbnail.
+ * @param {{ folder: string, path?: string, cid?: string | null }} file
+ * @param {{ download?: boolean, format?: 'zip', size?: 'small' | 'large', only?: string[] }} [options]
+ */
 export function addressOf({ folder, path = '', cid }, { download = false, format, size, only = [] } = {}) {
   const query = new URLSearchParams({
     ...(cid && !format && { cid }),

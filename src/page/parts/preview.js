@@ -1,30 +1,74 @@
-// What is in a file, as far as a browser can show it: pictures, films, sound and text. Long files are loaded by ranges;
-// what cannot be shown can be downloaded.
+// What is in a file, as far as a browser can show it: pictures, videos, sound, PDF and text. Long files are loaded by ranges, and
+// photos as large thumbnails; what cannot be shown can be downloaded.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { addressOf, kindOf, textOf } from '../content.js'
+import { load } from '../peer.js'
 import { sentence } from '../words.js'
 import { Icon } from './icon.js'
+import { mayHaveThumbnail } from './thumbnail.js'
+
+/** A thumbnail of a GIF would not move. */
+export const isPreviewedAsThumbnail = (name) => mayHaveThumbnail(name) && !/\.gif$/i.test(name)
 
 /** `file` is `{ folder, path, cid, name }`. */
 export function Preview({ file }) {
-  const [isBroken, setBroken] = useState(false)
-  useEffect(() => setBroken(false), [file.cid])
-  const kind = kindOf(file.name)
-  const src = addressOf(file)
-  const fail = () => setBroken(true)
-  if (kind === 'text') return html`<${Text} key=${file.cid} file=${file} />`
-  if (isBroken || kind === 'file') return html`<${Nothing} kind=${kind} isBroken=${isBroken} />`
-  if (kind === 'image') return html`<img class="preview" key=${src} src=${src} alt=${file.name} onError=${fail} />`
-  if (kind === 'video') return html`<video class="preview" key=${src} src=${src} controls onError=${fail}></video>`
-  return html`<div class="preview sound"><${Icon} name="sound" size=${48} /><audio key=${src} src=${src} controls onError=${fail}></audio></div>`
+  const name = file.name ?? file.path.split('/').at(-1)
+  const View = isPreviewedAsThumbnail(name)
+    ? Photo
+    : /\.pdf$/i.test(name)
+      ? Pdf
+      : kindOf(name) === 'text'
+        ? Text
+        : Media
+  return html`<${View} key=${addressOf(file)} file=${{ ...file, name }} />`
 }
 
-const Nothing = ({ kind, isBroken }) => html`
-  <div class="preview none">
-    <${Icon} name=${kind} size=${48} />
-    <p>${isBroken ? 'The browser cannot show this one.' : 'There is no preview for this kind of file.'}</p>
-  </div>
+function Media({ file }) {
+  const [isBroken, setBroken] = useState(false)
+  const [kind, src, fail] = [kindOf(file.name), addressOf(file), () => setBroken(true)]
+  if (isBroken) return html`<${Nothing} icon=${kind} text="The browser cannot show this one." />`
+  if (kind === 'file') return html`<${Nothing} icon=${kind} text="There is no preview for this kind of file." />`
+  if (kind === 'image') return html`<img class="preview" src=${src} alt=${file.name} onError=${fail} />`
+  if (kind === 'video')
+    return html`<video class="preview" src=${src} controls playsinline preload="metadata" onError=${fail}></video>`
+  return html`<div class="preview sound"><${Icon} name="sound" size=${48} /><audio src=${src} controls onError=${fail}></audio></div>`
+}
+
+/** Once the user has asked for an original, other photos without a thumbnail are shown that way too, until the page is reloaded. */
+let acceptsOriginals = false
+
+function Photo({ file }) {
+  const [failure, setFailure] = useState()
+  const [showsOriginal, setShowsOriginal] = useState(acceptsOriginals)
+  const src = addressOf(file, { size: 'large' })
+  // An image does not say why it failed.
+  const explain = () =>
+    load(src, { most: 1 }).then(
+      () => setFailure('the preview could not be loaded'),
+      ({ message }) => setFailure(message),
+    )
+  if (!failure) return html`<img class="preview" src=${src} alt=${file.name} onError=${explain} />`
+  if (showsOriginal) return html`<${Media} file=${file} />`
+  const accept = () => {
+    acceptsOriginals = true
+    setShowsOriginal(true)
+  }
+  return html`<${Nothing} icon="image" text=${sentence(failure)}><button onClick=${accept}>Show the original</button><//>`
+}
+
+function Pdf({ file }) {
+  const src = addressOf(file)
+  if (navigator.pdfViewerEnabled) return html`<iframe class="preview" src=${src} title=${file.name}></iframe>`
+  return html`
+    <${Nothing} icon="text" text="This browser cannot show a PDF inside a page.">
+      <a class="button" href=${src} target="_blank" rel="noreferrer">Open</a>
+    <//>
+  `
+}
+
+const Nothing = ({ icon, text, children }) => html`
+  <div class="preview none"><${Icon} name=${icon} size=${48} /><p>${text}</p>${children}</div>
 `
 
 function Text({ file }) {
@@ -33,7 +77,7 @@ function Text({ file }) {
     const left = new AbortController()
     textOf(file, left).then(set, (error) => left.signal.aborted || set({ error }))
     return () => left.abort()
-  }, [file.cid])
+  }, [])
   if (error) return html`<p class="preview none">${sentence(error.message)}</p>`
   return html`
     <div class="preview text" tabindex="0">

@@ -1,35 +1,31 @@
-// One file over its folder: what is in it, its versions with a way back, downloading and deleting it. The arrow keys go to the next one.
+// One file over its folder: a preview, its versions, and what can be done with it. Buttons, arrow keys and swipes go to its neighbours.
 import { html } from 'htm/preact'
-import { useEffect, useState } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
 import { addressOf } from '../content.js'
-import { useNow } from '../live.js'
+import { useDevice, useNow } from '../live.js'
 import { Act } from '../parts/act.js'
 import { Dialog } from '../parts/dialog.js'
 import { Icon } from '../parts/icon.js'
 import { say, sayWrong } from '../parts/notice.js'
-import { Preview } from '../parts/preview.js'
+import { isPreviewedAsThumbnail, Preview } from '../parts/preview.js'
+import { useSwipe } from '../parts/swipe.js'
+import { thumbnailAddress } from '../parts/thumbnail.js'
 import { ask } from '../peer.js'
-import { to } from '../place.js'
+import { placeOf, to } from '../place.js'
 import { agoText, momentText, sizeText } from '../words.js'
 import { LinkButton } from './links.js'
 
-export function Viewer({ name, path, entries, entry, onClose }) {
+/** `children` are more buttons that change the file. */
+export function Viewer({ name, path, entries, entry, isReadOnly, onClose, children }) {
   const file = [...path, entry.name].join('/')
-  const [old, setOld] = useState()
+  const device = useDevice()
+  const mayChange = !isReadOnly && !device?.isReadOnly
+  const [chosen, choose] = useState()
+  const setOld = (version) => choose({ file, version })
+  const old = chosen?.file === file ? chosen.version : undefined
   const shown = { folder: name, path: file, name: entry.name, cid: old?.cid ?? entry.cid }
-  const download = addressOf(shown, { download: true })
-  const files = entries.filter(({ type }) => type !== 'folder')
-  const at = files.indexOf(entry)
-  useEffect(() => {
-    const press = ({ key, target }) => {
-      const next = files[at + (key === 'ArrowRight' ? 1 : key === 'ArrowLeft' ? -1 : Number.NaN)]
-      // They have a meaning of their own in films and sound.
-      if (next && !target.closest('video, audio'))
-        location.replace(`${to('folders', name, ...path)}?${new URLSearchParams({ file: next.name })}`)
-    }
-    addEventListener('keydown', press)
-    return () => removeEventListener('keydown', press)
-  }, [entry])
+  const { previous, next, step } = useNeighbours({ name, path, entries, entry })
+  const swipe = useSwipe(step)
   const remove = async () => {
     await ask('folder/delete', { name, file })
     onClose()
@@ -38,18 +34,60 @@ export function Viewer({ name, path, entries, entry, onClose }) {
   return html`
     <${Dialog} title=${entry.name} onClose=${onClose} wide>
       <div class="viewer">
-        <${Preview} file=${shown} />
-        <aside>
-          <div class="buttons">
-            ${download && html`<a class="button main" href=${download} download><${Icon} name="download" />Download</a>`}
-            <${LinkButton} linkTo=${`${name}/${file}`} name=${entry.name} />
-            <${Act} run=${remove}><${Icon} name="trash" />Delete<//>
+        <div>
+          <div class="stage" ...${swipe}><${Preview} file=${shown} /></div>
+          <div class="stepper">
+            <button aria-label="Previous" disabled=${!previous} onClick=${() => step(-1)}><${Icon} name="left" /></button>
+            <span class="quiet">${sizeText(old?.size ?? entry.size)}, ${momentText(old?.at ?? entry.changedMs)}</span>
+            <button aria-label="Next" disabled=${!next} onClick=${() => step(1)}><${Icon} name="right" /></button>
           </div>
-          <${Versions} name=${name} file=${file} entry=${entry} old=${old} show=${setOld} />
+        </div>
+        <aside key=${file}>
+          <div class="buttons">
+            <a class="button main" href=${addressOf(shown, { download: true })} download><${Icon} name="download" />Download</a>
+            ${!device && html`<${LinkButton} linkTo=${`${name}/${file}`} name=${entry.name} />`}
+            ${mayChange && children}
+            ${mayChange && html`<${Act} run=${remove}><${Icon} name="trash" />Delete<//>`}
+          </div>
+          <${Versions} name=${name} file=${file} entry=${entry} old=${old} show=${setOld} mayRestore=${mayChange} />
         </aside>
       </div>
     <//>
   `
+}
+
+/** The files before and after this one, whose previews are loaded ahead, and `step(1)` or `step(-1)` to go there. */
+function useNeighbours({ name, path, entries, entry }) {
+  const files = entries.filter(({ type }) => type !== 'folder')
+  const at = files.findIndex((one) => one.name === entry.name)
+  const [previous, next] = at < 0 ? [] : [files[at - 1], files[at + 1]]
+  const step = (direction) => {
+    const target = direction > 0 ? next : previous
+    if (!target) return
+    const { query } = placeOf(location.hash)
+    query.set('file', target.name)
+    location.replace(`${to('folders', name, ...path)}?${query}`)
+  }
+  useLayoutEffect(() => {
+    const press = ({ key, target, altKey, ctrlKey, metaKey }) => {
+      const direction = { ArrowLeft: -1, ArrowRight: 1 }[key]
+      const isTaken = target.closest('video, audio, input') || document.querySelectorAll('dialog[open]').length > 1
+      if (direction && !isTaken && !altKey && !ctrlKey && !metaKey) step(direction)
+    }
+    addEventListener('keydown', press)
+    return () => removeEventListener('keydown', press)
+  })
+  const ahead = [next, previous]
+    .filter((one) => one && isPreviewedAsThumbnail(one.name))
+    .flatMap((one) => thumbnailAddress({ name, path, entry: one }, 'large') ?? [])
+  useEffect(() => {
+    const images = ahead.map((src) => Object.assign(new Image(), { fetchPriority: 'low', src }))
+    // This cancels those that the user has passed.
+    return () => {
+      for (const image of images) image.removeAttribute('src')
+    }
+  }, [ahead.join(' ')])
+  return { previous, next, step }
 }
 
 /** What was there just before it was deleted is there again. */
@@ -62,7 +100,7 @@ export const justBefore = (at) => new Date(at).getTime() - 1
 
 const versionsShown = 100
 
-function Versions({ name, file, entry, old, show }) {
+function Versions({ name, file, entry, old, show, mayRestore }) {
   const now = useNow()
   const [changes, set] = useState([])
   useEffect(() => {
@@ -87,7 +125,7 @@ function Versions({ name, file, entry, old, show }) {
                 ${isNow ? 'Now' : agoText(one.at, now)}<small>${sizeText(one.size)}, by ${one.machine}</small>
               </span>
             </button>
-            ${!isNow && isShown && html`<${Act} run=${() => restore(one)}>Restore<//>`}
+            ${mayRestore && !isNow && isShown && html`<${Act} run=${() => restore(one)}>Restore<//>`}
           </li>
         `
       })}

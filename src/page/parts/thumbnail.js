@@ -1,0 +1,86 @@
+// The small picture of a file, or its icon. A browser has six connections to the peer, so only a few thumbnails load at a time,
+// and those that scroll away are dropped. The original is never loaded.
+import { html } from 'htm/preact'
+import { useEffect, useRef, useState } from 'preact/hooks'
+import { addressOf, kindOf } from '../content.js'
+import { Icon } from './icon.js'
+
+/** @typedef {import('../../api/folder-files.ts').FolderEntry} Entry */
+/** @typedef {{ name: string, path: string[], entry: Entry }} Place */
+
+const loadingMax = 4
+/** @type {Set<() => void>} */
+const waiting = new Set()
+/** @type {Set<() => void>} */
+const loading = new Set()
+
+/** @param {string} name */
+export const mayHaveThumbnail = (name) => /\.(jpe?g|png|gif|webp|avif|tiff?|hei[cf])$/i.test(name)
+
+/** @param {Entry} entry */
+export const iconOf = (entry) => (entry.type === 'folder' ? 'folder' : kindOf(entry.name))
+
+/**
+ * Undefined for an entry that has no thumbnail.
+ * @param {Place} place
+ * @param {'small' | 'large'} size
+ */
+export function thumbnailAddress({ name, path, entry }, size) {
+  if (entry.type !== 'file' || !mayHaveThumbnail(entry.name)) return undefined
+  return addressOf({ folder: name, path: [...path, entry.name].join('/'), cid: entry.cid }, { size })
+}
+
+/**
+ * For the row of a list.
+ * @param {Place} place
+ */
+export function Thumbnail(place) {
+  const src = thumbnailAddress(place, 'small')
+  const icon = html`<${Icon} name=${iconOf(place.entry)} size=${22} />`
+  return html`
+    <span class=${`thumbnail ${iconOf(place.entry)}`}>
+      ${src ? html`<${QueuedImage} key=${src} src=${src} alt="" fallback=${icon} />` : icon}
+    </span>
+  `
+}
+
+/** @param {{ src: string, alt: string, fallback: unknown }} props `src` must also be the key. */
+export function QueuedImage({ src, alt, fallback }) {
+  const image = useRef(/** @type {HTMLImageElement | null} */ (null))
+  const [state, setState] = useState('pending')
+  useEffect(() => {
+    const element = image.current
+    if (!element) return
+    const start = () => element.setAttribute('src', src)
+    element.onload = element.onerror = (event) => {
+      setState(/** @type {Event} */ (event).type === 'load' ? 'loaded' : 'failed')
+      release(start)
+    }
+    waiting.add(start)
+    advance()
+    return () => {
+      element.onload = element.onerror = null
+      // This cancels the request.
+      element.removeAttribute('src')
+      release(start)
+    }
+  }, [])
+  return state === 'failed' ? fallback : html`<img ref=${image} class=${state} alt=${alt} draggable=${false} />`
+}
+
+/** @param {() => void} start */
+function release(start) {
+  waiting.delete(start)
+  loading.delete(start)
+  // Later, so that tiles that are removed together do not start each other.
+  queueMicrotask(advance)
+}
+
+function advance() {
+  for (const start of waiting) {
+    if (loading.size >= loadingMax) return
+    waiting.delete(start)
+    loading.add(start)
+    start()
+  }
+}
