@@ -16,6 +16,7 @@ const tooLong: style.Reasons = {
 
 const ownTime: style.Reasons = {
   'src/net/libp2p/read-gathering.ts': 'it waits for the end of a turn of real sockets, and for no time',
+  'src/operations/thumbnails/decoder-process.js': 'a separate process that cannot load TypeScript, and so no clock',
   'src/page/clock.js': 'the clock of the browser, where there is none of base',
   'src/sim/clock.ts':
     'between two events of simulated time the event loop takes one real turn, in which promises settle',

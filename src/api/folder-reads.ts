@@ -28,6 +28,17 @@ export const readOperations = {
     options: { cid, offset: optional(count('first byte')), length: optional(count('number of bytes')) },
     gives: 'bytes',
   }),
+  thumbnail: operation({
+    path: 'folder/thumbnail',
+    summary: 'Read a thumbnail of a picture in a folder, as WebP without metadata',
+    allows: 'read',
+    positional: aFile,
+    options: {
+      cid,
+      size: optional(word(['small', 'large'], 'small (default): a square of 320 pixels; large: at most 1920 pixels')),
+    },
+    gives: 'bytes',
+  }),
   zip: operation({
     path: 'folder/zip',
     summary: 'Read a folder or one of its directories as a ZIP archive',

@@ -594,8 +594,6 @@ export const limits = {
   mediaTypeBytes: 4 * KiB,
   /** Entries of a folder that are shown in the order of their names; more are shown as they come. */
   folderPageSorted: 2_000,
-  /** Pictures up to this size are shown in the page of their folder. */
-  folderPagePictureBytes: 10 * MiB,
   /** Links of one machine: all are read to list them. */
   linksMax: 10_000,
   /** Passwords that one client may try for a link within `times.linkGuessesMs`, */
@@ -610,8 +608,8 @@ export const limits = {
   linkFormBytesMax: 8 * KiB,
   /** Text of a file that a link shows without saving it. */
   linkTextBytes: 256 * KiB,
-  /** Films of a folder that a link shows a picture of: each is opened for it. */
-  linkFilmsShown: 12,
+  /** Entries of a folder that a link sorts and shows as a gallery. They are held in memory; a larger folder is a plain list. */
+  linkEntriesSorted: 100_000,
   /** Addresses at which a machine tries whether its links open. */
   linkPlacesMax: 8,
   /** Members that are asked to try them. */

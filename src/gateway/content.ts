@@ -189,7 +189,7 @@ async function folderReply(reader: Reader, found: Resolved): Promise<Reply> {
   }
   const index = await indexOf(reader, found)
   if (index) return await fileReply(reader, found, index, 'index.html')
-  const shown = { etag: `"DirIndex-2_CID-${found.cid}"`, type: 'text/html; charset=utf-8' }
+  const shown = { etag: `"DirIndex-3_CID-${found.cid}"`, type: 'text/html; charset=utf-8' }
   return unlessKnown(reader, found, shown, (headers) => ({
     status: 200,
     headers: { ...headers, 'cache-control': pageFresh(reader), 'content-security-policy': pagePolicy },

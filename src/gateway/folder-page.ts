@@ -1,4 +1,4 @@
-// The page of a folder, for people: names, sizes and small pictures. It is sent while the folder is read, so that a folder of any size
+// The page of a folder, for people: names, sizes and icons. It is sent while the folder is read, so that a folder of any size
 // takes the memory of a few entries; one that is not huge is sorted first. It has no scripts, and everything in it that others have
 // named is escaped.
 import { limits } from '../core/limits.ts'
@@ -33,7 +33,6 @@ li>a{overflow-wrap:anywhere}li>a:first-of-type{color:var(--text);padding:.5rem 0
 li>a:first-of-type::after{content:"";inset:0;position:absolute}
 li:hover{background:var(--card)}
 i{background:var(--card);border-radius:.5rem;display:grid;font-size:1.3rem;font-style:normal;height:2.75rem;overflow:hidden;place-items:center}
-img{height:2.75rem;object-fit:cover;width:2.75rem}
 li span{color:var(--soft);font-size:.85rem;font-variant-numeric:tabular-nums;text-align:right;white-space:nowrap}
 .ipfs-hash{color:var(--soft);display:none;font:.75rem ui-monospace,monospace;position:relative}
 header{align-items:start;display:flex;gap:1rem;justify-content:space-between}
@@ -74,14 +73,11 @@ function lineOf(entry: PageEntry, base: string, contentLink: FolderPage['content
   const { name, cid, isFolder, sizeBytes } = entry
   const href = escaped(`${base}/${encodeURIComponent(name.toWellFormed())}`)
   const kind = typeByName(name)?.split('/', 1)[0] ?? ''
-  const isSmall = sizeBytes !== undefined && sizeBytes <= limits.folderPagePictureBytes
   const sign = isFolder ? '📁' : ({ image: '🖼️', video: '🎞️', audio: '🎵' }[kind] ?? '📄')
-  const isPicture = kind === 'image' && isSmall
-  const picture = isPicture ? `<img src="${href}" alt="" loading="lazy" decoding="async">` : sign
   const size = sizeBytes === undefined ? '' : formatSize(sizeBytes)
   const short = `${cid.slice(0, 6)}…${cid.slice(-6)}`
   const own = contentLink ? `<a class="ipfs-hash" translate="no" ${contentLink(entry)}>${short}</a>` : ''
-  return `<li><i>${picture}</i><a href="${href}">${escaped(name)}</a>${own}<span>${size}</span></li>\n`
+  return `<li><i>${sign}</i><a href="${href}">${escaped(name)}</a>${own}<span>${size}</span></li>\n`
 }
 
 /** Folders first, then by name as people sort; what is more than can be sorted comes as it is. */

@@ -26,7 +26,7 @@ export interface Gateway extends AsyncDisposable {
   readonly showsContent: boolean
 }
 
-export interface GatewayDeps extends AnswerDeps, Pick<LinkPagesDeps, 'links'> {
+export interface GatewayDeps extends AnswerDeps, Pick<LinkPagesDeps, 'links' | 'thumbnails'> {
   clock: Clock
 }
 

@@ -33,6 +33,7 @@ export type NodeErrorCode =
   | 'NO_HEIR'
   | 'NO_MEMBER'
   | 'NO_PEER'
+  | 'NO_THUMBNAIL'
   | 'NOT_PINNED'
   | 'NOT_REMOVED'
   | 'NOT_PROVIDED'
@@ -45,6 +46,7 @@ export type NodeErrorCode =
   | 'SIMULATION_FAILED'
   | 'STILL_NAMED'
   | 'STOPPING'
+  | 'THUMBNAILS_BUSY'
   | 'TOKEN_INVALID'
   | 'UPLOAD_UNKNOWN'
   | 'UPLOADS_FULL'
@@ -257,6 +259,8 @@ const meanings: Record<AnyErrorCode, Row> = {
   NO_HEIR: [unavailable, 503],
   NO_MEMBER: [refused, 403],
   NO_PEER: [noPeer, 503],
+  NO_THUMBNAIL: [failed, 422],
+  THUMBNAILS_BUSY: [failed, 503],
   NOT_PINNED: [notFound, 404],
   NOT_REMOVED: [notFound, 404],
   NOT_PROVIDED: [notFound, 404],

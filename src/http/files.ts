@@ -5,13 +5,14 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { PeerFolders } from '../api/operations.ts'
 import { NodeError } from '../home/errors.ts'
 import { notAFile } from '../operations/folders/reads.ts'
+import { thumbnailSizeOf } from '../operations/thumbnails/sizes.ts'
 import { called, isKnown } from './content-headers.ts'
 import { isActive, refineType, typeByName } from './media-type.ts'
 import { rangeOf } from './ranges.ts'
 import { drained } from './replies.ts'
 
 export interface FilePeer {
-  readonly folders: Pick<PeerFolders, 'stat' | 'read' | 'zip'>
+  readonly folders: Pick<PeerFolders, 'stat' | 'read' | 'thumbnail' | 'zip'>
 }
 
 interface Asked {
@@ -52,8 +53,9 @@ export function serveFiles(
       const { signal } = gone
       const { folders } = await peerFor(request)
       const asked = { ...parseAddress(request.url), folders, headers: request.headers, signal }
-      const answer = asked.query.has('format') ? await archiveAnswer(asked) : await fileAnswer(asked)
-      await send(reply, answer, signal)
+      const { query } = asked
+      const answerTo = query.has('format') ? archiveAnswer : query.has('size') ? thumbnailAnswer : fileAnswer
+      await send(reply, await answerTo(asked), signal)
       return reply
     },
   })
@@ -76,7 +78,7 @@ async function fileAnswer({ folders, folder, path, query, headers: given, signal
   const headers = {
     ...typeHeaders(typeOf(name)),
     etag,
-    'cache-control': version ? 'private, max-age=31536000, immutable' : 'private, no-cache',
+    'cache-control': cacheControlOf(version),
     'content-disposition': (isDownload ? 'attachment' : 'inline') + called(name),
     'accept-ranges': 'bytes',
   }
@@ -90,6 +92,19 @@ async function fileAnswer({ folders, folder, path, query, headers: given, signal
     headers: { ...headers, ...place, 'content-length': length },
     body: () => folders.read(folder, path, { cid: cid!, offset, length, signal }),
   }
+}
+
+async function thumbnailAnswer({ folders, folder, path, query, headers: given, signal }: Asked): Promise<Answer> {
+  const [version, size] = [query.get('cid') || undefined, thumbnailSizeOf(query.get('size'))]
+  const { type, cid } = await folders.stat(folder, path, { cid: version, signal })
+  if (type !== 'file') throw notAFile(path, type)
+  const headers = { ...typeHeaders('image/webp'), etag: `W/"${cid}.${size}"`, 'cache-control': cacheControlOf(version) }
+  if (isKnown(given['if-none-match'], headers.etag)) return { status: 304, headers }
+  return { status: 200, headers, body: () => folders.thumbnail(folder, path, { cid: cid!, size, signal }) }
+}
+
+function cacheControlOf(version: string | undefined): string {
+  return version ? 'private, max-age=31536000, immutable' : 'private, no-cache'
 }
 
 /** Always of the current state: a directory has no versions of its own. */

@@ -57,6 +57,7 @@ import { Rpc } from './rpc/rpc.ts'
 import { ServedFolders } from './served/folders.ts'
 import { Uploads } from './served/uploads.ts'
 import { checkup, connectionsOf, wholeStatus } from './status.ts'
+import { Thumbnails } from './thumbnails/thumbnails.ts'
 import { peerTrash } from './trash.ts'
 
 export class LocalPeer implements Peer {
@@ -66,6 +67,7 @@ export class LocalPeer implements Peer {
   readonly #startedMs: number
   readonly routing: RoutingIndex
   readonly reading: Reading
+  readonly thumbnails: Thumbnails
   readonly names: PeerNames = peerNames({
     operations: this.#operations,
     needOnline: () => this.#needOnline().components,
@@ -103,7 +105,8 @@ export class LocalPeer implements Peer {
       collectSoon: () => this.#online?.collectSoon(),
     }
     this.#reads = new ContentReads({ ...parts, reading: this.reading, online: () => this.#online })
-    this.folders = peerFolders({ ...parts, reading: this.reading })
+    this.thumbnails = new Thumbnails({ ...deps, reading: this.reading })
+    this.folders = peerFolders({ ...parts, reading: this.reading, thumbnails: this.thumbnails })
     this.keys = new AccessKeys(parts)
     this.served = new ServedFolders({ ...parts, reading: this.reading, folders: this.folders })
     this.uploads = new Uploads({ ...parts, space: () => this.served.diskSpace() })
@@ -126,6 +129,7 @@ export class LocalPeer implements Peer {
     guardOperations(this, { home: deps.home, online: () => this.#online })
     this.#scope.use(opened)
     this.#scope.use(this.#belonging)
+    this.#scope.use(this.thumbnails)
     this.#scope.defer(() => this.#operations.stop())
     this.ended = deps.store.homeGone.then((error) => this.#end(error))
   }
@@ -137,7 +141,7 @@ export class LocalPeer implements Peer {
 
   async goOnline(): Promise<void> {
     await this.#belonging.open()
-    runWorkers(this.#scope, this.#deps, [this.links, this.overview, this.uploads])
+    runWorkers(this.#scope, this.#deps, [this.links, this.overview, this.uploads, this.thumbnails])
     await this.#scope.use(this.rpc).resume()
   }
 
@@ -306,6 +310,7 @@ export class LocalPeer implements Peer {
 
   async *doctor(options: Abortable = {}): AsyncGenerator<CheckResult> {
     yield* this.#operations.stream(options, (signal) => checkup(this.#deps, this.#config, this.#online, { signal }))
+    yield await this.#operations.run(options, (signal) => this.thumbnails.check({ signal }))
   }
 
   readonly events: Peer['events'] = ({ since, ...options } = {}) =>
@@ -364,6 +369,7 @@ export class LocalPeer implements Peer {
   async #collect(options: LongOptions): Promise<Collected> {
     const { home, store } = this.#deps
     const { blocks, bytes, kept, incomplete } = await withReserve(home, () => store.gc(options))
+    await this.thumbnails.prune()
     await makeReserve(this.#deps)
     return { blocks, bytes, kept, incomplete: incomplete.map(String) }
   }

@@ -41,7 +41,8 @@ test('a folder is a page in which names are text, and nothing of the content run
   assert.equal(page.status, 200)
   assert.match(text, /&#60;script&#62;alert\(1\)/)
   assert.doesNotMatch(text, /<script>alert/)
-  assert.match(text, /<img src="\.\/one\.jpg\?raw"/)
+  assert.match(text, /<a class="pending" href="\.\/one\.jpg">/)
+  assert.doesNotMatch(text, /<img|<video/)
   const policy = String(page.headers.get('content-security-policy'))
   assert.match(policy, /default-src 'none'/)
   assert.doesNotMatch(policy, /unsafe/)
@@ -64,6 +65,21 @@ test('a picture leads to those beside it, and its bytes come by ranges', async (
   assert.equal((await visit(`${url}/three.jpg?raw`, { headers: { 'if-none-match': etag } })).status, 304)
   const head = await visit(`${url}/three.jpg?raw`, { method: 'HEAD' })
   assert.equal(head.headers.get('content-length'), '13')
+})
+
+test('a thumbnail needs what its picture needs', async () => {
+  const { url } = await links.create('photos', { password: 'sesame' })
+  const headers = { authorization: `Basic ${btoa(':sesame')}` }
+  const address = `${url}/one.jpg?size=small`
+  assert.equal((await fetch(address)).status, 401)
+  const thumbnail = await fetch(address, { headers })
+  assert.deepEqual([await thumbnail.text(), thumbnail.headers.get('content-type')], ['a small thumbnail', 'image/webp'])
+  const again = { headers: { ...headers, 'if-none-match': String(thumbnail.headers.get('etag')) } }
+  assert.equal((await fetch(address, again)).status, 304)
+  assert.equal((await fetch(`${url}/one.jpg?size=huge`, { headers })).status, 400)
+  assert.equal((await fetch(`${url}/none.jpg?size=small`, { headers })).status, 404)
+  await links.remove(url)
+  assert.equal((await fetch(address, again)).status, 404)
 })
 
 test('curl gets the file itself, and a folder as an archive that other programs read', async () => {

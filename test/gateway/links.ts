@@ -71,8 +71,9 @@ export async function openLinks() {
   const peer = { online: { components: { pins: pinned } } } as unknown as LinksDeps['peer']
   const deps = { store, reading, operations: new Operations(), opening, peer, clock, random: seededRandom(1) }
   const links = new Links(deps)
+  const thumbnails = { of: async (_: unknown, size: string) => Buffer.from(`a ${size} thumbnail`) }
   const gateway = await openGateway(
-    { reading, links, routing: { ipns: async () => undefined }, clock },
+    { reading, links, thumbnails, routing: { ipns: async () => undefined }, clock },
     { host: '127.0.0.1', port: 0, network: 'private', token: 'secret' },
   )
   return {

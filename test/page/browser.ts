@@ -66,9 +66,9 @@ export class Viewer implements AsyncDisposable {
     const serve = (port: number) => openApiServer(as(peer), { ...common, port, version: '1', page })
     const server = await serve(0)
     peer.page.address = server.address
-    const { reading, routing, links } = peer
+    const { reading, routing, links, thumbnails } = peer
     const shown = { ...common, network: 'private' as const }
-    const gateway = scope.use(await openGateway({ reading, routing, links, clock: systemClock }, shown))
+    const gateway = scope.use(await openGateway({ reading, routing, links, thumbnails, clock: systemClock }, shown))
     peer.page.gateway = gateway.address
     peer.opening.servedAt(gateway.address)
     const browser = await chromium.launch({ executablePath: found!, args: ['--no-sandbox'], timeout: patienceMs })

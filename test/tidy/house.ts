@@ -80,7 +80,11 @@ const house: Record<string, Room> = {
   },
   home: { floor: 5, imports: 'below', vendors: [...words, ...disk, 'node:net', 'node:os'] },
   node: { floor: 6, imports: 'below', vendors: [...words, 'node:crypto', 'node:v8'] },
-  operations: { floor: 7, imports: 'below', vendors: [...words, ...disk, 'node:crypto', 'node:net', 'node:os'] },
+  operations: {
+    floor: 7,
+    imports: 'below',
+    vendors: [...words, ...disk, 'node:child_process', 'node:crypto', 'node:net', 'node:os', 'node:url', 'sharp'],
+  },
   http: {
     floor: 8,
     imports: ['api', 'base', 'core', 'home', 'operations'],
@@ -144,15 +148,19 @@ export function fences(sources: Source[]): Finding[] {
 }
 
 /** What src imports is a dependency, and every dependency is imported. */
-export function dependencies(sources: Source[], manifest: { dependencies: Record<string, string> }): Finding[] {
-  const unused = new Set(Object.keys(manifest.dependencies))
+export function dependencies(
+  sources: Source[],
+  manifest: { dependencies: Record<string, string>; optionalDependencies?: Record<string, string> },
+): Finding[] {
+  const declared = { ...manifest.dependencies, ...manifest.optionalDependencies }
+  const unused = new Set(Object.keys(declared))
   const missing: Finding[] = []
   for (const source of inSource(sources)) {
     for (const { specifier, path, line } of importsOf(source)) {
       if (path !== undefined || specifier === '' || specifier.startsWith('node:')) continue
       const name = specifier.split('/', specifier.startsWith('@') ? 2 : 1).join('/')
       if (builtinModules.includes(name)) missing.push(`${source.path}:${line}: write 'node:${name}'`)
-      else if (!Object.hasOwn(manifest.dependencies, name))
+      else if (!Object.hasOwn(declared, name))
         missing.push(`${source.path}:${line}: '${name}' is not among the dependencies in package.json`)
       unused.delete(name)
     }

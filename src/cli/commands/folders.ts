@@ -16,6 +16,7 @@ import { copyLines } from './folder-copies.ts'
 import { registerFolderFiles } from './folder-files.ts'
 import { registerFolderLocal, warnMissing } from './folder-local.ts'
 import { leanFlag, registerFolderSet, retentionText } from './folder-set.ts'
+import { registerFolderThumbnail } from './folder-thumbnail.ts'
 import { count, line, registerVersions } from './folder-versions.ts'
 
 interface Flags {
@@ -45,6 +46,7 @@ export const registerFolders: Register = (parent) => {
   registerFolderChecks(folder, text)
   registerVersions(folder)
   registerFolderFiles(folder)
+  registerFolderThumbnail(folder)
   registerEnds(folder)
 }
 

@@ -212,7 +212,10 @@ async function openReading(peer: LocalPeer, token: string, output: Output): Prom
   const { network, gateway } = settings
   try {
     const served = { ...hostPort(gateway), network, token }
-    const opened = await openGateway({ reading, routing, links, clock: systemClock }, served)
+    const opened = await openGateway(
+      { reading, routing, links, thumbnails: peer.thumbnails, clock: systemClock },
+      served,
+    )
     peer.opening.servedAt(opened.address)
     return opened
   } catch (error) {

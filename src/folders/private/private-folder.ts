@@ -45,6 +45,8 @@ export interface PrivateFolderDeps
 
 /** Where the content of a private folder is read from. */
 export interface Space {
+  readonly id: string
+  readonly access: ReturnType<typeof levelIn>
   readonly store: HiddenStore
   readonly fetcher: Fetcher
 }

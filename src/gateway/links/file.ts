@@ -6,7 +6,7 @@ import type { BlockReader } from '../../core/ports.ts'
 import { readFile } from '../../files/read/read.ts'
 import type { Resolved } from '../../files/read/resolve.ts'
 import { typeByBytes, typeByName } from '../../http/media-type.ts'
-import { hrefOf, kindOf, shortSize } from './folder.ts'
+import { hrefOf, kindOf, mayHaveThumbnail, shortSize } from './folder.ts'
 import { cardPage, escaped, pageBegin, pageEnd, signs } from './look.ts'
 
 export interface FilePage {
@@ -19,10 +19,20 @@ export interface FilePage {
   sizeBytes: number
   /** How a text begins; undefined for everything else. */
   text: string | undefined
+  /** Whether the visitor has asked for originals of pictures, which holds for its neighbours too. */
+  wantsOriginal: boolean
+  /** Why a photo has no thumbnail. */
+  failure: string | undefined
   note: string
 }
 
-export function filePage({ name, folder, beside, type, sizeBytes, text, note }: FilePage): string {
+/** A thumbnail of an animation would not move. */
+export function isShownAsThumbnail(type: string): boolean {
+  return mayHaveThumbnail(type) && !/gif|apng/.test(type)
+}
+
+export function filePage(file: FilePage): string {
+  const { name, folder, beside, type, sizeBytes, wantsOriginal, note } = file
   const kind = kindOf(type)
   const facts = shortSize(sizeBytes)
   const download = `<a class="button" href="?download" aria-label="Download">${signs.download}<span>Download</span></a>`
@@ -36,25 +46,30 @@ export function filePage({ name, folder, beside, type, sizeBytes, text, note }: 
   const open =
     kind === 'book' ? `<a class="button quiet" href="?raw" aria-label="Open">${signs.open}<span>Open</span></a>` : ''
   const [before, after] = beside
-  const steps = [
-    before === undefined
-      ? ''
-      : `<a class="step" rel="prev" href="${hrefOf(before)}" aria-label="Previous">${signs.back}</a>`,
-    after === undefined ? '' : `<a class="step" rel="next" href="${hrefOf(after)}" aria-label="Next">${signs.next}</a>`,
-  ]
+  const step = (to: string | undefined, rel: string, label: string, sign: string): string => {
+    if (to === undefined) return ''
+    const preload = !wantsOriginal && isShownAsThumbnail(typeByName(to) ?? '') ? ' data-preload' : ''
+    return `<a class="step" rel="${rel}" href="${hrefOf(to)}${wantsOriginal ? '?original' : ''}" aria-label="${label}"${preload}>${sign}</a>`
+  }
+  const steps = [step(before, 'prev', 'Previous', signs.back), step(after, 'next', 'Next', signs.next)]
   return [
     pageBegin(name),
     `<header class="one"><div>${up}<h1>${escaped(name)}</h1><p class="soft">${facts}</p></div>`,
     `<div class="buttons">${open}${download}</div></header>`,
-    `<main class="show">${shown(kind, name, text)}${steps.join('')}</main>`,
+    `<main class="show">${shown(file)}${steps.join('')}</main>`,
     pageEnd(note),
   ].join('')
 }
 
-function shown(kind: ReturnType<typeof kindOf>, name: string, text: string | undefined): string {
-  if (kind === 'picture') return `<img src="?raw" alt="${escaped(name)}">`
+function shown({ name, type, text, wantsOriginal, failure }: FilePage): string {
+  const kind = kindOf(type)
+  if (failure !== undefined)
+    return `<div class="card">${signs.picture}<p>There is no preview: ${escaped(failure)}.</p><a class="button quiet" href="?original">Show the original</a></div>`
+  if (kind === 'picture')
+    return `<img src="${isShownAsThumbnail(type) && !wantsOriginal ? '?size=large' : '?raw'}" alt="${escaped(name)}">`
   if (kind === 'film') return '<video src="?raw" controls playsinline preload="metadata"></video>'
-  if (kind === 'book') return `<iframe src="?raw" title="${escaped(name)}"></iframe>`
+  if (kind === 'book')
+    return `<iframe data-pdf hidden title="${escaped(name)}"></iframe><div class="card">${signs.text}<p>This browser cannot show a PDF inside a page.</p><a class="button quiet" href="?raw">Open</a></div>`
   if (kind === 'page') return `<iframe src="?raw" sandbox title="${escaped(name)}"></iframe>`
   return `<pre>${escaped(text ?? '')}</pre>`
 }

@@ -1,23 +1,26 @@
-// The page of a folder that a link shows: pictures and films as tiles, everything else as a list, and all of it as one archive. It is
-// sent while the folder is read; one that is too large to be sorted is a list in the order in which it comes.
+// The page of a folder that a link shows: pictures and videos as tiles, everything else as a list, and all of it as one archive. A folder
+// that is too large to be sorted is a list in the order in which it is read.
 
-import { limits } from '../../core/limits.ts'
-import type { Entry } from '../../files/read/list.ts'
 import { typeByName } from '../../http/media-type.ts'
-import { escaped, pageBegin, pageEnd, type Sign, signs } from './look.ts'
+import type { Listed as Entry } from './listing.ts'
+import { escaped, pageBegin, pageEnd, type Sign, signs, tilesInGroup } from './look.ts'
 
 export interface FolderPage {
   /** What people call it, then the folders down to this one. */
   names: string[]
-  entries: AsyncIterable<Entry>
+  /** An array is sorted. */
+  entries: Entry[] | AsyncIterable<Entry>
   /** Of all below, as far as the folder says. */
   sizeBytes: number
   /** Something to say at the end. */
   note: string
 }
 
-/** Pictures that browsers show. */
-const shownPictures = /^image\/(apng|avif|bmp|gif|jpeg|png|svg\+xml|webp)/
+const shownPictures = /^image\/(apng|avif|bmp|gif|hei[cf]|jpeg|png|svg\+xml|tiff|webp)/
+
+export function mayHaveThumbnail(type: string): boolean {
+  return /^image\/(apng|avif|gif|hei[cf]|jpeg|png|tiff|webp)/.test(type)
+}
 
 export type Kind = 'picture' | 'film' | 'sound' | 'text' | 'page' | 'book' | 'other'
 
@@ -41,44 +44,39 @@ const signOf: Record<Kind, Sign> = {
 }
 
 export async function* folderPage({ names, entries, sizeBytes, note }: FolderPage): AsyncGenerator<string> {
-  const [first, rest] = await begun(entries)
+  const sorted = Array.isArray(entries) ? entries : undefined
   const title = names.at(-1)!
   yield pageBegin(title)
   yield `<header><div>${crumbs(names.slice(0, -1))}<h1>${escaped(title)}</h1>`
-  if (first.length === 0)
+  if (sorted?.length === 0)
     return yield `</div></header><main class="alone"><div class="card">${signs.folder}<p>There is nothing in this folder.</p></div></main>${pageEnd(note)}`
-  const more = rest ? '' : `<p class="soft">${escaped(`${summaryOf(first)} · ${shortSize(sizeBytes)}`)}</p>`
+  const more = sorted ? `<p class="soft">${escaped(`${summaryOf(sorted)} · ${shortSize(sizeBytes)}`)}</p>` : ''
   yield `${more}</div><div class="buttons"><a class="button" href="?download">${signs.download}Download all</a></div></header><main>`
-  if (rest) {
-    yield '<ul class="files">'
-    for (const entry of first) yield rowOf(entry)
-    for await (const entry of rest) yield rowOf(entry)
-    return yield `</ul></main>${pageEnd(note)}`
-  }
-  const tiles = first.filter(isTile)
-  const others = first.filter((entry) => !isTile(entry))
-  const folders = others.filter(({ type }) => type === 'directory')
-  const films = new Set(tiles.filter(({ name }) => kindByName(name) === 'film').slice(0, limits.linkFilmsShown))
-  if (folders.length > 0) yield `<ul class="files">${folders.map(rowOf).join('')}</ul>`
-  if (tiles.length > 0)
-    yield `<ul class="pictures">${tiles.map((entry) => tileOf(entry, films.has(entry))).join('')}</ul>`
-  const files = others.filter(({ type }) => type !== 'directory')
-  if (files.length > 0) yield `<ul class="files">${files.map(rowOf).join('')}</ul>`
+  if (sorted) {
+    const parts = Object.groupBy(sorted, (entry) =>
+      isTile(entry) ? 'tiles' : entry.type === 'directory' ? 'folders' : 'files',
+    )
+    if (parts.folders) yield* listOf(parts.folders)
+    if (parts.tiles) yield* galleryOf(parts.tiles)
+    if (parts.files) yield* listOf(parts.files)
+  } else yield* listOf(entries)
   yield `</main>${pageEnd(note)}`
 }
 
-/** The entries in the order in which people sort; or the first ones, and the rest as it comes. */
-export async function begun(entries: AsyncIterable<Entry>): Promise<[Entry[], AsyncIterable<Entry> | undefined]> {
-  const first: Entry[] = []
-  const all = entries[Symbol.asyncIterator]()
-  for (let next = await all.next(); !next.done; next = await all.next()) {
-    // Such a name would lead somewhere else.
-    if (next.value.name === '.' || next.value.name === '..') continue
-    first.push(next.value)
-    if (first.length >= limits.folderPageSorted) return [first, { [Symbol.asyncIterator]: () => all }]
-  }
-  const { compare } = new Intl.Collator(undefined, { numeric: true })
-  return [first.sort((one, other) => compare(one.name, other.name)), undefined]
+async function* listOf(entries: FolderPage['entries']): AsyncGenerator<string> {
+  yield '<ul class="files">'
+  for await (const entry of entries) yield rowOf(entry)
+  yield '</ul>'
+}
+
+function* galleryOf(tiles: Entry[]): Generator<string> {
+  yield '<div class="gallery">'
+  for (let at = 0; at < tiles.length; at += tilesInGroup)
+    yield `<ul class="pictures">${tiles
+      .slice(at, at + tilesInGroup)
+      .map(tileOf)
+      .join('')}</ul>`
+  yield '</div>'
 }
 
 export function hrefOf(name: string, folder = ''): string {
@@ -128,13 +126,8 @@ function rowOf({ name, type, sizeBytes }: Entry): string {
   return `<li><a href="${hrefOf(name)}${isFolder ? '/' : ''}">${sign}<b>${escaped(name)}</b><small>${size}</small></a></li>\n`
 }
 
-function tileOf({ name, sizeBytes = 0 }: Entry, isOpened: boolean): string {
-  const href = hrefOf(name)
-  const title = escaped(name)
-  if (kindByName(name) === 'picture' && sizeBytes <= limits.folderPagePictureBytes)
-    return `<li><a href="${href}"><img src="${href}?raw" alt="${title}" loading="lazy" decoding="async"></a></li>\n`
-  if (isOpened)
-    return `<li><a href="${href}" aria-label="${title}"><video src="${href}?raw#t=0.1" preload="metadata" muted playsinline></video><span class="sign">${signs.play}</span></a></li>\n`
-  const sign = signs[signOf[kindByName(name)]]
-  return `<li><a href="${href}"><span class="film">${sign}${title}</span></a></li>\n`
+/** The script gives a `pending` tile its thumbnail. */
+function tileOf({ name }: Entry): string {
+  const type = typeByName(name) ?? ''
+  return `<li><a class="${mayHaveThumbnail(type) ? 'pending' : kindOf(type)}" href="${hrefOf(name)}"><bdi>${escaped(name)}</bdi></a></li>`
 }

@@ -2,6 +2,18 @@
 // is, on a phone as on a large screen. Styles and the one small script are ours and allowed by their hashes: nothing that comes with
 // content can run or load anything.
 import { createHash } from 'node:crypto'
+import { script } from './script.ts'
+
+/** Tiles in one list of a gallery, which the browser lays out only when it is near the screen. Each number of columns divides it. */
+export const tilesInGroup = 120
+
+const picture =
+  '<rect x="3" y="4" width="18" height="16" rx="2.5"/><circle cx="9" cy="10" r="1.75"/><path d="m4 18 5.5-4.5 3 2.5 3.5-4 5 5"/>'
+const film = '<rect x="3" y="5" width="18" height="14" rx="2.5"/><path d="m10.5 9 4.5 3-4.5 3z"/>'
+
+/** An icon for the style sheet, so that thousands of tiles need not repeat it. */
+const mask = (drawing: string): string =>
+  `url('data:image/svg+xml,<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 24 24" fill="none" stroke="black" stroke-width="1.5" stroke-linejoin="round">${drawing}</svg>')`
 
 const style = `
 :root{color-scheme:light dark;--back:#f6f5f2;--card:#fff;--ink:#1c1b19;--soft:#6f6b64;--line:#1c1b1917;--accent:#b4451f;--on:#fff;--shade:0 1px 2px #0000000d,0 8px 24px -12px #00000026}
@@ -30,13 +42,20 @@ nav a+a::before{content:"/";margin-right:.5rem;opacity:.5}
 .buttons{display:flex;flex-wrap:wrap;gap:.625rem}
 ul{list-style:none;padding:0}
 ul+ul{margin-top:clamp(1.25rem,3vw,2rem)}
-.pictures{display:grid;gap:clamp(3px,.6vw,.5rem);grid-template-columns:repeat(auto-fill,minmax(min(30%,13rem),1fr));margin-inline:-.5rem}
+.gallery{--columns:3;--gap:clamp(3px,.6vw,.5rem);container-type:inline-size;display:grid;gap:var(--gap);margin-inline:-1rem}
+@media(min-width:36rem){.gallery{--columns:4;margin-inline:0}}@media(min-width:56rem){.gallery{--columns:6}}
+ul+.gallery,.gallery+ul{margin-top:clamp(1.25rem,3vw,2rem)}
+.pictures{display:grid;gap:var(--gap);grid-template-columns:repeat(var(--columns),minmax(0,1fr));margin:0}
+.pictures:not(:last-child){content-visibility:auto;height:calc((100cqw + var(--gap))/var(--columns)*${tilesInGroup}/var(--columns) - var(--gap))}
 .pictures li{aspect-ratio:1;background:var(--line);border-radius:clamp(4px,.8vw,.625rem);overflow:hidden;position:relative}
-.pictures a{display:block;height:100%;outline-offset:-3px}
-.pictures img,.pictures video{color:var(--soft);display:block;font-size:.75rem;height:100%;object-fit:cover;transition:transform .4s;width:100%}
-.pictures a:hover>:first-child{transform:scale(1.04)}
-.pictures .sign{background:#000000a6;border-radius:50%;color:#fff;display:grid;height:2.25rem;inset:0;margin:auto;place-items:center;position:absolute;width:2.25rem}
-.pictures .film{align-content:center;color:var(--soft);display:grid;font-size:.8125rem;height:100%;justify-items:center;overflow-wrap:anywhere;padding:.75rem;text-align:center}
+.pictures a{align-content:center;display:grid;font-size:.8125rem;gap:.375rem;inset:0;justify-items:center;line-height:1.3;padding:.5rem;position:absolute;text-align:center}
+.pictures a::before{background:var(--soft);content:"";height:1.875rem;mask:${mask(picture)} 0/100%;width:1.875rem}
+.pictures .film::before{mask-image:${mask(film)}}
+.pictures bdi{max-height:2.6em;overflow:hidden;overflow-wrap:anywhere}
+.pictures img{height:100%;inset:0;object-fit:cover;position:absolute;transition:transform .4s;width:100%}
+.pictures a:hover img{transform:scale(1.04)}
+.pictures li:has(:focus-visible)::after{border:3px solid var(--accent);border-radius:inherit;content:"";inset:0;pointer-events:none;position:absolute}
+@media(scripting:enabled){.pictures :is(.pending,.loading,.loaded) bdi{opacity:0}.pictures :is(.pending,.loading,.loaded)::before{display:none}}
 .files{background:var(--card);border-radius:1rem;box-shadow:var(--shade);overflow:hidden}
 .files li+li{border-top:1px solid var(--line)}
 .files a{align-items:center;display:grid;gap:.875rem;grid-template-columns:auto 1fr auto;min-height:3.5rem;outline-offset:-3px;padding:.625rem 1.125rem}
@@ -50,6 +69,7 @@ main{flex:1}
 .show>img{background:repeating-conic-gradient(#8881 0 25%,#0000 0 50%) 0/1.5rem 1.5rem}
 .show>video{background:#000;width:min(100%,72rem)}
 .show>iframe{background:#fff;border:0;border-radius:.75rem;box-shadow:var(--shade);color-scheme:light;height:calc(100dvh - 16rem);min-height:24rem;width:100%}
+.show>.card{margin:0}
 .show>pre{align-self:start}
 pre{background:var(--card);border-radius:1rem;box-shadow:var(--shade);font:.875rem/1.65 ui-monospace,SFMono-Regular,Menlo,Consolas,monospace;overflow-wrap:anywhere;padding:clamp(1.125rem,4vw,2.5rem);tab-size:4;white-space:pre-wrap;width:100%}
 .step{align-items:center;background:var(--card);border-radius:50%;box-shadow:var(--shade);display:flex;height:2.875rem;justify-content:center;opacity:.92;position:absolute;top:calc(50% - 1.5rem);width:2.875rem}
@@ -67,12 +87,6 @@ footer{color:var(--soft);font-size:.8125rem;padding:2rem 0 1.5rem;text-align:cen
   '\n',
   '',
 )
-
-/** Arrow keys and a swipe lead from picture to picture. */
-const script = `(()=>{const go=rel=>document.querySelector('a[rel='+rel+']')?.click();let x,y
-addEventListener('keydown',e=>{const rel={ArrowLeft:'prev',ArrowRight:'next',Escape:'up'}[e.key];if(rel&&!e.altKey&&!e.ctrlKey&&!e.metaKey&&!e.target.closest('video,audio,input'))go(rel)})
-addEventListener('touchstart',e=>{x=e.touches.length>1?NaN:e.touches[0].clientX;y=e.touches[0].clientY},{passive:true})
-addEventListener('touchend',e=>{const t=e.changedTouches[0],d=t.clientX-x;if(visualViewport.scale<1.05&&Math.abs(d)>60&&Math.abs(d)>2*Math.abs(t.clientY-y)&&!e.target.closest('video,audio,pre'))go(d>0?'prev':'next')},{passive:true})})()`
 
 const hashOf = (text: string) => `'sha256-${createHash('sha256').update(text).digest('base64')}'`
 
@@ -96,17 +110,14 @@ export const signs = {
   download: sign('<path d="M12 4v11m-5-5 5 5 5-5M5 20h14"/>'),
   ended: sign('<circle cx="12" cy="12" r="9"/><path d="M12 7v5l3.5 2"/>'),
   file: sign('<path d="M6 3h8l5 5v13H6zM14 3v5h5"/>'),
-  film: sign('<rect x="3" y="5" width="18" height="14" rx="2.5"/><path d="m10.5 9 4.5 3-4.5 3z"/>'),
+  film: sign(film),
   folder: sign(
     '<path d="M3 6.5A1.5 1.5 0 0 1 4.5 5H9l2.5 2.5h8A1.5 1.5 0 0 1 21 9v9a1.5 1.5 0 0 1-1.5 1.5h-15A1.5 1.5 0 0 1 3 18z"/>',
   ),
   locked: sign('<rect x="5" y="11" width="14" height="9.5" rx="2.5"/><path d="M8 11V7.5a4 4 0 0 1 8 0V11"/>'),
   next: sign('<path d="m9.5 5 7 7-7 7"/>'),
   open: sign('<path d="M14 4h6v6m0-6-9 9M18 14v6H4V6h6"/>'),
-  picture: sign(
-    '<rect x="3" y="4" width="18" height="16" rx="2.5"/><circle cx="9" cy="10" r="1.75"/><path d="m4 18 5.5-4.5 3 2.5 3.5-4 5 5"/>',
-  ),
-  play: sign('<path d="m9 6.5 8 5.5-8 5.5z" fill="currentColor"/>'),
+  picture: sign(picture),
   sound: sign('<path d="M9 18V6l10-2v12"/><circle cx="6.5" cy="18" r="2.5"/><circle cx="16.5" cy="16" r="2.5"/>'),
   text: sign('<path d="M6 3h8l5 5v13H6zM14 3v5h5M9 13h7M9 16.5h5"/>'),
 } as const

@@ -1,27 +1,33 @@
 // What a link gives to whoever has its URL: `/link/SECRET/` and the names below it. Browsers get pages; `?raw` gives the bytes of a file,
-// `?download` saves it, or a folder as one archive, and programs such as curl get that without asking. It only reads, it needs no token,
-// and it knows nothing but what the link shows.
+// `?size=` its thumbnail, and `?download` saves it, or a folder as one archive; programs such as curl get that without asking. It only
+// reads, it needs no token, and it knows nothing but what the link shows.
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { BlockReader } from '../../core/ports.ts'
-import { listDirectory } from '../../files/read/list.ts'
 import { readFile } from '../../files/read/read.ts'
 import { type Resolved, resolvePath } from '../../files/read/resolve.ts'
 import { zipOf } from '../../files/read/zip.ts'
 import { unixfsOf } from '../../files/unixfs/unixfs.ts'
+import { describeError } from '../../home/errors.ts'
+import { acceptsGzip, gzipHeaders, gzipped } from '../../http/compress.ts'
 import { called, isKnown } from '../../http/content-headers.ts'
 import type { Link } from '../../operations/links/kept.ts'
 import type { Links } from '../../operations/links/links.ts'
 import type { Reading } from '../../operations/reading.ts'
+import { ThumbnailFailure } from '../../operations/thumbnails/failure.ts'
+import { type ThumbnailSize, thumbnailSizeOf } from '../../operations/thumbnails/sizes.ts'
+import type { Thumbnails } from '../../operations/thumbnails/thumbnails.ts'
 import { type Reply, ranged } from '../reply.ts'
 import { cookieHeader, Door, type Opened } from './door.ts'
-import { bytesPolicy, filePage, textOf, typeOf } from './file.ts'
-import { begun, folderPage, isTile, kindOf } from './folder.ts'
+import { bytesPolicy, filePage, isShownAsThumbnail, textOf, typeOf } from './file.ts'
+import { folderPage, isTile, kindOf } from './folder.ts'
+import { entriesIn, Listings } from './listing.ts'
 import { cardPage, escaped, pagePolicy } from './look.ts'
 
 export interface LinkPagesDeps {
   links: Pick<Links, 'answer' | 'find' | 'whileOpen' | 'shownBy'>
   reading: Pick<Reading, 'run'>
+  thumbnails: Pick<Thumbnails, 'of'>
   clock: Clock
 }
 
@@ -43,6 +49,7 @@ interface Wanted {
   link: Link
   names: string[]
   as: 'page' | 'raw' | 'download'
+  query: URLSearchParams
 }
 
 const common = {
@@ -55,6 +62,7 @@ const common = {
 export class LinkPages {
   readonly #deps: LinkPagesDeps
   readonly #door: Door
+  readonly #listings = new Listings()
 
   constructor(deps: LinkPagesDeps) {
     this.#deps = deps
@@ -80,7 +88,7 @@ export class LinkPages {
     const as = query.has('raw') ? 'raw' : query.has('download') || !isBrowser ? 'download' : 'page'
     try {
       await this.#deps.links.whileOpen(link, { signal }, (signal) =>
-        this.#give({ link, names, as }, { ...request, signal }),
+        this.#give({ link, names, as, query }, { ...request, signal }),
       )
     } catch (error) {
       if (request.hasBegun() || signal.aborted) throw error
@@ -95,13 +103,15 @@ export class LinkPages {
   }
 
   async #give(wanted: Wanted, request: LinkRequest): Promise<void> {
-    const { links, reading } = this.#deps
+    const { links, reading, thumbnails, clock } = this.#deps
     const { signal, send } = request
     const root = await links.shownBy(wanted.link, { signal })
-    await reading.run(`/ipfs/${root}`, 'link download', { signal }, async (content, _, signal) => {
+    await reading.run(`/ipfs/${root}`, 'link download', { signal }, async (content, { space }, signal) => {
       const found = await resolvePath(content, { root, path: wanted.names }, { signal })
-      const give = found.type === 'directory' ? folderReply : fileReply
-      await send(await give({ ...wanted, content, found, request, atMs: this.#deps.clock.nowMs(), signal }))
+      const give = wanted.query.has('size') ? thumbnailReply : found.type === 'directory' ? folderReply : fileReply
+      const thumbnail = (size: ThumbnailSize) => thumbnails.of({ cid: found.cid, space }, size, { signal })
+      const parts = { content, found, request, thumbnail, listings: this.#listings }
+      await send(await give({ ...wanted, ...parts, atMs: clock.nowMs(), signal }))
     })
   }
 }
@@ -110,11 +120,28 @@ interface Giving extends Wanted {
   content: BlockReader
   found: Resolved
   request: LinkRequest
+  thumbnail(size: ThumbnailSize): Promise<Uint8Array>
+  listings: Listings
   atMs: number
   signal: AbortSignal
 }
 
-async function folderReply({ link, names, as, content, found, request, atMs, signal }: Giving): Promise<Reply> {
+async function thumbnailReply({ query, found, request, thumbnail }: Giving): Promise<Reply> {
+  try {
+    const size = thumbnailSizeOf(query.get('size'))
+    const headers = { ...common, 'content-type': 'image/webp', etag: `W/"${found.cid}.${size}"` }
+    if (isKnown(request.headers['if-none-match'] as string | undefined, headers.etag)) return { status: 304, headers }
+    const body = await thumbnail(size)
+    return { status: 200, headers: { ...headers, 'content-length': body.byteLength }, body }
+  } catch (error) {
+    const { code, http, message } = describeError(error)
+    if (!['NO_THUMBNAIL', 'THUMBNAILS_BUSY', 'REQUEST_INVALID'].includes(code)) throw error
+    return plain(http, message)
+  }
+}
+
+async function folderReply(giving: Giving): Promise<Reply> {
+  const { link, names, as, content, found, request, listings, atMs, signal } = giving
   const title = titleOf(link)
   const name = names.at(-1) ?? title
   if (as === 'download') {
@@ -126,21 +153,28 @@ async function folderReply({ link, names, as, content, found, request, atMs, sig
     return { status: 200, headers, body: zipOf(content, found, { name, atMs, signal }) }
   }
   if (!/\/(\?|$)/.test(request.url)) return moved(`./${encodeURIComponent(name)}/`)
-  const entries = listDirectory(content, found.cid, { signal })
+  const entries = (await listings.sorted(content, found.cid, signal)) ?? entriesIn(content, found.cid, signal)
   const { links } = unixfsOf(found.block) as { links: { tsize: number }[] }
   const sizeBytes = links.reduce((all, { tsize }) => all + tsize, 0)
-  return page(200, folderPage({ names: [title, ...names], entries, sizeBytes, note: noteOf(link, atMs) }))
+  const body = folderPage({ names: [title, ...names], entries, sizeBytes, note: noteOf(link, atMs) })
+  return acceptsGzip(request.headers) ? page(200, gzipped(body), gzipHeaders) : page(200, body)
 }
 
-async function fileReply({ link, names, as, content, found, request, atMs, signal }: Giving): Promise<Reply> {
+async function fileReply(giving: Giving): Promise<Reply> {
+  const { link, names, as, query, content, found, request, atMs, signal } = giving
   const name = names.at(-1) ?? titleOf(link)
   const { sizeBytes = 0 } = found
   const type = await typeOf(content, found, name, { signal })
   if (as === 'page') {
     const text = kindOf(type) === 'text' ? await textOf(content, found, { signal }) : undefined
     const folder = names.length === 0 ? undefined : (names.at(-2) ?? titleOf(link))
-    const beside = await besideOf(content, found, name, signal)
-    return page(200, filePage({ name, folder, beside, type, sizeBytes, text, note: noteOf(link, atMs) }))
+    const beside = await besideOf(giving, name)
+    const wantsOriginal = query.has('original')
+    const failure = isShownAsThumbnail(type) && !wantsOriginal ? await previewFailure(giving) : undefined
+    return page(
+      200,
+      filePage({ name, folder, beside, type, sizeBytes, text, wantsOriginal, failure, note: noteOf(link, atMs) }),
+    )
   }
   const headers = {
     ...common,
@@ -153,12 +187,24 @@ async function fileReply({ link, names, as, content, found, request, atMs, signa
   return ranged(request.headers, headers, sizeBytes, (bytes) => readFile(content, found.cid, { ...bytes, signal }))
 }
 
-/** The pictures and films before and after one, in a folder that is not huge. */
-async function besideOf(content: BlockReader, { way }: Resolved, name: string, signal: AbortSignal) {
-  const folder = way.at(-2)
-  if (!folder || !isTile({ name, type: 'file' })) return [undefined, undefined] as [undefined, undefined]
-  const [entries, rest] = await begun(listDirectory(content, folder, { signal }))
-  const tiles = rest ? [] : entries.filter(isTile).map((entry) => entry.name)
+/** Makes the large thumbnail, which the browser then gets from the cache. */
+async function previewFailure({ thumbnail }: Giving): Promise<string | undefined> {
+  try {
+    await thumbnail('large')
+    return undefined
+  } catch (error) {
+    if (error instanceof ThumbnailFailure && error.reason === 'unavailable')
+      return 'the machine that shares it cannot make one'
+    if (error instanceof ThumbnailFailure || codeOf(error) === 'THUMBNAILS_BUSY') return (error as Error).message
+    throw error
+  }
+}
+
+/** The pictures and videos before and after one, in a folder that is not huge. */
+async function besideOf({ content, found, listings, signal }: Giving, name: string) {
+  const folder = isTile({ name, type: 'file' }) ? found.way.at(-2) : undefined
+  const entries = (folder && (await listings.sorted(content, folder, signal))) ?? []
+  const tiles = entries.filter(isTile).map((entry) => entry.name)
   const at = tiles.indexOf(name)
   return (at < 0 ? [undefined, undefined] : [tiles[at - 1], tiles[at + 1]]) as [string | undefined, string | undefined]
 }
@@ -189,8 +235,13 @@ function noteOf({ expiresMs }: Link, nowMs: number): string {
   return `This link ends on ${day}.`
 }
 
-function page(status: number, body: NonNullable<Reply['body']>): Reply {
-  const headers = { ...common, 'content-type': 'text/html; charset=utf-8', 'content-security-policy': pagePolicy }
+function page(status: number, body: NonNullable<Reply['body']>, more: Reply['headers'] = {}): Reply {
+  const headers = {
+    ...common,
+    ...more,
+    'content-type': 'text/html; charset=utf-8',
+    'content-security-policy': pagePolicy,
+  }
   return { status, headers, body }
 }
 

@@ -14,11 +14,14 @@ import type { Item } from '../../folders/types.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Operations } from '../operations.ts'
 import type { Reading, Resolved } from '../reading.ts'
+import { thumbnailSizeOf } from '../thumbnails/sizes.ts'
+import type { Thumbnails } from '../thumbnails/thumbnails.ts'
 
 export interface FolderReadsDeps {
   clock: Clock
   operations: Operations
   reading: Reading
+  thumbnails: Pick<Thumbnails, 'of'>
   needFolders: () => AllFolders
 }
 
@@ -32,8 +35,8 @@ export interface Located {
   space: Resolved['space']
 }
 
-export function folderReads(deps: FolderReadsDeps): Pick<PeerFolders, 'stat' | 'read' | 'zip'> {
-  const { clock, operations, reading, needFolders } = deps
+export function folderReads(deps: FolderReadsDeps): Pick<PeerFolders, 'stat' | 'read' | 'thumbnail' | 'zip'> {
+  const { clock, operations, reading, thumbnails, needFolders } = deps
   return {
     stat: (name, file = '', { cid, ...options } = {}) =>
       operations.run(options, async (signal) => {
@@ -49,6 +52,12 @@ export function folderReads(deps: FolderReadsDeps): Pick<PeerFolders, 'stat' | '
         yield* reading.stream(name, 'cat', { signal, resolved }, (content, _, signal) =>
           readFile(content, item.cid, { offset, length, signal }),
         )
+      }),
+    thumbnail: (name, file, { cid, size = 'small', ...options } = {}) =>
+      operations.stream(options, async function* (signal) {
+        const { item, space } = await locate(needFolders(), { name, file, cid }, signal)
+        if (item.type !== 'file') throw notAFile(file, item.type)
+        yield await thumbnails.of({ cid: item.cid, space }, thumbnailSizeOf(size), { signal })
       }),
     zip: (name, file = '', { only, ...options } = {}) =>
       operations.stream(options, async function* (signal) {

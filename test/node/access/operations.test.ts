@@ -69,6 +69,7 @@ const rows: Record<string, Row> = {
   'folders.stat': ['members', ({ own }) => [own, 'b']],
   'folders.read': ['members', ({ own }) => [own, 'b']],
   'folders.zip': ['members', ({ own }) => [own, '']],
+  'folders.thumbnail': ['members', ({ own }) => [own, 'b'], 'NO_THUMBNAIL'],
   'folders.settle': ['members', ({ own }) => [own, 'none', 'none'], 'REQUEST_INVALID'],
   'folders.versions': ['members', ({ own }) => [own, 'b']],
   'folders.diff': ['members', ({ own }) => [own, 0]],

@@ -1,0 +1,24 @@
+// The one script of the pages of links, which their policy allows by its hash. Without it they still lead to every file.
+
+/** Arrow keys and swipes go from picture to picture. Dragging along the bottom of a player seeks. */
+const steps = `const go=rel=>document.querySelector('a[rel='+rel+']')?.click();let x,y
+addEventListener('keydown',e=>{const rel={ArrowLeft:'prev',ArrowRight:'next',Escape:'up'}[e.key];if(rel&&!e.altKey&&!e.ctrlKey&&!e.metaKey&&!e.target.closest('video,audio,input'))go(rel)})
+addEventListener('touchstart',e=>{const t=e.touches[0],player=e.target.closest('video,audio');y=t.clientY;x=e.touches.length>1||player&&y>player.getBoundingClientRect().bottom-72?NaN:t.clientX},{passive:true})
+addEventListener('touchend',e=>{const t=e.changedTouches[0],d=t.clientX-x;if(visualViewport.scale<1.05&&Math.abs(d)>60&&Math.abs(d)>2*Math.abs(t.clientY-y)&&!e.target.closest('pre'))go(d>0?'prev':'next')},{passive:true})
+addEventListener('load',()=>{for(const a of document.querySelectorAll('a[data-preload]'))new Image().src=a.pathname+'?size=large'})`
+
+/** A browser without a viewer would download a PDF that is put in a frame. */
+const pdf = `const frame=document.querySelector('iframe[data-pdf]')
+if(frame&&navigator.pdfViewerEnabled){frame.src='?raw';frame.hidden=false;frame.nextSibling.remove()}`
+
+/** Loads the thumbnails on the screen and one row more, four at a time. \`loading=lazy\` would fetch several screens ahead. */
+const gallery = `const groups=[...document.querySelectorAll('.pictures')];let loading=0
+const near=(element,margin)=>{const r=element.getBoundingClientRect();return r.bottom>-margin&&r.top<innerHeight+margin}
+const load=()=>{for(const margin of[0,100])for(const group of groups)if(near(group,margin))for(const a of group.querySelectorAll('.pending')){
+if(loading>=4)return;if(!near(a,margin))continue
+const image=new Image();loading++;a.className='loading';image.alt=''
+image.onload=image.onerror=e=>{a.className=e.type==='load'?'loaded':'';if(e.type==='load')a.append(image);loading--;load()}
+image.src=a.href+'?size=small'}}
+for(const type of['scroll','resize'])addEventListener(type,load,{passive:true});load()`
+
+export const script = `(()=>{${[steps, pdf, gallery].join('\n')}})()`

@@ -1,0 +1,35 @@
+// The limits of thumbnails, each with its reason.
+const MiB = 2 ** 20
+
+export const thumbnailLimits = {
+  /** A larger picture gets no thumbnail. It is held in memory while it is decoded. */
+  inputBytesMax: 64 * MiB,
+  /** Phone cameras reach 200 megapixels. */
+  pixelsMax: 210_000_000,
+  /** Of the decoder process. A progressive JPEG of 50 megapixels needs 300 MB. */
+  memoryBytesMax: 512 * MiB,
+  /** For one picture, including the start of the process, on a slow and busy machine. */
+  decodeMs: 20_000,
+  /** For reading one picture, which may come from another machine. */
+  readMs: 60_000,
+  /** The decoder process ends after this long without work. */
+  idleMs: 30_000,
+  /** Pictures that are read or decoded at a time. Only one is decoded, so the others hide the latency of the network. */
+  runningMax: 3,
+  /** Pictures that wait. The gateway admits 128 requests. */
+  waitingMax: 256,
+  /** Pictures whose failure is remembered. */
+  failuresMax: 10_000,
+  /** A crash, a timeout or a missing decoder may be the machine's fault, so it is remembered only this long. */
+  retryMs: 600_000,
+  /** The cache on disk: the small thumbnails of about 30,000 photos. */
+  diskBytesMax: 512 * MiB,
+  /** Thumbnails are not written to a disk with less free space, which the store needs more. */
+  diskFreeBytesMin: 256 * MiB,
+  /** Thumbnails of private folders, which are kept in memory only. */
+  privateBytesMax: 32 * MiB,
+  /** How often those are checked for a revocation. A lookup checks at once. */
+  privateSweepMs: 60_000,
+  /** How often thumbnails whose original has left the store are deleted. */
+  pruneEveryMs: 6 * 3_600_000,
+}
