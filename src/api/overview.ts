@@ -1,6 +1,7 @@
 // Operations for people who want to look around: what has happened, how space was used, and where something is.
 import type { PeerId } from '../core/peer.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
+import { risk } from './risk.ts'
 import { count, flag, list, nullable, object, optional, type TypeOf, text, word } from './schema.ts'
 
 const happening = object({
@@ -45,7 +46,18 @@ const setting = object({
 })
 export type SettingInfo = TypeOf<typeof setting>
 
+export const setupSteps = ['name', 'cluster', 'folder', 'login', 'done'] as const
+export type SetupStep = (typeof setupSteps)[number]
+
 export const overviewOperations = {
+  risk,
+  setup: operation({
+    path: 'setup',
+    summary: "Get or set the step of the web page's first-run guide; `done` hides it",
+    allows: 'manage',
+    options: { step: optional(word(setupSteps)) },
+    result: object({ step: word(setupSteps) }),
+  }),
   activity: operation({
     path: 'activity',
     summary: 'List recent events for folders, pins and machines, newest first',

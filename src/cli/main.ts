@@ -20,6 +20,7 @@ import { registerNames } from './commands/names.ts'
 import { registerOverview } from './commands/overview.ts'
 import { registerPins } from './commands/pins.ts'
 import { registerRead } from './commands/read.ts'
+import { registerRisk } from './commands/risk.ts'
 import { registerShell } from './commands/shell.ts'
 import { registerSim } from './commands/sim.ts'
 import { registerStart } from './commands/start.ts'
@@ -62,6 +63,7 @@ export function program(): Command {
     registerCluster,
     registerMembers,
     registerStatus,
+    registerRisk,
     registerOverview,
     registerConfig,
     registerUi,
@@ -76,6 +78,7 @@ export function program(): Command {
 
 const gettingStarted = `
 Examples:
+  potluck start --open               run a peer, and set it up in a browser
   potluck start                      run a peer (leave it running; use another terminal)
   potluck add photos                 add a folder; prints its CID
   potluck get bafy… -o photos        fetch it, on this or another machine

@@ -36,6 +36,7 @@ import type { MachineNames } from '../node/machines.ts'
 import { forgetMember, memberInfos, requireMember } from '../node/membership.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { add } from './adding.ts'
+import { peerService } from './autostart/autostart.ts'
 import { importContent, rootOf } from './content.ts'
 import { ContentReads } from './content-reads.ts'
 import { peerFolders } from './folders/folders.ts'
@@ -80,6 +81,7 @@ export class LocalPeer implements Peer {
   readonly rpc: Rpc
   readonly links: Links
   readonly overview: Overview
+  readonly service: Peer['service']
   /** Who can open links. */
   readonly opening: Opening
   /** Resolves when the peer has ended by itself, with the reason. */
@@ -117,7 +119,8 @@ export class LocalPeer implements Peer {
     this.links = new Links({ ...deps, ...linked, operations: this.#operations })
     const pins = (options: Abortable) => listPins(this.#pinning, options)
     const settings = { config: () => this.#config, online: () => this.#online }
-    this.overview = new Overview({ ...deps, ...settings, operations: this.#operations, pins })
+    this.overview = new Overview({ ...parts, ...settings, pins })
+    this.service = peerService(parts)
     const trash = { pinning: () => this.#pinning, online: () => this.#online }
     this.#trash = peerTrash({ ...trash, operations: this.#operations, reading: this.reading })
     this.#startedMs = deps.clock.monotonicMs()

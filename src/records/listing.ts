@@ -16,7 +16,7 @@ import type { Replica } from './replica.ts'
 import { foundOf } from './results.ts'
 import type { Rules } from './rules.ts'
 import { expect } from './sync.ts'
-import type { Listed, ListOptions, PastWrite } from './types.ts'
+import type { Listed, ListOptions, PastWrite, RecordCopy } from './types.ts'
 import type { Verifier } from './verifier.ts'
 import type { SiblingSet, Write } from './version.ts'
 
@@ -30,6 +30,7 @@ export interface ListingDeps {
 }
 
 interface Page {
+  peer: PeerId
   records: readonly (readonly [key: string, set: SiblingSet])[]
   more: boolean
 }
@@ -41,7 +42,7 @@ export async function listRecords(deps: ListingDeps, prefix: string, options: Li
   const request: Request = { type: 'list', prefix, after, limit: most }
   const { pages, unreached } = await askAll(deps, async (peer) => {
     const page = expect(await deps.peers.ask(peer, request, { signal }), 'records')
-    return checkedPage(deps, page, { prefix, after })
+    return { ...checkedPage(deps, page, { prefix, after }), peer }
   })
   const ends = pages.flatMap(({ records, more }) => (more ? [records.at(-1)?.[0] ?? after] : []))
   const end = ends.sort(compareByCodePoint)[0]
@@ -55,7 +56,18 @@ export async function listRecords(deps: ListingDeps, prefix: string, options: Li
   const shown = keys.slice(0, most)
   const next = shown.length < keys.length ? shown.at(-1) : end
   const entries = shown.map((key) => foundOf(key, sets.get(key)!))
-  return { entries, next, unreached }
+  return { entries, next, unreached, ...(options.withCopies && { copies: copiesIn(pages, sets) }) }
+}
+
+function copiesIn(pages: readonly Page[], merged: ReadonlyMap<string, SiblingSet>): Map<string, RecordCopy[]> {
+  const copies = new Map(Array.from(merged.keys(), (key): [string, RecordCopy[]] => [key, []]))
+  for (const { peer, records } of pages)
+    for (const [key, { siblings }] of records) {
+      const writes = new Set(siblings.map(({ write }) => write.id))
+      const isCurrent = merged.get(key)?.siblings.every(({ write }) => writes.has(write.id)) === true
+      copies.get(key)?.push({ peer, isCurrent })
+    }
+  return copies
 }
 
 export async function historyOf(
@@ -94,7 +106,7 @@ function checkedPage(
   deps: ListingDeps,
   { records, more }: { records: readonly Carried[]; more: boolean },
   { prefix, after }: { prefix: string; after: string },
-): Page {
+): Omit<Page, 'peer'> {
   const isAsked = ([key]: Carried) => key.startsWith(prefix) && compareByCodePoint(key, after) > 0
   // A page without an end would be asked for again and again.
   if (!records.every(isAsked) || (more && records.length === 0)) throw invalid('a page that nobody has asked for')

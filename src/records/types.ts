@@ -133,9 +133,19 @@ export interface ListOptions extends StaleOptions {
   after?: string
   /** Entries in the answer, at most `limits.recordsListed`. */
   limit?: number
+  /** Also report which members have sent each key. */
+  withCopies?: boolean
+}
+
+export interface RecordCopy {
+  peer: PeerId
+  /** It has every write of the merged version. */
+  isCurrent: boolean
 }
 
 export interface Listed {
+  /** By key, with `withCopies`. */
+  copies?: Map<string, RecordCopy[]>
   /** In key order; keys without a value (removed ones) are left out. */
   entries: Found[]
   /** Give this as `after` for more; undefined at the end. */

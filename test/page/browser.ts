@@ -55,12 +55,19 @@ export class Viewer implements AsyncDisposable {
     this.#scope = scope
   }
 
-  /** `as` may show the page another peer than the one that is there. */
-  static async open({ as = (peer) => peer }: { as?: (peer: LocalPeer) => Peer } = {}): Promise<Viewer> {
+  /** `as` may show the page another peer than the one that is there. `isFirstRun`: the page begins with its guide. */
+  static async open({
+    as = (peer) => peer,
+    isFirstRun = false,
+  }: {
+    as?: (peer: LocalPeer) => Peer
+    isFirstRun?: boolean
+  } = {}): Promise<Viewer> {
     await using scope = new AsyncDisposableStack()
     const directory = await mkdtemp(join(tmpdir(), 'potluck-page-'))
     scope.defer(() => rm(directory, { recursive: true, force: true }))
     const peer = scope.use(await open(directory, 'laptop'))
+    if (!isFirstRun) await peer.overview.setup({ step: 'done' })
     const common = { host: '127.0.0.1', port: 0, token: 'token' }
     const page = { links: peer.page, sessions: new Sessions(systemRandom.bytes(32), systemClock) }
     const serve = (port: number) => openApiServer(as(peer), { ...common, port, version: '1', page })

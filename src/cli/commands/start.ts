@@ -16,11 +16,13 @@ import { publicBootstrapHint } from '../../home/bootstrap.ts'
 import { type Config, keepFlags, parseSetting, showSetting } from '../../home/config.ts'
 import { settingWarning } from '../../home/config-warnings.ts'
 import { exitCodes, NodeError } from '../../home/errors.ts'
+import { isTaken } from '../../home/lock.ts'
 import { version } from '../../home/version.ts'
 import type { RoutingServer } from '../../http/routing-server.ts'
 import type { Sessions } from '../../http/sessions.ts'
 import type { LocalPeer } from '../../operations/local-peer.ts'
 import type { RoutingIndex } from '../../operations/routing-index.ts'
+import { openRunningPage, showPage } from '../browser.ts'
 import { type Context, Interrupted } from '../context.ts'
 import { define, type Register } from '../define.ts'
 import { loaded } from '../loaded.ts'
@@ -32,6 +34,7 @@ export const registerStart: Register = (parent) =>
     name: 'start',
     summary: 'run a peer in the foreground; the first start creates the home directory and saves its flags as settings',
     flags: [
+      ['--open', 'also open the web page in a browser; if a peer is running already, only open its page'],
       ['--listen <multiaddr...>', 'addresses to listen on for peers (default /ip4/0.0.0.0/tcp/4101)'],
       ['--api <host:port>', 'HTTP API address, loopback only (default 127.0.0.1:5101); port 0 picks a free port'],
       ['--api-published', "in a container: allow the API port to be published on the host's 127.0.0.1"],
@@ -60,12 +63,17 @@ export const registerStart: Register = (parent) =>
     ],
     examples: [
       'potluck start',
+      'potluck start --open          set up a new machine in the browser',
       'potluck --home /srv/potluck start --listen /ip4/0.0.0.0/tcp/4101',
       'potluck --timeout 8h start    stop after eight hours, with exit code 124',
       'potluck start --network open --bootstrap public',
       'potluck start --hub           help other peers find and reach each other',
     ],
-    action: (context, _args, flags) => start(context, flagsToConfig(flags, context.output), logForm(flags.log)),
+    async action(context, _args, flags) {
+      const [settings, form, opens] = [flagsToConfig(flags, context.output), logForm(flags.log), flags.open === true]
+      if (opens && (await isTaken(context.home))) await openRunningPage(context)
+      else await start(context, settings, { form, opens })
+    },
   })
 
 function flagsToConfig(flags: Record<string, unknown>, output: Output): Partial<Config> {
@@ -95,7 +103,11 @@ function logForm(given: unknown = 'plain'): LogForm {
   throw new NodeError('REQUEST_INVALID', `--log is ${logForms.join(', ')}, and not '${given}'`)
 }
 
-async function start(context: Context, flags: Partial<Config>, form: LogForm): Promise<void> {
+async function start(
+  context: Context,
+  flags: Partial<Config>,
+  { form, opens }: { form: LogForm; opens: boolean },
+): Promise<void> {
   const { home, output } = context
   const stop = new AbortController()
   const signal = AbortSignal.any([context.signal, stop.signal])
@@ -155,6 +167,7 @@ async function start(context: Context, flags: Partial<Config>, form: LogForm): P
   await output.result(ready, people.join('\n'))
   if (peer.settings.network === 'open' && peer.settings.bootstrap.length === 0)
     output.say(`no bootstrap peers are set; ${publicBootstrapHint}`)
+  if (opens) await showPage(output, peer.page.link())
   output.names = peer.machineNames
   loaded()
   await runUntilStopped({ home, output, signal }, peer, token)

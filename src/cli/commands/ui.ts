@@ -1,9 +1,7 @@
 // `potluck ui`: the page of the running peer, in a browser. It makes a link that works once and gives it to the browser of this
 // machine; where there is none, as over SSH, whoever reads the link can open it.
 
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { platform } from '../../base/platform.ts'
+import { openInBrowser } from '../browser.ts'
 import { define, onPeer, type Register } from '../define.ts'
 
 export const registerUi: Register = (parent) =>
@@ -22,23 +20,3 @@ export const registerUi: Register = (parent) =>
       )
     }),
   })
-
-/** False if there is no browser, or no screen. */
-async function openInBrowser(url: string): Promise<boolean> {
-  const { env } = process
-  if (platform.name === 'linux' && !env.DISPLAY && !env.WAYLAND_DISPLAY) return false
-  const [program, ...args] =
-    platform.name === 'darwin'
-      ? ['open']
-      : platform.name === 'win32'
-        ? ['rundll32', 'url.dll,FileProtocolHandler']
-        : ['xdg-open']
-  const child = spawn(program!, [...args, url], { stdio: 'ignore', detached: true })
-  child.unref()
-  try {
-    await once(child, 'spawn')
-    return true
-  } catch {
-    return false
-  }
-}

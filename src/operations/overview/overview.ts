@@ -18,6 +18,8 @@ import type { Online } from '../../node/online.ts'
 import { diskSpace } from '../../store/disk-space.ts'
 import type { Store } from '../../store/open.ts'
 import type { Operations } from '../operations.ts'
+import { riskReport } from '../risk/risk.ts'
+import { FirstRun } from './first-run.ts'
 import { inFolder, type Kept, keptOf, ofMachine, whenKept, whenRemoved } from './happenings.ts'
 import { MachineLog } from './machine-log.ts'
 import { finder, matchesInFolder } from './search.ts'
@@ -33,6 +35,8 @@ export interface OverviewDeps {
   config: () => Config
   /** Undefined while the peer is offline. */
   online: () => Online | undefined
+  /** Throws NO_PEER. */
+  needOnline: () => Online
   pins: (options: Abortable & { removed?: boolean }) => AsyncIterable<PinInfo>
 }
 
@@ -41,13 +45,28 @@ export class Overview implements PeerOverview, Worker {
   readonly #deps: OverviewDeps
   readonly #machines: MachineLog
   readonly #space: SpaceLog
+  readonly #firstRun: FirstRun
 
   constructor(deps: OverviewDeps) {
     this.#deps = deps
     const table = deps.store.table('overview')
     this.#machines = new MachineLog(table, deps.clock)
     this.#space = new SpaceLog(table)
+    this.#firstRun = new FirstRun(deps.store.table('setup'), () => this.#isInUse())
   }
+
+  risk: PeerOverview['risk'] = (machine, options = {}) => {
+    const { operations, clock, config, needOnline } = this.#deps
+    return operations.run(options, (signal) =>
+      riskReport(needOnline(), { machine, copies: config().copies, clock, signal }),
+    )
+  }
+
+  setup: PeerOverview['setup'] = ({ step, ...options } = {}) =>
+    this.#deps.operations.run(options, async () => {
+      if (step !== undefined) await this.#firstRun.set(step)
+      return { step: this.#firstRun.step }
+    })
 
   activity: PeerOverview['activity'] = ({ most = 100, ...options } = {}) =>
     this.#deps.operations.stream(options, (signal) => this.#happened(most, signal))
@@ -81,7 +100,18 @@ export class Overview implements PeerOverview, Worker {
     const members = this.#deps.online()?.components.members
     if (members?.standing === 'member') await this.#machines.look(members.members())
     if (this.#space.isDue(this.#deps.clock.nowMs())) await this.#space.note(await this.#sample())
+    await this.#firstRun.noteUse()
     return { next: 'later', delayMs: times.overviewLookMs }
+  }
+
+  /** True if the home has content or other members, or is set up for something that the guide does not cover. */
+  #isInUse(): boolean {
+    const { config, store, online } = this.#deps
+    const { components, folders } = online() ?? {}
+    const hasPeers = config().bootstrap.length > 0 || (components?.members.members().length ?? 0) > 1
+    const hasNames = Iterator.from(components?.records.local() ?? []).some(({ key }) => key.startsWith('name/'))
+    const hasContent = store.stats().pins > 0 || Boolean(folders?.all().length) || hasNames
+    return hasPeers || hasContent || (components !== undefined && components.members.standing !== 'member')
   }
 
   async #sample() {

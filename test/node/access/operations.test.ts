@@ -31,6 +31,7 @@ const directory = ({ machine }: Context, name: string) => {
   mkdirSync(machine.at(name), { recursive: true })
   return machine.at(name)
 }
+const cancelled = () => [{ signal: AbortSignal.abort({ code: 'CANCELLED' }) }]
 const folder = ({ own }: Context) => [own]
 const ref = ({ cid }: Context) => [cid]
 const name = ({ own }: Context) => [`names/${own}`]
@@ -106,6 +107,12 @@ const rows: Record<string, Row> = {
   'overview.search': ['members', () => ['a']],
   'overview.space': ['all'],
   'overview.settings': ['all'],
+  'overview.risk': ['all'],
+  'overview.setup': ['all'],
+  'service.status': ['all'],
+  // Cancelled beforehand, since they would change the machine that runs this test.
+  'service.install': ['all', cancelled, 'CANCELLED'],
+  'service.remove': ['all', cancelled, 'CANCELLED'],
   status: ['all'],
   doctor: ['all'],
   events: ['all'],

@@ -28,9 +28,15 @@ export interface Service {
   name: string
   file: string
   text: string
-  install: string[][]
+  /** Registers it for the next login or boot, without starting it. */
+  enable: string[][]
+  /** Starts it now, once it is enabled. */
+  start: string[][]
   /** Lets it go on without a session. Undefined where it does anyway. */
   linger?: string[]
+  /** Unregisters it, and leaves its process running. */
+  disable: string[][]
+  /** Unregisters it, and stops it where a service manager has started it. */
   remove: string[][]
   /** Succeeds while it runs. Undefined where there is no service manager to ask. */
   status?: string[]
@@ -47,7 +53,8 @@ export function serviceFor(machine: Machine, options: ServiceOptions): Service |
   const suffix = options.isDefaultHome ? '' : `-${basename(options.home).replace(/[^\w]/g, '') || 'peer'}`
   if (machine.platform === 'win32') {
     const name = `potluck${suffix}`
-    return { name, needsLogin: true, ...windowsLoginItem({ ...machine, ...options, name }) }
+    const { install, ...item } = windowsLoginItem({ ...machine, ...options, name })
+    return { name, needsLogin: true, ...item, enable: install, start: [], disable: item.remove }
   }
   if (machine.platform === 'darwin') return launchd(machine, options, `org.potluck${suffix}`)
   return machine.platform === 'linux' && machine.hasSystemd ? systemd(machine, options, `potluck${suffix}`) : undefined
@@ -79,7 +86,9 @@ TimeoutStopSec=15
 [Install]
 WantedBy=${forSystem ? 'multi-user' : 'default'}.target
 `,
-    install: [control('daemon-reload'), control('enable', name), control('restart', name)],
+    enable: [control('daemon-reload'), control('enable', name)],
+    start: [control('restart', name)],
+    disable: [control('disable', name)],
     ...(!forSystem && { linger: ['loginctl', 'enable-linger'] }),
     remove: [control('disable', '--now', name)],
     status: control('is-active', name),
@@ -113,11 +122,17 @@ ${words.map((word) => `    <string>${markup(word)}</string>`).join('\n')}
 </dict>
 </plist>
 `,
+    // launchd loads the files of that directory at login or boot.
+    enable: [],
+    disable: [],
     // An older one may still be there.
-    install: [
+    start: [
       ['/bin/sh', '-c', `launchctl bootout ${domain}/${name}; exec launchctl bootstrap ${domain} "$1"`, name, file],
     ],
-    remove: [['launchctl', 'bootout', `${domain}/${name}`]],
+    // One that was only enabled is not loaded before the next login.
+    remove: [
+      ['/bin/sh', '-c', `! launchctl print ${domain}/${name} >/dev/null 2>&1 || launchctl bootout ${domain}/${name}`],
+    ],
     // A job stays loaded after its process has stopped.
     status: ['/bin/sh', '-c', `launchctl print ${domain}/${name} | grep -q 'state = running'`],
     needsLogin: !forSystem,

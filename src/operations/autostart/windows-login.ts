@@ -1,8 +1,8 @@
 // Start at login on Windows, without administrator rights: a value in the user's Run key starts a script in Windows Script Host,
 // which runs the peer without a console window and restarts it after a failure. Nothing is run or written here.
 import { win32 } from 'node:path'
-import { windowsProgram } from '../base/platform.ts'
-import { NodeError } from '../home/errors.ts'
+import { windowsProgram } from '../../base/platform.ts'
+import { NodeError } from '../../home/errors.ts'
 
 const runKey = 'HKCU\\Software\\Microsoft\\Windows\\CurrentVersion\\Run'
 

@@ -1,7 +1,7 @@
 // The command that a service runs. `process.execPath` has its symbolic links resolved, so it often names a directory with a version
 // number that the next upgrade of Node.js removes. Pure.
 import { basename, delimiter, isAbsolute, join } from 'node:path'
-import { heapFlags } from '../node/heap.ts'
+import { heapFlags } from '../../node/heap.ts'
 
 export interface Invocation {
   execPath: string

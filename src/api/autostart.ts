@@ -1,0 +1,47 @@
+// Operations on the service that starts this peer automatically. None of them starts or stops a process, so a running peer is
+// neither ended nor doubled.
+import { operation } from './operation.ts'
+import { flag, object, optional, type TypeOf, text, word } from './schema.ts'
+
+const status = object({
+  available: flag('false if this machine has no supported service manager'),
+  installed: flag(),
+  running: flag('the service runs now; false while a peer that was started by hand runs in its place'),
+  name: optional(text('name of the service; this and the following fields are present if `available`')),
+  file: optional(text('the file that defines the service')),
+  log: optional(text("the service's log file, or the command that shows it")),
+})
+export type ServiceStatus = TypeOf<typeof status>
+
+const installed = object({
+  name: text(),
+  file: text(),
+  log: text(),
+  starts: word(
+    ['boot', 'login', 'session'],
+    'boot: with the machine; login: when the user logs in; session: at login, and it stops at logout because lingering was refused',
+  ),
+  versionedPath: optional(text('a path in the service that an upgrade may remove; install it again then')),
+})
+export type InstalledService = TypeOf<typeof installed>
+
+export const serviceOperations = {
+  status: operation({
+    path: 'service/status',
+    summary: 'Get whether this peer starts automatically',
+    allows: 'manage',
+    result: status,
+  }),
+  install: operation({
+    path: 'service/install',
+    summary: 'Start this peer automatically from the next login or boot on; the running peer continues',
+    allows: 'manage',
+    result: installed,
+  }),
+  remove: operation({
+    path: 'service/remove',
+    summary: 'Stop starting this peer automatically; the running peer continues',
+    allows: 'manage',
+    result: object({ name: text(), file: text() }),
+  }),
+}

@@ -1,0 +1,58 @@
+// The answer to "what would be lost if this machine died?". It is typed data; the CLI and the page turn it into sentences.
+import type { PeerId } from '../core/peer.ts'
+import { operation, positional } from './operation.ts'
+import { count, flag, list, object, optional, type TypeOf, text, word } from './schema.ts'
+
+const obstacle = object({
+  reason: word(
+    ['offline', 'copying', 'unproven', 'full', 'lean', 'untracked'],
+    "offline: the machine does not answer; copying: its copy or its first proof is not complete; unproven: it may have a copy, without a current proof; full: it has no room; lean: it has only the user's files, which never count; untracked: no machine that answers tracks the copies",
+  ),
+  peerId: optional(text<PeerId>()),
+  machine: optional(text('machine name')),
+})
+export type Obstacle = TypeOf<typeof obstacle>
+
+const finding = object({
+  kind: word(
+    [
+      ...['files', 'versions', 'changes', 'unscanned', 'paused', 'unshareable', 'localChanges'],
+      ...['pins', 'names', 'records', 'encrypted', 'soleReader', 'soleAdmin', 'unchecked', 'remote'],
+    ] as const,
+    'docs/RISK.md describes each',
+  ),
+  severity: word(
+    ['loss', 'unknown', 'access'],
+    'loss: no other machine has a copy that counts; unknown: one may have, but there is no proof; access: no data is lost, but a right is',
+  ),
+  folder: optional(text()),
+  count: count('number of files, versions, pins, names or records; 0 where that does not apply or is unknown'),
+  bytes: count(),
+  items: list(text(), 'paths, labels or names; at most `itemsMax`'),
+  obstacles: list(obstacle, 'why there is no proven copy elsewhere; empty if no other machine is assigned'),
+  why: optional(text('an error message')),
+})
+export type RiskFinding = TypeOf<typeof finding>
+
+const report = object({
+  peerId: text<PeerId>(),
+  machine: optional(text('machine name')),
+  self: flag('true if the report is about this peer'),
+  at: text('ISO 8601: when the check began'),
+  verdict: word(['loss', 'unknown', 'access', 'nothing'], 'the highest severity among the findings'),
+  findings: list(finding, 'the most severe first'),
+  checked: object({ folders: count(), pins: count(), names: count() }),
+  itemsMax: count('the most items that a finding names'),
+  proofAgeMs: count('a copy counts for this long after its last audit'),
+})
+export type RiskReport = TypeOf<typeof report>
+
+export const risk = operation({
+  path: 'risk',
+  summary: 'Report what would be lost if a machine died now, counting only proven copies on other machines',
+  allows: 'read',
+  positional: positional<[machine?: string]>({
+    machine: optional(text('machine name, peer ID or a suffix of the peer ID; default: this machine')),
+  }),
+  result: report,
+})

@@ -1,0 +1,39 @@
+// Opens a login link in the browser of this machine. Where there is none, as over SSH, the user opens the printed link.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { platform } from '../base/platform.ts'
+import type { Context } from './context.ts'
+import type { Output } from './output.ts'
+
+/** For `start --open`, which has printed a link of its own. */
+export async function showPage(output: Output, url: string): Promise<void> {
+  output.say((await openInBrowser(url)) ? 'opened in your browser' : 'no browser was found here; open the link above')
+}
+
+export async function openRunningPage(context: Context): Promise<void> {
+  await using peer = await context.runningPeer()
+  const { url } = await peer.ui()
+  context.output.say('a peer is running already, and keeps its settings')
+  await context.output.result({ url }, url)
+  await showPage(context.output, url)
+}
+
+/** False if there is no browser, or no screen. */
+export async function openInBrowser(url: string): Promise<boolean> {
+  const { env } = process
+  if (platform.name === 'linux' && !env.DISPLAY && !env.WAYLAND_DISPLAY) return false
+  const [program, ...args] =
+    platform.name === 'darwin'
+      ? ['open']
+      : platform.name === 'win32'
+        ? ['rundll32', 'url.dll,FileProtocolHandler']
+        : ['xdg-open']
+  const child = spawn(program!, [...args, url], { stdio: 'ignore', detached: true })
+  child.unref()
+  try {
+    await once(child, 'spawn')
+    return true
+  } catch {
+    return false
+  }
+}

@@ -1,0 +1,106 @@
+// `potluck risk`: what would be lost if a machine died now, and what to do about it. It puts the typed report into sentences.
+import type { Obstacle, RiskFinding, RiskReport } from '../../api/risk.ts'
+import { describeDuration, formatSize } from '../../core/units.ts'
+import { define, onPeer, type Register } from '../define.ts'
+import { oneLine } from '../output.ts'
+
+export const registerRisk: Register = (parent) =>
+  define(parent, {
+    name: 'risk',
+    args: '[machine]',
+    summary: 'show what would be lost if this machine, or another member, died now; only proven copies count',
+    examples: ['potluck risk', 'potluck risk attic', 'potluck --json risk | jq -e \'.verdict == "nothing"\''],
+    action: onPeer(async ({ peer, output, signal }, [machine]) => {
+      const report = await peer.overview.risk(machine, { signal })
+      const most = output.isVerbose ? report.itemsMax : itemsShown
+      await output.result(
+        report,
+        [headline(report), ...report.findings.flatMap((one) => linesOf(one, most))].join('\n'),
+      )
+    }),
+  })
+
+const itemsShown = 10
+
+const counted = (count: number, word: string): string => `${count} ${word}${count === 1 ? '' : 's'}`
+
+function headline({ verdict, self, machine, peerId, at, checked, proofAgeMs }: RiskReport): string {
+  const died = `if ${self ? 'this machine' : (machine ?? peerId)} died`
+  if (verdict === 'loss') return `data would be lost ${died}`
+  if (verdict === 'unknown') return `unknown: there is no proof that nothing would be lost ${died}`
+  const { folders, pins, names } = checked
+  const scope = `${counted(folders, 'folder')}, ${counted(pins, 'pin')} and ${counted(names, 'name')}`
+  const proof = `checked ${scope} at ${at}; proofs are at most ${describeDuration(proofAgeMs)} old`
+  return `${verdict === 'access' ? 'access, but no data,' : 'nothing'} would be lost ${died} (${proof})`
+}
+
+function linesOf(finding: RiskFinding, most: number): string[] {
+  const { severity, folder, count, items, obstacles, why } = finding
+  const [what, advice] = describe(finding)
+  const shown = items.slice(0, most)
+  const isCut = shown.length > 0 && finding.kind !== 'versions' && finding.kind !== 'records' && count > shown.length
+  return [
+    '',
+    `${severity}: ${folder === undefined ? '' : `in ${oneLine(folder)}, `}${what}${why ? ` (${oneLine(why)})` : ''}`,
+    ...shown.map((item) => `    ${oneLine(item)}`),
+    ...(isCut ? [`    and ${count - shown.length} more`] : []),
+    ...obstacles.map((obstacle) => `  ${obstacleText(obstacle)}`),
+    ...(advice ? [`  ${advice}`] : []),
+  ]
+}
+
+function describe({ kind, severity, count, bytes, obstacles }: RiskFinding): [what: string, advice?: string] {
+  const hasCandidate = obstacles.some(({ reason }) => reason !== 'lean')
+  const advice = hasCandidate
+    ? ''
+    : "add a machine with 'potluck invite', and keep 'potluck config copies' at 2 or more"
+  const exposed = (word: string): [string, string] => [
+    `${counted(count, word)}${bytes > 0 ? ` (${formatSize(bytes)})` : ''} without ${severity === 'loss' ? 'a' : 'a proven'} copy on another machine`,
+    advice,
+  ]
+  const texts: Record<RiskFinding['kind'], [string, string?]> = {
+    files: exposed('file'),
+    versions: exposed('earlier version'),
+    pins: exposed('pin'),
+    names: exposed('name'),
+    encrypted: [`encrypted data of ${exposed('private folder')[0]}`, advice],
+    changes: ['the latest changes have no proven copy on another machine', 'check again in a moment'],
+    unscanned: [
+      'changes on the disk have not all been read yet',
+      "check again once 'potluck folder status' is in step",
+    ],
+    paused: [
+      'changes on the disk are not being read',
+      "see 'potluck folder status'; 'potluck folder resume' ends a pause",
+    ],
+    unshareable: [`${counted(count, 'file')} cannot be shared`, "'potluck folder status' gives the reasons"],
+    localChanges: [`${counted(count, 'local change')} in a receive-only folder`, 'copy them into a folder that sends'],
+    records: [
+      `${counted(count, 'record')} that locate folders and pins would be lost`,
+      "add a machine with 'potluck invite', and keep 'potluck config copies' at 2 or more",
+    ],
+    soleReader: [
+      `no other machine can read this private folder, ${severity === 'loss' ? 'and it has no recovery key' : 'so its recovery key is the only way back'}`,
+      "keep the output of 'potluck folder key' elsewhere, or add a reader with 'potluck folder grant'",
+    ],
+    soleAdmin: [
+      'it is the only admin: nobody could invite, forget or change roles any more',
+      "make another machine an admin with 'potluck role MACHINE admin'",
+    ],
+    unchecked: ['not everything could be checked'],
+    remote: ['its disks and its private folders cannot be checked from here', "run 'potluck risk' there"],
+  }
+  return texts[kind]
+}
+
+function obstacleText({ reason, machine, peerId }: Obstacle): string {
+  const name = machine ?? peerId ?? 'another machine'
+  return {
+    offline: `${name} is offline: start it`,
+    copying: `${name} is still copying or proving: check again later`,
+    unproven: `${name} may have a copy, but has no current proof: run 'potluck doctor' there`,
+    full: `${name} has no room: raise 'capacity' there`,
+    lean: `the files on ${name} do not count, because the folder is lean or partial there`,
+    untracked: 'no machine that is online tracks these copies: start the others',
+  }[reason]
+}

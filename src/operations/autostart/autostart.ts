@@ -1,0 +1,113 @@
+// Registers the peer of a home with the system's service manager, and removes it again. It needs no running peer, and starts or
+// stops none: `potluck service` does that in addition.
+import { existsSync } from 'node:fs'
+import { rm, writeFile } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import type { InstalledService, ServiceStatus } from '../../api/autostart.ts'
+import type { Peer } from '../../api/operations.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import type { Random } from '../../base/random.ts'
+import { makeFolders } from '../../files/system/make-folders.ts'
+import { writeSettings } from '../../home/config.ts'
+import { NodeError } from '../../home/errors.ts'
+import { type Home, homePath } from '../../home/home.ts'
+import { isTaken } from '../../home/lock.ts'
+import type { Operations } from '../operations.ts'
+import { type HostSystem, hostSystem } from './host-system.ts'
+import { type Service, serviceFor } from './system-services.ts'
+
+interface AutostartDeps {
+  home: Home
+  random: Random
+  system?: HostSystem
+}
+
+export class Autostart {
+  readonly #home: Home
+  readonly #random: Random
+  readonly #system: HostSystem
+
+  constructor({ home, random, system = hostSystem }: AutostartDeps) {
+    this.#home = home
+    this.#random = random
+    this.#system = system
+  }
+
+  /** Throws SERVICE_FAILED where there is no service manager. */
+  async need(): Promise<Service> {
+    const service = await this.#find()
+    if (service) return service
+    const why =
+      "neither systemd nor launchd runs here: have 'potluck start' run by what starts programs on this machine"
+    throw new NodeError('SERVICE_FAILED', why)
+  }
+
+  async status(): Promise<ServiceStatus> {
+    const service = await this.#find()
+    if (!service) return { available: false, installed: false, running: false }
+    const { name, file, log, status } = service
+    const installed = existsSync(file)
+    const running = installed && (await (status ? this.#succeeds(status) : isTaken(this.#home)))
+    return { available: true, installed, running, name, file, log }
+  }
+
+  /** Throws SERVICE_FAILED. */
+  async install(): Promise<InstalledService> {
+    const { name, file, text, enable, linger, needsLogin, log } = await this.need()
+    // The service waits for this file, since the disk of the home may come later.
+    if ((await this.#home.readFile('config.json')) === undefined) await writeSettings(this.#home, {})
+    const isNew = !existsSync(file)
+    try {
+      await makeFolders(dirname(file))
+      await writeFile(file, text)
+      await this.run(enable)
+    } catch (error) {
+      // The file alone would be reported as an installed service.
+      if (isNew) await rm(file, { force: true }).catch(() => {})
+      throw new NodeError('SERVICE_FAILED', `the service was not installed: ${sentenceOf(error)}`, { cause: error })
+    }
+    const starts = needsLogin ? 'login' : !linger || (await this.#succeeds(linger)) ? 'boot' : 'session'
+    const { versionedPath } = this.#system.command()
+    return { name, file, log, starts, ...(versionedPath !== undefined && { versionedPath }) }
+  }
+
+  /** `stops`: the service manager also ends a peer that it has started. Throws REQUEST_INVALID and SERVICE_FAILED. */
+  async remove({ stops = false } = {}): Promise<{ name: string; file: string }> {
+    const { name, file, remove, disable } = await this.need()
+    if (!existsSync(file)) throw new NodeError('REQUEST_INVALID', `there is no service ${name} (${file})`)
+    await this.run(stops ? remove : disable)
+    await rm(file, { force: true })
+    return { name, file }
+  }
+
+  async run(commands: readonly string[][]): Promise<void> {
+    for (const command of commands) await this.#system.run(command)
+  }
+
+  #succeeds(command: string[]): Promise<boolean> {
+    return this.#system.run(command).then(
+      () => true,
+      () => false,
+    )
+  }
+
+  async #find(): Promise<Service | undefined> {
+    const { path } = this.#home
+    return serviceFor(await this.#system.machine(), {
+      home: path,
+      isDefaultHome: path === homePath(undefined, {}),
+      command: this.#system.command().command,
+      installId: Buffer.from(this.#random.bytes(8)).toString('hex'),
+    })
+  }
+}
+
+export function peerService(deps: AutostartDeps & { operations: Operations }): Peer['service'] {
+  const { operations } = deps
+  const autostart = new Autostart(deps)
+  return {
+    status: (options = {}) => operations.run(options, () => autostart.status()),
+    install: (options = {}) => operations.run(options, () => autostart.install()),
+    remove: (options = {}) => operations.run(options, () => autostart.remove()),
+  }
+}

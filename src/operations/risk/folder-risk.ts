@@ -1,0 +1,164 @@
+// What one folder would lose with a machine: the files and versions with a block that no other machine has proven, and what is on
+// the local disk without being in the folder. The folder is walked only if some of its groups lack proof.
+import type { CID } from 'multiformats/cid'
+import type { Obstacle, RiskFinding } from '../../api/risk.ts'
+import { withDeadline } from '../../base/abort.ts'
+import { Breaks } from '../../base/breaks.ts'
+import type { Clock } from '../../base/clock.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { codecs, impliedBytes } from '../../core/block.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { Seen } from '../../files/read/dag.ts'
+import { linksOf } from '../../files/unixfs/links.ts'
+import type { Nodes } from '../../folders/map/nodes.ts'
+import type { Directory } from '../../folders/map/types.ts'
+import type { OpenFolder } from '../../folders/open-folder.ts'
+import { BlockIndex } from '../../pins/groups/block-index.ts'
+import { plainEntries } from '../../pins/groups/live-index.ts'
+import type { GroupState } from '../../pins/groups/summary.ts'
+import { distinct, type Exposure, findingOf, type Level, levelOfWrite, levels, Tally, worstOf } from './decide.ts'
+import { type Check, exposureOfState } from './evidence.ts'
+import { riskLimits } from './limits.ts'
+
+export interface FolderCheck extends Check {
+  clock: Clock
+  /** 0 for a member that is online. */
+  awayMs(peer: PeerId): number
+  /** Folders are held whole while a member runs a release without groups. */
+  hasOutdatedMembers: boolean
+}
+
+type Judged = GroupState & Exposure
+
+/** What is on this machine's disk and not in the folder. It scans first, because a watcher can miss changes. */
+export async function diskRisk({ disk, options }: OpenFolder, { clock, signal }: FolderCheck): Promise<RiskFinding[]> {
+  if (options.path === undefined) return []
+  const before = disk.status()
+  if (before.state === 'paused') return [findingOf('paused', 'unknown', { why: before.why })]
+  let failure: string | undefined
+  const isScanned = await withDeadline(clock, riskLimits.scanMs, 'the scan', (signal) => disk.scan({ signal }), {
+    signal,
+  }).then(
+    () => true,
+    (error: unknown) => {
+      if (codeOf(error) !== 'TIMED_OUT') failure = sentenceOf(error)
+      return false
+    },
+  )
+  signal.throwIfAborted()
+  const { problems, localChanges = [], pending = 0, state, ...status } = disk.status()
+  const [unshareable, unsent] = [new Tally('unshareable'), new Tally('localChanges')]
+  const lost = { level: levels.loss, obstacles: [] }
+  for (const { path } of problems) unshareable.add(lost, path)
+  for (const { path, change } of localChanges) if (change !== 'deleted') unsent.add(lost, path)
+  const why = failure ?? status.failure ?? status.why
+  const isComplete = isScanned && pending === 0 && why === undefined && state !== 'scanning'
+  const unscanned = isComplete ? [] : [findingOf('unscanned', 'unknown', { count: pending, why })]
+  return [...unshareable.findings, ...unsent.findings, ...unscanned]
+}
+
+export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promise<RiskFinding[]> {
+  const { set } = folder.replication
+  // Before the groups are read, which then include at least this state.
+  const { cid, state } = folder.state
+  const wasCovered = set.covered?.equals(cid) === true
+  for (const id of folder.ids) set.follow(id)
+  await set.refresh(check)
+  const involved = folder.options.isView ? [] : [check.self]
+  const states = await set.states(check)
+  const groups = states.map((one): Judged => ({ ...one, ...exposureOfState(one, check, { involved }) }))
+  const all = worstOf(groups)
+  if (!cid) return all.level === levels.proven ? [] : [findingOf('changes', 'unknown', { obstacles: all.obstacles })]
+  if (groups.length === 0 && check.hasOutdatedMembers)
+    return [findingOf('unchecked', 'unknown', { why: 'update potluck on all machines first' })]
+  const isComplete = wasCovered && !set.mayHaveShrunk && !groups.some(({ pin }) => pin?.group.missing)
+  if (isComplete && all.level === levels.proven) return []
+
+  const levelOf = await blockLevels(folder, groups, check)
+  const index = groups.filter(({ pin }) => pin?.group.kind === 'index')
+  // Without any part of the file list, no file can be found.
+  const floor = (index.length > 0 ? Math.min(...index.map(({ level }) => level)) : levelOf(cid)) as Level
+  const obstacles = distinct([...all.obstacles, ...leanMachines(folder, check)])
+  const lastSeenMs = lastSeenOf(folder, all.obstacles, check)
+  const [files, versions] = [new Tally('files'), new Tally('versions')]
+  for await (const entry of entriesIn(folder.state.nodes, state.top, '', check)) {
+    const ofBlocks = floor === levels.loss ? floor : await levelOfContent(folder, entry.cid, levelOf, check)
+    const level = levelOfWrite(Math.max(floor, ofBlocks) as Level, { atMs: entry.atMs, lastSeenMs })
+    ;(entry.isCurrent ? files : versions).add({ level, obstacles: [] }, entry.path, entry.sizeBytes)
+  }
+  const found = [...files.findings, ...versions.findings].map((finding) => ({ ...finding, obstacles }))
+  const isListProven = worstOf(index).level === levels.proven && levelOf(cid) === levels.proven
+  return isListProven || files.findings.length > 0 ? found : [...found, findingOf('changes', 'unknown', { obstacles })]
+}
+
+/** A block is as safe as the safest group that lists it. */
+async function blockLevels(folder: OpenFolder, groups: Judged[], check: Check): Promise<(cid: CID) => Level> {
+  const { deps } = folder.replication.set
+  const listed = new BlockIndex(deps.random)
+  let areAllRead = true
+  for (const { pin, level } of groups.toSorted((a, b) => b.level - a.level)) {
+    const contents = pin && (await deps.groups.contents(pin, { signal: check.signal }))
+    const live = typeof contents === 'object' ? plainEntries(deps, contents.live, { orSealed: true }) : undefined
+    areAllRead &&= live !== undefined
+    for (const { cid } of live ?? []) listed.set(cid, level)
+  }
+  const isSelf = check.target === check.self
+  const ungrouped = isSelf && areAllRead ? levels.loss : levels.unknown
+  return (cid) => {
+    if (impliedBytes(cid)) return levels.proven
+    const level = (listed.get(cid) as Level | undefined) ?? ungrouped
+    return level !== levels.proven && isSelf && !deps.readable.has(cid) ? levels.proven : level
+  }
+}
+
+async function levelOfContent(
+  { replication, state }: OpenFolder,
+  root: CID,
+  levelOf: (cid: CID) => Level,
+  { signal }: Check,
+): Promise<Level> {
+  const { groups } = replication.set.deps
+  const [waiting, seen] = [[root], new Seen()]
+  let worst: number = levels.proven
+  for (let cid = waiting.pop(); cid && worst < levels.loss; cid = waiting.pop()) {
+    worst = Math.max(worst, levelOf(cid))
+    if (cid.code === codecs.raw || !seen.add(cid)) continue
+    // A fetch would wait for a node that no member has.
+    const isAbsent = !impliedBytes(cid) && (await groups.probe([cid], { signal })).absent.length > 0
+    const block = isAbsent ? undefined : await state.reader.get(cid, { signal }).catch(() => signal.throwIfAborted())
+    if (block) waiting.push(...linksOf(block))
+    else worst = Math.max(worst, levels.unknown)
+  }
+  return worst as Level
+}
+
+async function* entriesIn(
+  nodes: Nodes,
+  directory: Directory | undefined,
+  above: string,
+  check: FolderCheck,
+  breaks = new Breaks(check.clock),
+): AsyncGenerator<{ cid: CID; path: string; sizeBytes: number; atMs: number; isCurrent: boolean }> {
+  for await (const rows of nodes.groups(directory?.names))
+    for (const [name, { live, past, below }] of rows) {
+      await breaks.due(check)
+      for (const [at, { item, atMs }] of [...live, ...past].entries())
+        if (item.type !== 'folder')
+          yield { cid: item.cid, path: above + name, sizeBytes: item.sizeBytes, atMs, isCurrent: at < live.length }
+      if (below) yield* entriesIn(nodes, below, `${above}${name}/`, check, breaks)
+    }
+}
+
+function leanMachines({ others, self, state }: OpenFolder, { target }: Check): Obstacle[] {
+  return [...others, { peer: self, keeps: state.roots.keeps }].flatMap(({ peer, keeps }): Obstacle[] =>
+    keeps === 'files' && peer !== target ? [{ reason: 'lean', peerId: peer }] : [],
+  )
+}
+
+/** When the last machine that could have a copy went offline; infinite if one is online, or if that cannot be told. */
+function lastSeenOf({ others }: OpenFolder, obstacles: readonly Obstacle[], check: FolderCheck): number {
+  if (check.target !== check.self || obstacles.some(({ peerId }) => !peerId)) return Number.POSITIVE_INFINITY
+  const assigned = obstacles.flatMap(({ reason, peerId }) => (reason === 'full' ? [] : [peerId!]))
+  const awayMs = Math.min(...[...assigned, ...others.map(({ peer }) => peer)].map(check.awayMs))
+  return awayMs > 0 && Number.isFinite(awayMs) ? check.clock.nowMs() - awayMs : Number.POSITIVE_INFINITY
+}

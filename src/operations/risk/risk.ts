@@ -1,0 +1,201 @@
+// The risk report: what would be lost if one machine died now. It goes through the cluster's pins, names, folders and rights, and
+// reports as unknown whatever it cannot check. It changes nothing, apart from scanning this machine's folders.
+import type { RiskFinding, RiskReport } from '../../api/risk.ts'
+import { withDeadline } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { times } from '../../core/times.ts'
+import type { OpenFolder } from '../../folders/open-folder.ts'
+import { readersOf } from '../../folders/private/access.ts'
+import type { Components } from '../../node/assemble.ts'
+import { memberNamed, requireMember } from '../../node/membership.ts'
+import type { Online } from '../../node/online.ts'
+import { groupPrefix, isOfPin, keysOfSet, setOfKey } from '../../pins/groups/record.ts'
+import { type Pin, pinKey, pinPrefix } from '../../pins/pin.ts'
+import { conclude, type Exposure, exposureOfRecord, findingOf, levels, Tally, worstOf } from './decide.ts'
+import { type Check, exposureOfState, recordsBelow, statesOf, wantedPin } from './evidence.ts'
+import { contentRisk, diskRisk, type FolderCheck } from './folder-risk.ts'
+import { riskLimits } from './limits.ts'
+
+type Circle = Pick<Components, 'records' | 'pins'>
+
+/** The groups of one folder. */
+interface GroupSet extends Exposure {
+  exposedBytes: number
+}
+
+interface Section {
+  checked: number
+  findings: RiskFinding[]
+}
+
+const none: Section = { checked: 0, findings: [] }
+
+/** `copies`: how many members store each record. Throws NO_MEMBER, and REF_NOT_FOUND for an unknown machine. */
+export async function riskReport(
+  online: Online,
+  {
+    machine,
+    copies,
+    clock,
+    signal,
+  }: { machine: string | undefined; copies: number; clock: Clock; signal: AbortSignal },
+): Promise<RiskReport> {
+  const components = requireMember(online.components)
+  const { members, ledger, pins } = components
+  const { self } = members
+  const { names } = online.machines
+  const target = machine === undefined ? self : memberNamed(members, names, machine).peer
+  const at = new Date(clock.nowMs()).toISOString()
+  const check: FolderCheck = {
+    ...{ target, self, clock, signal, silent: new Set<PeerId>() },
+    isMember: (peer) => (members.member(peer)?.state ?? 'left') !== 'left',
+    awayMs: (peer) => pins.awayMs(peer),
+    hasOutdatedMembers: pins.pool.upgrades.pending().length > 0,
+  }
+  const isStorage = ledger.roleOf(self) === 'storage'
+  const records = new Tally('records')
+  const named = isStorage ? none : await nameRisk(components, records, check)
+  const pinned = isStorage ? none : await pinRisk(components, records, check)
+  // Each record is on `copies` members, so fewer silent ones hide none.
+  const hidden = check.silent.size >= copies ? [...check.silent] : []
+  const vault = components.vault()
+  const plain = isStorage ? [] : await folderSets(components, check, records)
+  const sets = new Map([...plain, ...(vault ? await folderSets(vault, check) : [])])
+  const folders = await folderRisk(online, sets, check)
+  const obstacles = hidden.map((peerId) => ({ reason: 'offline', peerId }) as const)
+  const isRemote = target !== self && ledger.roleOf(target) !== 'storage'
+  const { verdict, findings } = conclude([
+    ...[...folders.findings, ...pinned.findings, ...named.findings, ...records.findings],
+    ...(hidden.length > 0 ? [findingOf('unchecked', 'unknown', { obstacles })] : []),
+    ...(isRemote ? [findingOf('remote', 'unknown')] : []),
+    ...(isSoleAdmin(components, target) ? [findingOf('soleAdmin', 'access')] : []),
+  ])
+  for (const finding of findings)
+    finding.obstacles = finding.obstacles.map((one) => ({ ...one, machine: one.peerId && names.get(one.peerId) }))
+  return {
+    ...{ peerId: target, machine: names.get(target), self: target === self, at, verdict, findings },
+    checked: { folders: folders.checked, pins: pinned.checked, names: named.checked },
+    itemsMax: riskLimits.itemsMax,
+    proofAgeMs: times.proofCountsMs,
+  }
+}
+
+/** Also adds the definitions of folders to `records`. */
+async function nameRisk(circle: Circle, records: Tally, check: Check): Promise<Section> {
+  const names = new Tally('names')
+  let checked = 0
+  for await (const { key, copies } of recordsBelow(circle.records, 'name/', check)) {
+    checked++
+    const current = copies.filter(({ isCurrent }) => isCurrent)
+    names.add(exposureOfRecord(current, check), key.slice('name/'.length))
+  }
+  for await (const { key, copies } of recordsBelow(circle.records, 'folder/', check))
+    records.add(untracked(exposureOfRecord(copies, check)), key.slice('folder/'.length))
+  return { checked, findings: names.findings }
+}
+
+/** Content whose record is lost may be found again, or may not. A silent owner is reported with the content itself. */
+const untracked = ({ level }: Exposure): Exposure => ({
+  level: level === levels.loss ? levels.unknown : levels.proven,
+  obstacles: [],
+})
+
+async function pinRisk(components: Components, records: Tally, check: Check): Promise<Section> {
+  const known = new Set<string>()
+  const wanted: { pin: Pin; keys: string[]; record: Exposure }[] = []
+  for await (const found of recordsBelow(components.records, pinPrefix, check)) {
+    known.add(found.key)
+    const pin = wantedPin(found)
+    // A series holds the states of a folder, which is checked as such.
+    if (!pin || pin.series) continue
+    const keys = pin.set ? keysOfSet(pin.set) : [found.key]
+    wanted.push({ pin, keys, record: exposureOfRecord(found.copies, check) })
+  }
+  const asked = wanted.flatMap(({ keys }) => keys.map((key) => [key, undefined] as const))
+  const states = new Map((await statesOf(components.pins.pool.groups, asked, check)).map((one) => [one.key, one]))
+  const pins = new Tally('pins')
+  for (const { pin, keys, record } of wanted) {
+    const keepers = pin.wishes.flatMap(({ by, offload }) => (offload ? [] : [by]))
+    const exposure = worstOf(keys.map((key) => exposureOfState(states.get(key)!, check, { keepers })))
+    const label = pin.label?.name === undefined ? pin.cid : `${pin.label.name} (${pin.cid})`
+    pins.add(exposure, label, pin.sizeBytes)
+    if (exposure.level === levels.proven) records.add(untracked(record), label)
+  }
+  const local = check.target === check.self ? [...components.roots.list()].filter((cid) => !known.has(pinKey(cid))) : []
+  for (const cid of local) pins.add(exposureOfRecord([], check), cid.toString())
+  return { checked: wanted.length + local.length, findings: pins.findings }
+}
+
+/** By folder ID. `records` gets the groups whose record is on the target alone. */
+async function folderSets(circle: Circle, check: Check, records?: Tally): Promise<Map<string, GroupSet>> {
+  const known = new Map<string, Pin>()
+  for await (const found of recordsBelow(circle.records, groupPrefix, check)) {
+    const pin = wantedPin(found)
+    if (pin) records?.add(untracked(exposureOfRecord(found.copies, check)), pin.label?.name)
+    if (pin && !isOfPin(found.key)) known.set(found.key, pin)
+  }
+  const states = await statesOf(circle.pins.pool.groups, known, check)
+  const sets = new Map<string, GroupSet>()
+  for (const [id, groups] of Map.groupBy(states, ({ key }) => setOfKey(key))) {
+    const judged = groups.map((state) => ({ ...exposureOfState(state, check), bytes: state.pin?.sizeBytes ?? 0 }))
+    const exposedBytes = judged.reduce((sum, { level, bytes }) => sum + (level === levels.proven ? 0 : bytes), 0)
+    sets.set(id, { ...worstOf(judged), exposedBytes })
+  }
+  return sets
+}
+
+async function folderRisk(online: Online, sets: Map<string, GroupSet>, check: FolderCheck): Promise<Section> {
+  const { components } = online
+  const { ledger } = components
+  const all = await foldersOf(online, check)
+  const soleReads = ledger.soleReaderOf(check.target)
+  const readerRisk = (id: string): RiskFinding[] => {
+    if (!soleReads.includes(id)) return []
+    const hasKey = readersOf(components, id).some(({ hasRecoveryKey }) => hasRecoveryKey)
+    return [findingOf('soleReader', hasKey ? 'access' : 'loss')]
+  }
+  const findings: RiskFinding[] = []
+  for (const { name, ids, open } of all) {
+    const isExposed = ids.some((id) => (sets.get(id)?.level ?? levels.proven) !== levels.proven)
+    const work = async (signal: AbortSignal): Promise<RiskFinding[]> => {
+      if (open) return open.access === 'none' ? [] : await contentRisk(open, { ...check, signal })
+      using view = await online.folders!.read(ids.find((id) => ledger.state.folders.has(id)) ?? name, signal)
+      return await contentRisk(view.folder, { ...check, signal })
+    }
+    const onDisk = open && check.target === check.self ? await diskRisk(open, check) : []
+    const checking = open || isExposed ? withDeadline(check.clock, riskLimits.folderMs, 'the check', work, check) : []
+    const content = await Promise.resolve(checking).catch((error: unknown) => {
+      check.signal.throwIfAborted()
+      return [findingOf('unchecked', 'unknown', { why: sentenceOf(error) })]
+    })
+    findings.push(...[...content, ...onDisk, ...ids.flatMap(readerRisk)].map((one) => ({ ...one, folder: name })))
+  }
+  const readable = new Set(all.flatMap(({ ids, open }) => (open?.access === 'none' ? [] : ids)))
+  const encrypted = new Tally('encrypted')
+  const sealed = [...sets].filter(([id]) => !readable.has(id) && ledger.state.folders.has(id))
+  for (const [id, set] of sealed) {
+    encrypted.add(set, undefined, set.exposedBytes)
+    findings.push(...readerRisk(id))
+  }
+  return { checked: all.length + sealed.length, findings: [...findings, ...encrypted.findings] }
+}
+
+/** Those that are open here, and the others that this machine can read. */
+async function foldersOf(
+  { folders, components: { ledger } }: Online,
+  { self, signal }: Check,
+): Promise<{ name: string; ids: readonly string[]; open?: OpenFolder }[]> {
+  const here = (folders?.all() ?? []).map((open) => ({ name: open.options.name, ids: open.ids, open }))
+  if (!folders || ledger.roleOf(self) === 'storage') return here
+  const openIds = new Set(here.flatMap(({ ids }) => ids))
+  const known = await Array.fromAsync(folders.known({ signal }))
+  return [...here, ...known.filter(({ ids }) => !ids.some((id) => openIds.has(id)))]
+}
+
+function isSoleAdmin({ members, ledger }: Components, target: PeerId): boolean {
+  const others = members.members().filter(({ peer, state }) => peer !== target && state === 'joined')
+  const isAdmin = (peer: PeerId): boolean => ledger.roleOf(peer) === 'admin'
+  return isAdmin(target) && others.length > 0 && !others.some(({ peer }) => isAdmin(peer))
+}
