@@ -18,6 +18,47 @@ const entry = object({
 })
 export type FolderEntry = TypeOf<typeof entry>
 
+export const sortKeys = ['name', 'date', 'size'] as const
+export type SortKey = (typeof sortKeys)[number]
+
+export const failure = object({ file: text(), code: text('an error code'), message: text() })
+export type FileFailure = TypeOf<typeof failure>
+
+const someFiles = { ...byName.fields, files: list(inFolder, 'at most 5,000; a directory includes its contents') }
+const batch = { done: list(text(), 'the paths that were changed'), failed: list(failure, 'the paths that were not') }
+
+/** Each is one change of the folder, however many paths it has. */
+const batchOperations = {
+  deleteMany: operation({
+    path: 'folder/delete-many',
+    summary: 'Delete several files or directories in one change; they can be restored',
+    allows: 'write',
+    positional: positional<[name: string, files: string[]]>(someFiles),
+    result: object({ ...batch, atMs: count('pass it to `folder/undelete` as `sinceMs` to undo this') }),
+  }),
+  undelete: operation({
+    path: 'folder/undelete',
+    summary: 'Restore deleted files or directories in one change; nothing is overwritten',
+    allows: 'write',
+    positional: positional<[name: string, files: string[]]>(someFiles),
+    options: {
+      sinceMs: optional(count("restore what was deleted since this time; default: each path's last deletion")),
+    },
+    result: object(batch),
+  }),
+  moveMany: operation({
+    path: 'folder/move-many',
+    summary: 'Move several files or directories into a directory in one change; nothing is overwritten',
+    allows: 'write',
+    positional: positional<[name: string, files: string[], to: string]>({
+      ...someFiles,
+      to: text('the directory, which is created if necessary; empty for the top of the folder'),
+    }),
+    options: { keepBoth: optional(flag('if a name is taken, use a numbered one instead of failing')) },
+    result: object({ ...batch, renamed: list(object({ file: text(), storedAs: text() })) }),
+  }),
+}
+
 /** Without a shell on the machine of the peer. */
 export const fileOperations = {
   files: operation({
@@ -27,6 +68,37 @@ export const fileOperations = {
     positional: positional<[name: string, file?: string]>({ ...byName.fields, file: optional(inFolder) }),
     gives: 'many',
     result: entry,
+  }),
+  browse: operation({
+    path: 'folder/browse',
+    summary: 'List a directory of a folder in pages, sorted, with directories first',
+    allows: 'read',
+    positional: positional<[name: string, file?: string]>({ ...byName.fields, file: optional(inFolder) }),
+    options: {
+      sort: optional(word(sortKeys, 'default: name')),
+      descending: optional(flag()),
+      offset: optional(count('entries to skip')),
+      limit: optional(count('default: 500')),
+      version: optional(text('of the skipped entries; if it is outdated, they are returned as well')),
+    },
+    result: object({
+      version: text('changes with the contents of the directory and with the order'),
+      offset: count('position of the first entry'),
+      total: count('entries in the directory'),
+      files: count('files in the directory and below'),
+      size: count('their bytes'),
+      keepMs: count('how long deleted files are kept, milliseconds'),
+      readOnly: optional(text('why the folder cannot be changed through this peer')),
+      entries: list(entry),
+    }),
+  }),
+  ...batchOperations,
+  makeDirectory: operation({
+    path: 'folder/mkdir',
+    summary: 'Create an empty directory in a folder',
+    allows: 'write',
+    positional: aFile,
+    result: object({ name: text(), file: text() }),
   }),
   put: operation({
     path: 'folder/put',

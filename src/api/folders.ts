@@ -3,6 +3,7 @@ import type { PeerId } from '../core/peer.ts'
 import { accessOperations, readers } from './folder-access.ts'
 import { aFile, byName, fileOperations, inFolder } from './folder-files.ts'
 import { readOperations } from './folder-reads.ts'
+import { uploadOperations } from './folder-uploads.ts'
 import { operation, positional } from './operation.ts'
 import { replication } from './pins.ts'
 import { count, flag, list, nullable, object, optional, path, quantity, type TypeOf, text, word } from './schema.ts'
@@ -188,6 +189,7 @@ const localOperations = {
 export const folderOperations = {
   ...fileOperations,
   ...readOperations,
+  ...uploadOperations,
   ...accessOperations,
   ...localOperations,
   create: operation({

@@ -67,7 +67,7 @@ function callOf({ positional, body }: Operation, given: unknown[]): Call {
 }
 
 function isOptions(value: unknown): boolean {
-  return typeof value === 'object' && value !== null && !(Symbol.asyncIterator in value)
+  return typeof value === 'object' && value !== null && !Array.isArray(value) && !(Symbol.asyncIterator in value)
 }
 
 class Client {

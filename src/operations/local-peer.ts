@@ -108,7 +108,8 @@ export class LocalPeer implements Peer {
     }
     this.#reads = new ContentReads({ ...parts, reading: this.reading, online: () => this.#online })
     this.thumbnails = new Thumbnails({ ...deps, reading: this.reading })
-    this.folders = peerFolders({ ...parts, reading: this.reading, thumbnails: this.thumbnails })
+    const uploading = () => ({ served: this.served, uploads: this.uploads })
+    this.folders = peerFolders({ ...parts, reading: this.reading, thumbnails: this.thumbnails, uploading })
     this.keys = new AccessKeys(parts)
     this.served = new ServedFolders({ ...parts, reading: this.reading, folders: this.folders })
     this.uploads = new Uploads({ ...parts, space: () => this.served.diskSpace() })

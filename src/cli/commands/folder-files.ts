@@ -6,7 +6,15 @@ import { NodeError } from '../../home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { sourceAt } from '../source.ts'
+import { uploadFile } from '../upload.ts'
 import { count } from './folder-versions.ts'
+
+const outcomes = {
+  added: 'added',
+  renamed: 'added under a new name',
+  replaced: 'replaced',
+  skipped: 'already there',
+} as const
 
 const kept = ['copy', 'file', 'both'] as const
 
@@ -15,13 +23,24 @@ export const registerFolderFiles: Register = (folder) => {
     name: 'put',
     args: '<name> <source> [file]',
     summary: "write a file ('-' for stdin) into a folder; a replaced file is kept as a version",
-    flags: [['--wait <n>', 'return when the folder has this many proven copies']],
+    flags: [
+      ['--wait <n>', 'return when the folder has this many proven copies'],
+      ['--resume', 'continue an interrupted upload and skip existing content; if the name is taken, keep both files'],
+      ['--replace', 'with --resume: replace a file of the same name'],
+    ],
     examples: ['potluck folder put photos beach.jpg --wait 2', 'date | potluck folder put notes - log/last-run.txt'],
     action: onPeer(async ({ peer, output, signal }, [name = '', source = '', file = basename(source)], flags) => {
       if (file === '-') throw new NodeError('REQUEST_INVALID', 'say what it shall be called in the folder')
       const wait = flags.wait === undefined ? undefined : Number(flags.wait)
       if (wait !== undefined && !/^[1-9]\d*$/.test(String(flags.wait)))
         throw new NodeError('REQUEST_INVALID', `--wait must be a whole number, 1 or more, and not '${flags.wait}'`)
+      if (flags.resume) {
+        if (wait !== undefined) throw new NodeError('REQUEST_INVALID', '--wait cannot be used with --resume')
+        const options = { replace: Boolean(flags.replace), signal, onProgress: output.progress }
+        const put = await uploadFile(peer.folders, { name, file, source }, options)
+        const text = `${oneLine(`${name}/${put.file}`)}  ${formatSize(put.size)}  ${outcomes[put.outcome]}`
+        return await output.result(put, `${text}, ${formatSize(put.sent)} sent`)
+      }
       const content = await sourceAt(source)
       const put = await peer.folders.put(name, file, content, { wait, signal, onProgress: output.progress })
       const copies = put.copies === undefined ? '' : `  ${put.copies} ${put.copies === 1 ? 'copy' : 'copies'}`

@@ -62,6 +62,12 @@ export function requireFlag(argument: string, value: unknown): void {
     throw new NodeError('REQUEST_INVALID', `${argument} must be true or false`)
 }
 
+/** Throws REQUEST_INVALID. */
+export function requireCount(argument: string, value: number): void {
+  if (!Number.isSafeInteger(value) || value < 0)
+    throw new NodeError('REQUEST_INVALID', `${argument} must be a whole number, 0 or more`)
+}
+
 /** Also accepts what converts to a number, such as a Date. Throws REQUEST_INVALID. */
 export function requireTime(argument: string, value: unknown, latestMs = Number.POSITIVE_INFINITY): void {
   if ((value || value === 0) && Number(value) <= latestMs) return

@@ -20,7 +20,6 @@ import type { AllFolders } from '../../folders/all-folders.ts'
 import { FoldersError } from '../../folders/errors.ts'
 import { originalOf } from '../../folders/map/conflict-names.ts'
 import { listShown } from '../../folders/map/put.ts'
-import type { Shown } from '../../folders/map/shown.ts'
 import { planMove, requireParents } from '../../folders/move.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -28,6 +27,7 @@ import type { Home } from '../../home/home.ts'
 import type { Operations } from '../operations.ts'
 import { requireChoice, requireTime } from './arguments.ts'
 import { requireReachable, waitForCopies } from './copies.ts'
+import { entryOf } from './listings.ts'
 
 type Methods = Pick<PeerFolders, 'files' | 'put' | 'delete' | 'move' | 'settle' | 'places'>
 
@@ -57,7 +57,7 @@ export function folderFiles(deps: FolderFilesDeps): Methods {
         const found =
           at && !at.below ? (at.item.type === 'folder' ? [] : undefined) : await listShown(nodes, state.top, names)
         if (!found)
-          throw at ? new FoldersError('FOLDER_PATH_UNKNOWN', `'${file}' is a file, not a directory`) : unknown(file)
+          throw at ? new FoldersError('FOLDER_PATH_UNKNOWN', `'${file}' is a file, not a directory`) : unknownPath(file)
         // One after the other: of a hundred thousand, all else would wait.
         for (const shown of found) yield entryOf(shown)
       }),
@@ -67,7 +67,7 @@ export function folderFiles(deps: FolderFilesDeps): Methods {
       change(name, options, async ({ state }, signal) => {
         const names = pathOf(file)
         const shown = await state.nodes.shownAt(state.state.top, names)
-        if (!shown) throw unknown(file)
+        if (!shown) throw unknownPath(file)
         if (shown.item.type !== 'folder') await state.put([{ names, item: undefined }], { signal })
         const files = shown.item.type === 'folder' ? await state.restore(names, undefined, { signal }) : 1
         return { name, file: names.join('/'), files }
@@ -152,20 +152,6 @@ async function placesIn(path: string, known: AllFolders): ReturnType<Methods['pl
   return { path: real, above: above === real ? null : above, folders: shown.slice(0, limits.placesListed) }
 }
 
-function entryOf({ name, item, below, entries, isCopy }: Shown) {
-  const changedMs =
-    below?.latestMs ?? (item.type === 'file' ? item.mtimeMs : Math.max(0, ...entries.map(({ atMs }) => atMs)))
-  return {
-    name,
-    type: item.type,
-    cid: item.type === 'folder' ? (below?.picture.toString() ?? null) : item.cid.toString(),
-    size: item.type === 'folder' ? (below?.bytes ?? 0) : item.sizeBytes,
-    files: item.type === 'folder' ? (below?.files ?? 0) : 1,
-    changedMs,
-    conflict: isCopy,
-  }
-}
-
 export function writable(folder: OpenFolder): OpenFolder {
   const { name, mode } = folder.options
   if (mode === 'both') return folder
@@ -174,12 +160,12 @@ export function writable(folder: OpenFolder): OpenFolder {
 }
 
 /** `./a//b/` is `a/b`. */
-function pathOf(file = ''): string[] {
+export function pathOf(file = ''): string[] {
   return file.split('/').filter((name) => name !== '' && name !== '.')
 }
 
 /** Throws NAME_INVALID for names that no disk could have. */
-function newPath(file: string): string[] {
+export function newPath(file: string): string[] {
   const names = pathOf(file)
   if (names.length === 0) throw new NodeError('REQUEST_INVALID', 'say what the file shall be called')
   if (names.includes('..'))
@@ -207,6 +193,6 @@ async function freeName({ state }: OpenFolder, path: string): Promise<string[]> 
   }
 }
 
-function unknown(file: string | undefined): FoldersError {
+export function unknownPath(file: string | undefined): FoldersError {
   return new FoldersError('FOLDER_PATH_UNKNOWN', `there is no '${file}' in the folder now`)
 }

@@ -29,15 +29,20 @@ import { isPrivateId } from '../../rights/statement.ts'
 import { almostCid } from '../refs.ts'
 import { type AccessDeps, folderAccess, sharePrivate, shownReaders } from './access.ts'
 import { requireChoice, requireFlag, withFolderArguments } from './arguments.ts'
+import { folderBatches } from './batches.ts'
+import { folderBrowse } from './browse.ts'
 import { folderChecks, shownChecks } from './checks.ts'
 import { requireReplicated } from './copies.ts'
-import { type FolderFilesDeps, folderFiles } from './files.ts'
+import { folderFiles } from './files.ts'
 import { changeOf, folderHistory, timeOf } from './history.ts'
+import { Listings } from './listings.ts'
 import { localOptions, readSelection, selectionIn, withDirectory } from './local-options.ts'
 import { type FolderReadsDeps, folderReads } from './reads.ts'
 
-export type PeerFoldersDeps = FolderFilesDeps & FolderReadsDeps & Omit<AccessDeps, 'placeOf'>
-type Deps = FolderFilesDeps & FolderReadsDeps & AccessDeps
+import { type FolderUploadsDeps, folderUploads } from './uploads.ts'
+
+export type PeerFoldersDeps = FolderUploadsDeps & FolderReadsDeps & Omit<AccessDeps, 'placeOf'>
+type Deps = FolderUploadsDeps & FolderReadsDeps & AccessDeps
 
 export function peerFolders(deps: PeerFoldersDeps): PeerFolders {
   const placeOf = async (path: string): Promise<string> => {
@@ -119,6 +124,7 @@ function openings(deps: Deps): Pick<PeerFolders, 'create' | 'share' | 'open' | '
 
 function folderMethods(deps: Deps): PeerFolders {
   const { operations, needFolders } = deps
+  const listings = new Listings()
   const statusOf = async (folder: OpenFolder, signal: AbortSignal): Promise<FolderInfo> => {
     const { id } = folder.options
     const access = isPrivateId(id) && { private: true, readers: shownReaders(deps.needOnline(), id) }
@@ -156,6 +162,9 @@ function folderMethods(deps: Deps): PeerFolders {
     ...folderChecks(deps, statusOf),
     ...folderFiles(deps),
     ...folderReads(deps),
+    ...folderBatches(deps, listings),
+    ...folderUploads(deps, listings),
+    browse: folderBrowse(deps, listings),
     ...localOptions(deps),
     remove: (name, options = {}) =>
       operations.run(options, async (signal) => {

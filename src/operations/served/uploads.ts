@@ -5,6 +5,7 @@ import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { TurnsByKey } from '../../base/turns.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
+import { sha256Text } from '../../core/block.ts'
 import type { Table } from '../../core/ports.ts'
 import { bytes, cid, count, message, row, type TypeOf, text } from '../../core/shapes.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
@@ -54,6 +55,8 @@ export interface UploadsDeps {
 
 const rootPrefix = 'upload/'
 const partKey = (id: string, number: number): string => `part/${id}/${String(number).padStart(5, '0')}`
+const resumableId = ({ options }: OpenFolder, identity: string): string =>
+  sha256Text(`${options.id}/${identity}`, 'hex')
 const rootName = (id: string, part: UploadPart): string => `${rootPrefix}${id}/${part.number}/${part.cid}`
 
 /** The caller has checked that its key may use the folder. Methods that take an upload throw UPLOAD_UNKNOWN once it has ended. */
@@ -70,11 +73,28 @@ export class Uploads implements Worker {
   }
 
   /** Throws UPLOADS_FULL. IDs sort by time. */
-  async create(folder: OpenFolder, key: string, note: Uint8Array): Promise<Upload> {
+  create(folder: OpenFolder, key: string, note: Uint8Array): Promise<Upload> {
+    const time = this.#deps.clock.nowMs().toString(16).padStart(12, '0')
+    return this.#create(time + Buffer.from(this.#deps.random.bytes(10)).toString('hex'), folder, key, note)
+  }
+
+  /** Finds or creates an upload whose ID follows from what it is for. It has no key, and is not listed. Throws UPLOADS_FULL. */
+  async resumable(folder: OpenFolder, identity: string): Promise<Upload> {
+    const id = resumableId(folder, identity)
+    return this.#get(id) ?? (await this.#create(id, folder, '', new Uint8Array()))
+  }
+
+  findResumable(folder: OpenFolder, identity: string): Upload | undefined {
+    return this.#get(resumableId(folder, identity))
+  }
+
+  async #create(id: string, folder: OpenFolder, key: string, note: Uint8Array): Promise<Upload> {
     if (this.#creating + this.#rows('upload').length >= uploadLimits.uploadsMax)
-      throw new NodeError('UPLOADS_FULL', `this machine has ${uploadLimits.uploadsMax} unfinished uploads; abort some`)
+      throw new NodeError(
+        'UPLOADS_FULL',
+        `this machine has ${uploadLimits.uploadsMax} unfinished uploads; abort some, or wait a day`,
+      )
     const nowMs = this.#deps.clock.nowMs()
-    const id = nowMs.toString(16).padStart(12, '0') + Buffer.from(this.#deps.random.bytes(10)).toString('hex')
     const upload = { id, folder: folder.options.id, key, createdMs: nowMs, activeMs: nowMs, note }
     this.#creating++
     await this.#table.write([{ put: `upload/${id}`, value: uploadRows.encode(upload) }]).finally(() => this.#creating--)
@@ -87,7 +107,7 @@ export class Uploads implements Worker {
   }
 
   list(folder: OpenFolder): Upload[] {
-    return this.#all().filter((upload) => upload.folder === folder.options.id)
+    return this.#all().filter((upload) => upload.folder === folder.options.id && upload.key !== '')
   }
 
   /** In the order of their numbers. */
@@ -99,7 +119,7 @@ export class Uploads implements Worker {
   async requireRoom(sizeBytes: number): Promise<void> {
     const { freeBytes, totalBytes } = await this.#deps.space()
     if (freeBytes - sizeBytes < Math.min(uploadLimits.reserveBytes, totalBytes / 20))
-      throw new NodeError('UPLOADS_FULL', 'the disk of this machine is too full for the parts of an upload')
+      throw new NodeError('UPLOADS_FULL', 'the disk of this machine is too full for this upload; free some space')
   }
 
   /** Durable when it resolves. Replaces a part with the same number. The content must be leased until then. */

@@ -1,0 +1,117 @@
+// Deletes, moves and restores many paths in one change of a folder's state, which is published once. A path that fails is
+// reported and does not hold up the others.
+import type { FileFailure } from '../../api/folder-files.ts'
+import type { PeerFolders } from '../../api/operations.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { codeOf } from '../../base/errors.ts'
+import { FilesError } from '../../files/errors.ts'
+import type { Put } from '../../folders/map/put.ts'
+import { planMove, requireParents } from '../../folders/move.ts'
+import type { OpenFolder } from '../../folders/open-folder.ts'
+import { NodeError } from '../../home/errors.ts'
+import { requireTime } from './arguments.ts'
+import { planDelete, planUndelete } from './deletion.ts'
+import { type FolderFilesDeps, newPath, pathOf, writable } from './files.ts'
+import { fileLimits } from './limits.ts'
+import type { Listings } from './listings.ts'
+import { numberedName } from './naming.ts'
+
+type Methods = Pick<PeerFolders, 'deleteMany' | 'moveMany' | 'undelete' | 'makeDirectory'>
+
+export function folderBatches({ operations, needFolders, clock }: FolderFilesDeps, listings: Listings): Methods {
+  const change = <T>(name: string, options: Abortable, work: (folder: OpenFolder, signal: AbortSignal) => Promise<T>) =>
+    operations.run(options, (signal) => needFolders().write(name, signal, (folder) => work(writable(folder), signal)))
+  return {
+    deleteMany: (name, files, options = {}) =>
+      change(name, options, async (folder, signal) => {
+        const { nodes, state } = folder.state
+        const atMs = Math.max(0, Math.floor(clock.nowMs()))
+        return { atMs, ...(await applyAll(folder, files, signal, (names) => planDelete(nodes, state.top, names))) }
+      }),
+    undelete: (name, files, { sinceMs, ...options } = {}) =>
+      change(name, options, (folder, signal) => {
+        const { nodes, state } = folder.state
+        requireTime('sinceMs', sinceMs ?? 0)
+        return applyAll(folder, files, signal, (names) => planUndelete(nodes, state.top, names, sinceMs))
+      }),
+    moveMany: (name, files, to, { keepBoth, ...options } = {}) =>
+      change(name, options, async (folder, signal) => {
+        const { nodes, state } = folder.state
+        const target = pathOf(to).length === 0 ? [] : newPath(to)
+        const taken = new Set((await listings.at(folder, target)).entries.keys())
+        const renamed: { file: string; storedAs: string }[] = []
+        const result = await applyAll(folder, files, signal, async (from) => {
+          const own = from.at(-1)!
+          const wanted = [...target, own].join('/')
+          if (wanted === from.join('/')) throw new FilesError('OPTION_CONFLICT', `'${wanted}' is there already`)
+          if (taken.has(own) && !keepBoth) throw new FilesError('TARGET_EXISTS', `'${wanted}' exists already`)
+          const free = taken.has(own) ? numberedName(own, taken) : own
+          const { puts } = await planMove(nodes, state.top, { from, to: [...target, free] })
+          taken.add(free)
+          if (free !== own) renamed.push({ file: from.join('/'), storedAs: [...target, free].join('/') })
+          return puts
+        })
+        return { ...result, renamed }
+      }),
+    makeDirectory: (name, file, options = {}) =>
+      change(name, options, async ({ state }, signal) => {
+        const names = newPath(file)
+        await requireParents(state.nodes, state.state.top, names)
+        if (await state.nodes.shownAt(state.state.top, names))
+          throw new FilesError('TARGET_EXISTS', `'${names.join('/')}' exists already`)
+        await state.put([{ names, item: { type: 'folder', mode: 0o755 } }], { signal })
+        return { name, file: names.join('/') }
+      }),
+  }
+}
+
+/** All plans are made against the same state. */
+async function applyAll(
+  { state }: OpenFolder,
+  files: readonly string[],
+  signal: AbortSignal,
+  plan: (names: string[]) => Promise<Put[]>,
+): Promise<{ done: string[]; failed: FileFailure[] }> {
+  requireBatch(files)
+  if (files.some((file) => typeof file !== 'string'))
+    throw new NodeError('REQUEST_INVALID', 'files must be a list of paths')
+  const plans: Put[][] = []
+  const [done, failed]: [string[], FileFailure[]] = [[], []]
+  for (const file of outermost(files)) {
+    signal.throwIfAborted()
+    try {
+      if (file === '') throw new FilesError('NAME_INVALID', 'give a path inside the folder, not the folder itself')
+      plans.push(await plan(file.split('/')))
+      done.push(file)
+    } catch (error) {
+      failed.push(failureOf(file, error))
+    }
+  }
+  const puts = plans.flat()
+  if (puts.length > 0) await state.put(puts, { signal })
+  return { done, failed }
+}
+
+/** Normalized, without duplicates, and without paths inside another of them. Pure. */
+export function outermost(files: readonly string[]): string[] {
+  const paths = new Set(files.map((file) => pathOf(file).join('/')))
+  return [...paths].filter((path) => ![...path.matchAll(/\//g)].some(({ index }) => paths.has(path.slice(0, index))))
+}
+
+/** Throws REQUEST_INVALID. */
+export function requireBatch(files: readonly unknown[]): void {
+  if (!Array.isArray(files) || files.length > fileLimits.batchMax)
+    throw new NodeError('REQUEST_INVALID', `files must be a list of at most ${fileLimits.batchMax}`)
+}
+
+const errorsOfOneFile = [
+  ...['FOLDER_PATH_UNKNOWN', 'TARGET_EXISTS', 'OPTION_CONFLICT', 'NAME_INVALID', 'REQUEST_INVALID'],
+  ...['UPLOAD_UNKNOWN', 'MISMATCH'],
+]
+
+/** Throws an error again if it concerns the whole batch, such as a full disk. */
+export function failureOf(file: string, error: unknown): FileFailure {
+  const code = codeOf(error) ?? ''
+  if (!errorsOfOneFile.includes(code)) throw error
+  return { file, code, message: (error as Error).message }
+}

@@ -1,0 +1,187 @@
+// The operations of resumable uploads. A claimed CID is only compared with the files of the target directory and with the bytes
+// that were sent. The store is never searched for it, so a claim reveals nothing about other content.
+import { CID } from 'multiformats/cid'
+import type { PlacedFile, UploadedFile } from '../../api/folder-uploads.ts'
+import type { PeerFolders } from '../../api/operations.ts'
+import { Scope } from '../../base/scope.ts'
+import { codecs } from '../../core/block.ts'
+import { formatSize } from '../../core/units.ts'
+import { leavesOf } from '../../files/read/read.ts'
+import type { Put } from '../../folders/map/put.ts'
+import { requireParents } from '../../folders/move.ts'
+import type { OpenFolder } from '../../folders/open-folder.ts'
+import { NodeError } from '../../home/errors.ts'
+import { isUnreadable } from '../../store/errors.ts'
+import type { Ingested } from '../served/folders.ts'
+import { requireCount, requireTime } from './arguments.ts'
+import { failureOf, requireBatch } from './batches.ts'
+import { type FolderFilesDeps, newPath, writable } from './files.ts'
+import { fileLimits } from './limits.ts'
+import type { Listings } from './listings.ts'
+import { namesWith, type Occupant, placeArrival } from './naming.ts'
+import { type Claim, UploadParts, type UploadPartsDeps } from './upload-parts.ts'
+
+type Methods = Pick<PeerFolders, 'uploadCheck' | 'uploadWrite' | 'uploadFinish' | 'uploadCancel'>
+type Results = Awaited<ReturnType<Methods['uploadFinish']>>['results']
+type Content = Pick<Ingested, 'cid' | 'sizeBytes' | 'dagBytes'>
+
+export interface FolderUploadsDeps extends FolderFilesDeps {
+  /** They are created after the folders. */
+  uploading: () => Omit<UploadPartsDeps, 'clock'>
+}
+
+export function folderUploads(deps: FolderUploadsDeps, listings: Listings): Methods {
+  const { operations, needFolders, clock } = deps
+  let created: UploadParts | undefined
+  const parts = (): UploadParts => (created ??= new UploadParts({ clock, ...deps.uploading() }))
+  const open = async (name: string, signal: AbortSignal): Promise<OpenFolder> => {
+    const folder = writable(await needFolders().attach(name, signal))
+    folder.requireRunning()
+    return folder
+  }
+  return {
+    uploadCheck: (name, file, cid, size, options = {}) =>
+      operations.run(options, async (signal) => {
+        const claim = claimOf({ file, cid, size })
+        const folder = await open(name, signal)
+        await folder.catchUp(signal)
+        await requireParents(folder.state.nodes, folder.state.state.top, claim.names)
+        const { entries } = await listings.at(folder, claim.names.slice(0, -1))
+        if (namesWith(entries, claim.cid).length > 0 && (await isKept(folder, claim, signal))) return { offset: size }
+        const offset = parts().offset(folder, claim)
+        if (offset < size) await parts().requireRoom(size - offset)
+        return { offset }
+      }),
+    uploadWrite: (name, file, cid, size, offset, content, options = {}) =>
+      operations.run(options, async (signal) => {
+        const claim = claimOf({ file, cid, size })
+        requireCount('offset', offset)
+        return { offset: await parts().write(await open(name, signal), claim, { offset, content, signal }) }
+      }),
+    uploadFinish: (name, files, { replace, ...options } = {}) =>
+      operations.run(options, async (signal) => {
+        requireBatch(files)
+        const results = await needFolders().write(name, signal, async (folder) => {
+          await using batch = new UploadBatch(writable(folder), { parts: parts(), listings, signal })
+          const results: Results = []
+          for (const file of files) {
+            const placing = batch.add({ ...file, modifiedMs: file.modifiedMs ?? clock.nowMs() }, replace)
+            results.push(
+              await placing.then(
+                (placed) => ({ placed }),
+                (error) => ({ failed: failureOf(file.file, error) }),
+              ),
+            )
+          }
+          await batch.commit()
+          return results
+        })
+        return { results }
+      }),
+    uploadCancel: (name, file, cid, size, options = {}) =>
+      operations.run(options, async (signal) => {
+        const claim = claimOf({ file, cid, size })
+        using handle = await needFolders().read(name, signal)
+        const bytes = parts().offset(handle.folder, claim)
+        await parts().discard(handle.folder, claim)
+        return { bytes }
+      }),
+  }
+}
+
+interface BatchDeps {
+  parts: UploadParts
+  listings: Listings
+  signal: AbortSignal
+}
+
+/** The files of one `uploadFinish`. Each is placed among those before it. */
+class UploadBatch implements AsyncDisposable {
+  readonly #folder: OpenFolder
+  readonly #deps: BatchDeps
+  readonly #scope = new Scope()
+  readonly #directories = new Map<string, Map<string, Occupant>>()
+  readonly #puts: Put[] = []
+  readonly #placed: Claim[] = []
+
+  constructor(folder: OpenFolder, deps: BatchDeps) {
+    this.#folder = folder
+    this.#deps = deps
+  }
+
+  async add(file: UploadedFile & { modifiedMs: number }, replace: boolean | undefined): Promise<PlacedFile> {
+    const { nodes, state } = this.#folder.state
+    const claim = claimOf(file)
+    requireTime('modifiedMs', file.modifiedMs, Number.MAX_SAFE_INTEGER)
+    await requireParents(nodes, state.top, claim.names)
+    const above = claim.names.slice(0, -1)
+    const contents =
+      this.#directories.get(above.join('/')) ?? new Map((await this.#deps.listings.at(this.#folder, above)).entries)
+    this.#directories.set(above.join('/'), contents)
+    const arrival = { name: claim.names.at(-1)!, cid: claim.cid, anyName: file.anyName, replace }
+    const { name, outcome } = placeArrival(contents, arrival)
+    const names = [...above, name]
+    if (outcome !== 'skipped') {
+      const { cid, sizeBytes, dagBytes } = await this.#content(claim)
+      const mtimeMs = Math.max(0, Math.round(file.modifiedMs))
+      // Of two files that replace the same one, the second becomes a conflict copy.
+      const before = outcome === 'replaced' ? undefined : null
+      this.#puts.push({ names, before, item: { type: 'file', cid, sizeBytes, dagBytes, mode: 0o644, mtimeMs } })
+      contents.set(name, { type: 'file', cid: claim.cid })
+    } else if (claim.size > 0) {
+      // It may have been sent because blocks of the existing file were missing here.
+      await (await this.#deps.parts.join(this.#folder, claim, this.#deps.signal))?.[Symbol.asyncDispose]()
+    }
+    this.#placed.push(claim)
+    return { file: claim.names.join('/'), storedAs: names.join('/'), outcome }
+  }
+
+  /** The uploads are discarded last, so a failure loses nothing that was sent. */
+  async commit(): Promise<void> {
+    const { parts, signal } = this.#deps
+    if (this.#puts.length > 0) await this.#folder.state.put(this.#puts, { signal })
+    await Promise.all(this.#placed.map((claim) => parts.discard(this.#folder, claim, { isUsed: true })))
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#scope.close()
+  }
+
+  /** What was sent, or else a file of the same directory. Throws UPLOAD_UNKNOWN and MISMATCH. */
+  async #content(claim: Claim): Promise<Content> {
+    const { parts, listings, signal } = this.#deps
+    const joined = await parts.join(this.#folder, claim, signal)
+    if (joined) return this.#scope.use(joined)
+    const { nodes, state } = this.#folder.state
+    const above = claim.names.slice(0, -1)
+    const [twin] = namesWith((await listings.at(this.#folder, above)).entries, claim.cid)
+    const item = twin === undefined ? undefined : (await nodes.shownAt(state.top, [...above, twin]))?.item
+    if (item?.type === 'file' && item.cid.toString() === claim.cid) return item
+    throw new NodeError('UPLOAD_UNKNOWN', 'the file has not been sent completely, or its upload has expired')
+  }
+}
+
+/** Throws REQUEST_INVALID and NAME_INVALID. */
+function claimOf({ file, cid, size }: Pick<UploadedFile, 'file' | 'cid' | 'size'>): Claim {
+  requireCount('size', size)
+  if (size > fileLimits.uploadBytesMax)
+    throw new NodeError('REQUEST_INVALID', `an upload can have at most ${formatSize(fileLimits.uploadBytesMax)}`)
+  if (!/^baf(kre|ybe)i[a-z2-7]{52}$/.test(cid))
+    throw new NodeError('REQUEST_INVALID', "cid must be the file's CIDv1 with SHA-256, in base32")
+  return { names: newPath(file), cid, size }
+}
+
+/** False if this machine should have the content of a file of the folder and lacks some: sending it again repairs that. */
+async function isKept({ state, store }: OpenFolder, { cid }: Claim, signal: AbortSignal): Promise<boolean> {
+  if (state.roots.keeps !== 'all') return true
+  const root = CID.parse(cid)
+  if (!store.has(root)) return false
+  if (root.code === codecs.raw) return true
+  try {
+    for await (const leaf of leavesOf(store, root, { skipRaw: true, signal })) if (!store.has(leaf.cid)) return false
+    return true
+  } catch (error) {
+    if (isUnreadable(error)) return false
+    throw error
+  }
+}
