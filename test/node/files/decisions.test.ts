@@ -1,0 +1,59 @@
+// The pure decisions of uploads, batches and listings.
+import assert from 'node:assert/strict'
+import test from 'node:test'
+import fc from 'fast-check'
+import { outermost } from '../../../src/operations/folders/batches.ts'
+import { sortEntries } from '../../../src/operations/folders/browse.ts'
+import { placeArrival } from '../../../src/operations/folders/naming.ts'
+
+const options = { seed: 1, numRuns: 500 }
+const name = fc.constantFrom('image.jpg', 'image (2).jpg', 'image (3).jpg', 'a', '.a', `${'é'.repeat(125)}.jpg`)
+const arrival = fc.record({ name, cid: fc.constantFrom('1', '2', '3', '4', '5'), anyName: fc.boolean() })
+
+test('no arrival hides another, and the same ones are all skipped a second time', () => {
+  const property = fc.property(fc.array(arrival, { maxLength: 20 }), name, (arrivals, directory) => {
+    const contents = new Map([[directory, { type: 'folder', cid: '1' }]])
+    for (const one of arrivals) {
+      const { name, outcome } = placeArrival(contents, one)
+      assert.equal(contents.has(name), outcome === 'skipped')
+      assert.ok(Buffer.byteLength(name) <= 255)
+      if (outcome === 'skipped') assert.deepEqual(contents.get(name), { type: 'file', cid: one.cid })
+      else assert.equal(outcome, contents.has(one.name) ? 'renamed' : 'added')
+      contents.set(name, { type: 'file', cid: one.cid })
+    }
+    for (const one of arrivals.toReversed()) assert.equal(placeArrival(contents, one).outcome, 'skipped')
+    assert.equal(placeArrival(contents, { name: directory, cid: 'new', replace: true }).outcome, 'renamed')
+  })
+  fc.assert(property, options)
+})
+
+test('a batch covers each path exactly once', () => {
+  const path = fc.array(fc.constantFrom('a', 'ab', 'b'), { minLength: 1, maxLength: 3 }).map((names) => names.join('/'))
+  const property = fc.property(fc.array(path), (paths) => {
+    const kept = outermost(paths.map((path) => `./${path}/`))
+    assert.ok(kept.every((path) => paths.includes(path)))
+    for (const path of paths) assert.equal(kept.filter((one) => `${path}/`.startsWith(`${one}/`)).length, 1)
+  })
+  fc.assert(property, options)
+})
+
+test('the order of a listing does not depend on the order in which it was read', () => {
+  const entry = fc.record({
+    name: fc.constantFrom('a', 'A', 'á', 'photo 2', 'photo 02', 'photo 10'),
+    type: fc.constantFrom('file', 'folder'),
+    size: fc.nat(2),
+    changedMs: fc.nat(2),
+  })
+  const entries = fc.uniqueArray(entry, { selector: ({ name }) => name })
+  const property = fc.property(entries, fc.constantFrom('name', 'date', 'size'), fc.boolean(), (all, sort, down) => {
+    const sorted = sortEntries(all, sort, down)
+    assert.deepEqual(sortEntries(all.toReversed(), sort, down), sorted)
+    const value = (one) => ({ date: one.changedMs, size: one.size, name: Number(/\d+/.exec(one.name) ?? 0) })[sort]
+    const ranks = sorted.map((one) => (one.type === 'file' ? 100 : 0) + (down ? -value(one) : value(one)))
+    assert.deepEqual(
+      ranks,
+      ranks.toSorted((a, b) => a - b),
+    )
+  })
+  fc.assert(property, options)
+})
