@@ -5,6 +5,7 @@ import { type Log, silentLog } from './base/log.ts'
 import { type Config, parseSetting } from './home/config.ts'
 import { settingWarning } from './home/config-warnings.ts'
 import { Home, homePath } from './home/home.ts'
+import { serveDevices } from './http/devices/serve.ts'
 import type { LocalPeer } from './operations/local-peer.ts'
 import { openPeer } from './operations/open.ts'
 
@@ -59,7 +60,9 @@ export async function createPeer({ home, log, signal, ...settings }: CreatePeerO
   const entries = Object.entries(settings).filter(([, value]) => value !== undefined)
   const flags = Object.fromEntries(entries.map(([key, value]) => [key, parseSetting(key, value, 'createPeer')]))
   for (const warning of entries.flatMap(([key, value]) => settingWarning(key, value) ?? [])) log?.warn(warning)
-  return await openPeer({ home: opened, online: true, doing: 'start', flags, ...(log && { log }), signal })
+  const peer = await openPeer({ home: opened, online: true, doing: 'start', flags, ...(log && { log }), signal })
+  await serveDevices(peer)
+  return peer
 }
 
 export interface ServeOptions {

@@ -7,6 +7,7 @@ const fields = {
   id: text("S3's access key ID, and WebDAV's user name"),
   folders: nullable(list(text()), 'null: all folders that are not private, and the content APIs'),
   readOnly: flag(),
+  device: optional(flag('it belongs to a device that is paired with its maker, and works only there')),
   maker: text('peer ID of the machine that made it'),
   made: text('ISO 8601'),
   problem: optional(text('why it does not work on this machine')),

@@ -2,6 +2,7 @@
 import type { Abortable } from '../base/abort.ts'
 import type { PeerId } from '../core/peer.ts'
 import { addresses } from './content.ts'
+import { ui } from './devices.ts'
 import { operation, positional } from './operation.ts'
 import { cause, lostFields, type PinInfo, type PreviewInfo, pin, preview } from './pins.ts'
 import {
@@ -121,6 +122,8 @@ export const peerStatus = object({
   workers: optional(list(worker)),
   uptimeSeconds: optional(count()),
   gateway: optional(text('gateway URL for browsers on this machine')),
+  s3: optional(text('URL of the S3 listener, if there is one')),
+  webdav: optional(text('URL of the WebDAV listener, if there is one')),
 })
 export type Status = TypeOf<typeof peerStatus>
 
@@ -156,12 +159,7 @@ export const peerOperations = {
     allows: 'manage',
     result: object({ pid: count('the ID of its process') }),
   }),
-  ui: operation({
-    path: 'ui',
-    summary: "Create a single-use login link for this peer's web page",
-    allows: 'manage',
-    result: object({ url: text() }),
-  }),
+  ui,
 }
 
 export interface PreviewOptions extends Abortable {

@@ -31,5 +31,6 @@ export async function openProtocols(
       log.warn(`${what} is not served: ${sentenceOf(error)}`)
     }
   }
+  peer.page.protocols = { s3: addresses.s3 ?? undefined, webdav: addresses.webdav ?? undefined }
   return { addresses, lines }
 }

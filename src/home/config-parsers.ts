@@ -26,6 +26,12 @@ export function listener(port: number): (value: unknown) => string {
   return (value) => (value === '' || value === 'off' ? '' : read(value))
 }
 
+export function httpsOrigin(value: unknown): string {
+  const url = typeof value === 'string' ? URL.parse(value) : null
+  if (value === '' || (url?.protocol === 'https:' && url.href === `${url.origin}/`)) return url?.origin ?? ''
+  throw invalid('an https URL without a path, such as https://nas.lan:8443')
+}
+
 /** A relative path would mean another file to the peer than to the command that sets it. */
 export function absolutePath(value: unknown): string {
   if (typeof value === 'string' && (value === '' || isAbsolute(value))) return value

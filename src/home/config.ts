@@ -14,6 +14,7 @@ import {
   countTo,
   flag,
   hostPort,
+  httpsOrigin,
   hubUrls,
   invalid,
   listener,
@@ -37,6 +38,8 @@ export interface Config {
   /** HOST:PORT each; empty: off. */
   readonly s3: string
   readonly webdav: string
+  readonly devices: string
+  readonly 'devices.url': string
   readonly 'tls.cert': string
   readonly 'tls.key': string
   readonly insecure: boolean
@@ -138,7 +141,23 @@ export const configKeys: KeyDocs = {
     explain: 'HOST:PORT at which folders are served over WebDAV; empty: off',
     parse: listener(8080),
   },
-  'tls.cert': { fallback: '', explain: 'PEM file with the certificate chain for S3 and WebDAV', parse: absolutePath },
+  devices: {
+    atOnce: true,
+    fallback: '0.0.0.0:0',
+    explain: 'HOST:PORT for paired devices, open only while there are any; port 0 picks one and keeps it; off: none',
+    parse: listener(8443),
+  },
+  'devices.url': {
+    atOnce: true,
+    fallback: '',
+    explain: 'where devices reach that listener, such as https://nas.lan:8443; empty: an address of this machine',
+    parse: httpsOrigin,
+  },
+  'tls.cert': {
+    fallback: '',
+    explain: 'PEM file with the certificate chain for S3, WebDAV and paired devices',
+    parse: absolutePath,
+  },
   'tls.key': { fallback: '', explain: 'PEM file with the private key of that certificate', parse: absolutePath },
   insecure: {
     fallback: false,

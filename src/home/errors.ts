@@ -38,6 +38,7 @@ export type NodeErrorCode =
   | 'NOT_REMOVED'
   | 'NOT_PROVIDED'
   | 'OUTPUT_FAILED'
+  | 'PAIRING_REFUSED'
   | 'PEER_OUTDATED'
   | 'REF_NOT_FOUND'
   | 'REQUEST_INVALID'
@@ -265,6 +266,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   NOT_REMOVED: [notFound, 404],
   NOT_PROVIDED: [notFound, 404],
   OUTPUT_FAILED: [failed, 500],
+  PAIRING_REFUSED: [refused, 401],
   PEER_OUTDATED: [failed, 409],
   REF_NOT_FOUND: [notFound, 404],
   REQUEST_INVALID: [usage, 400],

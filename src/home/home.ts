@@ -145,6 +145,15 @@ export class Home {
     if (text.includes(token)) await retry(() => rm(this.at('api.json'), { force: true }))
   }
 
+  /** The certificate that the peer made for paired devices, with its key. */
+  async readDeviceCertificate(): Promise<string | undefined> {
+    return await this.#read('devices.pem')
+  }
+
+  async writeDeviceCertificate(pem: string): Promise<void> {
+    await this.#write('devices.pem', pem)
+  }
+
   async readConfig(): Promise<string | undefined> {
     return await this.#read('config.json')
   }

@@ -47,7 +47,11 @@ export function argumentsOf(
 }
 
 /** One route for all: Fastify compiles a function for each. */
-export function serveOperations(app: FastifyInstance, peer: Peer, all: readonly Route[]): void {
+export function serveOperations(
+  app: FastifyInstance,
+  peerFor: (request: FastifyRequest) => Peer,
+  all: readonly Route[],
+): void {
   const byPath = new Map(all.map((named) => [named.operation.path, { named, read: argumentReader(named.operation) }]))
   app.post('/api/v1/*', async (request, reply) => {
     const asked = byPath.get((request.params as { '*': string })['*'])
@@ -64,7 +68,7 @@ export function serveOperations(app: FastifyInstance, peer: Peer, all: readonly 
       const warn: Warn = (warning) => warning && reply.raw.appendHeader('x-potluck-warning', warning)
       const args = read(request, warn)
       if (operation.path === 'config') warn(settingWarning(String(args.key), args.value))
-      const run: Run = (context) => perform(peer, named, args, context)
+      const run: Run = (context) => perform(peerFor(request), named, args, context)
       const give = named.isLegacyStream ? giveLinesAtOnce : giving(operation, request)
       await give({ request, reply, signal: gone.signal, run })
     } finally {

@@ -1,17 +1,20 @@
 // What a peer tells whoever watches it, as server-sent events: browsers read them, begin again by themselves when the connection
 // ends, and say then what came last. A slow reader misses what was replaced meanwhile, and costs no memory.
-import type { FastifyInstance } from 'fastify'
+import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { Peer } from '../api/operations.ts'
 import { limits } from '../core/limits.ts'
 import { NodeError } from '../home/errors.ts'
 import { drained } from './replies.ts'
 
-export function serveEvents(app: FastifyInstance, peer: Peer): void {
+export const eventsPath = '/api/v1/events'
+
+export function serveEvents(app: FastifyInstance, peerFor: (request: FastifyRequest) => Peer): void {
   let streams = 0
-  app.get('/api/v1/events', async (request, reply) => {
+  app.get(eventsPath, async (request, reply) => {
     if (streams >= limits.eventStreamsMax)
       throw new NodeError('API_FAILED', `${streams} pages are open already: close some`, { retryable: true })
     const last = request.headers['last-event-id'] ?? (request.query as Record<string, unknown>).since
+    const peer = peerFor(request)
     const gone = new AbortController()
     const { raw } = reply.hijack()
     raw.on('close', () => gone.abort(new NodeError('CLIENT_GONE', 'the page was closed')))

@@ -53,9 +53,7 @@ export async function openExposed(
       `${what} on ${address} would be unencrypted; set tls.cert and tls.key with 'potluck config', or start with --insecure`,
     )
   const server = tls ? await secureServer(tls) : createServer()
-  const { connectionsMax, headersMs, idleMs, keepAliveMs } = exposedLimits
-  Object.assign(server, { maxConnections: connectionsMax, headersTimeout: headersMs, keepAliveTimeout: keepAliveMs })
-  Object.assign(server, { requestTimeout: 0, timeout: idleMs })
+  limitServer(server)
   server.on('request', handler).on('checkContinue', handler)
   const listening = (where: { host: string; port: number }): Promise<void> =>
     new Promise((resolve, reject) => server.once('error', reject).listen(where, resolve))
@@ -68,12 +66,22 @@ export async function openExposed(
   return { address: `${tls ? 'https' : 'http'}://${host}:${bound}`, [Symbol.asyncDispose]: close }
 }
 
+/** Bounds the number of connections, and how long each may stall. */
+export function limitServer(server: Server): void {
+  const { connectionsMax, headersMs, idleMs, keepAliveMs } = exposedLimits
+  Object.assign(server, { maxConnections: connectionsMax, headersTimeout: headersMs, keepAliveTimeout: keepAliveMs })
+  Object.assign(server, { requestTimeout: 0, timeout: idleMs })
+}
+
 interface Certificate {
   cert: Buffer
   key: Buffer
 }
 
-async function readCertificate(settings: ExposedOptions['settings']): Promise<Certificate | undefined> {
+/** Undefined if none is configured. Throws CONFIG_INVALID. */
+export async function readCertificate(
+  settings: Pick<Config, 'tls.cert' | 'tls.key'>,
+): Promise<Certificate | undefined> {
   if (!settings['tls.cert'] && !settings['tls.key']) return undefined
   const read = async (name: 'tls.cert' | 'tls.key'): Promise<Buffer> => {
     if (!settings[name])

@@ -62,8 +62,21 @@ export function isOpen(address: string): boolean {
 }
 
 export function servePage(app: FastifyInstance, { links, sessions }: PageDeps): void {
+  servePageFiles(app, { isForDevices: false })
+  app.post('/session', async (request, reply) => {
+    const { key } = (request.body ?? {}) as { key?: unknown }
+    if (typeof key !== 'string' || !links.use(key))
+      throw new NodeError('TOKEN_INVALID', "this link was used before, or is too old: 'potluck ui' makes a new one")
+    const { cookie, pass } = sessions.begin()
+    return reply.headers({ ...always, 'set-cookie': cookie }).send({ pass })
+  })
+}
+
+/** The page learns from `data-device` that it runs on a paired device. */
+export function servePageFiles(app: FastifyInstance, { isForDevices }: { isForDevices: boolean }): void {
   app.get('/', async (_request, reply) => {
-    const text = await readFile(new URL('index.html', folder), 'utf8')
+    const file = await readFile(new URL('index.html', folder), 'utf8')
+    const text = isForDevices ? file.replace('<html', '<html data-device') : file
     return reply
       .headers({
         ...always,
@@ -94,13 +107,6 @@ export function servePage(app: FastifyInstance, { links, sessions }: PageDeps): 
     }
   })
   app.get('/favicon.ico', (_request, reply) => reply.redirect('/page/icon.svg'))
-  app.post('/session', async (request, reply) => {
-    const { key } = (request.body ?? {}) as { key?: unknown }
-    if (typeof key !== 'string' || !links.use(key))
-      throw new NodeError('TOKEN_INVALID', "this link was used before, or is too old: 'potluck ui' makes a new one")
-    const { cookie, pass } = sessions.begin()
-    return reply.headers({ ...always, 'set-cookie': cookie }).send({ pass })
-  })
 }
 
 const always = {

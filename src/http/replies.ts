@@ -1,5 +1,7 @@
 // What all answers over HTTP need: what the reader wants, and waiting until it takes more.
 import type { FastifyReply, FastifyRequest } from 'fastify'
+import { sentenceOf } from '../base/errors.ts'
+import { NodeError } from '../home/errors.ts'
 
 export function accepts(request: FastifyRequest, type: string): boolean {
   return (request.headers.accept ?? '').split(',').some((part) => part.split(';', 1)[0]?.trim().toLowerCase() === type)
@@ -17,4 +19,10 @@ export function drained(raw: FastifyReply['raw'], signal: AbortSignal): Promise<
     raw.once('drain', done)
     signal.addEventListener('abort', done, { once: true })
   })
+}
+
+/** Fastify's own refusals, such as of a body that is not JSON, as errors with a code. */
+export function asRequestError(error: unknown): unknown {
+  const status = (error as { statusCode?: number }).statusCode
+  return status !== undefined && status < 500 ? new NodeError('REQUEST_INVALID', sentenceOf(error)) : error
 }

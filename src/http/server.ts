@@ -6,7 +6,6 @@ import Fastify, { type FastifyInstance } from 'fastify'
 import { named } from '../api/operation.ts'
 import { operations, type Peer } from '../api/operations.ts'
 import { systemClock } from '../base/clock.ts'
-import { sentenceOf } from '../base/errors.ts'
 import { limits } from '../core/limits.ts'
 import { describeError, NodeError } from '../home/errors.ts'
 import type { RoutingIndex } from '../operations/routing-index.ts'
@@ -20,6 +19,7 @@ import { hasToken, listen, noSchemas } from './listen.ts'
 import { metricsOf, metricsText } from './metrics.ts'
 import { openApi } from './openapi.ts'
 import { isOpen, type PageDeps, servePage } from './page.ts'
+import { asRequestError } from './replies.ts'
 import { routeRouting } from './routing.ts'
 
 export interface ApiServer extends AsyncDisposable {
@@ -70,8 +70,8 @@ export async function openApiServer(peer: Peer, options: ApiServerOptions): Prom
     return await reply.type('text/plain; version=0.0.4').send(metricsText(metricsOf(await peer.status(), use)))
   })
   app.get('/api/v1/openapi.json', async () => openApi(options.version))
-  serveOperations(app, peer, [...named(operations), ...legacyRoutes])
-  serveEvents(app, peer)
+  serveOperations(app, () => peer, [...named(operations), ...legacyRoutes])
+  serveEvents(app, () => peer)
   serveFiles(app, () => peer)
   if (options.page) servePage(app, options.page)
   if (options.index) routeRouting(app, { index: options.index, clock: systemClock }, { hubs: true })
@@ -104,9 +104,4 @@ function refusalOf({ headers: { host, origin } }: IncomingMessage): string | und
 
 function isLoopback(host: string | undefined): boolean {
   return /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/.test(host ?? '')
-}
-
-function asRequestError(error: unknown): unknown {
-  const status = (error as { statusCode?: number }).statusCode
-  return status !== undefined && status < 500 ? new NodeError('REQUEST_INVALID', sentenceOf(error)) : error
 }

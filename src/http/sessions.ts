@@ -14,7 +14,7 @@ type Query = Record<string, unknown> | undefined
  * Addresses of files end up in histories and logs, so they carry only the first 132 of a pass's 256 bits. That reads files, and
  * reveals nothing about the rest. src/page/content.js does the same.
  */
-function fileKeyOf(pass: string): string {
+export function fileKeyOf(pass: string): string {
   return pass.slice(0, 22)
 }
 

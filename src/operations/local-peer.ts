@@ -39,6 +39,7 @@ import { add } from './adding.ts'
 import { peerService } from './autostart/autostart.ts'
 import { importContent, rootOf } from './content.ts'
 import { ContentReads } from './content-reads.ts'
+import { Devices, wantsPairing } from './devices/devices.ts'
 import { peerFolders } from './folders/folders.ts'
 import { invitation } from './invited.ts'
 import { AccessKeys } from './keys/access-keys.ts'
@@ -75,6 +76,7 @@ export class LocalPeer implements Peer {
   })
   readonly folders: PeerFolders
   readonly keys: AccessKeys
+  readonly devices: Devices
   /** For the adapters of other protocols. */
   readonly served: ServedFolders
   readonly uploads: Uploads
@@ -111,6 +113,7 @@ export class LocalPeer implements Peer {
     const uploading = () => ({ served: this.served, uploads: this.uploads })
     this.folders = peerFolders({ ...parts, reading: this.reading, thumbnails: this.thumbnails, uploading })
     this.keys = new AccessKeys(parts)
+    this.devices = new Devices({ ...deps, keys: this.keys, config: () => this.#config })
     this.served = new ServedFolders({ ...parts, reading: this.reading, folders: this.folders })
     this.uploads = new Uploads({ ...parts, space: () => this.served.diskSpace() })
     this.rpc = new Rpc({ ...parts, peer: this, pinning: () => this.#pinning })
@@ -135,6 +138,7 @@ export class LocalPeer implements Peer {
     this.#scope.use(this.#belonging)
     this.#scope.use(this.thumbnails)
     this.#scope.defer(() => this.#operations.stop())
+    this.#scope.use(this.devices)
     this.ended = deps.store.homeGone.then((error) => this.#end(error))
   }
 
@@ -320,7 +324,8 @@ export class LocalPeer implements Peer {
   readonly events: Peer['events'] = ({ since, ...options } = {}) =>
     this.#operations.stream(options, (signal) => this.#live.watch({ since, signal }))
 
-  readonly ui: Peer['ui'] = async () => ({ url: this.page.link() })
+  readonly ui: Peer['ui'] = async (options = {}) =>
+    wantsPairing(options) ? await this.devices.pair(options) : { url: this.page.link() }
   readonly stop: Peer['stop'] = () => this.shutDown().then(() => ({ pid: process.pid }))
   /** What `stop` does. A host that must close its own servers first replaces it. */
   shutDown = (): Promise<void> => this.#scope.close()

@@ -36,6 +36,7 @@ export async function wholeStatus(own: OwnFacts, options: Abortable): Promise<St
     ...(await statusOf(online, { uptimeMs: clock.monotonicMs() - own.startedMs }, options)),
     network: own.config.network,
     gateway: page.gateway,
+    ...page.protocols,
   }
 }
 

@@ -53,8 +53,9 @@ let since = ''
 let cancelSilence = () => {}
 let cancelHidden = () => {}
 
-/** Connects, and stays connected. */
-export function watch() {
+/** Connects, and stays connected. `device` is what `useDevice` gives from then on. */
+export function watch(device) {
+  change({ device })
   connect()
   document.addEventListener('visibilitychange', () => {
     cancelHidden()
@@ -98,7 +99,7 @@ function hear() {
 async function lose() {
   disconnect()
   const again = document.hidden ? undefined : after(retryMs, connect)
-  const code = await ask('machines').then(
+  const code = await ask(state.device ? 'status' : 'machines').then(
     () => undefined,
     (error) => error.code,
   )

@@ -7,11 +7,13 @@
 // into templates as it is: whatever it holds, it is shown and never run.
 import { html, render } from 'htm/preact'
 import { useEffect, useErrorBoundary } from 'preact/hooks'
+import { DeviceDoor, enterDevice } from './device-door.js'
 import { useLive, watch } from './live.js'
 import { Frame } from './parts/frame.js'
-import { enter, pass } from './peer.js'
+import { enter, isDevicePage, pass } from './peer.js'
 import { usePlace } from './place.js'
 import { Activity } from './views/activity.js'
+import { Devices } from './views/devices.js'
 import { Folders } from './views/folders.js'
 import { Home } from './views/home.js'
 import { Links } from './views/links.js'
@@ -20,15 +22,17 @@ import { Search } from './views/search.js'
 import { Settings } from './views/settings.js'
 
 /** In the order in which people see them. A view gets the rest of the address as `names`, and what stands behind `?` as `query`. */
-const views = [
+const allViews = [
   { name: 'home', title: 'Home', icon: 'home', View: Home },
-  { name: 'folders', title: 'Folders', icon: 'folder', View: Folders },
+  { name: 'folders', title: 'Folders', icon: 'folder', View: Folders, isForDevices: true },
   { name: 'links', title: 'Links', icon: 'link', View: Links },
   { name: 'machines', title: 'Machines', icon: 'machine', View: Machines },
+  { name: 'devices', title: 'Devices', icon: 'phone', View: Devices },
   { name: 'activity', title: 'Activity', icon: 'activity', View: Activity },
-  { name: 'search', title: 'Search', icon: 'search', View: Search },
+  { name: 'search', title: 'Search', icon: 'search', View: Search, isForDevices: true },
   { name: 'settings', title: 'Settings', icon: 'settings', View: Settings },
 ]
+const views = allViews.filter(({ isForDevices }) => isForDevices || !isDevicePage)
 
 function Page({ isIn, refusal }) {
   const {
@@ -40,6 +44,7 @@ function Page({ isIn, refusal }) {
   useEffect(() => scrollTo(0, 0), [view])
   const [failure] = useErrorBoundary((error) => console.error(error))
   if (failure) return html`<${Unfit} />`
+  if (isDevicePage && (!isIn || link === 'refused')) return html`<${DeviceDoor} refusal=${refusal} />`
   if (!isIn || link === 'refused') return html`<${Door} refusal=${refusal} />`
   return html`<${Frame} views=${views} view=${view}><${view.View} names=${names} query=${query} /><//>`
 }
@@ -68,10 +73,14 @@ const Unfit = () => html`
 for (const type of ['dragover', 'drop'])
   addEventListener(type, (event) => event.dataTransfer.types.includes('Files') && event.preventDefault())
 
-const refusal = await enter().then(
-  () => undefined,
-  () => 'This link was used before, or is too old.',
-)
-const isIn = pass() !== ''
-if (isIn) watch()
+async function enterOwner() {
+  const refusal = await enter().then(
+    () => undefined,
+    () => 'This link was used before, or is too old.',
+  )
+  return { isIn: pass() !== '', refusal }
+}
+
+const { isIn, refusal, device } = await (isDevicePage ? enterDevice() : enterOwner())
+if (isIn) watch(device)
 render(html`<${Page} isIn=${isIn} refusal=${refusal} />`, document.getElementById('page'))

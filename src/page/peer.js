@@ -24,6 +24,17 @@ export async function enter() {
   localStorage.setItem(storedPass, (await response.json()).pass)
 }
 
+/** Whether the page came from the listener for paired devices. */
+export const isDevicePage = 'device' in document.documentElement.dataset
+
+/** Trades a pairing code, or else this browser's cookie, for a pass. Gives `{ name, isReadOnly }`. Throws PeerError. */
+export async function enterAsDevice(code) {
+  const response = await send(code ? '/pair' : '/pair/resume', { headers: json, body: JSON.stringify({ code }) })
+  const { pass, device } = await response.json()
+  localStorage.setItem(storedPass, pass)
+  return device
+}
+
 const json = { 'content-type': 'application/json' }
 
 async function send(path, { headers, ...options }) {

@@ -27,7 +27,10 @@ export const registerKeys: Register = (parent) => {
     action: onPeer(async ({ peer, output, signal }) => {
       for await (const one of peer.keys.list({ signal })) {
         const problem = one.problem ? `  (does not work here: ${one.problem})` : ''
-        await output.result(one, `${one.name}  ${one.id}  ${scopeOf(one)}${problem}`)
+        await output.result(
+          one,
+          `${one.name}  ${one.id}  ${scopeOf(one)}${one.device ? '  (paired device)' : ''}${problem}`,
+        )
       }
     }),
   })

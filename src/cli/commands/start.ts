@@ -18,6 +18,7 @@ import { settingWarning } from '../../home/config-warnings.ts'
 import { exitCodes, NodeError } from '../../home/errors.ts'
 import { isTaken } from '../../home/lock.ts'
 import { version } from '../../home/version.ts'
+import { serveDevices } from '../../http/devices/serve.ts'
 import type { RoutingServer } from '../../http/routing-server.ts'
 import type { Sessions } from '../../http/sessions.ts'
 import type { LocalPeer } from '../../operations/local-peer.ts'
@@ -137,6 +138,7 @@ async function start(
   await using gateway = await openReading(peer, token, output)
   // Who listens on all addresses answers at this one too.
   peer.page.gateway = gateway?.address.replace('//0.0.0.0:', '//127.0.0.1:')
+  await serveDevices(peer)
   await home.writeApi({ address: server.address, token, pid: process.pid })
   if (await home.exposesKeys())
     log.warn(

@@ -1,16 +1,47 @@
 // `potluck ui`: the page of the running peer, in a browser. It makes a link that works once and gives it to the browser of this
-// machine; where there is none, as over SSH, whoever reads the link can open it.
+// machine; where there is none, as over SSH, whoever reads the link can open it. With `--pair` the link is for a phone.
 
+import { renderUnicodeCompact } from 'uqr'
+import type { Pairing } from '../../api/devices.ts'
+import { systemClock } from '../../base/clock.ts'
+import { shellWord } from '../../base/shell-word.ts'
+import { formatTime, parseTime } from '../../core/units.ts'
+import { NodeError } from '../../home/errors.ts'
 import { openInBrowser } from '../browser.ts'
 import { define, onPeer, type Register } from '../define.ts'
+import type { Output } from '../output.ts'
 
 export const registerUi: Register = (parent) =>
   define(parent, {
     name: 'ui',
-    summary: "open the running peer's web page to manage folders, machines and settings",
-    flags: [['--no-open', 'print the login link without opening a browser']],
-    examples: ['potluck ui', 'potluck ui --no-open', 'ssh -L 5101:127.0.0.1:5101 attic potluck ui --no-open'],
-    action: onPeer(async ({ peer, output }, _args, { open }) => {
+    summary: "open the running peer's web page to manage folders, machines and settings, or pair a phone",
+    flags: [
+      ['--no-open', 'print the login link without opening a browser'],
+      ['--pair', 'let a phone on the home network use folders; shows a QR code that works once'],
+      [
+        '--folder <name>',
+        'with --pair: limit it to this folder; can be repeated (default: all that exist now and are not private)',
+        'repeats',
+      ],
+      ['--read-only', 'with --pair: it cannot change anything'],
+      ['--name <name>', "with --pair: the name of its access key (default 'phone')"],
+      ['--expires <time>', 'with --pair: how long the code works (default 10m)'],
+    ],
+    examples: [
+      'potluck ui',
+      'potluck ui --no-open',
+      'ssh -L 5101:127.0.0.1:5101 attic potluck ui --no-open',
+      'potluck ui --pair',
+      'potluck ui --pair --folder photos --read-only --name tablet',
+    ],
+    action: onPeer(async ({ peer, output, signal }, _args, flags) => {
+      const { open, pair, folder: folders, readOnly, name, expires } = flags as Flags
+      if (!pair && [folders, readOnly, name, expires].some((value) => value !== undefined))
+        throw new NodeError('REQUEST_INVALID', '--folder, --read-only, --name and --expires need --pair')
+      if (pair) {
+        const validMs = expires === undefined ? undefined : parseTime(expires)
+        return await showPairing(output, (await peer.ui({ pair, folders, readOnly, name, validMs, signal })) as Pairing)
+      }
       const { url } = await peer.ui()
       await output.result({ url }, url)
       if (open === false) return
@@ -20,3 +51,40 @@ export const registerUi: Register = (parent) =>
       )
     }),
   })
+
+interface Flags {
+  open?: boolean
+  pair?: true
+  folder?: string[]
+  readOnly?: true
+  name?: string
+  expires?: string
+}
+
+const reachNotes = {
+  machine: "only this machine can open it: it has no network, or the setting 'devices' is a loopback address",
+  home: undefined,
+  everybody:
+    "this machine has a public address, so the listener may be reachable from the internet; the setting 'devices' limits it to one address",
+}
+
+/** The explanation comes before the code, so that it is read before the scan. */
+async function showPairing(output: Output, pairing: Pairing): Promise<void> {
+  const { url, otherUrls, name, folders, readOnly, expires, opens, fingerprint, selfSigned } = pairing
+  const scope = folders
+    ? `these folders: ${folders.join(', ')}`
+    : 'every folder that is not private, since there is none to choose yet'
+  const validSeconds = Math.max(0, Math.round((Date.parse(expires) - systemClock.nowMs()) / 10_000) * 10)
+  const lines = [
+    `the device '${name}' will be able to ${readOnly ? 'read' : 'read and change'} ${scope}`,
+    selfSigned &&
+      "its browser will warn that the connection is not private, because potluck made the certificate itself; choose 'Advanced' or 'Show Details' and continue",
+    selfSigned &&
+      `to be sure that it is this machine, compare the certificate's SHA-256 fingerprint:\n  ${fingerprint}`,
+    reachNotes[opens],
+    `scan the code or open the link on the device; it works once, for ${formatTime(validSeconds * 1_000)}, and 'potluck key rm ${shellWord(name)}' revokes the device`,
+  ]
+  for (const line of lines) if (line) output.say(line)
+  await output.result(pairing, `\n${renderUnicodeCompact(url, { border: 2 })}\n\n${url}`, url)
+  if (otherUrls.length > 0) output.say(`if the device cannot open that, try:\n  ${otherUrls.join('\n  ')}`)
+}

@@ -1,5 +1,6 @@
 // The access keys of the cluster: creating, listing and removing them, and finding the key of a request.
 import { timingSafeEqual } from 'node:crypto'
+import type { UiOptions } from '../../api/devices.ts'
 import type { KeyInfo } from '../../api/keys.ts'
 import type { PeerKeys } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -7,7 +8,7 @@ import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
 import type { Random } from '../../base/random.ts'
 import { Turns } from '../../base/turns.ts'
-import { sha256 } from '../../core/block.ts'
+import { CoreError, sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { requireAdmin } from '../../core/rights.ts'
@@ -19,7 +20,17 @@ import type { Components } from '../../node/assemble.ts'
 import type { Found } from '../../records/types.ts'
 import { isPrivateId } from '../../rights/statement.ts'
 import type { Operations } from '../operations.ts'
-import { type Grant, grantOf, idOf, isKeyId, keyLimits, keyPrefix, type StoredKey, storedKeys } from './record.ts'
+import {
+  type Grant,
+  grantOf,
+  idOf,
+  isKeyId,
+  type KeyTerms,
+  keyLimits,
+  keyPrefix,
+  type StoredKey,
+  storedKeys,
+} from './record.ts'
 
 export interface AccessKeysDeps {
   operations: Operations
@@ -45,32 +56,68 @@ export class AccessKeys implements PeerKeys {
     Lru<string, { known: Promise<Known | undefined>; untilMs: number }>
   >()
 
+  /** Called when the record of a key has changed. */
+  onChange: (id: string) => void = () => {}
+
   constructor(deps: AccessKeysDeps) {
     this.#deps = deps
   }
 
-  create: PeerKeys['create'] = (name, { folders: typed, readOnly = false, ...options } = {}) =>
+  create: PeerKeys['create'] = (name, { folders, readOnly = false, ...options } = {}) =>
     this.#deps.operations.run(options, (signal) =>
       this.#turns.run(async () => {
-        const { records, keys, members } = this.#deps.needMember()
-        if (typeof name !== 'string' || !isMachineName(name) || isKeyId(name))
-          throw invalid(
-            `the name of a key has letters, digits and punctuation, at most ${limits.machineNameBytesMax} bytes`,
-          )
-        if (typeof readOnly !== 'boolean') throw invalid('readOnly must be true or false')
-        const folders = typed === undefined ? undefined : await this.#foldersNamed(typed, signal)
-        const all = await this.#all({ signal })
-        if (all.some(({ key }) => key.name === name))
-          throw new NodeError('KEY_EXISTS', `there is a key '${name}' already; 'potluck key rm' removes it`)
-        if (all.length >= keyLimits.keysMax) throw invalid(`a cluster can have at most ${keyLimits.keysMax} keys`)
-        const secret = newSecret(this.#deps.random)
-        let sealed: Uint8Array = Buffer.from(secret)
-        for (const folder of folders?.filter(isPrivateId) ?? []) sealed = (await keys.current(folder)).seal(sealed)
-        const [id, key] = [idOf(secret), { name, secret: sealed, folders, isReadOnly: readOnly }]
-        await records.put(keyPrefix + id, storedKeys.encode(key), { signal })
-        return { ...this.#infoOf({ id, key, maker: members.self, atMs: this.#deps.clock.nowMs() }), secret }
+        const terms = await this.#termsOf(name, { folders, readOnly, signal })
+        requireRoom(await this.#names({ signal }), name)
+        return await this.#add({ ...terms, isDevice: undefined }, signal)
       }),
     )
+
+  /**
+   * Checks the key that a device will get, without creating it. Without `folders` it is for the plain folders that exist now or, if
+   * there is none, for all plain folders. A default name avoids those in `taken`. Throws as `create` does.
+   */
+  termsForDevice({
+    name: given,
+    taken,
+    folders,
+    readOnly = false,
+    ...options
+  }: UiOptions & { taken: string[] }): Promise<{ terms: KeyTerms; folderNames: string[] | null }> {
+    return this.#deps.operations.run(options, async (signal) => {
+      const { ledger, members } = this.#deps.needMember()
+      if (ledger.roleOf(members.self) === 'storage')
+        throw new CoreError('ROLE_REFUSED', 'this is a storage machine, and has no folders; pair with another machine')
+      const names = await this.#names({ signal })
+      const name = given ?? freeName('phone', [...names, ...taken])
+      const asked = await this.#termsOf(name, { folders, readOnly, signal })
+      requireRoom(names, name)
+      const terms = { ...asked, folders: asked.folders ?? (await this.#plainFolders(signal)) }
+      return { terms, folderNames: this.#folderNames(terms) }
+    })
+  }
+
+  /** A name that has been taken since `termsForDevice` gets a number. The secret is given to nobody. */
+  createForDevice(terms: KeyTerms): Promise<{ id: string; name: string }> {
+    return this.#deps.operations.run({}, (signal) =>
+      this.#turns.run(async () => {
+        const names = await this.#names({ signal })
+        const name = freeName(terms.name, names)
+        requireRoom(names, name)
+        return { id: (await this.#add({ ...terms, name, isDevice: true }, signal)).id, name }
+      }),
+    )
+  }
+
+  /** `refused`: the key exists and does not work here. Throws if its record cannot be read. */
+  async stateOfDevice(id: string): Promise<Grant | 'refused' | 'removed' | 'unknown'> {
+    const known = await this.#known(id)
+    if (known) {
+      const grant = this.#grantOf(known)
+      return typeof grant === 'string' ? 'refused' : grant
+    }
+    const { siblings } = await this.#deps.needMember().records.get(keyPrefix + id)
+    return siblings.some(({ value }) => !value) ? 'removed' : 'unknown'
+  }
 
   list: PeerKeys['list'] = (options = {}) => {
     const infos = async (signal: AbortSignal): Promise<KeyInfo[]> =>
@@ -91,13 +138,14 @@ export class AccessKeys implements PeerKeys {
       if (known.maker !== members.self) requireAdmin(ledger, members.self, "remove another machine's key")
       await records.remove(keyPrefix + known.id, { signal })
       this.#cache().delete(known.id)
+      this.onChange(known.id)
       return { name: known.key.name, id: known.id }
     })
 
-  /** Undefined for an unknown key, and for one that does not work here. Throws if its record cannot be read. */
+  /** Undefined for an unknown key, for one that does not work here, and for a device's. Throws if its record cannot be read. */
   async byId(id: string): Promise<Grant | undefined> {
     const known = isKeyId(id) ? await this.#known(id) : undefined
-    const grant = known && this.#grantOf(known)
+    const grant = known && !known.key.isDevice ? this.#grantOf(known) : undefined
     return typeof grant === 'string' ? undefined : grant
   }
 
@@ -134,6 +182,7 @@ export class AccessKeys implements PeerKeys {
       // The news of a key's creation can follow its first use, and must not take away what a cut-off member goes on with.
       if (cached && knownIn(found)) cache.set(id, { ...cached, untilMs: -Infinity })
       else cache.delete(id)
+      this.onChange(id)
     })
     return cache
   }
@@ -160,12 +209,60 @@ export class AccessKeys implements PeerKeys {
 
   #infoOf(known: Known): KeyInfo {
     const { id, key, maker, atMs } = known
-    const { keys } = this.#deps.needMember()
     const grant = this.#grantOf(known)
-    const folders = key.folders?.map((folder) => keys.nameOf(folder) ?? folder) ?? null
+    const folders = this.#folderNames(key)
     const made = new Date(Math.min(atMs, lastDateMs)).toISOString()
-    const info = { name: key.name, id, folders, readOnly: key.isReadOnly, maker, made }
+    const info = {
+      name: key.name,
+      id,
+      folders,
+      readOnly: key.isReadOnly,
+      maker,
+      made,
+      ...(key.isDevice && { device: true }),
+    }
     return typeof grant === 'string' ? { ...info, problem: grant } : info
+  }
+
+  #folderNames({ folders }: KeyTerms): string[] | null {
+    const { keys } = this.#deps.needMember()
+    return folders?.map((folder) => keys.nameOf(folder) ?? folder) ?? null
+  }
+
+  async #names(options: Abortable): Promise<string[]> {
+    return (await this.#all(options)).map(({ key }) => key.name)
+  }
+
+  async #termsOf(
+    name: string,
+    { folders, readOnly, signal }: { folders: readonly string[] | undefined; readOnly: boolean; signal: AbortSignal },
+  ): Promise<KeyTerms> {
+    this.#deps.needMember()
+    if (typeof name !== 'string' || !isMachineName(name) || isKeyId(name))
+      throw invalid(
+        `the name of a key has letters, digits and punctuation, at most ${limits.machineNameBytesMax} bytes`,
+      )
+    if (typeof readOnly !== 'boolean') throw invalid('readOnly must be true or false')
+    const named = folders === undefined ? undefined : await this.#foldersNamed(folders, signal)
+    return { name, folders: named, isReadOnly: readOnly }
+  }
+
+  async #add(terms: Omit<StoredKey, 'secret'>, signal: AbortSignal): Promise<KeyInfo & { secret: string }> {
+    const { records, keys, members } = this.#deps.needMember()
+    const secret = newSecret(this.#deps.random)
+    let sealed: Uint8Array = Buffer.from(secret)
+    for (const folder of terms.folders?.filter(isPrivateId) ?? []) sealed = (await keys.current(folder)).seal(sealed)
+    const [id, key] = [idOf(secret), { ...terms, secret: sealed }]
+    await records.put(keyPrefix + id, storedKeys.encode(key), { signal })
+    return { ...this.#infoOf({ id, key, maker: members.self, atMs: this.#deps.clock.nowMs() }), secret }
+  }
+
+  /** Undefined if there is none. */
+  async #plainFolders(signal: AbortSignal): Promise<string[] | undefined> {
+    const all = await Array.fromAsync(this.#deps.needFolders().plain.known({ signal }), ({ name }) => name)
+    if (all.length > keyLimits.foldersMax)
+      throw invalid(`a device can use at most ${keyLimits.foldersMax} folders; choose them with --folder`)
+    return all.length > 0 ? all : undefined
   }
 
   async #foldersNamed(typed: readonly string[], signal: AbortSignal): Promise<string[]> {
@@ -185,6 +282,19 @@ export class AccessKeys implements PeerKeys {
 
 const lastDateMs = 8.64e15
 const invalid = (why: string): NodeError => new NodeError('REQUEST_INVALID', why)
+
+function requireRoom(names: readonly string[], name: string): void {
+  if (names.includes(name))
+    throw new NodeError('KEY_EXISTS', `there is a key '${name}' already; 'potluck key rm' removes it`)
+  if (names.length >= keyLimits.keysMax) throw invalid(`a cluster can have at most ${keyLimits.keysMax} keys`)
+}
+
+/** `phone`, `phone-2`, `phone-3` … */
+function freeName(stem: string, taken: readonly string[]): string {
+  let name = stem
+  for (let number = 2; taken.includes(name); number++) name = `${stem}-${number}`
+  return name
+}
 
 /** Letters and digits only, so that it needs no quoting in a shell, a URL or a configuration file. */
 function newSecret(random: Random): string {

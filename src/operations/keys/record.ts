@@ -29,8 +29,11 @@ const stored = map('access key', {
   /** Names of plain folders, and IDs of private ones. */
   folders: maybe(list('list of folders', text('folder', limits.recordKeyBytesMax), keyLimits.foldersMax)),
   isReadOnly: flag,
+  isDevice: maybe(flag),
 })
 export type StoredKey = TypeOf<typeof stored>
+/** What a key is called and what it allows. */
+export type KeyTerms = Pick<StoredKey, 'name' | 'folders' | 'isReadOnly'>
 export const storedKeys = message(stored, {
   bytesMax: limits.recordValueBytesMax,
   refuse: (what) => new NodeError('TOKEN_INVALID', `the record of an access key has ${what}`),

@@ -67,6 +67,16 @@ export class ServedFolders {
     return [...names].sort()
   }
 
+  /** Whether a key can read the folder that is open here under this name. A plain and a private folder can have the same one. */
+  coversOpen(
+    grant: Grant,
+    { name, private: isPrivate = false }: { name: string; private?: boolean | undefined },
+  ): boolean {
+    const open = this.#deps.needFolders().all()
+    const ids = open.flatMap(({ options }) => (options.name === name && isPrivateId(options.id) ? [options.id] : []))
+    return isPrivate ? ids.length > 0 && ids.every((id) => covers(grant, id)) : covers(grant, name)
+  }
+
   /** Throws FOLDER_UNKNOWN, FOLDER_PAUSED, UPGRADE_NEEDED, and ROLE_REFUSED if the key or this machine may not use it so. */
   async open(grant: Grant, name: string, use: Use, { signal }: { signal: AbortSignal }): Promise<OpenFolder> {
     const folders = this.#deps.needFolders()
@@ -139,7 +149,8 @@ export class ServedFolders {
   }
 }
 
-function covers({ folders }: Grant, folder: string): boolean {
+/** `folder`: the ID of a private folder, or the name of a plain one. */
+export function covers({ folders }: Grant, folder: string): boolean {
   return folders ? folders.has(folder) : !isPrivateId(folder)
 }
 

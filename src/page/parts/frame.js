@@ -1,7 +1,7 @@
 // The frame around all views: the way to each, the name of this machine, and a line when the peer cannot be reached.
 import { html } from 'htm/preact'
 import { useEffect, useRef } from 'preact/hooks'
-import { useLive } from '../live.js'
+import { useDevice, useLive } from '../live.js'
 import { to } from '../place.js'
 import { Dropping } from './dropping.js'
 import { Icon } from './icon.js'
@@ -11,6 +11,7 @@ import { Uploading } from './uploading.js'
 /** `views` as in main.js; `view` is the one that is shown. */
 export function Frame({ views, view, children }) {
   const name = useLive(({ status }) => status?.name)
+  const isReadOnly = useDevice()?.isReadOnly
   const main = useRef()
   const last = useRef(view)
   useEffect(() => {
@@ -34,7 +35,7 @@ export function Frame({ views, view, children }) {
       ${name && html`<p class="here"><${Icon} name="machine" size=${16} /><span>${name}</span></p>`}
     </header>
     <main id="main" tabindex="-1" ref=${main}><${Connection} />${children}</main>
-    <${Dropping} />
+    ${!isReadOnly && html`<${Dropping} />`}
     <div class="corner">
       <${Notices} />
       <${Uploading} />
@@ -51,8 +52,8 @@ function skip(event, main) {
 function Connection() {
   const link = useLive((live) => live.link)
   const isOutdated = useLive((live) => live.isOutdated)
-  const lost =
-    'potluck on this machine does not answer. What you see may be old; this page goes on by itself when it is back.'
+  const who = useDevice() ? 'The machine that runs potluck' : 'potluck on this machine'
+  const lost = `${who} does not answer. What you see may be old; this page goes on by itself when it is back.`
   return html`
     <div role="status">
       ${link === 'lost' && html`<p class="banner care">${lost}</p>`}

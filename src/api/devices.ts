@@ -1,0 +1,40 @@
+// The operation that lets a browser into the page: the owner's on this machine, or a device's on the home network.
+import { type OptionsOf, operation } from './operation.ts'
+import { flag, list, nullable, type ObjectOf, object, optional, quantity, text, word } from './schema.ts'
+
+const pairing = {
+  otherUrls: list(text(), "the same code at this machine's other addresses"),
+  name: text('name of the access key that the device gets'),
+  folders: nullable(list(text()), 'what the device can use; null: all folders that are not private'),
+  readOnly: flag(),
+  expires: text('ISO 8601'),
+  opens: word(['machine', 'home', 'everybody'], 'who can reach the listener, unless a firewall is in the way'),
+  fingerprint: text('SHA-256 of the certificate'),
+  selfSigned: flag('the peer made the certificate itself, so browsers warn about it'),
+}
+export type Pairing = ObjectOf<typeof pairing> & { url: string }
+
+export const ui = operation({
+  path: 'ui',
+  summary: "Create a single-use login link for this peer's web page, or one that pairs a device",
+  allows: 'manage',
+  options: {
+    pair: optional(flag('pair a device on the home network; the other options and result fields apply only to this')),
+    name: optional(text('name of its access key; default: `phone`, with a number if that is taken')),
+    folders: optional(list(text(), 'default: the folders that exist now and are not private')),
+    readOnly: optional(flag('it cannot change anything')),
+    validMs: optional(quantity('duration', 'how long the code works, milliseconds; default: 10 minutes')),
+  },
+  result: object({
+    url: text(),
+    otherUrls: optional(pairing.otherUrls),
+    name: optional(pairing.name),
+    folders: optional(pairing.folders),
+    readOnly: optional(pairing.readOnly),
+    expires: optional(pairing.expires),
+    opens: optional(pairing.opens),
+    fingerprint: optional(pairing.fingerprint),
+    selfSigned: optional(pairing.selfSigned),
+  }),
+})
+export type UiOptions = OptionsOf<typeof ui>

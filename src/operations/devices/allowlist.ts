@@ -1,0 +1,41 @@
+// What a paired device may ask of a folder. An operation that is not listed here is refused, and so is an argument that is not.
+// Never list an argument that is a path on this machine, names a second folder, or reads content by its CID alone.
+import type { FolderInfo } from '../../api/folders.ts'
+import type { Use } from '../served/objects.ts'
+
+export interface Rule {
+  use: Use
+  /** Besides `name`, which is the folder. */
+  args: readonly string[]
+  /** Replaces a result that says something about this machine or the cluster. */
+  show?: (result: never) => unknown
+}
+
+const read = (...args: string[]): Rule => ({ use: 'read', args })
+const write = (...args: string[]): Rule => ({ use: 'write', args })
+
+/** By the path of the operation. */
+export const folderRules: Readonly<Record<string, Rule>> = {
+  'folder/files': read('file'),
+  'folder/stat': read('file', 'cid'),
+  'folder/read': read('file', 'cid', 'offset', 'length'),
+  'folder/zip': read('file', 'only'),
+  'folder/versions': read('file', 'most'),
+  'folder/diff': read('sinceMs'),
+  'folder/put': write('file', 'content', 'modifiedMs'),
+  'folder/delete': write('file'),
+  'folder/mv': write('from', 'to'),
+  'folder/settle': write('file', 'keep'),
+  'folder/restore': {
+    ...write('atMs', 'file', 'deletedOnly'),
+    show: ({ name, files }: { name: string; files: number }) => ({ name, path: '', files }),
+  },
+}
+
+/** The status of a folder without its directory, disks, replicas and readers. */
+export function shownStatus(status: FolderInfo): FolderInfo {
+  const { name, mode, cid, state, files, size, keepMs, keep, machines, conflicts, changes, paused } = status
+  const hidden = { path: '', extra: 0, holders: [], behind: [], problems: [] }
+  const kept = { keepMs: status.keepLimit?.keepMs ?? keepMs, keep: status.keepLimit?.keep ?? keep }
+  return { name, mode, cid, state, files, size, machines, conflicts, changes, paused, private: status.private, ...kept, ...hidden }
+}

@@ -1,0 +1,58 @@
+// How a paired device gets into the page, and what it sees when it cannot: a code that was used or has expired, or a revoked key.
+import { html } from 'htm/preact'
+import { useEffect } from 'preact/hooks'
+import { sayWrong } from './parts/notice.js'
+import { enterAsDevice } from './peer.js'
+import { dismissUploads } from './uploads.js'
+import { sentence } from './words.js'
+
+/** @typedef {{ code: string, message: string }} Refusal */
+
+const codeInAddress = () => /^#pair=(.+)$/.exec(location.hash)?.[1]
+
+/** Gives `{ isIn, device }` or `{ isIn, refusal }`. A device that is paired already stays so if its new code is refused. */
+export async function enterDevice() {
+  // A link that is opened in this tab changes only the fragment.
+  addEventListener('hashchange', () => codeInAddress() && location.reload())
+  /** @type {(code?: string) => Promise<{ isIn: boolean, device?: object, refusal?: Refusal }>} */
+  const attempt = (code) =>
+    enterAsDevice(code).then(
+      (device) => ({ isIn: true, device }),
+      (refusal) => ({ isIn: false, refusal }),
+    )
+  const code = codeInAddress()
+  const first = await attempt(code)
+  if (!code) return first
+  // After any other failure the code is still good, and loading the page again retries it.
+  if (!first.refusal || first.refusal.code === 'PAIRING_REFUSED') history.replaceState(null, '', '/#/')
+  if (!first.refusal) return first
+  const resumed = await attempt()
+  if (!resumed.isIn) return first
+  sayWrong({ message: `${sentence(first.refusal.message)} This device is still paired as before.` })
+  return resumed
+}
+
+/** @type {Record<string, string>} */
+const titles = { PAIRING_REFUSED: 'This code does not work', TOKEN_INVALID: 'This device is not paired' }
+
+/** @param {{ refusal?: Refusal }} props Without a refusal, the device was revoked while the page was open. */
+export function DeviceDoor({ refusal }) {
+  useEffect(() => void dismissUploads(), [])
+  const title = refusal ? titles[refusal.code] : 'This device is no longer paired'
+  const revoked =
+    'Its access was revoked. Files that were uploaded completely are kept; an unfinished upload was not added.'
+  return html`
+    <main class="alone">
+      <img src="/page/icon.svg" alt="" width="56" height="56" />
+      <h1>${title ?? 'potluck cannot be used right now'}</h1>
+      <p role="alert">${refusal ? sentence(refusal.message) : revoked}</p>
+      ${
+        title
+          ? html`<p class="quiet">
+              For a new code, open Devices in the page on the machine that runs potluck, or run <code>potluck ui --pair</code> there.
+            </p>`
+          : html`<button class="main" onClick=${() => location.reload()}>Try again</button>`
+      }
+    </main>
+  `
+}

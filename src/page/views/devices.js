@@ -1,0 +1,108 @@
+// Devices: the paired phones and the access keys of other programs, with the ways to add and to revoke them.
+import { html } from 'htm/preact'
+import { useEffect, useState } from 'preact/hooks'
+import { useLive, useNow } from '../live.js'
+import { Act } from '../parts/act.js'
+import { Dialog } from '../parts/dialog.js'
+import { Icon } from '../parts/icon.js'
+import { say } from '../parts/notice.js'
+import { ask } from '../peer.js'
+import { dateText, sentence } from '../words.js'
+import { CreateKey, PairDevice, scopeText } from './key-dialogs.js'
+
+/** @typedef {import('./key-dialogs.js').Key} Key */
+
+export function Devices() {
+  const [{ keys, failure }, set] = useState(/** @type {{ keys?: Key[], failure?: Error }} */ ({}))
+  const [dialog, open] = useState(/** @type {'pair' | 'key' | Key | undefined} */ (undefined))
+  // No event reports a new key, and somebody who shows a code waits for one.
+  const now = useNow(dialog === 'pair' ? 1_000 : 10_000)
+  const load = () =>
+    ask('key/ls').then(
+      (keys) => set({ keys }),
+      (failure) => set(({ keys }) => ({ keys, failure })),
+    )
+  useEffect(() => void load(), [now, dialog])
+  const close = () => open(undefined)
+  const devices = keys?.filter(({ device }) => device) ?? []
+  return html`
+    <header class="title">
+      <h1>Devices</h1>
+      ${keys && html`<button class="main" onClick=${() => open('pair')}><${Icon} name="plus" />Pair a phone</button>`}
+    </header>
+    ${!keys && html`<p class="quiet" role="status">${failure ? sentence(failure.message) : 'Loading devices …'}</p>`}
+    ${
+      keys &&
+      html`
+        ${devices.length === 0 ? html`<${NoDevices} />` : html`<${Keys} keys=${devices} label="Paired devices" onRevoke=${open} />`}
+        <header class="title subtitle">
+          <div>
+            <h2>Access keys</h2>
+            <p class="quiet">For programs that use S3, WebDAV or the IPFS APIs.</p>
+          </div>
+          <button onClick=${() => open('key')}><${Icon} name="key" />Create a key</button>
+        </header>
+        <${Keys} keys=${keys.filter(({ device }) => !device)} label="Access keys" onRevoke=${open} />
+      `
+    }
+    ${dialog === 'pair' && html`<${PairDevice} keys=${keys} now=${now} onClose=${close} />`}
+    ${dialog === 'key' && html`<${CreateKey} onClose=${close} />`}
+    ${typeof dialog === 'object' && html`<${Revoke} accessKey=${dialog} onClose=${close} />`}
+  `
+}
+
+const NoDevices = () => html`
+  <div class="card empty no-devices">
+    <${Icon} name="phone" size=${36} />
+    <h2>No paired devices</h2>
+    <p>A paired phone can browse the folders that you choose and upload photos to them, over your home network.</p>
+  </div>
+`
+
+/** @param {{ keys: Key[], label: string, onRevoke: (key: Key) => void }} props */
+function Keys({ keys, label, onRevoke }) {
+  const own = useLive((/** @type {{ status?: { peerId: string } }} */ { status }) => status?.peerId)
+  /** @type {{ peerId: string, name: string }[] | undefined} */
+  const members = useLive((/** @type {{ members?: object[] }} */ live) => live.members)
+  if (keys.length === 0) return undefined
+  /** @param {Key} key */
+  const where = ({ maker }) =>
+    maker === own ? '' : ` on ${members?.find(({ peerId }) => peerId === maker)?.name ?? 'another machine'}`
+  return html`
+    <ul class="card rows list keys" aria-label=${label}>
+      ${keys.map(
+        (one) => html`
+          <li key=${one.id}>
+            <div>
+              <${Icon} name=${one.device ? 'phone' : 'key'} size=${24} />
+              <span class="name">
+                ${one.name}
+                <small>${scopeText(one)}</small>
+                <small>${one.device ? 'Paired' : `${one.id} · Created`} ${dateText(one.made)}${where(one)}</small>
+                ${one.problem && html`<small class="wrong">Does not work here: ${one.problem}</small>`}
+              </span>
+              <button aria-label=${`Revoke ${one.name}`} onClick=${() => onRevoke(one)}>Revoke</button>
+            </div>
+          </li>`,
+      )}
+    </ul>
+  `
+}
+
+/** @param {{ accessKey: Key, onClose: () => void }} props */
+function Revoke({ accessKey: { id, name, device }, onClose }) {
+  const revoke = async () => {
+    await ask('key/rm', { name: id })
+    onClose()
+    say(`${name} was revoked`)
+  }
+  const effect = device
+    ? 'It loses access at once, also in the middle of an upload. What it has uploaded or downloaded stays.'
+    : 'Programs that use this key lose access on all machines. What they have stored stays.'
+  return html`
+    <${Dialog} title=${`Revoke ${name}?`} onClose=${onClose}>
+      <p>${effect}</p>
+      <div class="buttons"><${Act} class="danger" run=${revoke}>Revoke<//><button onClick=${onClose}>Cancel</button></div>
+    <//>
+  `
+}

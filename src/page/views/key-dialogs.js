@@ -1,0 +1,176 @@
+// The dialogs that pair a device and that create an access key. Both ask for a name, the folders, and whether changes are allowed.
+import { html } from 'htm/preact'
+import { useEffect, useState } from 'preact/hooks'
+import { useLive } from '../live.js'
+import { Act } from '../parts/act.js'
+import { Copy } from '../parts/copy.js'
+import { Dialog } from '../parts/dialog.js'
+import { Icon } from '../parts/icon.js'
+import { sayWrong } from '../parts/notice.js'
+import { QrCode } from '../parts/qr.js'
+import { ask } from '../peer.js'
+import { to } from '../place.js'
+import { compareNames, timeText } from '../words.js'
+
+/**
+ * @typedef {{ name: string, folders?: string[] | null, readOnly: boolean }} Wish
+ * @typedef {Wish & { id: string, maker: string, made: string, device?: boolean, problem?: string }} Key
+ * @typedef {Wish & { url: string, otherUrls: string[], expires: string, opens: string, selfSigned: boolean, fingerprint: string }} Pairing
+ */
+
+/** @param {Wish} wish */
+export const scopeText = ({ folders, readOnly }) =>
+  `${readOnly ? 'Can read' : 'Can read and change'} ${folders?.join(', ') ?? 'everything that is not private'}`
+
+/**
+ * With `offersAll`, the folders can be left out.
+ * @param {{ name?: string, offersAll?: boolean, action: string, onSubmit: (wish: Wish) => Promise<void>, children?: unknown }} props
+ */
+function KeyForm({ name: suggested = '', offersAll, action, onSubmit, children }) {
+  const [known, setKnown] = useState(/** @type {{ name: string, id?: string, private?: boolean }[] | undefined} */ (undefined))
+  const [name, setName] = useState(suggested)
+  const [chosen, choose] = useState(/** @type {string[]} */ ([]))
+  const [isAll, setAll] = useState(false)
+  const [readOnly, setReadOnly] = useState(false)
+  useEffect(
+    () => void ask('folder/ls').then(setKnown, sayWrong),
+    [],
+  )
+  if (!known) return html`<p class="quiet" role="status">Loading folders …</p>`
+  if (known.length === 0 && !offersAll)
+    return html`<p>There is no folder for a phone to use yet. <a href=${to('folders')}>Add a folder</a> first.</p>`
+  /** @type {(folder: string, isOn: boolean) => void} */
+  const toggle = (folder, isOn) => choose([...chosen.filter((one) => one !== folder), ...(isOn ? [folder] : [])])
+  const submit = async () => {
+    if (name.trim() === '') throw new Error('enter a name')
+    if (!isAll && chosen.length === 0) throw new Error('choose at least one folder')
+    await onSubmit({ name: name.trim(), readOnly, ...(!isAll && { folders: chosen }) })
+  }
+  return html`
+    <form class="key-form">
+      <label>Name<input type="text" autocomplete="off" value=${name} onInput=${(/** @type {{ target: HTMLInputElement }} */ { target }) => setName(target.value)} /></label>
+      <fieldset>
+        <legend>Folders</legend>
+        ${offersAll && html`<${Choice} isOn=${isAll} set=${setAll} text="Everything that is not private" hint="Also later folders, and the IPFS APIs" />`}
+        ${
+          !isAll &&
+          known
+.toSorted((a, b) => compareNames(a.name, b.name)).map(({ name, id, private: isPrivate }) => {
+            const folder = id ?? name
+            const set = (/** @type {boolean} */ isOn) => toggle(folder, isOn)
+            return html`<${Choice} key=${folder} isOn=${chosen.includes(folder)} set=${set} text=${name} hint=${isPrivate && 'Private'} />`
+          })
+        }
+      </fieldset>
+      <${Choice} isOn=${readOnly} set=${setReadOnly} text="Read-only" hint="It cannot upload, rename or delete" />
+      ${children}
+      <div class="buttons"><${Act} class="main" run=${submit}>${action}<//></div>
+    </form>
+  `
+}
+
+/** @param {{ isOn: boolean, set: (isOn: boolean) => void, text: string, hint?: string }} props */
+const Choice = ({ isOn, set, text, hint }) => html`
+  <label class="key-choice">
+    <input type="checkbox" checked=${isOn} onChange=${(/** @type {{ target: HTMLInputElement }} */ { target }) => set(target.checked)} />
+    <span class="name">${text}${hint && html`<small>${hint}</small>`}</span>
+  </label>
+`
+
+/**
+ * The code has been used when a device of its name appears among `keys`.
+ * @param {{ keys: Key[], now: number, onClose: () => void }} props
+ */
+export function PairDevice({ keys, now, onClose }) {
+  const [{ pairing, wish }, set] = useState(/** @type {{ pairing?: Pairing, wish?: Wish }} */ ({}))
+  /** @param {Wish | undefined} wish */
+  const create = async (wish) => set({ wish, pairing: await ask('ui', { pair: true, ...wish }) })
+  if (!pairing) {
+    let name = 'phone'
+    for (let number = 2; keys.some((one) => one.name === name); number++) name = `phone-${number}`
+    return html`
+      <${Dialog} title="Pair a phone" onClose=${onClose}>
+        <${KeyForm} name=${name} action="Show the code" onSubmit=${create}>
+          <p class="quiet">This opens a port to your home network, for paired devices only. It closes when none is left.</p>
+        <//>
+      <//>
+    `
+  }
+  const isUsed = keys.some(({ name, device }) => device && name === pairing.name)
+  const isExpired = now >= Date.parse(pairing.expires)
+  return html`
+    <${Dialog} title=${`Pair ${pairing.name}`} onClose=${onClose}>
+      <div role="status" class="pairing-state">
+        ${isUsed && html`<span class="seal"><${Icon} name="check" size=${26} /></span><h3>${pairing.name} is paired</h3><p class="quiet">${scopeText(pairing)}. Bookmark the page there to come back to it.</p>`}
+        ${!isUsed && isExpired && html`<h3>This code has expired</h3><p class="quiet">Nobody used it.</p>`}
+      </div>
+      ${isUsed && html`<button class="main" onClick=${onClose}>Done</button>`}
+      ${!isUsed && (isExpired ? html`<${Act} class="main" run=${() => create(wish)}>Show a new code<//>` : html`<${Code} ...${pairing} />`)}
+    <//>
+  `
+}
+
+/** @type {Record<string, string>} */
+const reachNotes = {
+  machine: 'Only this machine can open this link: it has no network, or the setting “devices” is a loopback address.',
+  everybody: 'This machine has a public address, so the port may be reachable from the internet.',
+}
+
+/** @param {Pairing} pairing */
+const Code = ({ url, otherUrls, expires, opens, selfSigned, fingerprint }) => html`
+  ${reachNotes[opens] && html`<p class="banner care pairing-note">${reachNotes[opens]}</p>`}
+  ${
+    selfSigned &&
+    html`<div class="banner pairing-note">
+      <p>
+        <strong>The phone will warn that the connection is not private</strong>, because potluck made its own certificate. The
+        connection is encrypted. Choose “Advanced” or “Show Details”, and continue.
+      </p>
+      <details>
+        <summary>Check the certificate</summary>
+        <p>To be sure that it is this machine, compare the SHA-256 fingerprint that the phone shows:</p>
+        <p class="fingerprint">${fingerprint}</p>
+      </details>
+    </div>`
+  }
+  <${QrCode} text=${url} label="QR code of the pairing link" />
+  <p class="quiet pairing-hint">Scan it with a phone on the same network. It works once, until ${timeText(expires)}.</p>
+  <${Copy} text=${url} what="Pairing link" />
+  ${
+    otherUrls.length > 0 &&
+    html`<details>
+      <summary>Other addresses of this machine</summary>
+      ${otherUrls.map((other) => html`<${Copy} key=${other} text=${other} what=${`Link at ${new URL(other).hostname}`} />`)}
+    </details>`
+  }
+`
+
+/** @param {{ onClose: () => void }} props */
+export function CreateKey({ onClose }) {
+  const [made, set] = useState(/** @type {(Key & { secret: string }) | undefined} */ (undefined))
+  const { s3, webdav } = useLive((/** @type {{ status?: object }} */ live) => live.status) ?? {}
+  const create = async (/** @type {Wish} */ wish) => set(await ask('key/create', wish))
+  if (!made)
+    return html`
+      <${Dialog} title="Create an access key" onClose=${onClose}>
+        <${KeyForm} offersAll action="Create the key" onSubmit=${create} />
+      <//>
+    `
+  /** @type {(what: string, text: string | undefined, hint: string | false) => unknown} */
+  const value = (what, text, hint) =>
+    text &&
+    html`<div><h3>${what}</h3>${hint && html`<small class="quiet">${hint}</small>`}<${Copy} text=${text} what=${what} /></div>`
+  const hostHint = (address = '') =>
+    /\/\/(0\.0\.0\.0|\[::\]):/.test(address) && 'Replace the host with the name or address of this machine'
+  return html`
+    <${Dialog} title=${made.name} onClose=${onClose}>
+      <p class="banner care pairing-note">Copy the secret now. It is not shown again.</p>
+      ${value('ID', made.id, 'S3 access key ID, and WebDAV user name')}
+      ${value('Secret', made.secret, 'S3 secret key, WebDAV password, and bearer token')}
+      ${value('S3 address', s3, hostHint(s3))}
+      ${value('WebDAV address', webdav, hostHint(webdav))}
+      ${!s3 && !webdav && html`<p class="quiet">S3 and WebDAV are off. Give them an address in <a href=${to('settings')}>Settings</a>, and restart potluck.</p>`}
+      <button class="main" onClick=${onClose}>Done</button>
+    <//>
+  `
+}
