@@ -19,6 +19,7 @@ export const folderRules: Readonly<Record<string, Rule>> = {
   'folder/files': read('file'),
   'folder/stat': read('file', 'cid'),
   'folder/read': read('file', 'cid', 'offset', 'length'),
+  'folder/thumbnail': read('file', 'cid', 'size'),
   'folder/zip': read('file', 'only'),
   'folder/versions': read('file', 'most'),
   'folder/diff': read('sinceMs'),
@@ -37,5 +38,19 @@ export function shownStatus(status: FolderInfo): FolderInfo {
   const { name, mode, cid, state, files, size, keepMs, keep, machines, conflicts, changes, paused } = status
   const hidden = { path: '', extra: 0, holders: [], behind: [], problems: [] }
   const kept = { keepMs: status.keepLimit?.keepMs ?? keepMs, keep: status.keepLimit?.keep ?? keep }
-  return { name, mode, cid, state, files, size, machines, conflicts, changes, paused, private: status.private, ...kept, ...hidden }
+  return {
+    name,
+    mode,
+    cid,
+    state,
+    files,
+    size,
+    machines,
+    conflicts,
+    changes,
+    paused,
+    private: status.private,
+    ...kept,
+    ...hidden,
+  }
 }

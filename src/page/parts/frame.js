@@ -26,8 +26,8 @@ export function Frame({ views, view, children }) {
       <a class="brand" href=${to()}><img src="/page/icon.svg" alt="" width="28" height="28" />potluck</a>
       <nav aria-label="Main">
         ${views.map(
-          ({ name, title, icon }) => html`
-            <a href=${name === 'home' ? to() : to(name)} aria-current=${name === view.name ? 'page' : undefined}>
+          ({ name, title, icon, isWideOnly }) => html`
+            <a href=${name === 'home' ? to() : to(name)} class=${isWideOnly ? 'wide-only' : undefined} aria-current=${name === view.name ? 'page' : undefined}>
               <${Icon} name=${icon} />${title}
             </a>`,
         )}

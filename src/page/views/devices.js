@@ -20,7 +20,7 @@ export function Devices() {
   const load = () =>
     ask('key/ls').then(
       (keys) => set({ keys }),
-      (failure) => set(({ keys }) => ({ keys, failure })),
+      (failure) => set((last) => ({ ...last, failure })),
     )
   useEffect(() => void load(), [now, dialog])
   const close = () => open(undefined)

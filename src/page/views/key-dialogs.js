@@ -82,7 +82,7 @@ const Choice = ({ isOn, set, text, hint }) => html`
  * @param {{ keys: Key[], now: number, onClose: () => void }} props
  */
 export function PairDevice({ keys, now, onClose }) {
-  const [{ pairing, wish }, set] = useState(/** @type {{ pairing?: Pairing, wish?: Wish }} */ ({}))
+  const [{ pairing, wish }, set] = useState(/** @type {{ pairing?: Pairing, wish?: Wish | undefined }} */ ({}))
   /** @param {Wish | undefined} wish */
   const create = async (wish) => set({ wish, pairing: await ask('ui', { pair: true, ...wish }) })
   if (!pairing) {
