@@ -25,7 +25,10 @@ test('any hosts, serial and date give a certificate that meets the rules of Appl
     const [fromMs, toMs] = [x509.validFromDate.getTime(), x509.validToDate.getTime()]
     assert.ok(x509.verify(x509.publicKey) && x509.checkPrivateKey(createPrivateKey(pem)) && !x509.ca)
     assert.deepEqual(x509.keyUsage, ['1.3.6.1.5.5.7.3.1'])
-    assert.deepEqual(x509.subjectAltName!.split(', ').map((entry) => entry.split(':')[1]), subject.hosts)
+    assert.deepEqual(
+      x509.subjectAltName!.split(', ').map((entry) => entry.split(':')[1]),
+      subject.hosts,
+    )
     assert.ok(fromMs < subject.nowMs && subject.nowMs < toMs && toMs - fromMs < 825 * dayMs)
   })
   fc.assert(holds, { seed: 1, numRuns: 60 })

@@ -26,7 +26,14 @@ async function world() {
     },
   }
   const config = () => ({ devices: state.address })
-  const devices = new Devices({ keys, store: { table: () => table }, config, clock, random: seededRandom(1), log: silentLog })
+  const devices = new Devices({
+    keys,
+    store: { table: () => table },
+    config,
+    clock,
+    random: seededRandom(1),
+    log: silentLog,
+  })
   await devices.serveWith(async () => {
     state.isOpen = true
     const close = async () => void Object.assign(state, { isOpen: false })
@@ -45,7 +52,8 @@ test('an unused code expires, says so for a while, and leaves neither a key nor 
   assert.equal(state.isOpen, true)
   await clock.advance(11 * minuteMs)
   assert.deepEqual([state.isOpen, state.keys.size], [false, 0])
-  for (const validMs of [0, Number.NaN, 2 * 86_400_000]) await assert.rejects(code({ validMs }), { code: 'REQUEST_INVALID' })
+  for (const validMs of [0, Number.NaN, 2 * 86_400_000])
+    await assert.rejects(code({ validMs }), { code: 'REQUEST_INVALID' })
 })
 
 test('a code stays valid if its key cannot be stored', async () => {
@@ -75,7 +83,11 @@ test('a removal whose news was lost still ends requests, and the listener closes
 test('a device is not forgotten while its key is out of reach, or while pairing is off', async () => {
   const { clock, state, devices, code } = await world()
   await devices.redeem(await code())
-  const steps = [[new Error('no quorum'), true], ['unknown', false], [{ id: 'phone' }, true]]
+  const steps = [
+    [new Error('no quorum'), true],
+    ['unknown', false],
+    [{ id: 'phone' }, true],
+  ]
   for (const [key, isOpen] of steps) {
     state.keys.set('phone', key)
     await clock.advance(3 * minuteMs)
@@ -91,8 +103,19 @@ test('a device is not forgotten while its key is out of reach, or while pairing 
 test('the address of the home network comes first, and loopback only if there is no other', () => {
   const at = (address: string, internal = false) => [{ address, family: 'IPv4', internal }]
   const lo = at('127.0.0.1', true)
-  const all = { lo, usb0: at('169.254.1.1'), docker0: at('172.17.0.1'), eth0: at('8.8.4.4'), eth1: at('10.0.0.2'), wlan0: at('192.168.1.7') }
+  const all = {
+    lo,
+    usb0: at('169.254.1.1'),
+    docker0: at('172.17.0.1'),
+    eth0: at('8.8.4.4'),
+    eth1: at('10.0.0.2'),
+    wlan0: at('192.168.1.7'),
+  }
   assert.deepEqual(hostsFor('0.0.0.0', all), ['192.168.1.7', '10.0.0.2', '8.8.4.4', '172.17.0.1', '169.254.1.1'])
   assert.deepEqual([hostsFor('0.0.0.0', { lo }), hostsFor('10.0.0.2', all)], [['127.0.0.1'], ['10.0.0.2']])
-  assert.deepEqual([['127.0.0.1'], ['10.0.0.2'], ['10.0.0.2', '8.8.4.4']].map(opensFor), ['machine', 'home', 'everybody'])
+  assert.deepEqual([['127.0.0.1'], ['10.0.0.2'], ['10.0.0.2', '8.8.4.4']].map(opensFor), [
+    'machine',
+    'home',
+    'everybody',
+  ])
 })

@@ -52,12 +52,14 @@ test('a request needs the cookie and the pass, the right host and the right orig
   for (const pass of ['', key, other.pass]) assert.equal(await status({ 'x-potluck-page': pass }), 401)
   assert.equal(await status({ cookie: '', authorization: `Bearer ${secret}` }), 401)
   assert.equal(await status({ 'x-potluck-page': '' }, `/api/v1/folder/ls?key=${key}`), 401)
-  const file = async (query: string) => (await phone.send(`/file/photos/a.txt${query}`, { headers: { 'x-potluck-page': '' } })).status
+  const file = async (query: string) =>
+    (await phone.send(`/file/photos/a.txt${query}`, { headers: { 'x-potluck-page': '' } })).status
   assert.deepEqual([await file(`?key=${key}`), await file('')], [200, 401])
   assert.equal(await status({ cookie: session }, '/pair/resume'), 401)
   assert.equal((await phone.post('/pair/resume', {}, { cookie: resume, 'x-potluck-page': '' })).json.pass, phone.pass)
 
-  for (const origin of ['https://other.example', 'null', 'https://127.0.0.1:1']) assert.equal(await status({ origin }), 403)
+  for (const origin of ['https://other.example', 'null', 'https://127.0.0.1:1'])
+    assert.equal(await status({ origin }), 403)
   assert.equal(await status({ host: 'nas.example:8443' }), 403)
   await nas.peer.config('devices.url', 'https://nas.example:8443')
   assert.equal(await status({ host: 'nas.example:8443', origin: 'https://nas.example:8443' }), 200)
@@ -65,7 +67,8 @@ test('a request needs the cookie and the pass, the right host and the right orig
 
   const guesser = Phone.at(nas, phone.origin)
   const codes = await Promise.all(Array.from({ length: 20 }, () => guesser.post('/pair', { code: 'wrong' })))
-  for (let more = 0; more < 40 && codes.at(-1)!.status !== 429; more++) codes.push(await guesser.post('/pair', { code: 7 }))
+  for (let more = 0; more < 40 && codes.at(-1)!.status !== 429; more++)
+    codes.push(await guesser.post('/pair', { code: 7 }))
   assert.deepEqual([codes[0]!.code, codes.at(-1)!.code], ['PAIRING_REFUSED', 'LOGINS_LIMITED'])
   assert.equal(await status({}), 200, 'a paired device is not locked out')
 })

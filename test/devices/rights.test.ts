@@ -33,12 +33,15 @@ const reader = await Phone.pair(nas, { folders: ['photos'], readOnly: true })
 /** Who may call it, its arguments besides the folder, and the error of a call that is allowed and fails. In the order of the calls. */
 type Row = ['read' | 'write' | 'list', object?, string?]
 
+const claim = { file: 'copy', cid: taxes.cid, size: taxes.size }
+
 const allowed: Record<string, Row> = {
   status: ['list'],
   search: ['list', { words: 'beach' }],
   'folder/ls': ['list'],
   'folder/status': ['read'],
   'folder/files': ['read'],
+  'folder/browse': ['read', { sort: 'name', limit: 10 }],
   'folder/stat': ['read', { file: 'beach.txt' }],
   'folder/read': ['read', { file: 'beach.txt' }],
   'folder/thumbnail': ['read', { file: 'beach.txt' }, 'NO_THUMBNAIL'],
@@ -50,6 +53,14 @@ const allowed: Record<string, Row> = {
   'folder/settle': ['write', { file: 'b', keep: 'both' }, 'FOLDER_PATH_UNKNOWN'],
   'folder/restore': ['write', { file: 'b', atMs: Date.now() + 3_600_000 }],
   'folder/delete': ['write', { file: 'b' }],
+  'folder/undelete': ['write', { files: ['b'] }],
+  'folder/mkdir': ['write', { file: 'album' }],
+  'folder/move-many': ['write', { files: ['b'], to: 'album' }],
+  'folder/delete-many': ['write', { files: ['album', 'none'] }],
+  'folder/upload/check': ['write', claim],
+  'folder/upload/write': ['write', { ...claim, offset: 0, content: 'income' }],
+  'folder/upload/cancel': ['write', claim],
+  'folder/upload/finish': ['write', { files: [claim] }],
 }
 
 const denied = `
@@ -59,6 +70,7 @@ const denied = `
   folder/places folder/grant folder/revoke folder/key folder/recover folder/select folder/pause folder/resume
   folder/create folder/share folder/open folder/set folder/scan folder/revert folder/purge folder/rm folder/close
   key/create key/ls key/rm link link/ls link/rm activity space settings
+  setup risk service/status service/install service/remove
 `
   .trim()
   .split(/\s+/)
@@ -98,6 +110,8 @@ test('no operation reaches another folder, however it is named, or tells whether
       const { json } = await writer.ask(path, { ...args, name })
       assert.equal(json.error?.message, `this device has no access to a folder '${name}'`, `${path} ${name}`)
     }
+  const { results } = (await writer.ask('folder/upload/finish', { name: 'photos', files: [claim] })).json
+  assert.equal(results[0].failed.code, 'UPLOAD_UNKNOWN', 'a CID alone brings no content')
   assert.equal((await writer.send('/file/taxes/beach%20return.txt')).status, 403)
   assert.equal((await writer.send(`/file/photos/beach.txt?cid=${taxes.cid}`)).status, 404)
   assert.equal((await writer.send('/file/photos/../taxes/beach%20return.txt')).status, 404)
@@ -182,7 +196,8 @@ test('errors do not name paths of the machine', async () => {
   assert.deepEqual(leaksIn(deviceError(new TypeError(nas.directory), silentLog).message), [])
   rmSync(nas.at('photos'), { recursive: true })
   await peer.folders.scan('photos').catch(() => {})
-  assert.deepEqual(leaksIn((await writer.ask('folder/status', { name: 'photos' })).text), [])
+  for (const path of ['folder/status', 'folder/browse'])
+    assert.deepEqual(leaksIn((await writer.ask(path, { name: 'photos' })).text), [], path)
   await peer.folders.pause('photos')
   const { code, text } = await writer.ask('folder/put', { name: 'photos', file: 'c', content: 'c' })
   assert.deepEqual([code, leaksIn(text)], ['FOLDER_PAUSED', []])

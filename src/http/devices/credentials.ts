@@ -34,7 +34,10 @@ export class Credentials {
   }
 
   /** The key ID that a request claims, and a test of that claim against the device's secret. */
-  claimOf({ headers, query }: Request, proof: Proof): { id: string; holds: (secret: Uint8Array) => boolean } | undefined {
+  claimOf(
+    { headers, query }: Request,
+    proof: Proof,
+  ): { id: string; holds: (secret: Uint8Array) => boolean } | undefined {
     const kind = proof === 'resume' ? 'resume' : 'session'
     const prefix = `${this.#names[kind]}=`
     const cookie = (headers.cookie ?? '').split(/; */).find((one) => one.startsWith(prefix))
@@ -43,7 +46,8 @@ export class Credentials {
     const { key, pass: inQuery } = (query ?? {}) as Record<string, unknown>
     const holds = (secret: Uint8Array): boolean => {
       const pass = derive(secret, 'pass')
-      const hasPass = isSame(headers['x-potluck-page'] ?? inQuery, pass) || (proof === 'file' && isSame(key, fileKeyOf(pass)))
+      const hasPass =
+        isSame(headers['x-potluck-page'] ?? inQuery, pass) || (proof === 'file' && isSame(key, fileKeyOf(pass)))
       return isSame(value, derive(secret, kind)) && (proof === 'resume' || hasPass)
     }
     return { id, holds }

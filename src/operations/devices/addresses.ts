@@ -7,7 +7,8 @@ import { isLocalIp } from '../../net/ip.ts'
 type Interfaces = Record<string, readonly { address: string; family: string; internal: boolean }[] | undefined>
 
 /** Bridges of containers and virtual machines, and tunnels. */
-const virtual = /^(docker|br-|virbr|veth|vmnet|vboxnet|lx[cd]br|cni|podman|tun|utun|tap|wg|tailscale|zt)|VirtualBox|VMware/i
+const virtual =
+  /^(docker|br-|virbr|veth|vmnet|vboxnet|lx[cd]br|cni|podman|tun|utun|tap|wg|tailscale|zt)|VirtualBox|VMware/i
 
 /** The hosts for a listener on `bound`, best first; never empty. */
 export function hostsFor(bound: string, interfaces: Interfaces = networkInterfaces()): string[] {

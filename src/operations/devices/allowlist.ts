@@ -17,6 +17,11 @@ const write = (...args: string[]): Rule => ({ use: 'write', args })
 /** By the path of the operation. */
 export const folderRules: Readonly<Record<string, Rule>> = {
   'folder/files': read('file'),
+  'folder/browse': {
+    ...read('file', 'sort', 'descending', 'offset', 'limit', 'version'),
+    show: ({ readOnly, ...page }: { readOnly?: string }) =>
+      readOnly === undefined ? page : { ...page, readOnly: 'this folder cannot be changed through this machine now' },
+  },
   'folder/stat': read('file', 'cid'),
   'folder/read': read('file', 'cid', 'offset', 'length'),
   'folder/thumbnail': read('file', 'cid', 'size'),
@@ -24,6 +29,14 @@ export const folderRules: Readonly<Record<string, Rule>> = {
   'folder/versions': read('file', 'most'),
   'folder/diff': read('sinceMs'),
   'folder/put': write('file', 'content', 'modifiedMs'),
+  'folder/upload/check': write('file', 'cid', 'size'),
+  'folder/upload/write': write('file', 'cid', 'size', 'offset', 'content'),
+  'folder/upload/finish': write('files', 'replace'),
+  'folder/upload/cancel': write('file', 'cid', 'size'),
+  'folder/mkdir': write('file'),
+  'folder/delete-many': write('files'),
+  'folder/undelete': write('files', 'sinceMs'),
+  'folder/move-many': write('files', 'to', 'keepBoth'),
   'folder/delete': write('file'),
   'folder/mv': write('from', 'to'),
   'folder/settle': write('file', 'keep'),

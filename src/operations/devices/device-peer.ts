@@ -99,7 +99,11 @@ function requireArguments(args: Args, allowed: readonly string[]): void {
 
 /** Some operations also take a file by its full path on disk, which would let a device test where the folder is. */
 function requireRelative({ name: _name, ...args }: Args): void {
-  if (Object.values(args).flat().some((value) => typeof value === 'string' && isAbsolute(value)))
+  if (
+    Object.values(args)
+      .flat()
+      .some((value) => typeof value === 'string' && isAbsolute(value))
+  )
     throw new NodeError('REQUEST_INVALID', 'a path in a folder starts at its top, without a leading slash')
 }
 
@@ -170,7 +174,8 @@ async function* search(access: Access, { words, most = 200 }: Args): AsyncGenera
       // One folder that cannot be opened does not fail the search.
       const state = (await openFolder(access, name, 'read').catch(() => signal.throwIfAborted()))?.state
       const top = state?.state.top
-      if (matches(name)) found.push({ kind: 'folder', name, ref: name, folder: name, path: '', size: top?.bytes ?? null })
+      if (matches(name))
+        found.push({ kind: 'folder', name, ref: name, folder: name, path: '', size: top?.bytes ?? null })
       if (!state || !top) continue
       for await (const match of matchesInFolder(state.reader, { name, root: top.picture }, matches, { signal }))
         if (found.push(match) >= Number(most)) return found.slice(0, Number(most))

@@ -22,6 +22,7 @@ const passedOn: ReadonlySet<string> = new Set<AnyErrorCode>([
   'TOKEN_INVALID',
   'TOO_DEEP',
   'UPLOAD_UNKNOWN',
+  'UPLOADS_FULL',
 ])
 
 const full = 'the machine that runs potluck has no space left; free some there and try again'
@@ -38,7 +39,6 @@ const replacements: Partial<Record<AnyErrorCode, string>> = {
   QUORUM_UNAVAILABLE: unavailable,
   ROLE_REFUSED: 'this folder cannot be changed through this machine',
   TIMED_OUT: 'this took too long; try again later',
-  UPLOADS_FULL: 'too many uploads are unfinished; try again later',
 }
 
 /** Keeps the code. A message that is withheld and has no replacement goes to the log. */

@@ -27,15 +27,14 @@ export const scopeText = ({ folders, readOnly }) =>
  * @param {{ name?: string, offersAll?: boolean, action: string, onSubmit: (wish: Wish) => Promise<void>, children?: unknown }} props
  */
 function KeyForm({ name: suggested = '', offersAll, action, onSubmit, children }) {
-  const [known, setKnown] = useState(/** @type {{ name: string, id?: string, private?: boolean }[] | undefined} */ (undefined))
+  const [known, setKnown] = useState(
+    /** @type {{ name: string, id?: string, private?: boolean }[] | undefined} */ (undefined),
+  )
   const [name, setName] = useState(suggested)
   const [chosen, choose] = useState(/** @type {string[]} */ ([]))
   const [isAll, setAll] = useState(false)
   const [readOnly, setReadOnly] = useState(false)
-  useEffect(
-    () => void ask('folder/ls').then(setKnown, sayWrong),
-    [],
-  )
+  useEffect(() => void ask('folder/ls').then(setKnown, sayWrong), [])
   if (!known) return html`<p class="quiet" role="status">Loading folders …</p>`
   if (known.length === 0 && !offersAll)
     return html`<p>There is no folder for a phone to use yet. <a href=${to('folders')}>Add a folder</a> first.</p>`
@@ -55,11 +54,12 @@ function KeyForm({ name: suggested = '', offersAll, action, onSubmit, children }
         ${
           !isAll &&
           known
-.toSorted((a, b) => compareNames(a.name, b.name)).map(({ name, id, private: isPrivate }) => {
-            const folder = id ?? name
-            const set = (/** @type {boolean} */ isOn) => toggle(folder, isOn)
-            return html`<${Choice} key=${folder} isOn=${chosen.includes(folder)} set=${set} text=${name} hint=${isPrivate && 'Private'} />`
-          })
+            .toSorted((a, b) => compareNames(a.name, b.name))
+            .map(({ name, id, private: isPrivate }) => {
+              const folder = id ?? name
+              const set = (/** @type {boolean} */ isOn) => toggle(folder, isOn)
+              return html`<${Choice} key=${folder} isOn=${chosen.includes(folder)} set=${set} text=${name} hint=${isPrivate && 'Private'} />`
+            })
         }
       </fieldset>
       <${Choice} isOn=${readOnly} set=${setReadOnly} text="Read-only" hint="It cannot upload, rename or delete" />
