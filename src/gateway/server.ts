@@ -12,6 +12,8 @@ import { NodeError } from '../home/errors.ts'
 import { listen } from '../http/listen.ts'
 import { drained } from '../http/replies.ts'
 import { shareConnections } from '../http/request-rate.ts'
+import { isLocalIp } from '../net/ip.ts'
+import type { Listening } from '../operations/links/home-listener.ts'
 import { showsContent } from './access.ts'
 import { type AnswerDeps, type AnswerOptions, answer, type Remembered, sentenceFor } from './answer.ts'
 import type { LinkPages, LinkPagesDeps } from './links/serve.ts'
@@ -24,6 +26,10 @@ export interface Gateway extends AsyncDisposable {
   readonly address: string
   /** False: it shows links only. */
   readonly showsContent: boolean
+  /** Answers a request that another listener has taken, with links and nothing else. */
+  answerLink(request: IncomingMessage, response: ServerResponse): void
+  /** Opens a listener that serves only links, and only to private addresses. Throws API_FAILED. */
+  listenAtHome(hostPort: string): Promise<Listening>
 }
 
 export interface GatewayDeps extends AnswerDeps, Pick<LinkPagesDeps, 'links' | 'thumbnails'> {
@@ -50,8 +56,45 @@ const shared = {
 /** Throws NodeError API_FAILED. */
 export async function openGateway(deps: GatewayDeps, options: GatewayOptions): Promise<Gateway> {
   const { host, port, network } = options
+  const server = limitedServer(network === 'open' ? shared : always)
+  const underWay = new UnderWay()
+  const pages = lazy(async () => new (await import('./links/serve.ts')).LinkPages(deps))
+  const all = { ...deps, pages, ways: new Ways() }
+  const serve = (request: IncomingMessage, response: ServerResponse) => {
+    const end = admit(underWay, request, response)
+    if (!end) return
+    response.once('close', end)
+    void respond(all, options, request, response)
+  }
+  const answerLink: Gateway['answerLink'] = (request, response) => {
+    response.setHeaders(new Map(Object.entries(always)))
+    if (isLink(request.url ?? '')) return serve(request, response)
+    request.resume()
+    response.writeHead(404, { 'content-type': 'text/plain' }).end('this address serves only links\n')
+  }
+  server.on('request', serve)
+  if (network === 'open') answerTunnels(server)
+  return {
+    ...(await listenOn(server, { host, port, what: 'the gateway', flag: '--gateway' })),
+    showsContent: showsContent(options),
+    answerLink,
+    listenAtHome: (hostPort) => listenAtHome(hostPort, answerLink),
+  }
+}
+
+function listenAtHome(hostPort: string, answerLink: Gateway['answerLink']): Promise<Listening> {
+  const [host = '', port] = hostPort.split(/:(?=\d+$)/)
+  const server = limitedServer(always).on('request', answerLink)
+  // The machine may have a public address too.
+  server.on('connection', (socket) => {
+    if (!isLocalIp((socket.remoteAddress ?? '0.0.0.0').replace(/^::ffff:/, ''))) socket.destroy()
+  })
+  return listenOn(server, { host, port: Number(port), what: 'links', flag: 'potluck config links.home' })
+}
+
+function limitedServer(common: Record<string, string>): Server {
   const server = createServer({
-    ServerResponse: answerWith(network === 'open' ? shared : always),
+    ServerResponse: answerWith(common),
     maxHeaderSize: limits.gatewayHeaderBytesMax,
     headersTimeout: times.routingIdleMs,
     requestTimeout: times.routingIdleMs,
@@ -60,19 +103,13 @@ export async function openGateway(deps: GatewayDeps, options: GatewayOptions): P
   server.timeout = times.gatewayIdleMs
   server.maxConnections = limits.gatewayConnectionsMax
   shareConnections(server)
-  const underWay = new UnderWay()
-  const pages = lazy(async () => new (await import('./links/serve.ts')).LinkPages(deps))
-  const all = { ...deps, pages, ways: new Ways() }
-  server.on('request', (request, response) => {
-    const end = admit(underWay, request, response)
-    if (!end) return
-    response.once('close', end)
-    void respond(all, options, request, response)
-  })
-  if (network === 'open') answerTunnels(server)
-  const bound = await listen(listening(server), { host, port, what: 'the gateway', flag: '--gateway' })
+  return server
+}
+
+async function listenOn(server: Server, where: Parameters<typeof listen>[1]): Promise<Listening> {
+  const port = await listen(listening(server), where)
   const close = () => new Promise<void>((resolve) => server.close(() => resolve()).closeAllConnections())
-  return { address: `http://${host}:${bound}`, showsContent: showsContent(options), [Symbol.asyncDispose]: close }
+  return { address: `http://${where.host}:${port}`, [Symbol.asyncDispose]: close }
 }
 
 /** Answers that have some headers whoever writes them. To set those before all others takes Node much longer. */

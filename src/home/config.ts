@@ -22,13 +22,13 @@ import {
   oneOf,
   textList,
   transferRate,
-  webUrls,
 } from './config-parsers.ts'
+import { requireSeparateOrigins, type WebConfig, webKeys } from './config-web.ts'
 import { dnslinksIn } from './dnslinks.ts'
 import { NodeError } from './errors.ts'
 import type { Home } from './home.ts'
 
-export interface Config {
+export interface Config extends WebConfig {
   /** What people call this machine. */
   readonly name: string
   readonly listen: readonly string[]
@@ -44,8 +44,6 @@ export interface Config {
   readonly 'tls.key': string
   readonly insecure: boolean
   readonly 'pins.origins': boolean
-  /** What links begin with; empty: where the gateway listens. */
-  readonly 'links.url': string
   /** `NAME=PATH` each. */
   readonly dnslinks: readonly string[]
   readonly bootstrap: readonly string[]
@@ -170,16 +168,7 @@ export const configKeys: KeyDocs = {
     explain: 'in a private cluster, let the Pinning Service API fetch from the origins that a request names',
     parse: flag,
   },
-  'links.url': {
-    atOnce: true,
-    fallback: '',
-    explain:
-      'what links begin with where a web server stands before the gateway, such as https://files.example; empty: the address of the gateway',
-    parse: (value) => {
-      const [url = ''] = value === '' ? [] : webUrls('a URL such as https://files.example')(value)
-      return url
-    },
-  },
+  ...webKeys,
   dnslinks: {
     atOnce: true,
     fallback: [],
@@ -374,6 +363,7 @@ export async function configure(home: Home, key?: string, value?: string): Promi
   if (value !== undefined) {
     const changed = { ...settings, [key]: parsed }
     if (key === 'bootstrap' || key === 'network') requireBootstrapAllowed(mergeConfig({}, changed))
+    if (Object.hasOwn(webKeys, key)) requireSeparateOrigins(mergeConfig({}, changed))
     await writeSettings(home, changed)
   }
   return { [key]: parsed ?? configKeys[key as ConfigKey].fallback }

@@ -188,7 +188,9 @@ async function giveBytes({ request, reply, signal }: Asked, type: string, answer
   const pieces = (answer as AsyncIterable<Uint8Array | string>)[Symbol.asyncIterator]()
   let next = await pieces.next()
   const raw = reply.hijack().raw
-  raw.writeHead(200, { 'content-type': type, trailer: 'x-potluck-error' })
+  // HTTP/1.0, which nginx speaks by default, has no trailers.
+  const trailer = request.raw.httpVersion !== '1.0' && { trailer: 'x-potluck-error' }
+  raw.writeHead(200, { 'content-type': type, ...trailer })
   try {
     while (!next.done) {
       if (!raw.write(next.value)) await drained(raw, signal)

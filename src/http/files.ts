@@ -83,7 +83,7 @@ async function fileAnswer({ folders, folder, path, query, headers: given, signal
     'accept-ranges': 'bytes',
   }
   if (isKnown(given['if-none-match'], etag)) return { status: 304, headers }
-  const range = (given['if-range'] ?? etag) === etag ? rangeOf(given.range, size) : undefined
+  const range = size > 0 && (given['if-range'] ?? etag) === etag ? rangeOf(given.range, size) : undefined
   if (range === 'none') return { status: 416, headers: { 'content-range': `bytes */${size}`, 'content-length': 0 } }
   const { offset, length } = range ?? { offset: 0, length: size }
   const place = range && { 'content-range': `bytes ${offset}-${offset + length - 1}/${size}` }

@@ -67,7 +67,7 @@ export function servePage(app: FastifyInstance, { links, sessions }: PageDeps): 
     const { key } = (request.body ?? {}) as { key?: unknown }
     if (typeof key !== 'string' || !links.use(key))
       throw new NodeError('TOKEN_INVALID', "this link was used before, or is too old: 'potluck ui' makes a new one")
-    const { cookie, pass } = sessions.begin()
+    const { cookie, pass } = sessions.begin(request.headers)
     return reply.headers({ ...always, 'set-cookie': cookie }).send({ pass })
   })
 }
@@ -113,7 +113,6 @@ const always = {
   // A newer release must not run with files of the last one.
   'cache-control': 'no-cache',
   'x-content-type-options': 'nosniff',
-  'referrer-policy': 'same-origin',
   'cross-origin-opener-policy': 'same-origin',
   'cross-origin-resource-policy': 'same-origin',
 }

@@ -1,7 +1,7 @@
 // The HTTP API of a running peer, which the commands and the page talk to. It listens on loopback only (in a container, if asked, where
-// its port can be published), wants a bearer token, and refuses requests whose Host or Origin is not its own, so that no web
-// page can reach it through a browser.
-import type { IncomingMessage } from 'node:http'
+// its port can be published), wants a bearer token, and refuses requests whose Host or Origin is neither its own nor
+// that of a configured proxy, so that no web page can reach it through a browser.
+import type { RequestListener } from 'node:http'
 import Fastify, { type FastifyInstance } from 'fastify'
 import { named } from '../api/operation.ts'
 import { operations, type Peer } from '../api/operations.ts'
@@ -14,6 +14,7 @@ import { serveOperations } from './answers.ts'
 import { serveEvents } from './events.ts'
 import { isFileRequest, serveFiles } from './files.ts'
 import { ForeignProtocols, foreignRootOf } from './foreign.ts'
+import { entranceOf, type HostSettings } from './hosts.ts'
 import { legacyRoutes } from './legacy.ts'
 import { hasToken, listen, noSchemas } from './listen.ts'
 import { metricsOf, metricsText } from './metrics.ts'
@@ -25,6 +26,8 @@ import { routeRouting } from './routing.ts'
 export interface ApiServer extends AsyncDisposable {
   /** `http://127.0.0.1:5101` */
   readonly address: string
+  /** From now on, requests to the host name of links go to this listener. */
+  serveLinks(answer: RequestListener): void
 }
 
 export interface ApiServerOptions {
@@ -40,6 +43,8 @@ export interface ApiServerOptions {
   page?: PageDeps
   /** Without it there is no `/api/v0` and no `/pins`. */
   rpc?: Rpc
+  /** The settings in force. Without them, only loopback names are answered. */
+  hosts?: () => HostSettings
 }
 
 /** Starts the API of a peer. Throws NodeError ADDRESS_IN_USE. */
@@ -53,7 +58,9 @@ export async function openApiServer(peer: Peer, options: ApiServerOptions): Prom
     rewriteUrl: ({ url = '' }) => foreignRootOf(url) ?? url,
   })
   app.addContentTypeParser('application/octet-stream', (_request, payload, done) => done(null, payload))
-  guard(app, options)
+  let answerLink: RequestListener | undefined
+  const { hosts = () => noHosts } = options
+  guard(app, { ...options, hosts, links: () => answerLink })
   app.setErrorHandler((error, _request, reply) => {
     const { http, ...shown } = describeError(asRequestError(error))
     void reply.status(http).send({ error: shown })
@@ -63,7 +70,9 @@ export async function openApiServer(peer: Peer, options: ApiServerOptions): Prom
       .status(404)
       .send({ error: { code: 'REQUEST_INVALID', message: `there is no ${request.method} ${request.url}` } })
   })
-  app.get('/health', async () => ({ ok: true, version: options.version }))
+  app.get('/health', async ({ headers }) =>
+    entranceOf(headers, hosts()).kind === 'local' ? { ok: true, version: options.version } : { ok: true },
+  )
   app.get('/metrics', async (_request, reply) => {
     const { user, system } = process.cpuUsage()
     const use = { cpuSeconds: (user + system) / 1e6, memoryBytes: process.memoryUsage.rss() }
@@ -79,29 +88,43 @@ export async function openApiServer(peer: Peer, options: ApiServerOptions): Prom
   const all = host === '[::1]' || host === '::1' ? '::' : '0.0.0.0'
   const where = { host: options.published ? all : host, port: options.port }
   const port = await listen(app, { ...where, what: 'the API', flag: '--api' })
-  return { address: `http://${host}:${port}`, [Symbol.asyncDispose]: async () => app.close() }
+  return {
+    address: `http://${host}:${port}`,
+    serveLinks(answer) {
+      answerLink = answer
+    },
+    [Symbol.asyncDispose]: async () => app.close(),
+  }
 }
 
-function guard(app: FastifyInstance, { token, page, rpc }: Pick<ApiServerOptions, 'token' | 'page' | 'rpc'>): void {
+const noHosts: HostSettings = { 'page.origins': [], 'links.url': '' }
+
+interface GuardOptions extends Pick<ApiServerOptions, 'token' | 'page' | 'rpc'> {
+  hosts: () => HostSettings
+  links: () => RequestListener | undefined
+}
+
+/** A proxy is configured for the page. It does not also publish the metrics, or the protocols that take access keys. */
+function guard(app: FastifyInstance, { token, page, rpc, hosts, links }: GuardOptions): void {
   const foreign = rpc && new ForeignProtocols(rpc, token)
   app.addHook('onRequest', async (request, reply) => {
-    const refusal = refusalOf(request.raw)
-    if (foreign && foreignRootOf(request.originalUrl))
-      return await foreign.serve(request.raw, reply.hijack().raw, request.originalUrl, refusal)
+    const { kind, refusal } = entranceOf(request.headers, hosts())
+    // nginx would hold back events and progress, and spool downloads to its disk.
+    if (kind !== 'local') reply.raw.setHeader('x-accel-buffering', 'no')
+    if (kind === 'links') {
+      const answer = links()
+      if (!answer) throw new NodeError('API_FAILED', 'no gateway runs on this machine, so it serves no links')
+      return answer(request.raw, reply.hijack().raw)
+    }
+    if (foreign && foreignRootOf(request.originalUrl)) {
+      const why = kind === 'proxy' ? 'this protocol is not served through a reverse proxy' : refusal
+      return await foreign.serve(request.raw, reply.hijack().raw, request.originalUrl, why)
+    }
     if (refusal) throw new NodeError('TOKEN_INVALID', refusal)
-    if (request.url === '/health' || request.url === '/metrics') return
+    if (request.url === '/health' || (request.url === '/metrics' && kind === 'local')) return
     if (page && (isOpen(request.url) || page.sessions.admits(request))) return
     if (isFileRequest(request) && page?.sessions.admitsReader(request)) return
     if (!hasToken(request, token))
       throw new NodeError('TOKEN_INVALID', 'the token is missing or wrong; it is in api.json in the home')
   })
-}
-
-function refusalOf({ headers: { host, origin } }: IncomingMessage): string | undefined {
-  if (!isLoopback(host)) return 'this API answers to loopback names only'
-  return origin === undefined || origin === `http://${host}` ? undefined : 'this API does not answer other web sites'
-}
-
-function isLoopback(host: string | undefined): boolean {
-  return /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/.test(host ?? '')
 }

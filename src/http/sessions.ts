@@ -30,11 +30,18 @@ export class Sessions {
     this.#cookie = `potluck-${this.#half('cookie name', '').slice(0, 8)}`
   }
 
-  begin(): { cookie: string; pass: string } {
-    const untilMs = this.#clock.nowMs() + times.pageSessionMs
-    const session = `${untilMs.toString(36)}.${randomBytes(16).toString('base64url')}`
+  /**
+   * All ports of a host share one cookie, and each has its own pass. A login through a second tunnel therefore continues the
+   * browser's session, unless that is past half of its life. The caller has checked the Origin.
+   */
+  begin({ cookie, origin }: Request['headers'] = {}): { cookie: string; pass: string } {
+    const nowMs = this.#clock.nowMs()
+    const session =
+      this.#sessionIn(cookie, nowMs + times.pageSessionMs / 2) ??
+      `${(nowMs + times.pageSessionMs).toString(36)}.${randomBytes(16).toString('base64url')}`
     const value = `${session}.${this.#half('cookie', session)}`
-    const rules = `Path=/; HttpOnly; SameSite=Strict; Max-Age=${times.pageSessionMs / 1000}`
+    const secure = origin?.startsWith('https:') ? '; Secure' : ''
+    const rules = `Path=/; HttpOnly; SameSite=Strict; Max-Age=${times.pageSessionMs / 1000}${secure}`
     return { cookie: `${this.#cookie}=${value}; ${rules}`, pass: this.#half('page', session) }
   }
 
@@ -51,12 +58,17 @@ export class Sessions {
   }
 
   /** The pass that belongs to a valid cookie. */
-  #passFor(header = ''): string | undefined {
-    const cookie = header.split(/; */).find((one) => one.startsWith(`${this.#cookie}=`))
+  #passFor(header: string | undefined): string | undefined {
+    const session = this.#sessionIn(header, this.#clock.nowMs())
+    return session && this.#half('page', session)
+  }
+
+  /** The session of a cookie that is valid at this time. */
+  #sessionIn(header: string | undefined, atMs: number): string | undefined {
+    const cookie = header?.split(/; */).find((one) => one.startsWith(`${this.#cookie}=`))
     const [until = '', nonce = '', half = ''] = (cookie?.slice(this.#cookie.length + 1) ?? '').split('.')
     const session = `${until}.${nonce}`
-    const isValid = isSame(half, this.#half('cookie', session)) && this.#clock.nowMs() < Number.parseInt(until, 36)
-    return isValid ? this.#half('page', session) : undefined
+    return isSame(half, this.#half('cookie', session)) && atMs < Number.parseInt(until, 36) ? session : undefined
   }
 
   #half(use: string, session: string): string {

@@ -19,6 +19,7 @@ import { type Online, type OnlineDeps, openOnline } from './online.ts'
 export class Belonging implements AsyncDisposable {
   readonly #deps: OnlineDeps
   readonly #stop = new AbortController()
+  readonly #appliers = new Map<ConfigKey, (config: Config) => unknown>()
   #config: Config
   #online: Online | undefined
   /** Ends with the online part. */
@@ -36,6 +37,11 @@ export class Belonging implements AsyncDisposable {
   /** The settings in force. */
   get config(): Config {
     return this.#config
+  }
+
+  /** Calls `apply` when this setting is changed. If it throws, the setting keeps its value. */
+  onSetting(key: ConfigKey, apply: (config: Config) => unknown): void {
+    this.#appliers.set(key, apply)
   }
 
   get online(): Online | undefined {
@@ -160,6 +166,7 @@ export class Belonging implements AsyncDisposable {
       if (configKeys[key as ConfigKey].atOnce) {
         const config = mergeConfig(set, this.#config)
         // What cannot be in force is not kept either.
+        await this.#appliers.get(key as ConfigKey)?.(config)
         await this.#online?.change(config)
         this.#config = config
       }

@@ -44,8 +44,7 @@ async function send(path, { headers, ...options }) {
   })
   const warning = response.headers.get('x-potluck-warning')
   if (response.ok && warning) sayWrong({ message: `Check this value: ${warning}` })
-  // An empty file has no range.
-  if (response.ok || response.status === 416) return response
+  if (response.ok) return response
   const { error } = await response.json().catch(() => ({}))
   throw new PeerError(error ?? { code: 'INTERNAL', message: `potluck answered ${response.status}` })
 }

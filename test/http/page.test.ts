@@ -75,13 +75,12 @@ test('a session outlives the peer, and ends', async () => {
 })
 
 test('the page loads from here alone, is small, and runs no script of others', async () => {
-  links.gateway = 'http://127.0.0.1:8101'
   const answer = await fetch(server.address)
   const text = await answer.text()
   const policy = String(answer.headers.get('content-security-policy'))
   const map = /<script type="importmap">(.*?)<\/script>/s.exec(text)?.[1] ?? ''
   assert.ok(policy.includes(`script-src 'self' 'sha256-${createHash('sha256').update(map).digest('base64')}';`))
-  assert.match(policy, /default-src 'none'.*img-src 'self' http:\/\/127\.0\.0\.1:8101;/)
+  assert.match(policy, /default-src 'none'.*img-src 'self';/)
   const { imports } = JSON.parse(map) as { imports: Record<string, string> }
   const waiting = [...text.matchAll(/(?:src|href)="(\/page\/[^"]+)"/g)].map(([, path]) => path!)
   const sizes = new Map<string, number>()

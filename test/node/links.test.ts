@@ -105,6 +105,23 @@ test('a member tries the addresses, and what it reaches counts', async () => {
   assert.deepEqual([far.opens, far.url], ['everybody', 'http://203.0.113.7:8101'])
 })
 
+test('a member in another network does not speak for the home network', async () => {
+  const base = await machine({ open: [], remote: '/ip4/198.51.100.1/tcp/1' }).opening.base()
+  assert.deepEqual([base.opens, base.url], ['home', 'http://192.168.1.7:8101'])
+})
+
+test('links.home offers private addresses only, the likeliest first', () => {
+  const own = ['127.0.0.1', '172.17.0.1', '203.0.113.7', '192.168.1.7']
+  const given = { ...around, gateway: 'http://127.0.0.1:8101', home: 'http://0.0.0.0:8103', own }
+  assert.deepEqual(
+    placesOf(given).map(({ url }) => url),
+    ['http://192.168.1.7:8103', 'http://172.17.0.1:8103', 'http://127.0.0.1:8101'],
+  )
+  const places = placesOf({ ...given, own: ['127.0.0.1', '203.0.113.7'] })
+  const tries = places.map((place) => ({ place, by: undefined, isOutside: false, opened: true }))
+  assert.match(verdictOf(places, tries, { isHomeOpen: true }).note, /does not answer at an address of a home network/)
+})
+
 test('whoever asks for a try gets nothing else opened', async () => {
   const { attic, fetched } = machine({ open: ['http'], remote: '' })
   const urls = [

@@ -70,7 +70,8 @@ export class Viewer implements AsyncDisposable {
     if (!isFirstRun) await peer.overview.setup({ step: 'done' })
     const common = { host: '127.0.0.1', port: 0, token: 'token' }
     const page = { links: peer.page, sessions: new Sessions(systemRandom.bytes(32), systemClock) }
-    const serve = (port: number) => openApiServer(as(peer), { ...common, port, version: '1', page })
+    const hosts = () => peer.settings
+    const serve = (port: number) => openApiServer(as(peer), { ...common, port, version: '1', page, hosts })
     const server = await serve(0)
     peer.page.address = server.address
     const { reading, routing, links, thumbnails } = peer
@@ -78,7 +79,11 @@ export class Viewer implements AsyncDisposable {
     const gateway = scope.use(await openGateway({ reading, routing, links, thumbnails, clock: systemClock }, shown))
     peer.page.gateway = gateway.address
     peer.opening.servedAt(gateway.address)
-    const browser = await chromium.launch({ executablePath: found!, args: ['--no-sandbox'], timeout: patienceMs })
+    server.serveLinks(gateway.answerLink)
+    await scope.use(peer.opening.home).start(gateway.listenAtHome, '')
+    // Tests of proxies need host names, which must not leave this machine.
+    const args = ['--no-sandbox', '--no-proxy-server', '--host-resolver-rules=MAP *.test 127.0.0.1']
+    const browser = await chromium.launch({ executablePath: found!, args, timeout: patienceMs })
     scope.defer(() => browser.close())
     const viewer = new Viewer(directory, peer, browser, scope.move())
     viewer.#server = server
@@ -103,8 +108,11 @@ export class Viewer implements AsyncDisposable {
     return peer
   }
 
-  /** The page in a browser of its own, let in. It collects what went wrong in the page. */
-  async look(options: BrowserContextOptions = {}): Promise<{ page: Page; errors: string[] }> {
+  /** The page in a browser of its own, let in. It collects what went wrong in the page. `origin` is that of a tunnel or proxy. */
+  async look({
+    origin,
+    ...options
+  }: BrowserContextOptions & { origin?: string } = {}): Promise<{ page: Page; errors: string[] }> {
     const context = await this.#browser.newContext({ viewport: { width: 1440, height: 900 }, ...options })
     // The policy of the page lets no other script in later.
     await context.addInitScript({ path: axe })
@@ -115,7 +123,8 @@ export class Viewer implements AsyncDisposable {
     page.on('console', (message) => {
       if (message.type() === 'error') errors.push(`${message.text()} ${message.location().url}`)
     })
-    await page.goto((await this.peer.ui()).url)
+    const { url } = await this.peer.ui()
+    await page.goto(origin ? `${origin}/${new URL(url).hash}` : url)
     return { page, errors }
   }
 

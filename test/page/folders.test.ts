@@ -113,8 +113,10 @@ test('an archive contains the listed files even if status events lag behind', { 
   ]) {
     await page.evaluate((place) => location.assign(`#/folders/${place}`), place)
     await page.getByRole('link', { name: listed }).waitFor()
-    const archive = await fetch(await page.getByRole('link', { name: 'Download all' }).getAttribute('href'))
-    assert.equal(archive.status, 200, place)
+    const archive = await page.request.get(
+      await page.getByRole('link', { name: 'Download all' }).evaluate((a) => a.href),
+    )
+    assert.equal(archive.status(), 200, place)
     assert.match(await archive.text(), /beach\.txt/, place)
   }
 })

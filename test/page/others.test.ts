@@ -44,7 +44,7 @@ test('somebody looks around, adds a machine, ends a link, and renames this machi
   await page.getByRole('link', { name: /^photos/ }).click()
   await page.getByRole('button', { name: 'Link', exact: true }).click()
   await page.getByRole('button', { name: 'Make the link' }).click()
-  await page.getByLabel('QR code of the link').waitFor()
+  await page.getByText('This link opens only on the machine that runs potluck.').waitFor()
   const [link] = await Array.fromAsync(peer.links.list())
   const days = (Date.parse(String(link?.expires)) - Date.now()) / 86_400_000
   assert.equal(Math.round(days), 7, 'the link ends in a week')

@@ -20,6 +20,7 @@ import { isTaken } from '../../home/lock.ts'
 import { version } from '../../home/version.ts'
 import { serveDevices } from '../../http/devices/serve.ts'
 import type { RoutingServer } from '../../http/routing-server.ts'
+import type { ApiServer } from '../../http/server.ts'
 import type { Sessions } from '../../http/sessions.ts'
 import type { LocalPeer } from '../../operations/local-peer.ts'
 import type { RoutingIndex } from '../../operations/routing-index.ts'
@@ -132,10 +133,12 @@ async function start(
   const { api, 'api.published': published } = peer.settings
   const page = { links: peer.page, sessions: await sessionsOf(home) }
   const { rpc } = peer
-  await using server = await openApiServer(peer, { ...hostPort(api), published, token, version, index, page, rpc })
+  const served = { published, token, version, index, page, rpc, hosts: () => peer.settings }
+  await using server = await openApiServer(peer, { ...hostPort(api), ...served })
   peer.page.address = server.address
   await using hub = peer.settings.hub ? await openIndex(index, peer.settings.routing) : undefined
   await using gateway = await openReading(peer, token, output)
+  await using _links = gateway && (await serveLinks(peer, { gateway, server, output }))
   // Who listens on all addresses answers at this one too.
   peer.page.gateway = gateway?.address.replace('//0.0.0.0:', '//127.0.0.1:')
   await serveDevices(peer)
@@ -237,6 +240,16 @@ async function openReading(peer: LocalPeer, token: string, output: Output): Prom
     output.say(`there is no gateway for browsers: ${sentenceOf(error)}`)
     return undefined
   }
+}
+
+/** Links are also served on the API's port, and to the home network if `links.home` is set. */
+async function serveLinks(
+  { opening, settings }: LocalPeer,
+  { gateway, server, output }: { gateway: Gateway; server: ApiServer; output: Output },
+): Promise<AsyncDisposable> {
+  server.serveLinks(gateway.answerLink)
+  await opening.home.start(gateway.listenAtHome, settings['links.home']).catch((error) => output.say(sentenceOf(error)))
+  return opening.home
 }
 
 /** Serves the index of a hub, and tells connected peers where. */

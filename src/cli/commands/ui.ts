@@ -3,6 +3,7 @@
 
 import { renderUnicodeCompact } from 'uqr'
 import type { Pairing } from '../../api/devices.ts'
+import type { Peer } from '../../api/operations.ts'
 import { systemClock } from '../../base/clock.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { formatTime, parseTime } from '../../core/units.ts'
@@ -43,14 +44,27 @@ export const registerUi: Register = (parent) =>
         return await showPairing(output, (await peer.ui({ pair, folders, readOnly, name, validMs, signal })) as Pairing)
       }
       const { url } = await peer.ui()
-      await output.result({ url }, url)
-      if (open === false) return
-      const isOpened = await openInBrowser(url)
-      output.say(
-        isOpened ? 'opened in your browser; the link works once' : 'open this link in a browser; it works once',
-      )
+      const proxied = await proxiedLinks(peer)
+      await output.result({ url, ...(proxied.length > 0 && { proxied }) }, [url, ...proxied].join('\n'))
+      const isOpened = open !== false && (await openInBrowser(url))
+      if (open !== false)
+        output.say(
+          isOpened ? 'opened in your browser; the link works once' : 'open this link in a browser; it works once',
+        )
+      if (!isOpened && proxied.length === 0 && process.env.SSH_CONNECTION) output.say(tunnelAdvice(url))
     }),
   })
+
+/** A login link for each origin of a reverse proxy. A running peer of an earlier release has no such setting. */
+async function proxiedLinks(peer: Peer): Promise<string[]> {
+  const origins = ((await peer.config())['page.origins'] ?? []) as string[]
+  return await Promise.all(origins.map(async (origin) => `${origin}/${new URL((await peer.ui()).url).hash}`))
+}
+
+function tunnelAdvice(url: string): string {
+  const { host, port } = new URL(url)
+  return `from another machine, forward the port first: 'ssh -L ${port}:${host} HOST'; with another local port, change the port in the link`
+}
 
 interface Flags {
   open?: boolean

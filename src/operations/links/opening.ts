@@ -9,12 +9,14 @@ import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Calls, Connected } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
-import type { Config } from '../../home/config.ts'
+import { requireSeparateOrigins } from '../../home/config-web.ts'
 import { NodeError } from '../../home/errors.ts'
 import { isLocalIp, machineInterfaces } from '../../net/ip.ts'
+import type { Belonging } from '../../node/belonging.ts'
 import { answers, answerTo, opens, questions } from '../../node/link-tries.ts'
-import { fetchLate, type Online } from '../../node/online.ts'
-import { type Place, placesOf, type Try, verdictOf } from './places.ts'
+import { fetchLate } from '../../node/online.ts'
+import { HomeListener } from './home-listener.ts'
+import { type Place, placesOf, type Surroundings, type Try, verdictOf } from './places.ts'
 
 /** What links begin with, and who can open them. */
 export interface Base extends Pick<LinkInfo, 'opens' | 'note'> {
@@ -47,10 +49,11 @@ export interface OpeningDeps {
 const ipIn = (multiaddr: string) => /^\/ip[46]\/([^/]+)/.exec(multiaddr)?.[1]
 
 export class Opening {
+  readonly home = new HomeListener()
   readonly #deps: OpeningDeps
   readonly #key: Uint8Array
   #gateway: string | undefined
-  #last: { base: Promise<Base>; publicUrl: string; untilMs: number } | undefined
+  #last: { base: Promise<Base>; publicUrl: string; home: string | undefined; untilMs: number } | undefined
 
   constructor(deps: OpeningDeps) {
     this.#deps = deps
@@ -80,19 +83,20 @@ export class Opening {
         "no gateway runs on this machine, so nobody could open a link; 'potluck config gateway HOST:PORT' and a new start give it one",
       )
     const nowMs = clock.monotonicMs()
-    if (this.#last && this.#last.publicUrl === publicUrl && this.#last.untilMs > nowMs) return await this.#last.base
+    const [last, home] = [this.#last, this.home.address]
+    if (last?.publicUrl === publicUrl && last.home === home && last.untilMs > nowMs) return await last.base
     // It ends in seconds, and others may wait for the same.
-    const base = this.#try(gateway, publicUrl)
-    this.#last = { base, publicUrl, untilMs: nowMs + times.linkTriedMs }
+    const base = this.#try({ gateway, publicUrl, home })
+    this.#last = { base, publicUrl, home, untilMs: nowMs + times.linkTriedMs }
     return await base
   }
 
-  async #try(gateway: string, publicUrl: string): Promise<Base> {
+  async #try(served: Omit<Surroundings, 'own' | 'told'>): Promise<Base> {
     const { own, others: look, random } = this.#deps
     const others = look()
     const told =
       others?.addresses.flatMap((address) => (/\/p2p-circuit/.test(address) ? [] : (ipIn(address) ?? []))) ?? []
-    const places = placesOf({ gateway, publicUrl, own: own(), told }).slice(0, limits.linkPlacesMax)
+    const places = placesOf({ ...served, own: own(), told }).slice(0, limits.linkPlacesMax)
     const question = base32.baseEncode(random.bytes(16))
     const urls = places.map(({ url }) => `${url}/link/try/${question}`)
     const members = places.every((place) => place.for === 'machine') ? [] : chosen(others?.connected ?? [])
@@ -103,7 +107,7 @@ export class Opening {
       }),
       ...members.map((member) => this.#ask(others!, member, places, { urls, answer: this.answer(question) })),
     ])
-    return verdictOf(places, tries.flat())
+    return verdictOf(places, tries.flat(), { isHomeOpen: served.home !== undefined })
   }
 
   /** One that does not answer, or is of an older release, says nothing. */
@@ -117,7 +121,9 @@ export class Opening {
     try {
       const given = answers.decode(await withDeadline(this.#deps.clock, times.linkAskMs, 'asking a member', ask))
       const isOutside = !relayed && !isLocalIp(ipIn(remote) ?? '127.0.0.1')
-      return places.map((place, at) => ({ place, by: nameOf(peer), isOutside, opened: given[at] === true }))
+      const tries = places.map((place, at) => ({ place, by: nameOf(peer), isOutside, opened: given[at] === true }))
+      // A member in another network cannot reach a home address, whatever the firewall does.
+      return tries.filter(({ place, opened }) => opened || place.for !== 'home' || !(isOutside || relayed))
     } catch {
       return []
     }
@@ -127,7 +133,7 @@ export class Opening {
 /** How a peer of this machine finds out who can open its links. */
 export function openingOf(
   { clock, random }: Pick<OpeningDeps, 'clock' | 'random'>,
-  peer: { readonly online: Online | undefined; readonly config: Config },
+  peer: Pick<Belonging, 'online' | 'config' | 'onSetting'>,
 ): Opening {
   const others = () => {
     const now = peer.online
@@ -143,7 +149,11 @@ export function openingOf(
   }
   const own = () => machineInterfaces().map((network) => network.replace(/\/\d+$/, ''))
   const publicUrl = () => peer.config['links.url']
-  return new Opening({ publicUrl, others, own, fetch: fetchLate, clock, random })
+  const opening = new Opening({ publicUrl, others, own, fetch: fetchLate, clock, random })
+  peer.onSetting('links.home', (config) => opening.home.apply(config['links.home']))
+  peer.onSetting('links.url', requireSeparateOrigins)
+  peer.onSetting('page.origins', requireSeparateOrigins)
+  return opening
 }
 
 /** Some that are near and some that are not. */

@@ -17,6 +17,8 @@ export interface Surroundings {
   gateway: string
   /** What links begin with where a web server stands before the gateway; else empty. */
   publicUrl: string
+  /** Where links are served to the home network, if they are. */
+  home?: string | undefined
   /** IP addresses of this machine. */
   own: string[]
   /** IP addresses at which others reach it, also by way of a router. */
@@ -39,7 +41,21 @@ export interface Verdict {
   note: string
 }
 
-export function placesOf({ gateway, publicUrl, own, told }: Surroundings): Place[] {
+export function placesOf({ home, ...surroundings }: Surroundings): Place[] {
+  const usual = gatewayPlaces(surroundings)
+  if (home === undefined) return usual
+  const own = surroundings.own.filter(isLocalIp).toSorted((a, b) => unlikelinessOf(a) - unlikelinessOf(b))
+  const atHome = gatewayPlaces({ gateway: home, publicUrl: '', own, told: [] }).filter((place) => place.for === 'home')
+  // Of places that are equally good, the first is chosen.
+  return usual[0]!.for === 'machine' ? [...atHome, ...usual] : [...usual, ...atHome]
+}
+
+/** Routers give out 192.168 and 10; the other private ranges are mostly those of containers and VPNs. */
+function unlikelinessOf(ip: string): number {
+  return ip.startsWith('192.168.') ? 0 : ip.startsWith('10.') ? 1 : 2
+}
+
+function gatewayPlaces({ gateway, publicUrl, own, told }: Surroundings): Place[] {
   if (publicUrl !== '') return [{ url: publicUrl, for: reachOf(publicUrl), isOwn: own.includes(hostOf(publicUrl)) }]
   const host = hostOf(gateway)
   if (host !== '0.0.0.0' && host !== '::') return [{ url: gateway, for: reachOf(gateway), isOwn: true }]
@@ -67,8 +83,13 @@ const ranks = { machine: 0, home: 1, everybody: 2 }
 
 const ways = 'docs/LINKS.md says how everybody can: by a port, a web server with a certificate, or a hub'
 
+const howToOpen =
+  "'potluck config links.home 0.0.0.0:8103' opens links to your home network; docs/LINKS.md says how everybody can open them"
+
+const noHomeAddress = `links.home is set, but does not answer at an address of a home network; ${ways}`
+
 /** The place that most people can open, by what was tried. */
-export function verdictOf(places: readonly Place[], tries: readonly Try[]): Verdict {
+export function verdictOf(places: readonly Place[], tries: readonly Try[], { isHomeOpen = false } = {}): Verdict {
   const found = places.map((place) =>
     verdictAt(
       place,
@@ -84,7 +105,8 @@ export function verdictOf(places: readonly Place[], tries: readonly Try[]): Verd
       opens: 'machine',
       note: `nobody could open ${url}, also not this machine: is a web server there, and does it pass on /link/? ${ways}`,
     }
-  return { url: best.url, opens: best.opens, note: best.note }
+  const note = isHomeOpen && best.note === howToOpen ? noHomeAddress : best.note
+  return { url: best.url, opens: best.opens, note }
 }
 
 function verdictAt(place: Place, tries: readonly Try[]): (Verdict & { proofs: number }) | undefined {
@@ -98,7 +120,7 @@ function verdictAt(place: Place, tries: readonly Try[]): (Verdict & { proofs: nu
       url,
       opens: 'machine',
       proofs,
-      note: "'potluck config gateway 0.0.0.0:8101' and a new start open links to your home network; docs/LINKS.md says how everybody can open them",
+      note: howToOpen,
     }
   const outside = others.find(({ isOutside }) => isOutside)
   // Through a router or a web server: what comes back came from outside.

@@ -2,6 +2,7 @@
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { nowMs } from '../clock.js'
+import { useDevice } from '../live.js'
 import { Act } from '../parts/act.js'
 import { Copy } from '../parts/copy.js'
 import { Dialog } from '../parts/dialog.js'
@@ -24,8 +25,13 @@ export function Links() {
     say(`Nobody can open ${name} any more`)
     await look()
   }
+  const changed = (link) => {
+    show((open) => open && link)
+    look()
+  }
   return html`
     <header class="title"><h1>Links</h1></header>
+    <${CloseToHome} links=${links} onChange=${look} />
     ${links.length === 0 && html`<${Nothing} />`}
     ${
       links.length > 0 &&
@@ -42,7 +48,7 @@ export function Links() {
         )}
       </ul>`
     }
-    ${shown && html`<${LinkDialog} link=${shown} onClose=${() => show(undefined)} onEnd=${() => end(shown)} />`}
+    ${shown && html`<${LinkDialog} link=${shown} onChange=${changed} onClose=${() => show(undefined)} onEnd=${() => end(shown)} />`}
   `
 }
 
@@ -59,16 +65,81 @@ const Nothing = () => html`
   </div>
 `
 
-/** A link with its QR code, and who can open it. */
-function LinkDialog({ link, onClose, onEnd }) {
+/** A link, who can open it, and its QR code if another device could. `onChange` gets the link when its address has changed. */
+function LinkDialog({ link, onChange, onClose, onEnd }) {
+  const isLocal = link.opens === 'machine'
   return html`
     <${Dialog} title=${link.name || 'Link'} onClose=${onClose}>
+      <p role="status"><strong>${reachText[link.opens]}</strong></p>
+      ${isLocal && html`<${OpenToHome} link=${link} onChange=${onChange} />`}
       <${Copy} text=${link.url} what="Link" />
-      <${QrCode} text=${link.url} label="QR code of the link" />
-      ${link.note && html`<p class="quiet">${sentence(link.note)}</p>`}
-      <div class="buttons"><${Act} class="danger" run=${onEnd}>End this link<//></div>
+      ${!isLocal && html`<${QrCode} text=${link.url} label="QR code of the link" />`}
+      ${link.opens === 'home' && html`<p class="quiet">To share it over the internet, put a web server in front of potluck and enter its address as links.url in <a href=${to('settings')}>Settings</a>.</p>`}
+      <div class="buttons">
+        <a class="button" href=${viewAddressOf(link)} target="_blank" rel="noreferrer">View</a>
+        <${Act} class="danger" run=${onEnd}>End this link<//>
+      </div>
     <//>
   `
+}
+
+const reachText = {
+  everybody: 'Anyone who has this link can open it.',
+  home: 'Anyone on your home network who has this link can open it.',
+  machine: 'This link opens only on the machine that runs potluck.',
+}
+
+/** A tunnel forwards only the page's port. Links are served there under a host name of their own; see src/http/hosts.ts. */
+function viewAddressOf({ url }) {
+  const isLoopback = ({ hostname, protocol }) =>
+    protocol === 'http:' && ['127.0.0.1', 'localhost', '[::1]'].includes(hostname)
+  if (!isLoopback(new URL(url)) || !isLoopback(location)) return url
+  return `http://links.localhost:${location.port || 80}/link/${secretOf(url)}/`
+}
+
+const secretOf = (url) => url.split('/').at(-1)
+
+/** Another peer or program on the machine may use the first port. The port is saved, so that links keep their addresses. */
+const homePorts = [8103, 8104, 8105, 8106]
+
+async function openToHome([port, ...others] = homePorts) {
+  await ask('config', { key: 'links.home', value: `0.0.0.0:${port}` }).catch((error) => {
+    if (error.code !== 'API_FAILED' || others.length === 0) throw error
+    return openToHome(others)
+  })
+}
+
+/** Undefined until it is known. It is asked again when `after` changes. */
+function useIsHomeOpen(after) {
+  const [isOpen, set] = useState()
+  useEffect(() => {
+    ask('config', { key: 'links.home' }).then((settings) => set(settings['links.home'] !== ''), sayWrong)
+  }, [after])
+  return isOpen
+}
+
+function OpenToHome({ link, onChange }) {
+  const isOpen = useIsHomeOpen(link)
+  const open = async () => {
+    await openToHome()
+    const links = await ask('link/ls')
+    onChange(links.find(({ url }) => secretOf(url) === secretOf(link.url)) ?? link)
+  }
+  if (isOpen === undefined) return undefined
+  if (isOpen) return html`<p class="banner care">${sentence(link.note)}</p>`
+  return html`
+    <p>To get a QR code for a phone, open links to your home network. This applies to all links of this machine and shows nothing else. The connection is not encrypted.</p>
+    <div class="buttons"><${Act} class="main" run=${open}>Open links to my home network<//></div>
+  `
+}
+
+function CloseToHome({ links, onChange }) {
+  const close = async () => {
+    await ask('config', { key: 'links.home', value: 'off' })
+    await onChange()
+  }
+  if (!useIsHomeOpen(links)) return undefined
+  return html`<p class="banner"><span>Links are open to your home network.</span><${Act} run=${close}>Turn off<//></p>`
 }
 
 const spans = [
@@ -91,7 +162,7 @@ function MakeLink({ linkTo, name, onClose }) {
     await ask('link/rm', { link: link.url })
     onClose()
   }
-  if (link) return html`<${LinkDialog} link=${link} onClose=${onClose} onEnd=${end} />`
+  if (link) return html`<${LinkDialog} link=${link} onChange=${set} onClose=${onClose} onEnd=${end} />`
   return html`
     <${Dialog} title=${`Show ${name} to somebody`} onClose=${onClose}>
       <p>Whoever has the link can look at it and download it. They need no potluck, and can change nothing.</p>
@@ -113,6 +184,7 @@ function MakeLink({ linkTo, name, onClose }) {
 /** The button that begins it. */
 export function LinkButton({ linkTo, name }) {
   const [isOpen, open] = useState(false)
+  if (useDevice()) return undefined
   return html`
     <button onClick=${() => open(true)}><${Icon} name="link" />Link</button>
     ${isOpen && html`<${MakeLink} linkTo=${linkTo} name=${name} onClose=${() => open(false)} />`}

@@ -1,0 +1,55 @@
+// The settings that say where browsers reach the page and links. They are part of `configKeys` in config.ts.
+import { invalid, listener, webUrls } from './config-parsers.ts'
+import { NodeError } from './errors.ts'
+
+export interface WebConfig {
+  /** Origins under which a reverse proxy serves the page. */
+  readonly 'page.origins': readonly string[]
+  /** What links begin with; empty: where they are served. */
+  readonly 'links.url': string
+  /** HOST:PORT; empty: off. */
+  readonly 'links.home': string
+}
+
+function origins(value: unknown): string[] {
+  const expected =
+    'a list of origins such as https://potluck.example or http://nas.lan:8080, without a path or wildcard'
+  const urls = webUrls(expected)(value === 'off' ? '' : value)
+  if (urls.some((url) => url !== new URL(url).origin || url.includes('*'))) throw invalid(expected)
+  return urls
+}
+
+export const webKeys = {
+  'page.origins': {
+    atOnce: true,
+    fallback: [],
+    explain: 'addresses under which a reverse proxy serves the web page, such as https://potluck.example',
+    parse: origins,
+  },
+  'links.url': {
+    atOnce: true,
+    fallback: '',
+    explain:
+      'what links begin with where a web server stands before the gateway, such as https://files.example; empty: the address of the gateway',
+    parse: (value: unknown) => {
+      const [url = ''] = value === '' ? [] : webUrls('a URL such as https://files.example')(value)
+      return url
+    },
+  },
+  'links.home': {
+    atOnce: true,
+    fallback: '',
+    explain: 'HOST:PORT at which links open for the home network, such as 0.0.0.0:8103; empty: off',
+    parse: listener(8103),
+  },
+} as const
+
+/** Link pages are public, and the page's origin holds the owner's login. Throws CONFIG_INVALID. */
+export function requireSeparateOrigins(config: WebConfig): void {
+  const links = config['links.url'] && new URL(config['links.url']).origin
+  if (!config['page.origins'].includes(links)) return
+  throw new NodeError(
+    'CONFIG_INVALID',
+    `config: links.url and page.origins cannot share ${links}; give links another host name or port`,
+  )
+}
