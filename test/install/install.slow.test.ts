@@ -74,7 +74,7 @@ async function checkCommand(command, env) {
   assert.equal(await run(command, ['--version'], options), manifest.version)
   assert.match(await run(command, ['--help'], options), /Exit codes/)
   assert.ok(!existsSync(options.env.POTLUCK_HOME), 'help creates no home')
-  await mainJob(command, env)
+  await mainJob(command, env, { hasThumbnails: command !== executable })
 }
 
 async function checkGlobal(prefix) {

@@ -79,6 +79,18 @@ async function checkRemoteEdit(local, remote) {
   if (hasAttribute) assert.equal(await run('getfattr', ['--only-values', '-n', 'user.tag', local]), 'red')
 }
 
+/** The single executable has no decoder, and says so. */
+async function checkThumbnail(command, { cwd, env }, hasThumbnails) {
+  await writeFile(
+    join(cwd, 'dot.gif'),
+    Buffer.from('R0lGODlhAQABAIAAAAAAAP///yH5BAEAAAAALAAAAAABAAEAAAIBRAA7', 'base64'),
+  )
+  await run(command, ['--home', 'first', 'folder', 'put', 'photos', 'dot.gif'], { cwd, env })
+  const thumbnail = run(command, ['--home', 'first', 'folder', 'thumbnail', 'photos', 'dot.gif'], { cwd, env })
+  if (hasThumbnails) assert.match(await thumbnail, /^RIFF.+WEBP/s)
+  else await assert.rejects(thumbnail, /cannot make thumbnails/)
+}
+
 export async function startPeer(scope, command, home, options) {
   const child = start(command, ['--home', home, '--json', 'start', ...loopback], options)
   const [stderr, closed] = [text(child.stderr), once(child, 'close')]
@@ -94,7 +106,7 @@ export async function startPeer(scope, command, home, options) {
   return JSON.parse(line)
 }
 
-export async function mainJob(command, env = process.env) {
+export async function mainJob(command, env = process.env, { hasThumbnails = true } = {}) {
   await using scope = new AsyncDisposableStack()
   const cwd = await mkdtemp(join(tmpdir(), 'potluck-job-'))
   scope.defer(() => rm(cwd, { recursive: true, force: true, maxRetries: 5 }))
@@ -116,9 +128,10 @@ export async function mainJob(command, env = process.env) {
   await potluck('second', 'get', cid, '-o', 'fetched')
   await checkFiles(join(cwd, 'fetched'))
   await checkPage(api)
+  await checkThumbnail(command, { cwd, env }, hasThumbnails)
 }
 
 if (import.meta.main) {
-  await mainJob(process.argv[2] ?? 'potluck')
+  await mainJob(process.argv[2] ?? 'potluck', process.env, { hasThumbnails: !process.argv.includes('--no-thumbnails') })
   console.log('two peers shared and fetched 300 files, and the page loads')
 }

@@ -83,7 +83,7 @@ form{display:grid;gap:.75rem;width:100%}
 input{background:var(--back);border:1px solid var(--line);border-radius:.75rem;color:inherit;font:inherit;min-height:2.875rem;padding:.5rem 1rem;width:100%}
 .wrong{color:var(--accent)!important;font-weight:600}
 footer{color:var(--soft);font-size:.8125rem;padding:2rem 0 1.5rem;text-align:center}
-@media(max-width:40rem){header .buttons{width:100%}header .button{flex:1}.one{align-items:center;flex-wrap:nowrap}.one>:first-child{flex-basis:0}.one .buttons{flex-wrap:nowrap;width:auto}.one .button{border-radius:50%;padding:0;width:2.875rem}.one .button span{display:none}}`.replaceAll(
+@media(max-width:40rem){.show>img,.show>video{border-radius:0;flex:none;max-height:calc(100dvh - 13rem);max-width:100vw}.show>video{width:100vw}header .buttons{width:100%}header .button{flex:1}.one{align-items:center;flex-wrap:nowrap}.one>:first-child{flex-basis:0}.one .buttons{flex-wrap:nowrap;width:auto}.one .button{border-radius:50%;padding:0;width:2.875rem}.one .button span{display:none}}`.replaceAll(
   '\n',
   '',
 )

@@ -27,6 +27,6 @@ export class ThumbnailFailure extends NodeError {
 
   /** True if the same picture may succeed later. */
   get isTemporary(): boolean {
-    return ['unavailable', 'slow', 'crashed'].includes(this.reason)
+    return ['unavailable', 'memory', 'slow', 'crashed'].includes(this.reason)
   }
 }

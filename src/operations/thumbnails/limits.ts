@@ -1,4 +1,4 @@
-// The limits of thumbnails, each with its reason.
+// The limits of thumbnails, each with its reason: what one picture may cost, how many may wait, and how much is cached.
 const MiB = 2 ** 20
 
 export const thumbnailLimits = {
