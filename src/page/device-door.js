@@ -39,8 +39,7 @@ const titles = { PAIRING_REFUSED: 'This code does not work', TOKEN_INVALID: 'Thi
 export function DeviceDoor({ refusal }) {
   useEffect(() => void dismissUploads(), [])
   const title = refusal ? titles[refusal.code] : 'This device is no longer paired'
-  const revoked =
-    'Its access was revoked. Files that were uploaded completely are kept; an unfinished upload was not added.'
+  const revoked = 'Its access was revoked. Files that are in a folder stay there; unfinished uploads were not added.'
   return html`
     <main class="alone">
       <img src="/page/icon.svg" alt="" width="56" height="56" />

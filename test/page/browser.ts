@@ -23,6 +23,8 @@ const found = [
   ...(process.env.PATH ?? '').split(delimiter).flatMap((folder) => names.map((name) => join(folder, name))),
 ].find(isProgram)
 
+export const browserPath = found
+
 /** Why tests with a browser cannot run; false if they can. */
 export const noBrowser = found === undefined && 'no Chromium on the PATH, and POTLUCK_CHROMIUM names none'
 

@@ -78,7 +78,8 @@ function Keys({ keys, label, onRevoke }) {
               <span class="name">
                 ${one.name}
                 <small>${scopeText(one)}</small>
-                <small>${one.device ? 'Paired' : `${one.id} · Created`} ${dateText(one.made)}${where(one)}</small>
+                ${!one.device && html`<small>${one.id}</small>`}
+                <small>${one.device ? 'Paired' : 'Created'} ${dateText(one.made)}${where(one)}</small>
                 ${one.problem && html`<small class="wrong">Does not work here: ${one.problem}</small>`}
               </span>
               <button aria-label=${`Revoke ${one.name}`} onClick=${() => onRevoke(one)}>Revoke</button>

@@ -25,6 +25,8 @@ export interface Place {
   kind: HomeKind
   /** The address of its own interface. */
   address: string
+  /** For `ip netns exec`. */
+  namespace: string
   /** While true, only places without a gateway can be reached from here: whoever else is called, is called by a relay. */
   isolate(isolated: boolean): Promise<void>
   /** Nothing leaves or reaches the place any more, and nobody is told. */
@@ -157,6 +159,7 @@ export class Lab implements AsyncDisposable {
     return {
       kind,
       address,
+      namespace,
       isolate: (isolated) =>
         nft(this.#internet, `${isolated ? 'add' : 'delete'} element bridge segment isolated { "to${number}" }`),
       cut: () => ip(namespace, ['link set wan down']),
