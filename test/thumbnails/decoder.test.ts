@@ -1,10 +1,12 @@
 // The decoder process with real pictures, and with a stand-in that crashes and hangs.
 import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
 import { copyFile, mkdtempDisposable, readFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
+import { promisify } from 'node:util'
 import sharp from 'sharp'
 import { platform } from '../../src/base/platform.ts'
 import { thumbnailCheck } from '../../src/operations/thumbnails/check.ts'
@@ -114,4 +116,15 @@ test('doctor says why there are no thumbnails', async () => {
   assert.match(await why(), /icons, because the single executable/)
   await copyFile(join(import.meta.dirname, '../../src/operations/thumbnails/decoder-process.js'), script)
   assert.match(await why(), /icons, because the optional package sharp does not load/)
+})
+
+test('a program waits for its thumbnail, and not for an idle process', async () => {
+  const urlOf = (path: string) => JSON.stringify(import.meta.resolve(`../../src/${path}.ts`))
+  const program = `import { Decoder } from ${urlOf('operations/thumbnails/decoder')}
+    import { systemClock } from ${urlOf('base/clock')}
+    const script = ${JSON.stringify(join(import.meta.dirname, 'stand-in-process.js'))}
+    const never = { ...systemClock, timer: () => () => {} }
+    console.log((await new Decoder({ clock: never }, { script }).decode(Buffer.alloc(5e6), 'small')).length)`
+  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program])
+  assert.equal(stdout.trim(), '5000000')
 })

@@ -4,7 +4,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, stayAwake } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { platform } from '../../base/platform.ts'
 import { Turns } from '../../base/turns.ts'
@@ -80,11 +80,11 @@ export class Decoder implements AsyncDisposable {
     return this.#turns.run(async () => {
       signal?.throwIfAborted()
       this.#cancelIdle()
-      this.#child?.channel?.ref()
+      const letSleep = stayAwake()
       try {
         return await work()
       } finally {
-        this.#child?.channel?.unref()
+        letSleep()
         if (this.#child) this.#cancelIdle = this.#clock.timer(this.#limits.idleMs, () => this.#kill())
       }
     })
@@ -113,6 +113,7 @@ export class Decoder implements AsyncDisposable {
     }
     this.#child = child.on('error', forget).on('disconnect', forget)
     child.unref()
+    child.channel?.unref()
     const greeting = await this.#reply<Greeting>(child)
     if (typeof greeting === 'string') return { why: 'the process that decodes pictures does not start' }
     return 'formats' in greeting
