@@ -201,4 +201,6 @@ test('errors do not name paths of the machine', async () => {
   await peer.folders.pause('photos')
   const { code, text } = await writer.ask('folder/put', { name: 'photos', file: 'c', content: 'c' })
   assert.deepEqual([code, leaksIn(text)], ['FOLDER_PAUSED', []])
+  const { readOnly } = (await writer.ask('folder/browse', { name: 'photos' })).json
+  assert.equal(readOnly, 'this folder cannot be changed through this machine now')
 })

@@ -124,10 +124,7 @@ async function start(
   await using scope = new Scope()
   // Before the flags are saved, so that one that cannot work is not.
   const protocols = await openProtocols({ peer, log, scope }, flags)
-  for (const key of await keepFlags(home, flags)) {
-    const kept = `'potluck config ${key} ${shellWord(showSetting(key, peer.settings[key]))}' keeps it`
-    output.say(`for this start ${key} is ${showSetting(key, peer.settings[key])}, and not what was set before; ${kept}`)
-  }
+  await saveFlags(context, flags, peer)
   const token = Buffer.from(systemRandom.bytes(32)).toString('base64url')
   const index = peer.routing
   const { api, 'api.published': published } = peer.settings
@@ -176,6 +173,14 @@ async function start(
   output.names = peer.machineNames
   loaded()
   await runUntilStopped({ home, output, signal }, peer, token)
+}
+
+/** Says which flags apply to this start only. */
+async function saveFlags({ home, output }: Context, flags: Partial<Config>, peer: LocalPeer): Promise<void> {
+  for (const key of await keepFlags(home, flags)) {
+    const kept = `'potluck config ${key} ${shellWord(showSetting(key, peer.settings[key]))}' keeps it`
+    output.say(`for this start ${key} is ${showSetting(key, peer.settings[key])}, and not what was set before; ${kept}`)
+  }
 }
 
 async function runUntilStopped(

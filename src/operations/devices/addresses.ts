@@ -1,4 +1,5 @@
-// At which of this machine's addresses a phone is most likely to reach it.
+// At which of this machine's addresses a phone is most likely to reach it. The ranking is a guess from the names and
+// addresses of the interfaces, so pairing lists the other addresses too.
 import { isIP } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import type { Pairing } from '../../api/devices.ts'
