@@ -35,6 +35,7 @@ test('somebody looks around, adds a machine, ends a link, and renames this machi
   await page.getByText('laptop added').first().waitFor()
   await open('Machines')
   await page.getByRole('button', { name: 'Add a machine' }).click()
+  await page.getByRole('button', { name: 'Create the invite' }).click()
   assert.match(await page.getByLabel('Command').inputValue(), /^potluck join potluck1-/)
   await page.keyboard.press('Escape')
   // A browser on another machine may have a clock that is years off.

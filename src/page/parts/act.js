@@ -19,7 +19,7 @@ export function Act({ run, children, ...rest }) {
     if (isThere.current) set({ failure })
   }
   return html`
-    <button ...${rest} aria-busy=${state.isBusy ? 'true' : undefined} disabled=${state.isBusy} onClick=${press}>
+    <button ...${rest} aria-busy=${state.isBusy ? 'true' : undefined} disabled=${state.isBusy || rest.disabled} onClick=${press}>
       ${children}
     </button>
     ${state.failure && html`<p class="wrong" role="alert">${sentence(state.failure.message)}</p>`}

@@ -42,6 +42,7 @@ export function arcsOf(members) {
 export const zonesOf = (members) => [...new Set(members.map(({ zone }) => zone))].sort()
 
 /** What people call it, or the end of its key. */
+/** @param {{ name?: string | undefined, peerId: string }} member */
 export const nameOf = ({ name, peerId }) => name ?? `machine ${peerId.slice(-6)}`
 
 export const isAway = ({ liveness }) => liveness === 'dead'

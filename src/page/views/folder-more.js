@@ -1,14 +1,20 @@
-// What is rarely done with a folder: changing its retention period, or ending it, here or everywhere. Nothing of it deletes a file from a disk.
+// The settings of a folder: pausing, what this machine keeps, its readers, its retention period, and ending it here or everywhere.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
+import { useLive } from '../live.js'
 import { Act } from '../parts/act.js'
 import { Dialog } from '../parts/dialog.js'
 import { Icon } from '../parts/icon.js'
 import { say } from '../parts/notice.js'
+import { AdminOnly, useRole } from '../parts/roles.js'
 import { ask } from '../peer.js'
 import { go, to } from '../place.js'
+import { counted } from '../words.js'
+import { OpenHere } from './folder-chooser.js'
+import { ReadersDialog, RecoveryKeyDialog } from './folder-readers.js'
+import { SelectionDialog } from './folder-selection.js'
 
-function Retention({ name, keep, keepLimit, onSaved }) {
+function Retention({ name, keep, keepLimit, mayWrite, onSaved }) {
   const [typed, type] = useState(keep)
   const save = async () => {
     const saved = await ask('folder/set', { name, keepMs: typed })
@@ -18,48 +24,100 @@ function Retention({ name, keep, keepLimit, onSaved }) {
   return html`
     <form class="retention" onSubmit=${(event) => event.preventDefault()}>
       <h3><label for="keep">Keep earlier versions for</label></h3>
-      <p>Older versions and deleted files are removed permanently, on all machines.</p>
+      <p class="quiet">Older versions and deleted files are removed permanently, on all machines.</p>
       ${keepLimit && html`<p class="banner care">Only ${keepLimit.keep} until potluck is updated on ${keepLimit.machines.join(', ')}.</p>`}
       <div class="buttons">
         <input id="keep" type="text" placeholder="90 days" value=${typed} onInput=${(event) => type(event.target.value)} />
-        <${Act} run=${save}>Save<//>
+        <${Act} disabled=${!mayWrite} run=${save}>Save<//>
       </div>
+      ${mayWrite ? html`<${AdminOnly} action="shorten this period" />` : html`<p class="quiet">This machine cannot write to the folder, so it cannot change this.</p>`}
     </form>
   `
 }
 
-export function FolderMore({ folder: { name, path, keep, keepLimit } }) {
+export function FolderMore({ folder }) {
   const [shown, show] = useState()
-  const end = (operation, text) => async () => {
-    await ask(operation, { name })
-    go(to('folders'))
-    say(text)
-  }
   const close = () => show(undefined)
+  const View = {
+    all: Menu,
+    selection: SelectionDialog,
+    readers: ReadersDialog,
+    key: RecoveryKeyDialog,
+    close: Ending,
+    end: Ending,
+  }[shown]
   return html`
     <button class="bare" aria-label="More" onClick=${() => show('all')}><${Icon} name="more" /></button>
-    ${
-      shown === 'all' &&
-      html`<${Dialog} title=${name} onClose=${close}>
-        <p class="quiet">${path === '' ? 'It has no directory on this machine' : `On this machine it is in ${path}`}</p>
-        <${Retention} name=${name} keep=${keep} keepLimit=${keepLimit} onSaved=${close} />
-        <h3>Close it on this machine</h3>
-        <p>It changes here no longer when others change it. The files stay in their place, and on the other machines all goes on.</p>
-        <${Act} run=${end('folder/close', `${name} is closed here; its files stay`)}>Close it here<//>
-        <h3>End it everywhere</h3>
-        <p>No machine follows the others any more, and earlier versions go. The files stay on every machine that has them.</p>
-        <button class="danger" onClick=${() => show('end')}>End it on all machines …</button>
-      <//>`
-    }
-    ${
-      shown === 'end' &&
-      html`<${Dialog} title=${`End ${name} on all machines?`} onClose=${close}>
-        <p>Its earlier versions and deleted files go with it, and cannot be brought back. What is in it now stays on every machine that has it.</p>
-        <div class="buttons">
-          <${Act} class="danger" run=${end('folder/rm', `${name} was ended; its files stay`)}>End it<//>
-          <button onClick=${close}>Cancel</button>
-        </div>
-      <//>`
-    }
+    ${View && html`<${View} folder=${folder} name=${folder.name} way=${shown} show=${show} onClose=${close} />`}
+  `
+}
+
+const Item = ({ title, hint, ...rest }) =>
+  html`<${Act} class="way" ...${rest}><span class="name">${title}<small>${hint}</small></span><//>`
+
+function Menu({ folder, show, onClose }) {
+  const { name, path, paused, only, lean, readers } = folder
+  const { isAdmin } = useRole()
+  const self = useLive(({ status }) => status?.peerId)
+  const access = readers ? readers.find(({ peerId }) => peerId === self)?.access : 'write'
+  const pause = async () => {
+    await ask(paused ? 'folder/resume' : 'folder/pause', { name })
+    onClose()
+    say(paused ? `${name} is syncing again` : `${name} is paused on this machine`)
+  }
+  const kept = only ? `Only ${counted(only.length, 'path')}` : lean ? 'Everything, lean' : 'Everything'
+  return html`
+    <${Dialog} title=${name} onClose=${onClose}>
+      <p class="quiet findings">${path === '' ? 'It has no directory on this machine' : `On this machine it is in ${path}`}</p>
+      <div class="form">
+        <${Item} title=${paused ? 'Resume' : 'Pause'} hint="While it is paused, changes here get no copies." run=${pause} />
+        ${
+          path === ''
+            ? html`<${OpenHere} name=${name} onDone=${onClose} />`
+            : html`<${Item} title="What this machine keeps" hint=${kept} run=${() => show('selection')} />`
+        }
+        ${readers && html`<${Item} title="Who can read it" hint=${counted(readers.length, 'machine')} run=${() => show('readers')} />`}
+        ${readers && access && html`<${Item} title="Recovery key" hint="The way back if every reader is lost." run=${() => show('key')} />`}
+      </div>
+      <${Retention} ...${folder} mayWrite=${access === 'write'} onSaved=${onClose} />
+      <h3>Stop syncing</h3>
+      <div class="buttons">
+        <button onClick=${() => show('close')}>Close it here …</button>
+        <button class="danger" disabled=${!isAdmin || access !== 'write'} onClick=${() => show('end')}>End it on all machines …</button>
+      </div>
+      <${AdminOnly} action="end a folder on all machines" />
+    <//>
+  `
+}
+
+const endings = {
+  close: (name) => ({
+    title: `Close ${name} on this machine?`,
+    text: 'Its files stay on this disk, but changes are no longer sent or received here. The other machines continue.',
+    verb: 'Close it',
+    operation: 'folder/close',
+    done: `${name} is closed here; its files stay`,
+  }),
+  end: (name) => ({
+    title: `End ${name} on all machines?`,
+    text: 'Its earlier versions and deleted files go with it, and cannot be brought back. What is in it now stays on every machine that has it.',
+    verb: 'End it',
+    operation: 'folder/rm',
+    done: `${name} was ended; its files stay`,
+  }),
+}
+
+function Ending({ name, way, onClose }) {
+  const { title, text, verb, operation, done } = endings[way](name)
+  const run = async () => {
+    await ask(operation, { name })
+    go(to('folders'))
+    say(done)
+  }
+  return html`
+    <${Dialog} title=${title} onClose=${onClose}>
+      <p>${text}</p>
+      <div class="buttons"><${Act} class="danger" run=${run}>${verb}<//><button onClick=${onClose}>Cancel</button></div>
+    <//>
   `
 }

@@ -3,23 +3,37 @@
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { useLive, useNow } from '../live.js'
+import { useAnswer } from '../parts/answer.js'
 import { Chart } from '../parts/chart.js'
 import { FolderState } from '../parts/folder-state.js'
 import { Icon } from '../parts/icon.js'
 import { isAway, nameOf, Ring, zonesOf } from '../parts/ring.js'
+import { useRole } from '../parts/roles.js'
 import { ask } from '../peer.js'
 import { to } from '../place.js'
 import { freeBytes } from '../space.js'
 import { agoText, capital, compareNames, counted, rateText, sentence, sizeText, spanText } from '../words.js'
+import { FirstRun } from './first-run.js'
+import { Risk } from './risk.js'
 
-export function Home() {
+export function Home({ names: [part, machine] }) {
+  return part === 'risk' ? html`<${Risk} key=${machine} machine=${machine} />` : html`<${Summary} />`
+}
+
+function Summary() {
+  const setup = useAnswer('setup')
+  const { role } = useRole()
   const status = useLive((live) => live.status)
   const members = useLive((live) => live.members)
   const folders = useLive((live) => live.folders)
   const [chosen, choose] = useState()
-  if (!status || !members || !folders) return html`<p class="quiet" role="status">Looking at your machines …</p>`
+  const step = setup.error ? 'done' : setup.value?.step
+  if (!status || !members || !folders || !step)
+    return html`<p class="quiet" role="status">Looking at your machines …</p>`
+  if (step !== 'done')
+    return html`<${FirstRun} step=${step} status=${status} members=${members} onChange=${setup.reload} />`
   const there = members.filter(({ state }) => state !== 'left')
-  const isNew = folders.length === 0 && status.store.pins === 0
+  const isNew = role !== 'storage' && folders.length === 0 && status.store.pins === 0
   return html`
     <${Safety} status=${status} members=${there} folders=${folders} isNew=${isNew} />
     ${isNew && html`<${Begin} isAlone=${there.length < 2} />`}
@@ -62,10 +76,15 @@ function Safety({ status, members, folders, isNew }) {
         }
         ${
           !isNew &&
-          !isWell &&
-          html`<a class="button main" href=${to('machines')}>
-            <${Icon} name="machine" />${members.length < 2 ? 'Add a machine' : 'See the machines'}
-          </a>`
+          html`<div class="buttons">
+            ${
+              !isWell &&
+              html`<a class="button main" href=${to('machines')}>
+                <${Icon} name="machine" />${members.length < 2 ? 'Add a machine' : 'See the machines'}
+              </a>`
+            }
+            <a class="button" href=${to('home', 'risk')}>What would I lose if this machine died?</a>
+          </div>`
         }
       </div>
     </section>

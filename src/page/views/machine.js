@@ -5,10 +5,12 @@ import { Act } from '../parts/act.js'
 import { Dialog } from '../parts/dialog.js'
 import { say, sayWrong } from '../parts/notice.js'
 import { isAway, nameOf } from '../parts/ring.js'
+import { AdminOnly, useRole } from '../parts/roles.js'
 import { ask, follow } from '../peer.js'
 import { to } from '../place.js'
 import { freeBytes, roomBytes } from '../space.js'
-import { counted, sentence, sizeText } from '../words.js'
+import { capital, counted, sentence, sizeText } from '../words.js'
+import { RoleDialog } from './machine-role.js'
 
 export function Machine({ member, onClose }) {
   const [connections, set] = useState()
@@ -17,28 +19,35 @@ export function Machine({ member, onClose }) {
     ask('peers').then(set, sayWrong)
   }, [])
   const name = nameOf(member)
+  const { isAdmin } = useRole()
+  if (way === 'role') return html`<${RoleDialog} member=${member} onClose=${() => choose(undefined)} />`
   if (way) return html`<${Going} ...${ways[way](member)} onClose=${onClose} />`
-  const { self, zone, trouble, capacity } = member
+  const { self, zone, trouble, capacity, role = 'admin', addresses } = member
   return html`
     <${Dialog} title=${name} onClose=${onClose}>
       ${trouble && html`<p class="banner ill">${sentence(trouble)}</p>`}
       <dl class="about">
+        <div><dt>Role</dt><dd>${capital(role)}</dd></div>
         <div><dt>Zone</dt><dd>${zone}</dd></div>
         <div><dt>Space</dt><dd>${capacity === 0 ? 'Keeps nothing for others' : spaceText(member)}</dd></div>
         <div><dt>Reached</dt><dd>${self ? 'This is the machine that shows this page' : reachedText(member, connections)}</dd></div>
+        ${addresses.length > 0 && html`<div><dt>Address</dt><dd class="key">${addresses.slice(0, 4).map((one) => html`<div>${one}</div>`)}</dd></div>`}
         <div><dt>Key</dt><dd class="key">${member.peerId}</dd></div>
       </dl>
       <div class="buttons">
+        <a class="button" href=${to('home', 'risk', member.peerId)}>What if it died?</a>
+        <button disabled=${!isAdmin} onClick=${() => choose('role')}>Change role</button>
         ${
           self
             ? html`
                 <a class="button" href=${to('settings')}>Name, zone and space</a>
                 <button onClick=${() => choose('leave')}>Leave the cluster</button>`
             : html`
-                <button onClick=${() => choose('forget')}>It is lost</button>
-                <button onClick=${() => choose('exclude')}>Shut it out</button>`
+                <button disabled=${!isAdmin} onClick=${() => choose('forget')}>It is lost</button>
+                <button disabled=${!isAdmin} onClick=${() => choose('exclude')}>Shut it out</button>`
         }
       </div>
+      <${AdminOnly} action="change roles or remove machines" />
     <//>
   `
 }

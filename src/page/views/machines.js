@@ -1,22 +1,20 @@
 // The machines of the cluster: who is here, what each gives and how it is reached; how one is added, and how one goes.
 import { html } from 'htm/preact'
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import { useLive } from '../live.js'
-import { Copy } from '../parts/copy.js'
-import { Dialog } from '../parts/dialog.js'
 import { Icon } from '../parts/icon.js'
-import { sayWrong } from '../parts/notice.js'
-import { QrCode } from '../parts/qr.js'
 import { isAway, nameOf, zonesOf } from '../parts/ring.js'
-import { ask } from '../peer.js'
+import { AdminOnly, useRole } from '../parts/roles.js'
 import { go, to } from '../place.js'
 import { roomBytes } from '../space.js'
-import { compareNames, sentence, sizeText } from '../words.js'
+import { compareNames, sizeText } from '../words.js'
+import { InviteDialog } from './invite.js'
 import { Machine } from './machine.js'
 
 export function Machines({ names: [chosen] }) {
   const members = useLive((live) => live.members)
   const [isAdding, add] = useState(false)
+  const { isAdmin } = useRole()
   if (!members) return html`<p class="quiet" role="status">Looking for your machines …</p>`
   const zones = zonesOf(members)
   const one = members.find(({ peerId }) => peerId === chosen)
@@ -26,7 +24,10 @@ export function Machines({ names: [chosen] }) {
   return html`
     <header class="title">
       <h1>Machines</h1>
-      <button class="main" onClick=${() => add(true)}><${Icon} name="plus" />Add a machine</button>
+      <div class="buttons">
+        <button class="main" disabled=${!isAdmin} onClick=${() => add(true)}><${Icon} name="plus" />Add a machine</button>
+        <a class="button" href=${to('devices')}>Phones and access keys</a>
+      </div>
     </header>
     <ul class="card rows list">
       ${sorted.map(
@@ -36,7 +37,7 @@ export function Machines({ names: [chosen] }) {
               <i class=${`dot zone-${zones.indexOf(member.zone) % 6}`}></i>
               <span class="name">
                 ${nameOf(member)}
-                <small>${member.self ? 'This machine, ' : ''}${member.self ? 'zone' : 'Zone'} ${member.zone}</small>
+                <small>${member.self ? 'This machine, ' : ''}${member.self ? 'zone' : 'Zone'} ${member.zone}${member.role && `, ${member.role}`}</small>
               </span>
               <${Filled} ...${member} />
               <${Presence} member=${member} />
@@ -44,8 +45,9 @@ export function Machines({ names: [chosen] }) {
           </li>`,
       )}
     </ul>
+    <div class="hint"><${AdminOnly} action="add or remove machines and change roles" /></div>
     ${members.length < 2 && html`<p class="hint">With a second machine your files outlive the loss of one of them.</p>`}
-    ${isAdding && html`<${AddMachine} onClose=${() => add(false)} />`}
+    ${isAdding && html`<${InviteDialog} onClose=${() => add(false)} />`}
     ${one && html`<${Machine} key=${one.peerId} member=${one} onClose=${() => go(to('machines'))} />`}
   `
 }
@@ -71,34 +73,4 @@ function Presence({ member }) {
         ? ['care', 'Away']
         : ['well', 'Here']
   return html`<span class=${`state ${kind}`}>${text}</span>`
-}
-
-/** A line for the other machine; as a QR code for one with a camera and no common clipboard. */
-function AddMachine({ onClose }) {
-  const [invite, set] = useState()
-  const [isCode, showCode] = useState(false)
-  useEffect(() => {
-    ask('invite').then(set, (error) => {
-      sayWrong(error)
-      onClose()
-    })
-  }, [])
-  if (!invite) return undefined
-  return html`
-    <${Dialog} title="Add a machine" onClose=${onClose}>
-      <ol class="how">
-        <li>Install potluck on the other machine.</li>
-        <li>
-          Run this there. Whoever has this line can read everything, so send it only to yourself.
-          <${Copy} text=${`potluck join ${invite.line}`} what="Command" />
-        </li>
-        <li>Run <code>potluck start</code> there. It appears in the list within seconds.</li>
-      </ol>
-      ${invite.note && html`<p class="banner">${sentence(invite.note)}</p>`}
-      <button class="plain" aria-expanded=${isCode} onClick=${() => showCode(!isCode)}>
-        ${isCode ? 'Hide the QR code' : 'Show it as a QR code'}
-      </button>
-      ${isCode && html`<${QrCode} text=${invite.line} label="QR code of the invite line" />`}
-    <//>
-  `
 }

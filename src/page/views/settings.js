@@ -3,8 +3,10 @@
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { Act } from '../parts/act.js'
+import { Autostart } from '../parts/autostart.js'
 import { say, sayWrong } from '../parts/notice.js'
 import { ask } from '../peer.js'
+import { to } from '../place.js'
 import { sentence } from '../words.js'
 
 const groups = [
@@ -14,10 +16,9 @@ const groups = [
       name: 'Name',
       zone: 'Zone',
       capacity: 'Space for others',
-      'limit.upload': 'Upload limit',
-      'limit.download': 'Download limit',
     },
   },
+  { title: 'Speed limits', labels: { 'limit.upload': 'Upload limit', 'limit.download': 'Download limit' } },
   {
     title: 'Copies',
     labels: {
@@ -52,8 +53,9 @@ export function Settings() {
   const others = settings.filter(({ key }) => !named.has(key))
   const rest = { title: 'For those who know', labels: Object.fromEntries(others.map(({ key }) => [key, key])) }
   return html`
-    <header class="title"><h1>Settings</h1></header>
+    <header class="title"><h1>Settings</h1><a class="button" href=${to('devices')}>Phones and access keys</a></header>
     <div class="stack settings">
+      <section class="card" aria-label="Start at login"><h2>Start at login</h2><${Autostart} /></section>
       ${[...groups, rest].map(
         ({ title, labels }) => html`
           <section key=${title} class="card" aria-label=${title}>
@@ -104,7 +106,7 @@ function Input({ id, kind, choices, value, onType, onChoose }) {
       <select ...${common} value=${value} onChange=${(event) => onChoose(event.target.value)}>
         ${choices.map((choice) => html`<option value=${choice}>${choice}</option>`)}
       </select>`
-  const hint = { list: 'None', size: '500GB', time: '12h' }[kind] ?? ''
+  const hint = id.startsWith('set-limit.') ? '2MB' : ({ list: 'None', size: '500GB', time: '12h' }[kind] ?? '')
   const mode = kind === 'number' ? 'numeric' : 'text'
   return html`<input ...${common} type="text" inputmode=${mode} spellcheck="false" placeholder=${hint} value=${value} onInput=${(event) => onType(event.target.value)} />`
 }

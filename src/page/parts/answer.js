@@ -1,0 +1,26 @@
+// The result of one operation as state of a view. It is asked for when the view appears and when the arguments change, and the
+// request is cancelled when the view goes.
+import { useEffect, useState } from 'preact/hooks'
+import { ask } from '../peer.js'
+
+/**
+ * `value` and `error` are both undefined until the first answer. `reload` asks again; the last answer stays meanwhile.
+ * @template T
+ * @param {string} operation
+ * @param {object} [args]
+ * @returns {{ value?: T, error?: Error, isLoading: boolean, reload: () => void }}
+ */
+export function useAnswer(operation, args = {}) {
+  const [round, setRound] = useState(0)
+  const [answer, setAnswer] = useState(/** @type {{ value?: T, error?: Error, key?: string }} */ ({}))
+  const key = JSON.stringify([operation, args, round])
+  useEffect(() => {
+    const left = new AbortController()
+    ask(operation, args, left).then(
+      (value) => setAnswer({ value, key }),
+      (error) => left.signal.aborted || setAnswer({ error, key }),
+    )
+    return () => left.abort()
+  }, [key])
+  return { ...answer, isLoading: answer.key !== key, reload: () => setRound((count) => count + 1) }
+}

@@ -1,0 +1,82 @@
+// The findings of the risk report as sentences: what is affected, why, and what to do. Pure.
+import { to } from './place.js'
+import { counted, sizeText } from './words.js'
+
+/** @typedef {import('../api/risk.ts').RiskFinding} RiskFinding */
+/** @typedef {{ title: string, advice?: string, link?: [text: string, href: string] }} Description */
+
+/** @type {Pick<Description, 'advice' | 'link'>} */
+const addMachine = {
+  advice: 'Add a machine with enough space, and keep the number of copies at 2 or more. It gets a copy automatically.',
+  link: ['Add a machine', to('machines')],
+}
+
+/**
+ * @param {RiskFinding} finding
+ * @returns {Description}
+ */
+export function describeFinding({ kind, severity, folder, count, bytes, obstacles }) {
+  const amount = (/** @type {string} */ word) => `${counted(count, word)}${bytes > 0 ? ` (${sizeText(bytes)})` : ''}`
+  const lack = severity === 'loss' ? 'with no copy on another machine' : 'with no proven copy on another machine'
+  const hasCandidate = obstacles.some(({ reason }) => reason !== 'lean')
+  const remedy = hasCandidate ? { link: ['See the machines', to('machines')] } : addMachine
+  const open = folder === undefined ? {} : { link: ['Open the folder', to('folders', folder)] }
+  const descriptions = {
+    files: { title: `${amount('file')} ${lack}`, ...remedy },
+    versions: { title: `${amount('earlier version')} ${lack}`, ...remedy },
+    pins: { title: `${amount('pin')} ${lack}`, ...remedy },
+    names: { title: `${amount('name')} ${lack}`, ...remedy },
+    encrypted: { title: `Encrypted data of ${amount('private folder')} ${lack}`, ...remedy },
+    changes: { title: 'The latest changes have no proven copy on another machine', advice: 'Check again in a moment.' },
+    unscanned: {
+      title: 'Not all changes on this disk have been read',
+      advice: 'Check again when the folder is up to date.',
+      ...open,
+    },
+    paused: {
+      title: 'Changes on this disk are not being read',
+      advice: 'Whatever has changed since exists only here.',
+      ...open,
+    },
+    unshareable: {
+      title: `${amount('file')} cannot be shared`,
+      advice: 'The folder gives the reason for each.',
+      ...open,
+    },
+    localChanges: {
+      title: `${amount('local change')} in a receive-only folder`,
+      advice: 'They are never sent. Copy these files into a folder that sends.',
+      ...open,
+    },
+    records: { title: `${amount('record')} locating folders and pins would be lost`, ...addMachine },
+    soleReader: {
+      title: 'No other machine can read this private folder',
+      advice: `${severity === 'loss' ? 'It has no recovery key yet.' : 'Its recovery key is the only way back.'} Store the key away from the machine, or grant another machine access.`,
+      ...open,
+    },
+    soleAdmin: {
+      title: 'It is the only admin',
+      advice: 'Nobody could add or remove machines or change roles any more. Make another machine an admin.',
+      link: ['See the machines', to('machines')],
+    },
+    unchecked: { title: 'Not everything could be checked' },
+    remote: {
+      title: 'Its disks and its private folders cannot be checked from here',
+      advice: 'Open this view on that machine.',
+    },
+  }
+  return /** @type {Description} */ (descriptions[kind])
+}
+
+/** @param {import('../api/risk.ts').Obstacle} obstacle */
+export function obstacleText({ reason, machine, peerId }) {
+  const name = machine ?? peerId ?? 'Another machine'
+  return {
+    offline: `${name} is offline. Start it, then check again.`,
+    copying: `${name} is still copying, or has not proven its copy yet. Check again later.`,
+    unproven: `${name} may have a copy, but has no current proof. Check its disk.`,
+    full: `${name} has no room. Raise “Space for others” in its settings.`,
+    lean: `The files on ${name} do not count, because the folder is lean or partial there.`,
+    untracked: 'No machine that is online tracks these copies. Start the others.',
+  }[reason]
+}

@@ -1,0 +1,68 @@
+// Adding a machine: the terms of an invite, then the invite itself to copy or scan. Nothing is issued before the user asks.
+import { html } from 'htm/preact'
+import { useState } from 'preact/hooks'
+import { Act } from '../parts/act.js'
+import { Copy } from '../parts/copy.js'
+import { Dialog } from '../parts/dialog.js'
+import { Choice, Option } from '../parts/fields.js'
+import { QrCode } from '../parts/qr.js'
+import { roleOptions, rolesNotice, useRole } from '../parts/roles.js'
+import { ask } from '../peer.js'
+import { sentence } from '../words.js'
+
+/** @typedef {import('../../api/cluster.ts').Invited} Invited */
+
+/** The peer reads these, so the browser's clock does not matter. */
+const expiries = ['1 hour', '2 days', '30 days']
+
+/** @param {{ onClose: () => void }} props */
+export function InviteDialog({ onClose }) {
+  const { hasRoles } = useRole()
+  const [role, setRole] = useState(hasRoles ? 'member' : 'admin')
+  const [expiry, setExpiry] = useState(hasRoles ? '2 days' : '')
+  const [once, setOnce] = useState(hasRoles)
+  const [invite, setInvite] = useState(/** @type {Invited | undefined} */ (undefined))
+  const hasTerms = hasRoles || role !== 'admin' || expiry !== '' || once
+  const create = async () =>
+    setInvite(await ask('invite', hasTerms ? { role, once, expiresMs: expiry || undefined } : {}))
+  const terms = `It admits ${once ? 'one machine' : 'any number of machines'} as ${role}, and ${expiry ? `expires in ${expiry}` : 'does not expire'}.`
+  return html`
+    <${Dialog} title="Add a machine" onClose=${onClose}>
+      ${
+        invite
+          ? html`<${Invite} invite=${invite} terms=${terms} />`
+          : html`
+              <${Choice} legend="Role of the new machine" options=${roleOptions} value=${role} onChange=${setRole} />
+              <label>
+                The invite expires
+                <select value=${expiry} onChange=${(/** @type {{ target: HTMLSelectElement }} */ { target }) => setExpiry(target.value)}>
+                  ${expiries.map((one) => html`<option value=${one}>In ${one}</option>`)}
+                  <option value="">Never</option>
+                </select>
+              </label>
+              <${Option} label="For one machine only" checked=${once} onChange=${setOnce} />
+              ${hasTerms && !hasRoles && html`<p class="banner care" role="status">${rolesNotice}</p>`}
+              <${Act} class="main" run=${create}>Create the invite<//>`
+      }
+    <//>
+  `
+}
+
+/** @param {{ invite: Invited, terms: string }} props */
+function Invite({ invite: { line, note, role, rotated }, terms }) {
+  const [isCode, showCode] = useState(false)
+  return html`
+    <ol class="how">
+      <li>Install potluck on the other machine, and run <code>potluck start --open</code> there.</li>
+      <li>
+        Choose “Join a cluster” and paste this line, or run it in a terminal.
+        <${Copy} text=${`potluck join ${line}`} what="Command" />
+      </li>
+    </ol>
+    <p>${terms} Whoever has it can join, so send it privately. ${role && 'This machine must be running when it is used.'}</p>
+    ${Boolean(rotated?.missed.length) && html`<p class="banner care">Start the machines that are offline within 7 days, so that they get the new cluster secret.</p>`}
+    ${note && html`<p class="banner">${sentence(note)}</p>`}
+    <button aria-expanded=${isCode} onClick=${() => showCode(!isCode)}>${isCode ? 'Hide the QR code' : 'Show it as a QR code'}</button>
+    ${isCode && html`<${QrCode} text=${line} label="QR code of the invite line" />`}
+  `
+}
