@@ -7,7 +7,8 @@ import { counted, sizeText } from './words.js'
 
 /** @type {Pick<Description, 'advice' | 'link'>} */
 const addMachine = {
-  advice: 'Add a machine with enough space, and keep the number of copies at 2 or more. It gets a copy automatically.',
+  advice:
+    'Add a machine with enough space, and keep the number of copies at 2 or more. A storage machine helps only private folders.',
   link: ['Add a machine', to('machines')],
 }
 

@@ -124,6 +124,17 @@ test('a storage machine saves a private folder, by its key alone, and no plain o
   assert.deepEqual(next.read('diary/today.txt'), secret)
 })
 
+test('a private folder that is not open here, and held here encrypted, is named file by file', async () => {
+  await using machines = await clusterOf([{ capacity: 0 }, {}])
+  const [writer, holder] = machines
+  writer.write('diary/today.txt', bytesOf(2 * MiB, 5))
+  await writer.peer.folders.share(writer.at('diary'), { private: true, lean: true })
+  await proven(writer, 'diary', 1, 1)
+  await reportWhen(holder, (report) => kindsOf(report).includes('loss encrypted'))
+  await writer.peer.folders.grant('diary', holder.id)
+  await reportWhen(holder, (report) => itemsOf(report, 'files', 'loss').join() === 'today.txt')
+})
+
 test('lean files, pauses, local changes and unshareable files are never called safe', async () => {
   await using machines = await clusterOf([{}, { capacity: 0 }])
   const [laptop, lean] = machines

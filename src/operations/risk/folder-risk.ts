@@ -14,7 +14,6 @@ import type { Nodes } from '../../folders/map/nodes.ts'
 import type { Directory } from '../../folders/map/types.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { BlockIndex } from '../../pins/groups/block-index.ts'
-import { plainEntries } from '../../pins/groups/live-index.ts'
 import type { GroupState } from '../../pins/groups/summary.ts'
 import { distinct, type Exposure, findingOf, type Level, levelOfWrite, levels, Tally, worstOf } from './decide.ts'
 import { type Check, exposureOfState } from './evidence.ts'
@@ -87,27 +86,33 @@ export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promi
     ;(entry.isCurrent ? files : versions).add({ level, obstacles: [] }, entry.path, entry.sizeBytes)
   }
   const found = [...files.findings, ...versions.findings].map((finding) => ({ ...finding, obstacles }))
-  const isListProven = worstOf(index).level === levels.proven && levelOf(cid) === levels.proven
-  return isListProven || files.findings.length > 0 ? found : [...found, findingOf('changes', 'unknown', { obstacles })]
+  // A group without proof may also hold renames and deletions, or files of a state that has not been merged here.
+  const isProven = all.level === levels.proven && levelOf(cid) === levels.proven
+  return isProven || found.length > 0 ? found : [findingOf('changes', 'unknown', { obstacles })]
 }
 
 /** A block is as safe as the safest group that lists it. */
 async function blockLevels(folder: OpenFolder, groups: Judged[], check: Check): Promise<(cid: CID) => Level> {
   const { deps } = folder.replication.set
-  const listed = new BlockIndex(deps.random)
+  const [listed, heldSealed] = [new BlockIndex(deps.random), new BlockIndex(deps.random)]
   let areAllRead = true
   for (const { pin, level } of groups.toSorted((a, b) => b.level - a.level)) {
     const contents = pin && (await deps.groups.contents(pin, { signal: check.signal }))
-    const live = typeof contents === 'object' ? plainEntries(deps, contents.live, { orSealed: true }) : undefined
-    areAllRead &&= live !== undefined
-    for (const { cid } of live ?? []) listed.set(cid, level)
+    areAllRead &&= typeof contents === 'object'
+    for (const entry of typeof contents === 'object' ? contents.live : []) {
+      const plain = deps.sealing?.plainOf(entry)
+      listed.set(plain ?? entry.cid, level)
+      if (plain && level !== levels.proven && deps.readable.has(entry.cid)) heldSealed.set(plain)
+    }
   }
   const isSelf = check.target === check.self
   const ungrouped = isSelf && areAllRead ? levels.loss : levels.unknown
   return (cid) => {
     if (impliedBytes(cid)) return levels.proven
     const level = (listed.get(cid) as Level | undefined) ?? ungrouped
-    return level !== levels.proven && isSelf && !deps.readable.has(cid) ? levels.proven : level
+    if (level === levels.proven || !isSelf) return level
+    // A block that is not here is not lost with this machine.
+    return deps.readable.has(cid) || heldSealed.has(cid) ? level : levels.proven
   }
 }
 

@@ -66,8 +66,11 @@ export async function riskReport(
   const folders = await folderRisk(online, sets, check)
   const obstacles = hidden.map((peerId) => ({ reason: 'offline', peerId }) as const)
   const isRemote = target !== self && ledger.roleOf(target) !== 'storage'
+  const content = [...folders.findings, ...pinned.findings, ...named.findings]
   const { verdict, findings } = conclude([
-    ...[...folders.findings, ...pinned.findings, ...named.findings, ...records.findings],
+    ...content,
+    // Beside a loss they would only repeat it.
+    ...(content.some(({ severity }) => severity === 'loss') ? [] : records.findings),
     ...(hidden.length > 0 ? [findingOf('unchecked', 'unknown', { obstacles })] : []),
     ...(isRemote ? [findingOf('remote', 'unknown')] : []),
     ...(isSoleAdmin(components, target) ? [findingOf('soleAdmin', 'access')] : []),
@@ -82,7 +85,7 @@ export async function riskReport(
   }
 }
 
-/** Also adds the definitions of folders to `records`. */
+/** Also adds the definitions and heads of folders to `records`. */
 async function nameRisk(circle: Circle, records: Tally, check: Check): Promise<Section> {
   const names = new Tally('names')
   let checked = 0
@@ -93,6 +96,8 @@ async function nameRisk(circle: Circle, records: Tally, check: Check): Promise<S
   }
   for await (const { key, copies } of recordsBelow(circle.records, 'folder/', check))
     records.add(untracked(exposureOfRecord(copies, check)), key.slice('folder/'.length))
+  for await (const { copies } of recordsBelow(circle.records, 'folder-head/', check))
+    records.add(untracked(exposureOfRecord(copies, check)), undefined)
   return { checked, findings: names.findings }
 }
 

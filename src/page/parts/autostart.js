@@ -39,7 +39,7 @@ export function Autostart() {
         html`<p class="quiet">It was started by hand this time: keep its window open. The service takes over after the next restart of this machine.</p>`
       }
       ${added?.starts === 'session' && html`<p class="banner care">It stops when you log out, until you run <code>sudo loginctl enable-linger $USER</code>.</p>`}
-      ${added?.versionedPath && html`<p class="quiet findings">It depends on ${added.versionedPath}. If an upgrade removes that, turn this off and on again.</p>`}
+      ${added?.versionedPath && html`<p class="quiet wraps">It depends on ${added.versionedPath}. If an upgrade removes that, turn this off and on again.</p>`}
       <div class="buttons">
         <${Act} class=${status.installed ? '' : 'main'} run=${change}>${status.installed ? 'Do not start automatically' : 'Start automatically'}<//>
       </div>

@@ -84,7 +84,7 @@ function OpenDialog({ name, id = name, onDone, onClose }) {
 /** @param {{ path: string | undefined }} props */
 const Destination = ({ path }) =>
   path &&
-  html`<p class="quiet findings">It will be in <bdi>${path}</bdi>. Files that are there already become part of the folder.</p>`
+  html`<p class="quiet wraps">It will be in <bdi>${path}</bdi>. Files that are there already become part of the folder.</p>`
 
 /** @param {Outcomes} props */
 export function RecoverDialog({ onDone, onClose }) {
@@ -130,7 +130,7 @@ function RecoveryResult({ path, files, size, lostFiles, lostVersions, unwritten 
   const isIncomplete = lostFiles + lostVersions > 0
   return html`
     <p class=${`banner ${isIncomplete || unwritten ? 'care' : ''}`}>
-      Recovered ${counted(files - lostFiles, 'file')} of a folder of ${sizeText(size)} into ${path}.
+      Recovered ${counted(files - lostFiles, 'file')}${lostFiles === 0 && ` (${sizeText(size)})`} into ${path}.
       ${isIncomplete && ` That machine could not supply ${counted(lostFiles, 'file')} and ${counted(lostVersions, 'earlier version')}; another holder may have them.`}
       ${unwritten && ` Some files are not on the disk yet. ${sentence(unwritten)}`}
       ${' '}The folder has a new recovery key.

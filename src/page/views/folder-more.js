@@ -68,7 +68,7 @@ function Menu({ folder, show, onClose }) {
   const kept = only ? `Only ${counted(only.length, 'path')}` : lean ? 'Everything, lean' : 'Everything'
   return html`
     <${Dialog} title=${name} onClose=${onClose}>
-      <p class="quiet findings">${path === '' ? 'It has no directory on this machine' : `On this machine it is in ${path}`}</p>
+      <p class="quiet wraps">${path === '' ? 'It has no directory on this machine' : `On this machine it is in ${path}`}</p>
       <div class="form">
         <${Item} title=${paused ? 'Resume' : 'Pause'} hint="While it is paused, changes here get no copies." run=${pause} />
         ${

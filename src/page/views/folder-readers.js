@@ -9,7 +9,6 @@ import { Copy } from '../parts/copy.js'
 import { Dialog } from '../parts/dialog.js'
 import { Choice, Option } from '../parts/fields.js'
 import { Icon } from '../parts/icon.js'
-import { say } from '../parts/notice.js'
 import { nameOf } from '../parts/ring.js'
 import { useRole } from '../parts/roles.js'
 import { ask } from '../peer.js'
@@ -68,7 +67,6 @@ function AccessDialog({ name, reader: { peerId, machine, access: before, member 
     if (access === 'none') await ask('folder/revoke', { name, machine: peerId })
     else await ask('folder/grant', { name, machine: peerId, readOnly: access === 'read' })
     onClose()
-    say(`${machine}: ${labels[access].toLowerCase()}`)
   }
   const effect = isForbidden
     ? 'Only an admin can reduce the access of an admin. This machine is a member.'

@@ -92,7 +92,7 @@ export function SelectionDialog({ folder: { name, only: before, lean = false }, 
   const [only, setOnly] = useState(before)
   const [isLean, setLean] = useState(lean)
   const save = async () => {
-    if (isLean !== lean) await ask('folder/set', { name, lean: isLean })
+    if (!only && isLean !== lean) await ask('folder/set', { name, lean: isLean })
     await ask('folder/select', { name, only: only ?? ['.'] })
     onClose()
     say(only ? `${name}: this machine keeps ${counted(only.length, 'path')}` : `${name}: this machine keeps everything`)

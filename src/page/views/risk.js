@@ -79,7 +79,7 @@ function Finding({ finding, itemsMax }) {
     <section class="card form">
       <p class="facts">
         <span class=${`state ${verdicts[severity].tone}`}>${verdicts[severity].label}</span>
-        ${folder !== undefined && html`<span class="quiet findings">Folder <bdi>${folder}</bdi></span>`}
+        ${folder !== undefined && html`<span class="quiet wraps">Folder <bdi>${folder}</bdi></span>`}
       </p>
       <h3>${title}</h3>
       ${why && html`<p>${sentence(why)}</p>`}
