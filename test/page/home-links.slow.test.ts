@@ -29,7 +29,7 @@ test('a QR code appears only after the user opens links to the home network', { 
   const { page } = await viewer.look(phone)
   await page.getByRole('link', { name: 'Links', exact: true }).click()
   await page.getByRole('button', { name: /^list/ }).click()
-  const open = page.getByRole('button', { name: 'Open links to my home network' })
+  const open = page.getByRole('button', { name: 'Open to my home network' })
   await open.waitFor()
   assert.equal(await page.getByLabel('QR code of the link').count(), 0)
   assert.equal(viewer.peer.opening.home.address, undefined)

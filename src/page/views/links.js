@@ -68,6 +68,7 @@ const Nothing = () => html`
 /** A link, who can open it, and its QR code if another device could. `onChange` gets the link when its address has changed. */
 function LinkDialog({ link, onChange, onClose, onEnd }) {
   const isLocal = link.opens === 'machine'
+  const view = viewAddressOf(link)
   return html`
     <${Dialog} title=${link.name || 'Link'} onClose=${onClose}>
       <p role="status"><strong>${reachText[link.opens]}</strong></p>
@@ -76,7 +77,7 @@ function LinkDialog({ link, onChange, onClose, onEnd }) {
       ${!isLocal && html`<${QrCode} text=${link.url} label="QR code of the link" />`}
       ${link.opens === 'home' && html`<p class="quiet">To share it over the internet, put a web server in front of potluck and enter its address as links.url in <a href=${to('settings')}>Settings</a>.</p>`}
       <div class="buttons">
-        <a class="button" href=${viewAddressOf(link)} target="_blank" rel="noreferrer">View</a>
+        ${view && html`<a class="button" href=${view} target="_blank" rel="noreferrer">View</a>`}
         <${Act} class="danger" run=${onEnd}>End this link<//>
       </div>
     <//>
@@ -93,7 +94,8 @@ const reachText = {
 function viewAddressOf({ url }) {
   const isLoopback = ({ hostname, protocol }) =>
     protocol === 'http:' && ['127.0.0.1', 'localhost', '[::1]'].includes(hostname)
-  if (!isLoopback(new URL(url)) || !isLoopback(location)) return url
+  if (!isLoopback(new URL(url))) return url
+  if (!isLoopback(location)) return undefined
   return `http://links.localhost:${location.port || 80}/link/${secretOf(url)}/`
 }
 
@@ -129,7 +131,7 @@ function OpenToHome({ link, onChange }) {
   if (isOpen) return html`<p class="banner care">${sentence(link.note)}</p>`
   return html`
     <p>To get a QR code for a phone, open links to your home network. This applies to all links of this machine and shows nothing else. The connection is not encrypted.</p>
-    <div class="buttons"><${Act} class="main" run=${open}>Open links to my home network<//></div>
+    <div class="buttons"><${Act} class="main" run=${open}>Open to my home network<//></div>
   `
 }
 
