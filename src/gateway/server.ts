@@ -12,8 +12,7 @@ import { NodeError } from '../home/errors.ts'
 import { listen } from '../http/listen.ts'
 import { drained } from '../http/replies.ts'
 import { shareConnections } from '../http/request-rate.ts'
-import { isLocalIp } from '../net/ip.ts'
-import type { Listening } from '../operations/links/home-listener.ts'
+import type { Listen, Listening } from '../operations/links/home-listener.ts'
 import { showsContent } from './access.ts'
 import { type AnswerDeps, type AnswerOptions, answer, type Remembered, sentenceFor } from './answer.ts'
 import type { LinkPages, LinkPagesDeps } from './links/serve.ts'
@@ -28,8 +27,8 @@ export interface Gateway extends AsyncDisposable {
   readonly showsContent: boolean
   /** Answers a request that another listener has taken, with links and nothing else. */
   answerLink(request: IncomingMessage, response: ServerResponse): void
-  /** Opens a listener that serves only links, and only to private addresses. Throws API_FAILED. */
-  listenAtHome(hostPort: string): Promise<Listening>
+  /** Opens a listener that serves only links. */
+  listenAtHome: Listen
 }
 
 export interface GatewayDeps extends AnswerDeps, Pick<LinkPagesDeps, 'links' | 'thumbnails'> {
@@ -78,16 +77,19 @@ export async function openGateway(deps: GatewayDeps, options: GatewayOptions): P
     ...(await listenOn(server, { host, port, what: 'the gateway', flag: '--gateway' })),
     showsContent: showsContent(options),
     answerLink,
-    listenAtHome: (hostPort) => listenAtHome(hostPort, answerLink),
+    listenAtHome: (hostPort, admits) => listenAtHome(hostPort, admits, answerLink),
   }
 }
 
-function listenAtHome(hostPort: string, answerLink: Gateway['answerLink']): Promise<Listening> {
+function listenAtHome(
+  hostPort: string,
+  admits: (ip: string) => boolean,
+  answerLink: Gateway['answerLink'],
+): Promise<Listening> {
   const [host = '', port] = hostPort.split(/:(?=\d+$)/)
   const server = limitedServer(always).on('request', answerLink)
-  // The machine may have a public address too.
   server.on('connection', (socket) => {
-    if (!isLocalIp((socket.remoteAddress ?? '0.0.0.0').replace(/^::ffff:/, ''))) socket.destroy()
+    if (!admits((socket.remoteAddress ?? '').replace(/^::ffff:/, ''))) socket.destroy()
   })
   return listenOn(server, { host, port: Number(port), what: 'links', flag: 'potluck config links.home' })
 }

@@ -21,7 +21,7 @@ const nowhere = Block.of(0x55, Buffer.from('nobody has this')).cid
 
 const open = await gatewayAt({ network: 'open' })
 const page = 'http://127.0.0.1:5101'
-const closed = await gatewayAt({ network: 'private', page }, { team: `/ipfs/${root.cid}` })
+const closed = await gatewayAt({ network: 'private' }, { team: `/ipfs/${root.cid}` })
 after(() => Promise.all([open, closed].map((gateway) => gateway[Symbol.asyncDispose]())))
 
 const get = (path: string, headers: Record<string, string> = {}, init: RequestInit = {}) =>
@@ -183,8 +183,7 @@ test('in a private network web sites learn nothing, and names want the token', a
   assert.equal(await statusOf(path, { ...visit, 'sec-fetch-dest': 'iframe' }), 403)
   assert.equal(await statusOf(path, { 'sec-fetch-site': 'cross-site', 'sec-fetch-mode': 'no-cors' }), 403)
   const shown = { 'sec-fetch-site': 'cross-site', 'sec-fetch-mode': 'no-cors', 'sec-fetch-dest': 'image' }
-  assert.equal(await statusOf(path, { ...shown, referer: `${page}/` }), 200, 'the page of this peer shows pictures')
-  assert.equal(await statusOf(path, { ...shown, referer: `${page}9/` }), 403)
+  assert.equal(await statusOf(path, { ...shown, referer: `${page}/` }), 403, 'the page does not use the gateway')
   assert.equal(await statusOf('/name/team/poem', {}), 401)
   assert.equal(await statusOf('/name/team/poem', { authorization: 'Bearer secret' }), 200)
   const answer = await fetch(`${closed.address}${path}`)

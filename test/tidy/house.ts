@@ -45,6 +45,9 @@ const house: Record<string, Room> = {
   files: component([
     'ipfs-unixfs',
     'modern-tar',
+    'compress-commons',
+    'node:stream',
+    'node:stream/promises',
     '@ipld/*',
     '@multiformats/murmur3',
     '@napi-rs/xattr',
@@ -88,7 +91,7 @@ const house: Record<string, Room> = {
   http: {
     floor: 8,
     imports: ['api', 'base', 'core', 'home', 'operations'],
-    vendors: [...words, ...disk, 'fastify', '@fastify/busboy', 'sax', 'node:*'],
+    vendors: [...words, ...disk, 'fastify', '@fastify/busboy', 'mime', 'sax', 'node:*'],
   },
   sim: {
     floor: 8,
@@ -98,7 +101,7 @@ const house: Record<string, Room> = {
   gateway: {
     floor: 9,
     imports: ['base', 'core', 'files', 'home', 'http', 'operations'],
-    vendors: [...words, 'node:crypto', 'node:http', 'node:stream', 'node:stream/promises', 'mime', 'compress-commons'],
+    vendors: [...words, 'node:crypto', 'node:http'],
   },
   s3: { floor: 9, imports: adapted, vendors: [...words, 'node:*', 'mime', 'hash-wasm'] },
   webdav: { floor: 9, imports: adapted, vendors: [...words, 'node:*', 'sax', 'mime'] },

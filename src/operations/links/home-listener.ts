@@ -1,4 +1,6 @@
-// Keeps the listener that serves links to the home network in line with the setting `links.home`.
+// Keeps the listener that serves links to the home network in line with the setting `links.home`. It admits only private
+// addresses, because the machine may have a public one too.
+import { isLocalIp } from '../../net/ip.ts'
 
 export interface Listening extends AsyncDisposable {
   /** `http://0.0.0.0:8103` */
@@ -6,7 +8,7 @@ export interface Listening extends AsyncDisposable {
 }
 
 /** Throws API_FAILED. */
-export type Listen = (hostPort: string) => Promise<Listening>
+export type Listen = (hostPort: string, admits: (ip: string) => boolean) => Promise<Listening>
 
 export class HomeListener implements AsyncDisposable {
   #listen: Listen | undefined
@@ -44,7 +46,7 @@ export class HomeListener implements AsyncDisposable {
 
   async #open(setting: string): Promise<void> {
     if (setting === '' || !this.#listen) return
-    this.#current = { setting, listening: await this.#listen(setting) }
+    this.#current = { setting, listening: await this.#listen(setting, isLocalIp) }
     // The peer may have stopped meanwhile.
     if (!this.#listen) await this.#close()
   }
