@@ -121,7 +121,11 @@ export function crowded(peer: LocalPeer): { peer: Peer; change: () => void } {
     folders: over(peer.folders, {
       status: () => each([folder(1, now)]),
       // Those below have a few files.
-      files: (_name, below) => each(names.slice(0, below ? 10 : undefined).map(entry)),
+      browse: async (_name, below, { offset = 0, limit = 500 } = {}) => {
+        const all = names.slice(0, below ? 10 : undefined)
+        const entries = all.slice(offset, offset + limit).map(entry)
+        return { version: '1', offset, total: all.length, files: all.length, size: 3e11, keepMs: 1, entries }
+      },
       versions: (_name, _file, { most = 1000 } = {}) =>
         each(numbers(most).map((index) => ({ ...changed(index), change: 'deleted', cid: null }))),
     }),

@@ -7,7 +7,7 @@ import { crowded, sizes } from './crowd.ts'
 
 /** Elements of the largest view: all machines, each with its row. */
 const elementsMost = 10 * sizes.machines
-/** Of all that a view asks for: a large folder is listed whole, and once. */
+/** Of all that a view asks for: a large folder is listed once. */
 const askedMost = 6
 
 test('views stay small in a large cluster, also while it changes', { skip: noBrowser }, async () => {
@@ -47,6 +47,6 @@ test('views stay small in a large cluster, also while it changes', { skip: noBro
     change()
     await page.getByText(`laptop ${round}`, { exact: true }).waitFor()
   }
-  assert.ok(!asked.includes('/api/v1/folder/files'), String(asked))
+  assert.ok(!asked.includes('/api/v1/folder/browse'), String(asked))
   assert.deepEqual(errors, [])
 })

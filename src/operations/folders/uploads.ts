@@ -4,7 +4,7 @@ import { CID } from 'multiformats/cid'
 import type { PlacedFile, UploadedFile } from '../../api/folder-uploads.ts'
 import type { PeerFolders } from '../../api/operations.ts'
 import { Scope } from '../../base/scope.ts'
-import { codecs } from '../../core/block.ts'
+import { CoreError, codecs } from '../../core/block.ts'
 import { formatSize } from '../../core/units.ts'
 import { leavesOf } from '../../files/read/read.ts'
 import type { Put } from '../../folders/map/put.ts'
@@ -15,7 +15,7 @@ import { isUnreadable } from '../../store/errors.ts'
 import type { Ingested } from '../served/folders.ts'
 import { requireCount, requireTime } from './arguments.ts'
 import { failureOf, requireBatch } from './batches.ts'
-import { type FolderFilesDeps, newPath, writable } from './files.ts'
+import { type FolderFilesDeps, newPath } from './files.ts'
 import { fileLimits } from './limits.ts'
 import type { Listings } from './listings.ts'
 import { namesWith, type Occupant, placeArrival } from './naming.ts'
@@ -35,7 +35,7 @@ export function folderUploads(deps: FolderUploadsDeps, listings: Listings): Meth
   let created: UploadParts | undefined
   const parts = (): UploadParts => (created ??= new UploadParts({ clock, ...deps.uploading() }))
   const open = async (name: string, signal: AbortSignal): Promise<OpenFolder> => {
-    const folder = writable(await needFolders().attach(name, signal))
+    const folder = accepting(await needFolders().attach(name, signal))
     folder.requireRunning()
     return folder
   }
@@ -62,7 +62,7 @@ export function folderUploads(deps: FolderUploadsDeps, listings: Listings): Meth
       operations.run(options, async (signal) => {
         requireBatch(files)
         const results = await needFolders().write(name, signal, async (folder) => {
-          await using batch = new UploadBatch(writable(folder), { parts: parts(), listings, signal })
+          await using batch = new UploadBatch(accepting(folder), { parts: parts(), listings, signal })
           const results: Results = []
           for (const file of files) {
             const placing = batch.add({ ...file, modifiedMs: file.modifiedMs ?? clock.nowMs() }, replace)
@@ -159,6 +159,16 @@ class UploadBatch implements AsyncDisposable {
     if (item?.type === 'file' && item.cid.toString() === claim.cid) return item
     throw new NodeError('UPLOAD_UNKNOWN', 'the file has not been sent completely, or its upload has expired')
   }
+}
+
+/** Throws ROLE_REFUSED, which tells a client that no other file will succeed either. */
+function accepting(folder: OpenFolder): OpenFolder {
+  const { name, mode } = folder.options
+  if (mode === 'both') return folder
+  throw new CoreError(
+    'ROLE_REFUSED',
+    `the folder '${name}' is ${mode}-only on this machine; upload through another one`,
+  )
 }
 
 /** Throws REQUEST_INVALID and NAME_INVALID. */

@@ -6,6 +6,7 @@ import { after } from '../clock.js'
 import { Icon } from './icon.js'
 
 const shownMs = 6_000
+const actionShownMs = 20_000
 const shownMost = 4
 
 let notices = []
@@ -23,7 +24,7 @@ const dismiss = (id) => set(notices.filter((one) => one.id !== id))
 export function say(text, { action } = {}) {
   const id = ++count
   set([...notices, { id, text, action }].slice(-shownMost))
-  after(shownMs, () => dismiss(id))
+  after(action ? actionShownMs : shownMs, () => dismiss(id))
 }
 
 /** Once, also if several parts of a view cannot go on for the same reason. */

@@ -1,42 +1,71 @@
-// How far files are that go into folders, at the edge of every view, with what failed and a way to try it again.
+// The progress of uploads at the edge of every view, and afterwards what was added, skipped, renamed or failed.
 import { html } from 'htm/preact'
-import { useRef } from 'preact/hooks'
+import { useMemo } from 'preact/hooks'
 import { nowMs } from '../clock.js'
-import { dismissUploads, tryAgain, useUploads } from '../uploads.js'
+import { dismissUploads, useUploads } from '../uploads.js'
 import { counted, sentence, sizeText, spanText } from '../words.js'
+import { Act } from './act.js'
 import { Icon } from './icon.js'
 
+const listedMost = 100
+
 export function Uploading() {
-  const uploads = useUploads()
-  const begun = useRef()
-  if (!uploads) {
-    begun.current = undefined
-    return undefined
-  }
-  begun.current ??= { atMs: nowMs(), sent: uploads.sent }
-  const { files, done, failed, bytes, sent, isOver } = uploads
-  const seconds = (nowMs() - begun.current.atMs) / 1000
-  const pace = (sent - begun.current.sent) / Math.max(1, seconds)
-  const left = seconds > 3 && pace > 0 ? `, ${spanText(((bytes - sent) / pace) * 1000)} left` : ''
-  const part = bytes > 0 ? sent / bytes : done / files
-  const [first] = failed
+  const queue = useUploads()
+  const startMs = useMemo(nowMs, [queue])
+  if (!queue) return undefined
+  const { files, placed, failed, bytes, arrivedBytes, sentBytes, isOver, isConnected } = queue
+  const elapsedMs = nowMs() - startMs
+  const leftMs = ((bytes - arrivedBytes) / sentBytes) * elapsedMs
+  const left = isConnected && elapsedMs > 3_000 && sentBytes > 0 ? `, ${spanText(leftMs)} left` : ''
+  const added = isOver ? placed.filter(({ outcome }) => outcome !== 'skipped').length : 0
+  const result = added === 0 ? 'Nothing was added' : `${counted(added, 'file')} added`
   return html`
     <section class="uploading" aria-label="Uploads">
       <p>
-        <strong>${isOver ? (done === 0 ? 'Nothing was added' : `${counted(done, 'file')} added`) : `Adding ${counted(files, 'file')}`}</strong>
-        <span class="quiet">${isOver ? '' : `${sizeText(sent)} of ${sizeText(bytes)}${left}`}</span>
+        <strong role="status">${isOver ? result : `Adding ${counted(files, 'file')}`}</strong>
+        <span class="quiet">${isOver ? '' : arrivedBytes === 0 ? 'Checking …' : `${sizeText(arrivedBytes)} of ${sizeText(bytes)}${left}`}</span>
         <button class="bare" aria-label=${isOver ? 'Dismiss' : 'Stop uploading'} onClick=${dismissUploads}>
           <${Icon} name="close" size=${16} />
         </button>
       </p>
-      ${!isOver && html`<progress value=${part} max="1" aria-label="Uploaded"></progress>`}
-      ${
-        first &&
-        html`<p class="wrong" role="alert">
-          ${failed.length === 1 ? first.path : counted(failed.length, 'file')} could not be added. ${sentence(first.why)}
-        </p>
-        <button onClick=${tryAgain}>Try again</button>`
-      }
+      ${!isOver && html`<progress value=${bytes > 0 ? arrivedBytes / bytes : placed.length / files} max="1" aria-label="Uploaded"></progress>`}
+      ${!isOver && !isConnected && html`<p class="interrupted" role="status">The connection is interrupted. The upload continues when it is back; keep this page open.</p>`}
+      ${isOver && html`<${Outcomes} queue=${queue} />`}
+      ${failed.length > 0 && html`<${Failures} failed=${failed} onRetry=${() => queue.retry()} />`}
     </section>
   `
 }
+
+function Outcomes({ queue }) {
+  const { skipped = [], renamed = [], replaced = [] } = Object.groupBy(queue.placed, ({ outcome }) => outcome)
+  const line = ({ file, storedAs }) => (file === storedAs ? [file] : [file, `as ${storedAs.split('/').at(-1)}`])
+  const were = (some) => `${counted(some.length, 'file')} ${some.length === 1 ? 'was' : 'were'}`
+  return html`
+    <${Listed} title=${`${were(skipped)} already there`} lines=${skipped.map(line)} />
+    <${Listed} title=${`${were(renamed)} renamed, because another has the name`} lines=${renamed.map(line)} />
+    <${Listed} title=${`${were(replaced)} replaced; earlier versions are kept`} lines=${replaced.map(line)} />
+    ${queue.replaceable().length > 0 && html`<${Act} run=${() => queue.replaceOlder()}>Replace instead of keeping both<//>`}
+  `
+}
+
+function Failures({ failed, onRetry }) {
+  const { upload, why } = failed.at(-1)
+  const lines = failed.slice(0, listedMost + 1).map((one) => [one.upload.path, one.why === why ? '' : one.why])
+  return html`
+    <p class="wrong" role="alert">${failed.length === 1 ? upload.path : counted(failed.length, 'file')} could not be added. ${sentence(why)}</p>
+    ${failed.length > 1 && html`<${Listed} title="Which files" lines=${lines} />`}
+    <button onClick=${onRetry}>Try again</button>
+  `
+}
+
+const Listed = ({ title, lines }) =>
+  lines.length > 0 &&
+  html`
+    <details>
+      <summary>${title}</summary>
+      <ul class="findings" tabindex="0" aria-label=${title}>
+        ${lines.slice(0, listedMost).map(([path, note]) => html`<li><bdi>${path}</bdi> ${note}</li>`)}
+        ${lines.length > listedMost && html`<li>and more</li>`}
+      </ul>
+    </details>
+  `

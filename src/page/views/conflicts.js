@@ -9,7 +9,7 @@ import { Preview } from '../parts/preview.js'
 import { ask } from '../peer.js'
 import { counted, momentText, sizeText } from '../words.js'
 
-export function Conflicts({ folder: { name, conflicts } }) {
+export function Conflicts({ folder: { name, conflicts }, isReadOnly }) {
   const [path, open] = useState()
   const conflict = conflicts.find((one) => one.path === path)
   const [first] = conflicts
@@ -17,7 +17,7 @@ export function Conflicts({ folder: { name, conflicts } }) {
   return html`
     <p class="banner care">
       <span>${which} ${conflicts.length === 1 ? 'was' : 'were'} changed on two machines at once. Both versions are here.</span>
-      <button onClick=${() => open(first.path)}>Compare</button>
+      ${!isReadOnly && html`<button onClick=${() => open(first.path)}>Compare</button>`}
     </p>
     ${conflict && html`<${Compare} key=${path} name=${name} conflict=${conflict} onClose=${() => open(undefined)} />`}
   `

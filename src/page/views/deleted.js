@@ -1,17 +1,17 @@
 // What was deleted in a folder and can be had again, newest first. It stays for as long as the folder keeps versions.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
+import { runBatch } from '../batch.js'
 import { useLive, useNow } from '../live.js'
 import { Act } from '../parts/act.js'
 import { Icon } from '../parts/icon.js'
 import { say, sayWrong } from '../parts/notice.js'
 import { ask } from '../peer.js'
 import { agoText, counted } from '../words.js'
-import { justBefore } from './viewer.js'
 
 const shownMost = 200
 
-export function Deleted({ name, path }) {
+export function Deleted({ name, path, isReadOnly }) {
   const now = useNow()
   const mark = useLive(({ folders }) => folders?.find((one) => one.name === name)?.changes[0]?.at)
   const [deleted, set] = useState()
@@ -24,14 +24,16 @@ export function Deleted({ name, path }) {
   if (deleted.length === 0)
     return html`<div class="empty"><${Icon} name="trash" size=${36} /><h2>Nothing was deleted</h2><p>What you delete stays here for a while, and can be put back.</p></div>`
   const restore = async (some) => {
-    for (const { path, at } of some) {
-      await ask('folder/restore', { name, file: path, atMs: justBefore(at) })
-      set((all) => all.filter((one) => one.path !== path))
-    }
-    say(some.length === 1 ? `${some[0].path} is back` : `${counted(some.length, 'file')} are back`)
+    const paths = some.map((one) => one.path)
+    const { done, failed } = await runBatch('folder/undelete', { name }, paths)
+    const restored = new Set(done)
+    set((all) => all.filter((one) => !restored.has(one.path)))
+    if (done.length > 0) say(done.length === 1 ? `${done[0]} is back` : `${counted(done.length, 'file')} are back`)
+    if (failed.length > 0)
+      throw new Error(`${counted(failed.length, 'file')} could not be restored: ${failed[0].message}`)
   }
   return html`
-    ${deleted.length > 1 && html`<p class="more"><${Act} run=${() => restore(deleted)}>Restore all ${counted(deleted.length, 'file')}<//></p>`}
+    ${!isReadOnly && deleted.length > 1 && html`<p class="more"><${Act} run=${() => restore(deleted)}>Restore all ${counted(deleted.length, 'file')}<//></p>`}
     <ul class="card rows list">
       ${deleted.slice(0, shownMost).map(
         (one) => html`
@@ -39,7 +41,7 @@ export function Deleted({ name, path }) {
             <div>
               <${Icon} name="trash" size=${22} />
               <span class="name">${one.path}<small>${agoText(one.at, now)}, by ${one.machine}</small></span>
-              <${Act} run=${() => restore([one])}>Restore<//>
+              ${!isReadOnly && html`<${Act} run=${() => restore([one])}>Restore<//>`}
             </div>
           </li>`,
       )}

@@ -1,0 +1,34 @@
+// Runs a batch operation on any number of paths, in as few requests as the API allows.
+import { ask } from './peer.js'
+import { splitByWeight } from './split.js'
+
+/** @typedef {{ file: string, code?: string, message: string }} FileFailure */
+/** @typedef {{ done: string[], failed: FileFailure[], atMs?: number }} BatchResult */
+
+/** A request has at most 1 MiB and 5,000 paths. A character takes up to three bytes. */
+const [requestBytes, pathBytesMin] = [900_000, 200]
+
+/**
+ * If a request fails as a whole, its paths and all later ones are reported with that error.
+ * @param {string} operation
+ * @param {object} args
+ * @param {string[]} paths
+ */
+export async function runBatch(operation, args, paths) {
+  /** @type {BatchResult} */
+  let total = { done: [], failed: [] }
+  /** @type {Error | undefined} */
+  let error
+  for (const files of splitByWeight(paths, (path) => Math.max(pathBytesMin, 3 * path.length + 3), requestBytes)) {
+    /** @type {BatchResult | undefined} */
+    let result
+    try {
+      if (!error) result = await ask(operation, { ...args, files })
+    } catch (thrown) {
+      error = /** @type {Error} */ (thrown)
+    }
+    result ??= { done: [], failed: files.map((file) => ({ file, message: error?.message ?? '' })) }
+    total = { ...result, ...total, done: [...total.done, ...result.done], failed: [...total.failed, ...result.failed] }
+  }
+  return total
+}

@@ -1,0 +1,17 @@
+// What a click does to the selection in a list. Pure.
+
+/**
+ * Toggles `name`. With an `anchor`, as for a click with Shift, all names between the two get its new state.
+ * @param {Set<string>} selected
+ * @param {{ names: string[], name: string, anchor?: string | undefined }} click
+ */
+export function toggled(selected, { names, name, anchor = name }) {
+  const [from, to] = [names.indexOf(anchor), names.indexOf(name)]
+  const range = from < 0 || to < 0 ? [name] : names.slice(Math.min(from, to), Math.max(from, to) + 1)
+  const next = new Set(selected)
+  for (const one of range) {
+    if (selected.has(name)) next.delete(one)
+    else next.add(one)
+  }
+  return next
+}

@@ -1,0 +1,59 @@
+// The CID that a shared directory gives a file (the profile unixfs-v1-2025): raw leaves of 1 MiB below a balanced tree of dag-pb
+// nodes. The peer computes it again from the bytes that arrive.
+import { sha256 } from './sha256.js'
+
+/** @typedef {{ cid: number[], size: number, dagSize: number }} Part */
+
+const codecs = { raw: 0x55, dagPb: 0x70 }
+
+/**
+ * Reads one chunk at a time. Throws if the file cannot be read.
+ * @param {Blob} file
+ * @param {{ signal?: AbortSignal, chunkBytes?: number, linksMax?: number }} [options]
+ */
+export async function fileCid(file, { signal, chunkBytes = 2 ** 20, linksMax = 1024 } = {}) {
+  /** @type {Part[]} */
+  let level = []
+  for (let at = 0; at === 0 || at < file.size; at += chunkBytes) {
+    signal?.throwIfAborted()
+    const bytes = new Uint8Array(await file.slice(at, at + chunkBytes).arrayBuffer())
+    level.push({ cid: await cidOf(codecs.raw, bytes), size: bytes.length, dagSize: bytes.length })
+  }
+  while (level.length > 1) {
+    const parents = []
+    for (let at = 0; at < level.length; at += linksMax) parents.push(await nodeOver(level.slice(at, at + linksMax)))
+    level = parents
+  }
+  return `b${base32(level[0]?.cid ?? [])}`
+}
+
+/** @param {Part[]} parts */
+async function nodeOver(parts) {
+  const size = parts.reduce((sum, part) => sum + part.size, 0)
+  const links = parts.flatMap(({ cid, dagSize }) => field(2, [...field(1, cid), ...field(2, []), ...field(3, dagSize)]))
+  const unixfsFile = [...field(1, 2), ...field(3, size), ...parts.flatMap((part) => field(4, part.size))]
+  const bytes = Uint8Array.from([...links, ...field(1, unixfsFile)])
+  const dagSize = parts.reduce((sum, part) => sum + part.dagSize, bytes.length)
+  return { cid: await cidOf(codecs.dagPb, bytes), size, dagSize }
+}
+
+/** @type {(codec: number, bytes: Uint8Array<ArrayBuffer>) => Promise<number[]>} */
+const cidOf = async (codec, bytes) => [1, codec, 0x12, 32, ...(await sha256(bytes))]
+
+/**
+ * A protobuf field.
+ * @type {(number: number, value: number | number[]) => number[]}
+ */
+const field = (number, value) =>
+  typeof value === 'number' ? [number << 3, ...varint(value)] : [(number << 3) | 2, ...varint(value.length), ...value]
+
+/** @type {(value: number) => number[]} */
+const varint = (value) => (value < 128 ? [value] : [(value % 128) + 128, ...varint(Math.floor(value / 128))])
+
+/** @param {number[]} bytes */
+function base32(bytes) {
+  const bits = bytes.map((byte) => byte.toString(2).padStart(8, '0')).join('')
+  return bits.replace(/.{1,5}/g, (five) =>
+    'abcdefghijklmnopqrstuvwxyz234567'.charAt(Number(`0b${five.padEnd(5, '0')}`)),
+  )
+}

@@ -1,0 +1,46 @@
+// The limits of uploads from the page, and what each kind of failure leads to. Pure.
+
+/** @typedef {{ status: number, code?: string | undefined, message: string }} Failure `status` is 0 without an answer. */
+
+export const uploadLimits = {
+  /** A browser has six connections to the peer, and the page needs some for itself. */
+  parallelFiles: 3,
+  /** Reduced to the minimum if a proxy refuses it. */
+  requestBytes: 32 * 2 ** 20,
+  requestBytesMin: 2 ** 20,
+  /** After so many requests in a row of which nothing was kept, their size is taken to be the cause. */
+  vainWritesMax: 3,
+  /** Files that have been sent wait this long for others, so that they share one change of the folder. */
+  gatherMs: 3_000,
+  /** Sending pauses while so many wait: the peer keeps at most 1,000 unfinished uploads. */
+  finishedTogether: 200,
+  /** About an hour without any progress. */
+  failuresMax: 720,
+  /** How often a file is sent again because the peer lost or rejected its content. */
+  restartsMax: 2,
+}
+
+const temporary = ['STOPPING', 'NO_PEER', 'TIMED_OUT', 'CLIENT_GONE', 'CLOSED']
+const ofOneFile = ['NAME_INVALID', 'TARGET_EXISTS', 'REQUEST_INVALID', 'UNREADABLE', 'MISMATCH', 'UPLOAD_UNKNOWN']
+
+/**
+ * `retry` after a pause, `skip` this file, or `stop` all uploads to the folder. `failures` counts those since the last progress.
+ * @param {Failure} failure
+ * @param {number} failures
+ */
+export function reactionTo({ status, code }, failures) {
+  if (status === 401 || status === 403) return 'stop'
+  if (code !== undefined && ofOneFile.includes(code)) return 'skip'
+  // Without a code, the answer is a proxy's.
+  const isTemporary = code === undefined ? [0, 408, 429, 502, 503, 504].includes(status) : temporary.includes(code)
+  return isTemporary && failures < uploadLimits.failuresMax ? 'retry' : 'stop'
+}
+
+/** @param {number} failures */
+export const pauseMs = (failures) => Math.min(5_000, 250 * 2 ** failures)
+
+/**
+ * How long a request may show no progress. It grows, because a slow link looks stalled while its buffers drain.
+ * @param {number} stalls
+ */
+export const patienceMs = (stalls) => Math.min(120_000, 20_000 * (1 + stalls))

@@ -1,0 +1,175 @@
+// One run of uploads: a few files are sent at a time, and those that have arrived are added to their folder in batches. A file
+// that fails is kept for another try.
+import { after } from '../clock.js'
+import { ask } from '../peer.js'
+import { reactionTo, uploadLimits } from './policy.js'
+import { finish, transfer } from './requests.js'
+
+/** @typedef {import('./requests.js').Upload} Upload */
+/** @typedef {import('./requests.js').PlacedFile & { upload: Upload }} Placed */
+/** @typedef {import('./policy.js').Failure} Failure */
+
+export class UploadQueue {
+  files = 0
+  bytes = 0
+  /** Bytes that the peer has, and those of them that crossed the network. */
+  arrivedBytes = 0
+  sentBytes = 0
+  isConnected = true
+  /** @type {Placed[]} */
+  placed = []
+  /** @type {{ upload: Upload, why: string }[]} */
+  failed = []
+  /** @type {Upload[]} Taken from the end. */
+  #waiting = []
+  /** @type {Upload[]} */
+  #arrived = []
+  #sending = 0
+  #isFinishing = false
+  #isDue = false
+  /** @type {(() => void) | undefined} */
+  #cancelGathering
+  #stop = new AbortController()
+  #onChange
+  #context = {
+    signal: this.#stop.signal,
+    onConnection: (/** @type {boolean} */ isUp) => {
+      this.isConnected = isUp
+      this.#onChange()
+    },
+  }
+
+  /** @param {() => void} onChange */
+  constructor(onChange) {
+    this.#onChange = onChange
+  }
+
+  get isOver() {
+    return this.placed.length + this.failed.length === this.files
+  }
+
+  /** @param {Upload[]} uploads */
+  add(uploads) {
+    this.files += uploads.length
+    this.bytes += uploads.reduce((sum, { file }) => sum + file.size, 0)
+    this.#waiting = [...uploads.toReversed(), ...this.#waiting]
+    this.#advance()
+  }
+
+  retry() {
+    const uploads = this.failed.splice(0).map(({ upload }) => Object.assign(upload, { restarts: 0 }))
+    this.#waiting = [...uploads.reverse(), ...this.#waiting]
+    this.#advance()
+  }
+
+  /** The peer keeps what it has received for a day. */
+  stop() {
+    this.#stop.abort()
+  }
+
+  /** The renamed files that could replace an older one instead: no other file of this run wanted their name. */
+  replaceable() {
+    const byPath = Map.groupBy(this.placed, ({ upload, file }) => `${upload.folder}/${file}`)
+    const renamed = this.placed.filter(({ outcome }) => outcome === 'renamed')
+    return renamed.every(({ upload, file }) => byPath.get(`${upload.folder}/${file}`)?.length === 1) ? renamed : []
+  }
+
+  /** Nothing is sent again: the peer finds the content under the numbered name. */
+  async replaceOlder() {
+    for (const [name, all] of Map.groupBy(this.replaceable(), ({ upload }) => upload.folder))
+      for (let at = 0; at < all.length; at += uploadLimits.finishedTogether) {
+        const some = all.slice(at, at + uploadLimits.finishedTogether)
+        const uploads = some.map(({ upload }) => upload)
+        const { results } = await finish(name, uploads, { ...this.#context, replace: true })
+        const replaced = some.filter(({ file }, index) => results[index]?.placed?.storedAs === file)
+        await ask('folder/delete-many', { name, files: replaced.map(({ storedAs }) => storedAs) })
+        for (const one of replaced) Object.assign(one, { outcome: 'replaced', storedAs: one.file })
+        this.#onChange()
+        const failure = results.find(({ failed }) => failed)?.failed
+        if (failure) throw failure
+      }
+  }
+
+  #advance() {
+    if (this.#stop.signal.aborted) return
+    const isFull = this.#arrived.length >= uploadLimits.finishedTogether
+    while (!isFull && this.#sending < uploadLimits.parallelFiles && this.#waiting.length > 0)
+      void this.#send(/** @type {Upload} */ (this.#waiting.pop()))
+    const [first] = this.#arrived
+    if (first && !this.#isFinishing) {
+      if (isFull || this.#isDue || this.#sending === 0) void this.#finish(first.folder)
+      else
+        this.#cancelGathering ??= after(uploadLimits.gatherMs, () => {
+          this.#isDue = true
+          this.#advance()
+        })
+    }
+    this.#onChange()
+  }
+
+  /** @param {Upload} upload */
+  async #send(upload) {
+    this.#sending++
+    /** @type {(offset: number, isSent: boolean) => void} */
+    const onProgress = (offset, isSent) => {
+      if (isSent) this.sentBytes += Math.max(0, offset - upload.offset)
+      this.arrivedBytes += offset - upload.offset
+      upload.offset = offset
+      this.#onChange()
+    }
+    await transfer(upload, { ...this.#context, onProgress }).then(
+      () => this.#arrived.push(upload),
+      (failure) => this.#fail(upload, failure),
+    )
+    this.#sending--
+    this.#advance()
+  }
+
+  /** @param {string} folder */
+  async #finish(folder) {
+    this.#cancelGathering?.()
+    this.#cancelGathering = undefined
+    this.#isDue = false
+    this.#isFinishing = true
+    const uploads = this.#arrived.filter((upload) => upload.folder === folder)
+    this.#arrived = this.#arrived.filter((upload) => upload.folder !== folder)
+    try {
+      const { results, wasRepeated } = await finish(folder, uploads, this.#context)
+      for (const [index, upload] of uploads.entries()) this.#settle(upload, results[index] ?? {}, wasRepeated)
+    } catch (failure) {
+      for (const upload of uploads) this.#fail(upload, /** @type {Failure} */ (failure))
+    }
+    this.#isFinishing = false
+    this.#advance()
+  }
+
+  /**
+   * @param {Upload} upload
+   * @param {import('./requests.js').Result} result
+   * @param {boolean} wasRepeated
+   */
+  #settle(upload, { placed, failed }, wasRepeated) {
+    if (placed) {
+      // The first request added it, and its answer was lost.
+      const isOwn = wasRepeated && upload.wasSent && placed.outcome === 'skipped'
+      this.placed.push({ ...placed, upload, outcome: isOwn ? 'added' : placed.outcome })
+    } else if (
+      ['UPLOAD_UNKNOWN', 'MISMATCH'].includes(failed?.code ?? '') &&
+      upload.restarts++ < uploadLimits.restartsMax
+    )
+      this.#waiting.push(Object.assign(upload, { cid: undefined }))
+    else this.failed.push({ upload, why: failed?.message ?? '' })
+  }
+
+  /**
+   * @param {Upload} upload
+   * @param {Failure} failure
+   */
+  #fail(upload, failure) {
+    this.failed.push({ upload, why: failure.message })
+    if (reactionTo(failure, 0) === 'skip') return
+    for (const other of this.#waiting.toReversed())
+      if (other.folder === upload.folder) this.failed.push({ upload: other, why: failure.message })
+    this.#waiting = this.#waiting.filter((other) => other.folder !== upload.folder)
+  }
+}
