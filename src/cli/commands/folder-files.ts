@@ -1,10 +1,11 @@
-// `potluck folder put`, `delete`, `mv` and `settle`: changing a shared folder through the running peer, such as from a script or over SSH. Where the
+// `potluck folder put`, `delete`, `undelete`, `mv`, `mkdir` and `settle`: changing a shared folder through the running peer, such as from a script or over SSH. Where the
 // folder is open on a disk, the tools for files do the same.
 import { basename } from 'node:path'
+import type { FileFailure } from '../../api/folder-files.ts'
 import { formatSize } from '../../core/units.ts'
-import { NodeError } from '../../home/errors.ts'
+import { NodeError, type NodeErrorCode } from '../../home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
-import { oneLine } from '../output.ts'
+import { type Output, oneLine } from '../output.ts'
 import { sourceAt } from '../source.ts'
 import { uploadFile } from '../upload.ts'
 import { count } from './folder-versions.ts'
@@ -47,26 +48,7 @@ export const registerFolderFiles: Register = (folder) => {
       await output.result(put, `${put.name}/${put.file}  ${formatSize(put.size)}${copies}`)
     }),
   })
-  define(folder, {
-    name: 'delete',
-    args: '<name> <file>',
-    summary: 'delete a file or directory from a folder on all machines; it can be restored',
-    examples: ['potluck folder delete photos 2026/blurred.jpg'],
-    action: onPeer(async ({ peer, output, signal }, [name = '', file = '']) => {
-      const deleted = await peer.folders.delete(name, file, { signal })
-      await output.result(deleted, `${deleted.file}  ${count(deleted.files, 'file')} deleted`)
-    }),
-  })
-  define(folder, {
-    name: 'mv',
-    args: '<name> <from> <to>',
-    summary: 'rename or move a file or directory in a folder, on all machines; nothing is overwritten',
-    examples: ['potluck folder mv photos inbox/beach.jpg 2026/beach.jpg', 'potluck folder mv photos 2025 archive/2025'],
-    action: onPeer(async ({ peer, output, signal }, [name = '', from = '', to = '']) => {
-      const moved = await peer.folders.move(name, from, to, { signal })
-      await output.result(moved, `${oneLine(moved.to)}  ${count(moved.files, 'file')} moved`)
-    }),
-  })
+  registerPaths(folder)
   define(folder, {
     name: 'settle',
     args: '<name> <copy>',
@@ -85,4 +67,68 @@ export const registerFolderFiles: Register = (folder) => {
       await output.result(settled, `kept as ${settled.file}`)
     }),
   })
+}
+
+const registerPaths: Register = (folder) => {
+  define(folder, {
+    name: 'delete',
+    args: '<name> <file...>',
+    summary: 'delete files or directories from a folder on all machines; they can be restored',
+    examples: ['potluck folder delete photos 2026/blurred.jpg'],
+    action: onPeer(async ({ peer, output, signal }, [name = '', ...files]) => {
+      if (files.length > 1)
+        return await report(output, name, await peer.folders.deleteMany(name, files, { signal }), 'deleted')
+      const deleted = await peer.folders.delete(name, files[0]!, { signal })
+      await output.result(deleted, `${deleted.file}  ${count(deleted.files, 'file')} deleted`)
+    }),
+  })
+  define(folder, {
+    name: 'undelete',
+    args: '<name> <file...>',
+    summary: 'undo the last deletion of files or directories; nothing is overwritten',
+    examples: ['potluck folder undelete photos 2026/blurred.jpg'],
+    action: onPeer(async ({ peer, output, signal }, [name = '', ...files]) => {
+      await report(output, name, await peer.folders.undelete(name, files, { signal }), 'restored')
+    }),
+  })
+  define(folder, {
+    name: 'mv',
+    args: '<name> <path...>',
+    summary: 'rename or move a file or directory in a folder (FROM TO), on all machines; nothing is overwritten',
+    flags: [['--into <directory>', "move all the paths into this directory ('.' is the top of the folder)"]],
+    examples: [
+      'potluck folder mv photos inbox/beach.jpg 2026/beach.jpg',
+      'potluck folder mv photos 2024 2025 --into archive',
+    ],
+    action: onPeer(async ({ peer, output, signal }, [name = '', ...paths], { into }) => {
+      if (into !== undefined)
+        return await report(output, name, await peer.folders.moveMany(name, paths, String(into), { signal }), 'moved')
+      if (paths.length !== 2) throw new NodeError('REQUEST_INVALID', 'give the old and the new path, or use --into')
+      const moved = await peer.folders.move(name, paths[0]!, paths[1]!, { signal })
+      await output.result(moved, `${oneLine(moved.to)}  ${count(moved.files, 'file')} moved`)
+    }),
+  })
+  define(folder, {
+    name: 'mkdir',
+    args: '<name> <directory>',
+    summary: 'create an empty directory in a folder',
+    examples: ['potluck folder mkdir photos 2027'],
+    action: onPeer(async ({ peer, output, signal }, [name = '', directory = '']) => {
+      const made = await peer.folders.makeDirectory(name, directory, { signal })
+      await output.result(made, `${oneLine(made.file)}  created`)
+    }),
+  })
+}
+
+/** Prints a line for each path of a batch, and throws the last failure. */
+async function report(
+  output: Output,
+  name: string,
+  { done, failed }: { done: string[]; failed: FileFailure[] },
+  verb: string,
+): Promise<void> {
+  for (const file of done) await output.result({ name, file }, `${oneLine(file)}  ${verb}`)
+  for (const { message, code } of failed.slice(0, -1)) output.fail(message, code)
+  const last = failed.at(-1)
+  if (last) throw new NodeError(last.code as NodeErrorCode, last.message)
 }

@@ -10,6 +10,7 @@ const codecs = { raw: 0x55, dagPb: 0x70 }
  * Reads one chunk at a time. Throws if the file cannot be read.
  * @param {Blob} file
  * @param {{ signal?: AbortSignal, chunkBytes?: number, linksMax?: number }} [options]
+ * @returns {Promise<string>}
  */
 export async function fileCid(file, { signal, chunkBytes = 2 ** 20, linksMax = 1024 } = {}) {
   /** @type {Part[]} */

@@ -21,11 +21,12 @@ import { patienceMs, pauseMs, reactionTo, uploadLimits } from './policy.js'
 /** @typedef {{ signal: AbortSignal, onConnection: (isUp: boolean) => void }} Context */
 /** @typedef {{ stalls: number, failures: number }} Attempts */
 
-const unreadable = {
-  status: 0,
-  code: 'UNREADABLE',
-  message: 'the file cannot be read; it may have been changed or removed, so choose it again',
+/** @returns {never} */
+function throwUnreadable() {
+  const message = 'the file cannot be read; it may have been changed or removed, so choose it again'
+  throw { status: 0, code: 'UNREADABLE', message }
 }
+
 let requestBytes = uploadLimits.requestBytes
 
 /**
@@ -36,7 +37,7 @@ let requestBytes = uploadLimits.requestBytes
 export async function transfer(upload, context) {
   const { signal, onProgress, onConnection } = context
   const { folder: name, path, file } = upload
-  const cid = upload.cid ?? (await fileCid(file, { signal }).catch(() => Promise.reject(unreadable)))
+  const cid = upload.cid ?? (await fileCid(file, { signal }).catch(throwUnreadable))
   upload.cid = cid
   const claim = { name, file: path, cid, size: file.size }
   let [furthest, vainWrites] = [0, 0]
@@ -71,11 +72,7 @@ export async function transfer(upload, context) {
  */
 async function explain(failure, body) {
   // A browser reports a file that it cannot read as a network error.
-  if (failure.status === 0)
-    await body
-      .slice(0, 1)
-      .arrayBuffer()
-      .catch(() => Promise.reject(unreadable))
+  if (failure.status === 0) await body.slice(0, 1).arrayBuffer().catch(throwUnreadable)
   if (failure.status !== 413 || body.size <= uploadLimits.requestBytesMin) throw failure
   requestBytes = uploadLimits.requestBytesMin
   throw { ...failure, status: 0, code: undefined }

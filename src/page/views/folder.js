@@ -17,6 +17,7 @@ import { Deleted } from './deleted.js'
 import { FileList } from './file-list.js'
 import { orderNamed } from './file-toolbar.js'
 import { Findings, FolderChecks } from './folder-checks.js'
+import { OpenHere } from './folder-chooser.js'
 import { FolderMore } from './folder-more.js'
 import { LinkButton } from './links.js'
 
@@ -55,7 +56,7 @@ function Directory({ name, path, query, folder }) {
         <div class="buttons">
           ${!device && listing?.total > 0 && html`<${LinkButton} linkTo=${[name, ...path].join('/')} name=${path.at(-1) ?? name} />`}
           ${!isReadOnly && html`<${AddFiles} add=${(files) => uploadTo([name, ...path], files)} />`}
-          ${isOwnTop && folder && html`<${FolderMore} folder=${folder} />`}
+          ${isOwnTop && (folder ? html`<${FolderMore} folder=${folder} />` : html`<${OpenHere} name=${name} />`)}
         </div>
       </header>
       <${Facts} name=${name} path=${path} folder=${folder} listing=${listing} showsDeleted=${query.has('deleted')} />
