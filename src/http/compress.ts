@@ -1,6 +1,8 @@
 // Compresses text for browsers. Only for answers without secrets, whose length would otherwise hint at them.
 import { pipeline, Readable } from 'node:stream'
-import { createGzip } from 'node:zlib'
+import { promisify } from 'node:util'
+import { createGzip, gzip } from 'node:zlib'
+import type { FastifyReply } from 'fastify'
 
 export const gzipHeaders = { 'content-encoding': 'gzip', vary: 'accept-encoding' }
 
@@ -11,4 +13,9 @@ export function acceptsGzip(headers: Record<string, string | string[] | undefine
 /** Reads `pieces` only as the result is read, and throws what they throw. */
 export async function* gzipped(pieces: AsyncIterable<string>): AsyncGenerator<Uint8Array> {
   yield* pipeline(Readable.from(pieces), createGzip(), () => {})
+}
+
+export async function sendText(reply: FastifyReply, text: string | Uint8Array): Promise<FastifyReply> {
+  if (!acceptsGzip(reply.request.headers)) return reply.send(text)
+  return reply.headers(gzipHeaders).send(await promisify(gzip)(text))
 }

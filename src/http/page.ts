@@ -8,6 +8,7 @@ import type { FastifyInstance } from 'fastify'
 import { codeOf } from '../base/errors.ts'
 import { NodeError } from '../home/errors.ts'
 import type { PageLinks } from '../operations/page-links.ts'
+import { sendText } from './compress.ts'
 import type { Sessions } from './sessions.ts'
 
 export interface PageDeps {
@@ -91,7 +92,7 @@ export function servePageFiles(app: FastifyInstance, { isForDevices }: { isForDe
     if (!library) return reply.callNotFound()
     const { script = '', end = '' } = library
     const text = await readFile(new URL(script, import.meta.resolve(name)), 'utf8')
-    return reply.headers({ ...always, 'content-type': types['.js'] }).send(text + end)
+    return await sendText(reply.headers({ ...always, 'content-type': types['.js'] }), text + end)
   })
   app.get('/page/*', async (request, reply) => {
     const path = (request.params as { '*': string })['*']
@@ -100,7 +101,7 @@ export function servePageFiles(app: FastifyInstance, { isForDevices }: { isForDe
     if (!type) return reply.callNotFound()
     try {
       const bytes = await readFile(new URL(path, folder))
-      return await reply.headers({ ...always, 'content-type': type }).send(bytes)
+      return await sendText(reply.headers({ ...always, 'content-type': type }), bytes)
     } catch (error) {
       if (codeOf(error) === 'ENOENT') return reply.callNotFound()
       throw error

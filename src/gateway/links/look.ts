@@ -64,6 +64,7 @@ ul+.gallery,.gallery+ul{margin-top:clamp(1.25rem,3vw,2rem)}
 .files b{font-weight:500;overflow-wrap:anywhere}
 .files small{color:var(--soft);font-size:.875rem;font-variant-numeric:tabular-nums;white-space:nowrap}
 main{flex:1}
+html:has(.step){overscroll-behavior-x:none}
 .show{align-items:center;display:flex;flex:1;justify-content:center;padding-bottom:.5rem;position:relative}
 .show>img,.show>video{border-radius:.75rem;display:block;max-height:calc(100dvh - 16rem);max-width:100%;min-height:0}
 .show>img{background:repeating-conic-gradient(#8881 0 25%,#0000 0 50%) 0/1.5rem 1.5rem}

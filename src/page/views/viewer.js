@@ -92,8 +92,8 @@ function useNeighbours({ name, path, entries, entry }) {
 
 /** What was there just before it was deleted is there again. */
 async function undelete(name, file) {
-  const [last] = await ask('folder/versions', { name, file, most: 1 })
-  await ask('folder/restore', { name, file, atMs: justBefore(last.at) })
+  const { failed } = await ask('folder/undelete', { name, files: [file] })
+  if (failed.length > 0) sayWrong(failed[0])
 }
 
 export const justBefore = (at) => new Date(at).getTime() - 1
