@@ -44,6 +44,8 @@ test('the owner pairs a read-only phone, sees that it was used, and revokes it',
     'Folders',
     'Search',
   ])
+  await device.getByRole('link', { name: /photos/ }).waitFor()
+  assert.deepEqual(await device.getByRole('main').getByRole('button').allInnerTexts(), [], 'no controls of the owner')
   await device.getByRole('link', { name: /photos/ }).click()
   await device.getByText('note.txt').waitFor()
   await device.evaluate(() => localStorage.clear())

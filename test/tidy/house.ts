@@ -86,7 +86,17 @@ const house: Record<string, Room> = {
   operations: {
     floor: 7,
     imports: 'below',
-    vendors: [...words, ...disk, 'node:child_process', 'node:crypto', 'node:net', 'node:os', 'node:url', 'sharp'],
+    vendors: [
+      ...words,
+      ...disk,
+      'node:child_process',
+      'node:crypto',
+      'node:net',
+      'node:os',
+      'node:sea',
+      'node:url',
+      'sharp',
+    ],
   },
   http: {
     floor: 8,
