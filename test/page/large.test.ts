@@ -20,7 +20,11 @@ test('views stay small in a large cluster, also while it changes', { skip: noBro
   await using viewer = await Viewer.open({ as })
   const { page, errors } = await viewer.look()
   let asked: string[] = []
-  page.on('request', (request) => asked.push(new URL(request.url()).pathname))
+  page.on('request', (request) => {
+    const { pathname } = new URL(request.url())
+    // The page may still be loading itself.
+    if (!/^\/(page\/|session$)/.test(pathname)) asked.push(pathname)
+  })
   const views = {
     '#/': 'All 200 machines',
     '#/folders': 'folder 39',

@@ -47,7 +47,7 @@ export function FolderMore({ folder }) {
     end: Ending,
   }[shown]
   return html`
-    <button class="bare" aria-label="More" onClick=${() => show('all')}><${Icon} name="more" /></button>
+    <button class="folder-menu" aria-label="More" onClick=${() => show('all')}><${Icon} name="more" /></button>
     ${View && html`<${View} folder=${folder} name=${folder.name} way=${shown} show=${show} onClose=${close} />`}
   `
 }
