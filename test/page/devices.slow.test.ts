@@ -48,6 +48,10 @@ test('the owner pairs a read-only phone, sees that it was used, and revokes it',
   assert.deepEqual(await device.getByRole('main').getByRole('button').allInnerTexts(), [], 'no controls of the owner')
   await device.getByRole('link', { name: /photos/ }).click()
   await device.getByText('note.txt').waitFor()
+  assert.deepEqual(
+    await device.getByRole('button', { name: /add|upload|link|new|delete|settings/i }).allInnerTexts(),
+    [],
+  )
   await device.evaluate(() => localStorage.clear())
   await device.reload()
   await device.getByText('note.txt').waitFor()
