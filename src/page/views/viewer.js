@@ -96,8 +96,6 @@ async function undelete(name, file) {
   if (failed.length > 0) sayWrong(failed[0])
 }
 
-export const justBefore = (at) => new Date(at).getTime() - 1
-
 const versionsShown = 100
 
 function Versions({ name, file, entry, old, show, mayRestore }) {
