@@ -1,4 +1,4 @@
-// A choice of the user that this browser remembers, such as the order of files.
+// A choice of the user that this browser remembers in its local storage, such as the order of files. The peer never sees it.
 import { useState } from 'preact/hooks'
 
 /**

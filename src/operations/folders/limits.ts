@@ -1,4 +1,4 @@
-// Limits of browsing, batches and resumable uploads, each with its reason.
+// Limits of browsing a folder, of changing many paths at once, and of resumable uploads, each with its reason.
 
 export const fileLimits = {
   /** One change holds all its edits in memory, and other writes to the folder wait for it. */

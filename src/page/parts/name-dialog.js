@@ -1,4 +1,4 @@
-// Asks for the name of a file or directory.
+// A dialog that asks for the name of a file or directory. It stays open and shows the reason if the name is refused.
 import { html } from 'htm/preact'
 import { useEffect, useRef } from 'preact/hooks'
 import { Act } from './act.js'

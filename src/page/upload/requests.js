@@ -91,6 +91,8 @@ export function finish(name, uploads, context) {
     return { file: path, cid, size: file.size, modifiedMs: Math.max(0, Math.round(file.lastModified)), anyName }
   })
   return withRetries(context, async (attempts) => {
+    // The peer writes a whole batch to its disk before it answers.
+    attempts.stalls = Math.max(attempts.stalls, 2)
     const { results } = await post('finish', JSON.stringify({ name, files, replace }), { signal, attempts })
     context.onConnection(true)
     return { results, wasRepeated: attempts.failures > 0 }

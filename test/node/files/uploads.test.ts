@@ -2,7 +2,9 @@
 import assert from 'node:assert/strict'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import test from 'node:test'
+import { systemClock } from '../../../src/base/clock.ts'
 import { uploadFile } from '../../../src/cli/upload.ts'
+import { uploadLimits } from '../../../src/operations/served/uploads.ts'
 import { Machines } from '../access/machines.ts'
 import { cidOf, MiB, namesIn, noise, streamOf, upload } from './content.ts'
 
@@ -70,7 +72,7 @@ test('content decides what is skipped, and a claimed CID gives nothing from else
   await assert.rejects(folders.uploadCheck('photos', file, cid, 2 ** 50), /at most/)
 })
 
-test('a full disk and a paused folder refuse an upload and keep what has arrived', async (t) => {
+test('a full disk and a paused or one-way folder refuse an upload; what has arrived is kept for a day', async (t) => {
   await using machines = new Machines()
   const machine = await machines.start('nas')
   const { folders, served } = machine.peer
@@ -86,4 +88,20 @@ test('a full disk and a paused folder refuse an upload and keep what has arrived
   assert.match((await folders.browse('photos', '')).readOnly, /paused/)
   await folders.resume('photos')
   assert.deepEqual(await upload(folders, 'photos', 'v', video), ['added', 'v', MiB])
+
+  const claim = ['photos', 'w', await cidOf('w'), 1]
+  await folders.uploadWrite(...claim, 0, streamOf('w'))
+  for (const [idleMs, offset] of [
+    [uploadLimits.idleMs / 2, 1],
+    [2 * uploadLimits.idleMs, 0],
+  ]) {
+    const later = systemClock.nowMs() + idleMs
+    const clock = t.mock.method(systemClock, 'nowMs', () => later)
+    await machine.peer.uploads.step(t.signal)
+    clock.mock.restore()
+    assert.deepEqual(await folders.uploadCheck(...claim), { offset })
+  }
+  mkdirSync(machine.at('mirror'))
+  await folders.share(machine.at('mirror'), { mode: 'receive' })
+  await assert.rejects(upload(folders, 'mirror', 'v', 'v'), { code: 'ROLE_REFUSED', message: /receive-only/ })
 })
