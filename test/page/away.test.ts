@@ -50,7 +50,7 @@ test('the page waits for a peer that stops, and goes on with it, or with its nex
   await page.getByRole('heading', { name: 'Welcome' }).waitFor()
 })
 
-test('what could not be added while the peer was away can be tried again', { skip: noBrowser }, async () => {
+test('a file that is added while the peer is away arrives when it is back', { skip: noBrowser }, async () => {
   await using viewer = await Viewer.open()
   const path = join(viewer.directory, 'notes')
   await mkdir(path)
@@ -64,12 +64,11 @@ test('what could not be added while the peer was away can be tried again', { ski
     .locator('input[type=file]')
     .first()
     .setInputFiles({ name: 'day.txt', mimeType: '', buffer: Buffer.from('sun') })
-  await page.getByText('day.txt could not be added').waitFor()
+  await page.getByText('The connection is interrupted').waitFor()
   await page.getByRole('link', { name: 'list.txt' }).click()
   await page.locator('.preview').getByText('Potluck does not answer').waitFor()
   await page.keyboard.press('Escape')
   await viewer.serve()
   // Beside what was said of the file that was looked at.
-  await page.getByRole('button', { name: 'Try again' }).click()
   await page.getByText('1 file added').waitFor()
 })

@@ -140,7 +140,9 @@ test('a paired phone has only the controls that it may use, and stops when revok
     await page.getByRole('button', { name: 'Select' }).waitFor()
   }
   const controls = (page) =>
-    page.locator('main button:visible').evaluateAll((all) => all.map((one) => one.ariaLabel ?? one.textContent.trim()))
+    page
+      .locator('main button:visible:not([role])')
+      .evaluateAll((all) => all.map((one) => one.ariaLabel ?? one.textContent.trim()))
   await pair(page, false)
   await choose(page, picked('a.txt', 'a'))
   await page.getByRole('link', { name: 'a.txt' }).waitFor()
