@@ -69,6 +69,5 @@ test('a file that is added while the peer is away arrives when it is back', { sk
   await page.locator('.preview').getByText('Potluck does not answer').waitFor()
   await page.keyboard.press('Escape')
   await viewer.serve()
-  // Beside what was said of the file that was looked at.
   await page.getByText('1 file added').waitFor()
 })
