@@ -89,7 +89,8 @@ test('the page loads from here alone, is small, and runs no script of others', a
     const file = await fetch(server.address + path)
     assert.equal(file.status, 200, path)
     const code = await file.text()
-    sizes.set(path, Buffer.byteLength(code))
+    // As sent: `fetch` accepts gzip, as every browser does.
+    sizes.set(path, Number(file.headers.get('content-length') ?? Buffer.byteLength(code)))
     if (!path.endsWith('.js')) continue
     // TypeScript files are named only in JSDoc types, which browsers do not load.
     for (const [, name = ''] of code.matchAll(/\b(?:from|import)\s*\(?["']([^"']+)["']/g))
