@@ -2,6 +2,12 @@
 import { to } from './place.js'
 import { counted, sizeText } from './words.js'
 
+const withoutReaders = {
+  loss: 'It has no recovery key yet.',
+  access: 'Its recovery key is the only way back.',
+  unknown: 'If they are lost too, only its recovery key brings it back.',
+}
+
 /** @typedef {import('../api/risk.ts').RiskFinding} RiskFinding */
 /** @typedef {{ title: string, advice?: string, link?: [text: string, href: string] }} Description */
 
@@ -49,14 +55,17 @@ export function describeFinding({ kind, severity, folder, count, bytes, obstacle
       advice: 'They are never sent. Copy these files into a folder that sends.',
       ...open,
     },
-    records: { title: `${amount('record')} locating folders and pins would be lost`, ...addMachine },
+    records: { title: `${amount('record')} locating folders and pins may be lost`, ...addMachine },
     soleReader: {
-      title: 'No other machine can read this private folder',
-      advice: `${severity === 'loss' ? 'It has no recovery key yet.' : 'Its recovery key is the only way back.'} Store the key away from the machine, or grant another machine access.`,
+      title:
+        severity === 'unknown'
+          ? 'No other reader of this private folder is online'
+          : 'No other machine can read this private folder',
+      advice: `${withoutReaders[severity]} Store the key away from the machine, or grant another machine access.`,
       ...open,
     },
     soleAdmin: {
-      title: 'It is the only admin',
+      title: severity === 'unknown' ? 'No other admin is online' : 'It is the only admin',
       advice: 'Nobody could add or remove machines or change roles any more. Make another machine an admin.',
       link: ['See the machines', to('machines')],
     },

@@ -10,6 +10,7 @@ import {
   levelOfWrite,
   levels,
   Tally,
+  untracked,
   worstOf,
 } from '../../src/operations/risk/decide.ts'
 import { riskLimits } from '../../src/operations/risk/limits.ts'
@@ -70,11 +71,13 @@ test('less evidence never makes anything proven', () => {
   fc.assert(holds, seeded)
 })
 
-test('a record is proven only by a copy that another member has sent', () => {
+test('a record is proven only by a current copy that another member has sent', () => {
   const holds = fc.property(machines, (all) => {
-    const copies = all.filter(({ luck, isSilent }) => luck && !isSilent)
+    const copies = all.flatMap(({ peer, luck, isSilent }) => (isSilent ? [] : [{ peer, isCurrent: luck }]))
     const silent = new Set(all.flatMap(({ peer, isSilent }) => (isSilent ? [peer] : [])))
-    const { level } = exposureOfRecord(copies, { target, silent })
+    const exposure = exposureOfRecord(copies, { target, silent })
+    const { level } = exposure
+    assert.equal(untracked(exposure).level === levels.proven, level === levels.proven)
     const others = all.slice(1)
     if (level === levels.proven) assert.ok(others.some(({ luck }) => luck))
     if (level === levels.loss) assert.ok(!others.some(({ luck }) => luck))

@@ -124,6 +124,20 @@ test('a storage machine saves a private folder, by its key alone, and no plain o
   assert.deepEqual(next.read('diary/today.txt'), secret)
 })
 
+test('a reader or an admin that is offline is not counted on', async () => {
+  await using machines = new Machines()
+  const laptop = await machines.start('laptop')
+  const tablet = await machines.invite(laptop, 'tablet', { role: 'admin' })
+  await machines.invite(laptop, 'attic', { role: 'member' })
+  laptop.write('diary/today.txt', 'dear diary')
+  await laptop.peer.folders.share(laptop.at('diary'), { private: true })
+  await laptop.peer.folders.grant('diary', tablet.id)
+  await proven(laptop, 'diary', 3, 1)
+  await reportWhen(laptop, ({ verdict }) => verdict === 'nothing')
+  await tablet.stop()
+  await reportWhen(laptop, (report) => kindsOf(report).join() === 'unknown soleReader,unknown soleAdmin')
+})
+
 test('a private folder that is not open here, and held here encrypted, is named file by file', async () => {
   await using machines = await clusterOf([{ capacity: 0 }, {}])
   const [writer, holder] = machines

@@ -76,15 +76,19 @@ function describe({ kind, severity, count, bytes, obstacles }: RiskFinding): [wh
     unshareable: [`${counted(count, 'file')} cannot be shared`, "'potluck folder status' gives the reasons"],
     localChanges: [`${counted(count, 'local change')} in a receive-only folder`, 'copy them into a folder that sends'],
     records: [
-      `${counted(count, 'record')} that locate folders and pins would be lost`,
+      `${counted(count, 'record')} that locate folders and pins have no current copy on another machine`,
       "add a machine with 'potluck invite', and keep 'potluck config copies' at 2 or more",
     ],
     soleReader: [
-      `no other machine can read this private folder, ${severity === 'loss' ? 'and it has no recovery key' : 'so its recovery key is the only way back'}`,
+      severity === 'unknown'
+        ? 'no other reader of this private folder is online'
+        : `no other machine can read this private folder, ${severity === 'loss' ? 'and it has no recovery key' : 'so its recovery key is the only way back'}`,
       "keep the output of 'potluck folder key' elsewhere, or add a reader with 'potluck folder grant'",
     ],
     soleAdmin: [
-      'it is the only admin: nobody could invite, forget or change roles any more',
+      severity === 'unknown'
+        ? 'no other admin is online'
+        : 'it is the only admin: nobody could invite, forget or change roles any more',
       "make another machine an admin with 'potluck role MACHINE admin'",
     ],
     unchecked: ['not everything could be checked'],

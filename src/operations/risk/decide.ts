@@ -63,13 +63,35 @@ export function exposureOfCopies(evidence: CopyEvidence, { target, silent }: Sce
   return { level: obstacles.some(({ reason }) => reason !== 'full') ? levels.unknown : levels.loss, obstacles }
 }
 
-/** `copies`: the members that have just sent the version that matters. */
-export function exposureOfRecord(copies: readonly Pick<RecordCopy, 'peer'>[], { target, silent }: Scenario): Exposure {
-  if (copies.some(({ peer }) => peer !== target)) return proven
+/** `copies`: the members that have just sent the record. An outdated version is no copy. */
+export function exposureOfRecord(copies: readonly RecordCopy[], { target, silent }: Scenario): Exposure {
+  if (copies.some(({ peer, isCurrent }) => isCurrent && peer !== target)) return proven
   const obstacles = [...silent].flatMap((peerId): Obstacle[] =>
     peerId === target ? [] : [{ reason: 'offline', peerId }],
   )
   return { level: obstacles.length > 0 ? levels.unknown : levels.loss, obstacles }
+}
+
+/** Content whose record is lost may be found again, or may not. */
+export function untracked({ level, obstacles }: Exposure): Exposure {
+  return level === levels.proven ? proven : { level: levels.unknown, obstacles }
+}
+
+/** Whether a finding about records adds nothing to those about content: there is a loss, or the same machines are missing. */
+export function repeats({ obstacles }: RiskFinding, content: readonly RiskFinding[]): boolean {
+  const named = new Set(content.flatMap((one) => one.obstacles.map(({ peerId }) => peerId)))
+  const isNamed = obstacles.length > 0 && obstacles.every(({ peerId }) => named.has(peerId))
+  return isNamed || content.some(({ severity }) => severity === 'loss')
+}
+
+/** `heirs`: the other machines with the same right. If none of them is here, they may all be dead already. */
+export function absentHeirs(
+  kind: 'soleReader' | 'soleAdmin',
+  heirs: readonly PeerId[],
+  isAbsent: (peer: PeerId) => boolean,
+): RiskFinding[] {
+  const obstacles = heirs.map((peerId): Obstacle => ({ reason: 'offline', peerId }))
+  return heirs.every(isAbsent) ? [findingOf(kind, 'unknown', { obstacles })] : []
 }
 
 /** For content that needs all of its parts. */

@@ -13,7 +13,18 @@ import { memberNamed, requireMember } from '../../node/membership.ts'
 import type { Online } from '../../node/online.ts'
 import { groupPrefix, isOfPin, keysOfSet, setOfKey } from '../../pins/groups/record.ts'
 import { type Pin, pinKey, pinPrefix } from '../../pins/pin.ts'
-import { conclude, type Exposure, exposureOfRecord, findingOf, levels, Tally, worstOf } from './decide.ts'
+import {
+  absentHeirs,
+  conclude,
+  type Exposure,
+  exposureOfRecord,
+  findingOf,
+  levels,
+  repeats,
+  Tally,
+  untracked,
+  worstOf,
+} from './decide.ts'
 import { type Check, exposureOfState, recordsBelow, statesOf, wantedPin } from './evidence.ts'
 import { contentRisk, diskRisk, type FolderCheck } from './folder-risk.ts'
 import { riskLimits } from './limits.ts'
@@ -69,11 +80,10 @@ export async function riskReport(
   const content = [...folders.findings, ...pinned.findings, ...named.findings]
   const { verdict, findings } = conclude([
     ...content,
-    // Beside a loss they would only repeat it.
-    ...(content.some(({ severity }) => severity === 'loss') ? [] : records.findings),
+    ...records.findings.filter((finding) => !repeats(finding, content)),
     ...(hidden.length > 0 ? [findingOf('unchecked', 'unknown', { obstacles })] : []),
     ...(isRemote ? [findingOf('remote', 'unknown')] : []),
-    ...(isSoleAdmin(components, target) ? [findingOf('soleAdmin', 'access')] : []),
+    ...adminRisk(components, check),
   ])
   for (const finding of findings)
     finding.obstacles = finding.obstacles.map((one) => ({ ...one, machine: one.peerId && names.get(one.peerId) }))
@@ -91,8 +101,7 @@ async function nameRisk(circle: Circle, records: Tally, check: Check): Promise<S
   let checked = 0
   for await (const { key, copies } of recordsBelow(circle.records, 'name/', check)) {
     checked++
-    const current = copies.filter(({ isCurrent }) => isCurrent)
-    names.add(exposureOfRecord(current, check), key.slice('name/'.length))
+    names.add(exposureOfRecord(copies, check), key.slice('name/'.length))
   }
   for await (const { key, copies } of recordsBelow(circle.records, 'folder/', check))
     records.add(untracked(exposureOfRecord(copies, check)), key.slice('folder/'.length))
@@ -100,12 +109,6 @@ async function nameRisk(circle: Circle, records: Tally, check: Check): Promise<S
     records.add(untracked(exposureOfRecord(copies, check)), undefined)
   return { checked, findings: names.findings }
 }
-
-/** Content whose record is lost may be found again, or may not. A silent owner is reported with the content itself. */
-const untracked = ({ level }: Exposure): Exposure => ({
-  level: level === levels.loss ? levels.unknown : levels.proven,
-  obstacles: [],
-})
 
 async function pinRisk(components: Components, records: Tally, check: Check): Promise<Section> {
   const known = new Set<string>()
@@ -157,9 +160,11 @@ async function folderRisk(online: Online, sets: Map<string, GroupSet>, check: Fo
   const all = await foldersOf(online, check)
   const soleReads = ledger.soleReaderOf(check.target)
   const readerRisk = (id: string): RiskFinding[] => {
-    if (!soleReads.includes(id)) return []
-    const hasKey = readersOf(components, id).some(({ hasRecoveryKey }) => hasRecoveryKey)
-    return [findingOf('soleReader', hasKey ? 'access' : 'loss')]
+    const readers = readersOf(components, id)
+    if (soleReads.includes(id))
+      return [findingOf('soleReader', readers.some(({ hasRecoveryKey }) => hasRecoveryKey) ? 'access' : 'loss')]
+    const heirs = readers.flatMap(({ peer }) => (peer === check.target ? [] : [peer]))
+    return heirs.length < readers.length ? absentHeirs('soleReader', heirs, isAbsent(components.members, check)) : []
   }
   const findings: RiskFinding[] = []
   for (const { name, ids, open } of all) {
@@ -199,8 +204,19 @@ async function foldersOf(
   return [...here, ...known.filter(({ ids }) => !ids.some((id) => openIds.has(id)))]
 }
 
-function isSoleAdmin({ members, ledger }: Components, target: PeerId): boolean {
-  const others = members.members().filter(({ peer, state }) => peer !== target && state === 'joined')
-  const isAdmin = (peer: PeerId): boolean => ledger.roleOf(peer) === 'admin'
-  return isAdmin(target) && others.length > 0 && !others.some(({ peer }) => isAdmin(peer))
+function adminRisk({ members, ledger }: Components, check: Check): RiskFinding[] {
+  const others = members
+    .members()
+    .flatMap(({ peer, state }) => (peer !== check.target && state === 'joined' ? [peer] : []))
+  const admins = others.filter((peer) => ledger.roleOf(peer) === 'admin')
+  // Where all are admins, whoever survives is one.
+  if (ledger.roleOf(check.target) !== 'admin' || admins.length === others.length) return []
+  return admins.length === 0
+    ? [findingOf('soleAdmin', 'access')]
+    : absentHeirs('soleAdmin', admins, isAbsent(members, check))
+}
+
+/** A member that stores no records is never asked for any, so its silence goes unnoticed. */
+function isAbsent(members: Components['members'], { silent, self }: Check): (peer: PeerId) => boolean {
+  return (peer) => peer !== self && (silent.has(peer) || members.member(peer)?.liveness !== 'alive')
 }
