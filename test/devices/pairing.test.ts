@@ -1,4 +1,5 @@
 // Pairing, restarting and revoking, on real peers.
+
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
@@ -8,6 +9,7 @@ import { buffer, text } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { selfSigned } from '../../src/http/devices/self-signed.ts'
 import { Machines } from '../node/access/machines.ts'
+import { cidOf } from '../node/files/content.ts'
 import { until } from '../twins/until.ts'
 import { answerTo, content, onLoopback, Phone } from './phone.ts'
 
@@ -100,7 +102,7 @@ test('a device survives a restart, and the listener returns only while there is 
   await assert.rejects(phone.ask('status'), { code: 'ECONNREFUSED' })
 })
 
-test('revoking on another machine ends an upload, a download and the events, and stores nothing', async () => {
+test('revoking on another machine ends an upload, a download and the events, and adds no file', async () => {
   await using machines = new Machines()
   const nas = await machines.start('nas', onLoopback)
   await nas.peer.folders.create('photos')
@@ -109,7 +111,8 @@ test('revoking on another machine ends an upload, a download and the events, and
   const phone = await Phone.pair(nas)
   const [events, download] = [await phone.stream('/api/v1/events'), await phone.stream('/file/photos/film')]
   const headers = { 'content-type': 'application/octet-stream', 'content-length': String(8 << 20) }
-  const upload = phone.begin('/api/v1/folder/put?name=photos&file=half', { method: 'POST', headers })
+  const claim = `name=photos&file=half&cid=${await cidOf('half')}&size=${8 << 20}&offset=0`
+  const upload = phone.begin(`/api/v1/folder/upload/write?${claim}`, { method: 'POST', headers })
   const [answer, before] = [answerTo(upload), nas.blockBytes()]
   upload.write(randomBytes(4 << 20))
   await until('the upload is being stored', () => nas.blockBytes() > before)

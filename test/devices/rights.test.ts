@@ -27,6 +27,7 @@ const taxes = await peer.folders.put('taxes', 'beach return.txt', content('incom
 await peer.folders.put('diary', 'beach day.txt', content('dear diary'))
 await peer.names.set('beach name', 'value')
 await until('the photo is shared', async () => (await nas.folder('photos')).files === 1)
+await peer.folders.put('photos', 'a', content('a'))
 const writer = await Phone.pair(nas, { folders: ['photos'] })
 const reader = await Phone.pair(nas, { folders: ['photos'], readOnly: true })
 
@@ -48,7 +49,6 @@ const allowed: Record<string, Row> = {
   'folder/zip': ['read'],
   'folder/versions': ['read'],
   'folder/diff': ['read', { sinceMs: 0 }],
-  'folder/put': ['write', { file: 'a', content: 'a' }],
   'folder/mv': ['write', { from: 'a', to: 'b' }],
   'folder/settle': ['write', { file: 'b', keep: 'both' }, 'FOLDER_PATH_UNKNOWN'],
   'folder/restore': ['write', { file: 'b', atMs: Date.now() + 3_600_000 }],
@@ -67,7 +67,7 @@ const denied = `
   add get cat ls find export import pin/add pin/rm pin/restore pin/ls gc verify
   peers connect members machines leave forget recover invite role join rotate doctor config stop ui
   name/get name/set name/rm name/ls name/watch name/history name/policy name/policies name/publish name/resolve
-  folder/places folder/grant folder/revoke folder/key folder/recover folder/select folder/pause folder/resume
+  folder/put folder/places folder/grant folder/revoke folder/key folder/recover folder/select folder/pause folder/resume
   folder/create folder/share folder/open folder/set folder/scan folder/revert folder/purge folder/rm folder/close
   key/create key/ls key/rm link link/ls link/rm activity space settings
   setup risk service/status service/install service/remove
@@ -199,7 +199,7 @@ test('errors do not name paths of the machine', async () => {
   for (const path of ['folder/status', 'folder/browse'])
     assert.deepEqual(leaksIn((await writer.ask(path, { name: 'photos' })).text), [], path)
   await peer.folders.pause('photos')
-  const { code, text } = await writer.ask('folder/put', { name: 'photos', file: 'c', content: 'c' })
+  const { code, text } = await writer.ask('folder/upload/check', { name: 'photos', ...claim })
   assert.deepEqual([code, leaksIn(text)], ['FOLDER_PAUSED', []])
   const { readOnly } = (await writer.ask('folder/browse', { name: 'photos' })).json
   assert.equal(readOnly, 'this folder cannot be changed through this machine now')

@@ -28,7 +28,6 @@ export const folderRules: Readonly<Record<string, Rule>> = {
   'folder/zip': read('file', 'only'),
   'folder/versions': read('file', 'most'),
   'folder/diff': read('sinceMs'),
-  'folder/put': write('file', 'content', 'modifiedMs'),
   'folder/upload/check': write('file', 'cid', 'size'),
   'folder/upload/write': write('file', 'cid', 'size', 'offset', 'content'),
   'folder/upload/finish': write('files', 'replace'),
