@@ -10,6 +10,7 @@ export type FoldersErrorCode =
   | 'FOLDER_UNKNOWN'
   | 'RECOVERY_KEY_INVALID'
   | 'RECOVERY_REFUSED'
+  | 'RULES_PROTECTED'
   | 'SELECTION_INVALID'
 
 export class FoldersError extends CodedError<FoldersErrorCode> {}

@@ -1,6 +1,7 @@
 // The shared state of one folder on this machine. Edits of the disk and what other machines tell are taken in one after another; each
 // result is durable, and kept from collection, before anybody hears of it. Content is fetched apart from the map: a file that nobody
 // can give now holds up no other.
+
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import { Breaks } from '../base/breaks.ts'
@@ -18,6 +19,7 @@ import { type Cost, type CostStore, costOf } from './cost.ts'
 import { DiskProgress } from './disk-progress.ts'
 import { type Draft, makeDraft } from './draft.ts'
 import { FoldersError, nothingThen } from './errors.ts'
+import { type ChangeOptions, requirePermitted, requireSameRules } from './ignore/protection.ts'
 import { type Author, editState } from './map/edits.ts'
 import { decodeState, encodeState } from './map/encoding.ts'
 import { fetchMap } from './map/fetch.ts'
@@ -147,10 +149,15 @@ export class SharedState implements FolderState {
   }
 
   /** What a path had at a time is there again, without a time nothing; how many files that changes. Throws FOLDER_PATH_UNKNOWN. */
-  restore(names: readonly string[], atMs: number | undefined, options: RestoreOptions = {}): Promise<number> {
+  restore(
+    names: readonly string[],
+    atMs: number | undefined,
+    options: RestoreOptions & ChangeOptions = {},
+  ): Promise<number> {
     return this.#change(options, async (deps) => {
       const how = { ...this.#writing('r'), atMs, deletedOnly: options.deletedOnly, evidence: options.evidence }
       const { state, changed } = await restoreState(deps, this.#state, names, how)
+      if (options.protectsRules) await requireSameRules(deps.nodes, this.#state.top, state.top)
       const had = names.length === 0 ? state.top?.files : await deps.nodes.shownAt(state.top, names)
       // Whoever goes back too far wants to have files, and not to lose them.
       if (!had && atMs !== undefined) throw nothingThen(names)
@@ -159,8 +166,9 @@ export class SharedState implements FolderState {
   }
 
   /** Somebody changes the folder without a disk; what was there becomes a version. Content as for `edit`. */
-  put(puts: readonly Put[], options: Abortable = {}): Promise<void> {
+  put(puts: readonly Put[], options: ChangeOptions = {}): Promise<void> {
     return this.#change(options, async (deps) => {
+      requirePermitted(puts, options)
       const state = await putState(deps, await this.#upgraded(deps, puts.length), puts, this.#writing('r'))
       return { state, result: undefined, items: puts.map(({ item }) => item) }
     })

@@ -180,6 +180,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   FOLDER_UNKNOWN: [notFound, 404],
   RECOVERY_KEY_INVALID: [usage, 400],
   RECOVERY_REFUSED: [refused, 403],
+  RULES_PROTECTED: [refused, 403],
   SELECTION_INVALID: [usage, 400],
 
   ADDRESS_INVALID: [usage, 400],

@@ -1,7 +1,9 @@
 // One authenticated request: its path and body, the resources that it names, and the writing of its answer.
+
 import { once } from 'node:events'
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
 import type { Clock } from '../base/clock.ts'
+import { requireOutsideRules } from '../folders/ignore/protection.ts'
 import { type Content, childrenOf, element, readXml, type XmlElement, xmlDeclaration } from '../http/xml.ts'
 import type { Grant } from '../operations/keys/record.ts'
 import type { ServedFolders, Use } from '../operations/served/folders.ts'
@@ -66,14 +68,16 @@ export class Call {
   /** Throws as `ServedFolders.open` does. */
   async locate(use: Use, path: Path = this.path): Promise<Resource> {
     const folder = await this.services.served.open(this.grant, folderOf(path), use, { signal: this.signal })
+    if (use === 'write') requireOutsideRules(path.slice(1))
     return await resourceIn(folder, path.slice(1))
   }
 
   /** Runs while no other request changes the folder, so what `work` checks still holds when it writes. */
   change<T>(work: (resource: Resource) => Promise<T>, path: Path = this.path): Promise<T> {
-    return this.services.served.change(this.grant, folderOf(path), { signal: this.signal }, async (folder) =>
-      work(await resourceIn(folder, path.slice(1))),
-    )
+    return this.services.served.change(this.grant, folderOf(path), { signal: this.signal }, async (folder) => {
+      requireOutsideRules(path.slice(1))
+      return await work(await resourceIn(folder, path.slice(1)))
+    })
   }
 
   /** Throws if the body is cut off. To stop reading it leaves the connection open for the answer. */

@@ -1,5 +1,6 @@
 // The peer as one request of a paired device sees it: the operations of the allowlist, checked against the device's grant, and a few
 // lists that are filtered to its folders. Every other operation is refused.
+
 import { isAbsolute } from 'node:path'
 import type { PeerEvent } from '../../api/events.ts'
 import type { FolderInfo, ListedFolder } from '../../api/folders.ts'
@@ -11,6 +12,7 @@ import { abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { folderName } from '../../core/input/names.ts'
+import type { ChangeOptions } from '../../folders/ignore/protection.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { NodeError } from '../../home/errors.ts'
 import { version } from '../../home/version.ts'
@@ -84,7 +86,8 @@ async function* perform(outer: Access, { name, operation }: (typeof table)[numbe
     await openFolder(access, args.name, rule.use)
     const first = fields.map((field) => (field === operation.body ? untilAborted(args[field], signal) : args[field]))
     const owner = name.slice(0, -1).reduce((object, key) => Reflect.get(object, key), access.peer as object)
-    const answer = Reflect.apply(Reflect.get(owner, name.at(-1)!), owner, [...first, { ...options, signal }])
+    const change: ChangeOptions = { signal, protectsRules: true }
+    const answer = Reflect.apply(Reflect.get(owner, name.at(-1)!), owner, [...first, { ...options, ...change }])
     for await (const result of (operation.gives === 'one' ? [answer] : answer) as AsyncIterable<never>)
       yield rule.show ? rule.show(result) : result
   } catch (error) {

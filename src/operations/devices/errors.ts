@@ -16,6 +16,7 @@ const passedOn: ReadonlySet<string> = new Set<AnyErrorCode>([
   'PAIRING_REFUSED',
   'PATH_NOT_FOUND',
   'REQUEST_INVALID',
+  'RULES_PROTECTED',
   'STOPPING',
   'TARGET_EXISTS',
   'THUMBNAILS_BUSY',

@@ -1,46 +1,47 @@
 // Deletes, moves and restores many paths in one change of a folder's state, which is published once. A path that fails is
 // reported and does not hold up the others.
+
 import type { FileFailure } from '../../api/folder-files.ts'
 import type { PeerFolders } from '../../api/operations.ts'
-import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
 import { FilesError } from '../../files/errors.ts'
+import { type ChangeOptions, requirePermitted } from '../../folders/ignore/protection.ts'
 import type { Put } from '../../folders/map/put.ts'
 import { planMove, requireParents } from '../../folders/move.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { NodeError } from '../../home/errors.ts'
 import { requireTime } from './arguments.ts'
 import { planDelete, planUndelete } from './deletion.ts'
-import { type FolderFilesDeps, newPath, pathOf, writable } from './files.ts'
+import { changerOf, type FolderFilesDeps, newPath, pathOf } from './files.ts'
 import { fileLimits } from './limits.ts'
 import type { Listings } from './listings.ts'
 import { numberedName } from './naming.ts'
 
 type Methods = Pick<PeerFolders, 'deleteMany' | 'moveMany' | 'undelete' | 'makeDirectory'>
 
-export function folderBatches({ operations, needFolders, clock }: FolderFilesDeps, listings: Listings): Methods {
-  const change = <T>(name: string, options: Abortable, work: (folder: OpenFolder, signal: AbortSignal) => Promise<T>) =>
-    operations.run(options, (signal) => needFolders().write(name, signal, (folder) => work(writable(folder), signal)))
+export function folderBatches(deps: FolderFilesDeps, listings: Listings): Methods {
+  const { clock } = deps
+  const change = changerOf(deps)
   return {
     deleteMany: (name, files, options = {}) =>
-      change(name, options, async (folder, signal) => {
+      change(name, options, async (folder, how) => {
         const { nodes, state } = folder.state
         const atMs = Math.max(0, Math.floor(clock.nowMs()))
-        return { atMs, ...(await applyAll(folder, files, signal, (names) => planDelete(nodes, state.top, names))) }
+        return { atMs, ...(await applyAll(folder, files, how, (names) => planDelete(nodes, state.top, names))) }
       }),
     undelete: (name, files, { sinceMs, ...options } = {}) =>
-      change(name, options, (folder, signal) => {
+      change(name, options, (folder, how) => {
         const { nodes, state } = folder.state
         requireTime('sinceMs', sinceMs ?? 0)
-        return applyAll(folder, files, signal, (names) => planUndelete(nodes, state.top, names, sinceMs))
+        return applyAll(folder, files, how, (names) => planUndelete(nodes, state.top, names, sinceMs))
       }),
     moveMany: (name, files, to, { keepBoth, ...options } = {}) =>
-      change(name, options, async (folder, signal) => {
+      change(name, options, async (folder, how) => {
         const { nodes, state } = folder.state
         const target = pathOf(to).length === 0 ? [] : newPath(to)
         const taken = new Set((await listings.at(folder, target)).entries.keys())
         const renamed: { file: string; storedAs: string }[] = []
-        const result = await applyAll(folder, files, signal, async (from) => {
+        const result = await applyAll(folder, files, how, async (from) => {
           const own = from.at(-1)!
           const wanted = [...target, own].join('/')
           if (wanted === from.join('/')) throw new FilesError('OPTION_CONFLICT', `'${wanted}' is there already`)
@@ -54,12 +55,12 @@ export function folderBatches({ operations, needFolders, clock }: FolderFilesDep
         return { ...result, renamed }
       }),
     makeDirectory: (name, file, options = {}) =>
-      change(name, options, async ({ state }, signal) => {
+      change(name, options, async ({ state }, how) => {
         const names = newPath(file)
         await requireParents(state.nodes, state.state.top, names)
         if (await state.nodes.shownAt(state.state.top, names))
           throw new FilesError('TARGET_EXISTS', `'${names.join('/')}' exists already`)
-        await state.put([{ names, item: { type: 'folder', mode: 0o755 } }], { signal })
+        await state.put([{ names, item: { type: 'folder', mode: 0o755 } }], how)
         return { name, file: names.join('/') }
       }),
   }
@@ -69,7 +70,7 @@ export function folderBatches({ operations, needFolders, clock }: FolderFilesDep
 async function applyAll(
   { state }: OpenFolder,
   files: readonly string[],
-  signal: AbortSignal,
+  how: ChangeOptions,
   plan: (names: string[]) => Promise<Put[]>,
 ): Promise<{ done: string[]; failed: FileFailure[] }> {
   requireBatch(files)
@@ -78,17 +79,19 @@ async function applyAll(
   const plans: Put[][] = []
   const [done, failed]: [string[], FileFailure[]] = [[], []]
   for (const file of outermost(files)) {
-    signal.throwIfAborted()
+    how.signal?.throwIfAborted()
     try {
       if (file === '') throw new FilesError('NAME_INVALID', 'give a path inside the folder, not the folder itself')
-      plans.push(await plan(file.split('/')))
+      const puts = await plan(file.split('/'))
+      requirePermitted(puts, how)
+      plans.push(puts)
       done.push(file)
     } catch (error) {
       failed.push(failureOf(file, error))
     }
   }
   const puts = plans.flat()
-  if (puts.length > 0) await state.put(puts, { signal })
+  if (puts.length > 0) await state.put(puts, how)
   return { done, failed }
 }
 
@@ -106,7 +109,7 @@ export function requireBatch(files: readonly unknown[]): void {
 
 const errorsOfOneFile = [
   ...['FOLDER_PATH_UNKNOWN', 'TARGET_EXISTS', 'OPTION_CONFLICT', 'NAME_INVALID', 'REQUEST_INVALID'],
-  ...['UPLOAD_UNKNOWN', 'MISMATCH'],
+  ...['UPLOAD_UNKNOWN', 'MISMATCH', 'RULES_PROTECTED'],
 ]
 
 /** Throws an error again if it concerns the whole batch, such as a full disk. */

@@ -7,7 +7,6 @@ import { dirname, extname, join } from 'node:path'
 import type { folderOperations } from '../../api/folders.ts'
 import type { OptionsOf } from '../../api/operation.ts'
 import type { PeerFolders } from '../../api/operations.ts'
-import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { platform } from '../../base/platform.ts'
 import { limits } from '../../core/limits.ts'
@@ -18,6 +17,7 @@ import { defaultProfile } from '../../files/unixfs/profiles.ts'
 import { requireEntryName } from '../../files/write/names.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import { FoldersError } from '../../folders/errors.ts'
+import type { ChangeOptions } from '../../folders/ignore/protection.ts'
 import { originalOf } from '../../folders/map/conflict-names.ts'
 import { listShown } from '../../folders/map/put.ts'
 import { planMove, requireParents } from '../../folders/move.ts'
@@ -44,8 +44,7 @@ export interface FolderFilesDeps {
 
 export function folderFiles(deps: FolderFilesDeps): Methods {
   const { operations, needFolders } = deps
-  const change = <T>(name: string, options: Abortable, work: (folder: OpenFolder, signal: AbortSignal) => Promise<T>) =>
-    operations.run(options, (signal) => needFolders().write(name, signal, (folder) => work(writable(folder), signal)))
+  const change = changerOf(deps)
   return {
     files: (name, file, options = {}) =>
       operations.stream(options, async function* (signal) {
@@ -64,24 +63,24 @@ export function folderFiles(deps: FolderFilesDeps): Methods {
     put: (name, file, content, options = {}) =>
       operations.run(options, (signal) => putFile(deps, [name, file, content, { ...options, signal }])),
     delete: (name, file, options = {}) =>
-      change(name, options, async ({ state }, signal) => {
+      change(name, options, async ({ state }, how) => {
         const names = pathOf(file)
         const shown = await state.nodes.shownAt(state.state.top, names)
         if (!shown) throw unknownPath(file)
-        if (shown.item.type !== 'folder') await state.put([{ names, item: undefined }], { signal })
-        const files = shown.item.type === 'folder' ? await state.restore(names, undefined, { signal }) : 1
+        if (shown.item.type !== 'folder') await state.put([{ names, item: undefined }], how)
+        const files = shown.item.type === 'folder' ? await state.restore(names, undefined, how) : 1
         return { name, file: names.join('/'), files }
       }),
     move: (name, from, to, options = {}) =>
-      change(name, options, async ({ state }, signal) => {
+      change(name, options, async ({ state }, how) => {
         const paths = { from: pathOf(from), to: newPath(to) }
         if (paths.from.length === 0) throw new NodeError('REQUEST_INVALID', 'the top of a folder cannot be moved')
         const { puts, files } = await planMove(state.nodes, state.state.top, paths)
-        await state.put(puts, { signal })
+        await state.put(puts, how)
         return { name, from: paths.from.join('/'), to: paths.to.join('/'), files }
       }),
     settle: (name, file, keep, options = {}) =>
-      change(name, options, async (folder, signal) => {
+      change(name, options, async (folder, how) => {
         requireChoice('keep', keep, ['copy', 'file', 'both'])
         const original = originalOf(pathOf(file).join('/'))
         const copy = await folder.state.nodes.shownAt(folder.state.state.top, pathOf(file))
@@ -92,11 +91,21 @@ export function folderFiles(deps: FolderFilesDeps): Methods {
           )
         const names = keep === 'both' ? await freeName(folder, original) : original.split('/')
         const gone = { names: pathOf(file), item: undefined }
-        await folder.state.put(keep === 'file' ? [gone] : [{ names, item: copy.item }, gone], { signal })
+        await folder.state.put(keep === 'file' ? [gone] : [{ names, item: copy.item }, gone], how)
         return { name, file: names.join('/') }
       }),
     places: (path = homedir()) => placesIn(path, needFolders()),
   }
+}
+
+/** Runs a change of a folder as an operation. `work` must pass `how` on to the folder's state. */
+export function changerOf({ operations, needFolders }: FolderFilesDeps) {
+  return <T>(name: string, options: ChangeOptions, work: (folder: OpenFolder, how: ChangeOptions) => Promise<T>) =>
+    operations.run(options, (signal) =>
+      needFolders().write(name, signal, (folder) =>
+        work(writable(folder), { signal, protectsRules: options.protectsRules }),
+      ),
+    )
 }
 
 type PutOptions = OptionsOf<typeof folderOperations.put> & { signal: AbortSignal }

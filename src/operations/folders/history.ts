@@ -1,5 +1,6 @@
 // The operations on the history of a folder: listing and comparing versions, restoring them, and purging them.
 // src/folders decides what they change, and who may run them.
+
 import { join } from 'node:path'
 import type { FolderChange } from '../../api/folders.ts'
 import type { PeerFolders } from '../../api/operations.ts'
@@ -8,6 +9,7 @@ import { limits } from '../../core/limits.ts'
 import { resolvePath } from '../../files/read/resolve.ts'
 import { writeTo } from '../../files/write/write.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
+import type { ChangeOptions } from '../../folders/ignore/protection.ts'
 import { attributesBelow } from '../../folders/map/attributes.ts'
 import type { Change } from '../../folders/map/changes.ts'
 import { changedSince, changesIn } from '../../folders/map/history.ts'
@@ -43,7 +45,8 @@ export function folderHistory({
       operations.run(options, async (signal) => {
         requireTime('atMs', atMs)
         const names = namesOf(file)
-        if (output === undefined) return await restoreInPlace(needFolders(), name, { names, atMs, deletedOnly, signal })
+        if (output === undefined)
+          return await restoreInPlace(needFolders(), name, { ...options, names, atMs, deletedOnly, signal })
         using handle = await needFolders().read(name, signal)
         const { folder } = handle
         const write = async (top: Directory) => {
@@ -67,7 +70,7 @@ export function folderHistory({
 async function restoreInPlace(
   folders: AllFolders,
   typed: string,
-  { names, atMs, ...how }: RestoreOptions & { names: string[]; atMs: number; signal: AbortSignal },
+  { names, atMs, ...how }: RestoreOptions & ChangeOptions & { names: string[]; atMs: number; signal: AbortSignal },
 ): ReturnType<PeerFolders['restore']> {
   const { state, disk, options, files } = await folders.write(typed, how.signal, async (folder) => {
     const { state, disk, options } = writable(folder)

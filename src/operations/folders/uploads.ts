@@ -1,5 +1,6 @@
 // The operations of resumable uploads. A claimed CID is only compared with the files of the target directory and with the bytes
 // that were sent. The store is never searched for it, so a claim reveals nothing about other content.
+
 import { CID } from 'multiformats/cid'
 import type { PlacedFile, UploadedFile } from '../../api/folder-uploads.ts'
 import type { PeerFolders } from '../../api/operations.ts'
@@ -7,6 +8,7 @@ import { Scope } from '../../base/scope.ts'
 import { CoreError, codecs } from '../../core/block.ts'
 import { formatSize } from '../../core/units.ts'
 import { leavesOf } from '../../files/read/read.ts'
+import { type ChangeOptions, requirePermitted } from '../../folders/ignore/protection.ts'
 import type { Put } from '../../folders/map/put.ts'
 import { requireParents } from '../../folders/move.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
@@ -62,7 +64,7 @@ export function folderUploads(deps: FolderUploadsDeps, listings: Listings): Meth
       operations.run(options, async (signal) => {
         requireBatch(files)
         const results = await needFolders().write(name, signal, async (folder) => {
-          await using batch = new UploadBatch(accepting(folder), { parts: parts(), listings, signal })
+          await using batch = new UploadBatch(accepting(folder), { ...options, parts: parts(), listings, signal })
           const results: Results = []
           for (const file of files) {
             const placing = batch.add({ ...file, modifiedMs: file.modifiedMs ?? clock.nowMs() }, replace)
@@ -89,7 +91,7 @@ export function folderUploads(deps: FolderUploadsDeps, listings: Listings): Meth
   }
 }
 
-interface BatchDeps {
+interface BatchDeps extends ChangeOptions {
   parts: UploadParts
   listings: Listings
   signal: AbortSignal
@@ -122,6 +124,7 @@ class UploadBatch implements AsyncDisposable {
     const { name, outcome } = placeArrival(contents, arrival)
     const names = [...above, name]
     if (outcome !== 'skipped') {
+      requirePermitted([{ names }], this.#deps)
       const { cid, sizeBytes, dagBytes } = await this.#content(claim)
       const mtimeMs = Math.max(0, Math.round(file.modifiedMs))
       // Of two files that replace the same one, the second becomes a conflict copy.

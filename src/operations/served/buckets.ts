@@ -1,5 +1,7 @@
 // Folders as buckets of objects: each read first brings the folder up to its register, and each write is a commit.
+
 import type { Committer } from '../../folders/commits/committer.ts'
+import { requireOutsideRules } from '../../folders/ignore/protection.ts'
 import type { State } from '../../folders/map/types.ts'
 import { pathOfKey } from '../../folders/objects/keys.ts'
 import { mergeKeys, walkKeys } from '../../folders/objects/listing.ts'
@@ -91,6 +93,7 @@ class FolderBucket implements Bucket {
   write: Bucket['write'] = async ({ key, object, check }) => {
     if (key === '' || Buffer.byteLength(key) > keyBytesMax || !key.isWellFormed())
       throw new NodeError('REQUEST_INVALID', `a key has between 1 and ${keyBytesMax} bytes of UTF-8`)
+    requireOutsideRules(pathOfKey(key))
     const item = object && {
       ...{ type: 'file' as const, cid: object.content.cid, sizeBytes: object.content.sizeBytes },
       ...{ dagBytes: object.content.dagBytes, mode: 0o644, extension: object.extension },

@@ -1,0 +1,39 @@
+// The ignore rules decide which files of a disk are shared, so whoever changes them can read those files or end their backup.
+// The holder of an access key must therefore not change them.
+import type { Abortable } from '../../base/abort.ts'
+import { foldedName } from '../../files/write/names.ts'
+import { FoldersError } from '../errors.ts'
+import { originalOf } from '../map/conflict-names.ts'
+import type { Nodes } from '../map/nodes.ts'
+import type { Directory } from '../map/types.ts'
+import { ruleFileNames } from './patterns.ts'
+
+export interface ChangeOptions extends Abortable {
+  /** The change is made for an access key, and is refused if it touches the ignore rules. */
+  protectsRules?: boolean | undefined
+}
+
+/** Throws RULES_PROTECTED for a path at or below an ignore file or a conflict copy of one, in any case of letters. */
+export function requireOutsideRules([first = '']: readonly string[]): void {
+  for (let name: string | undefined = foldedName(first); name !== undefined; name = originalOf(name))
+    if (ruleFileNames.includes(name))
+      throw new FoldersError(
+        'RULES_PROTECTED',
+        `a device or access key cannot change '${first}': it decides which files on the folder's machines are shared`,
+      )
+}
+
+/** Throws RULES_PROTECTED. */
+export function requirePermitted(puts: readonly { names: readonly string[] }[], options: ChangeOptions): void {
+  if (options.protectsRules) for (const { names } of puts) requireOutsideRules(names)
+}
+
+/** Throws RULES_PROTECTED if the ignore files of two top directories differ. */
+export async function requireSameRules(
+  nodes: Nodes,
+  before: Directory | undefined,
+  after: Directory | undefined,
+): Promise<void> {
+  for await (const differences of nodes.differences(before?.names, after?.names))
+    for (const [name] of differences) requireOutsideRules([name])
+}

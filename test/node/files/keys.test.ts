@@ -1,0 +1,75 @@
+// What holds for every kind of access key: a paired device, S3 and WebDAV, on one real peer.
+import assert from 'node:assert/strict'
+import { after, test } from 'node:test'
+import { onLoopback, Phone } from '../../devices/phone.ts'
+import { servedCluster } from '../../s3/harness.ts'
+import { until } from '../../twins/until.ts'
+import { serve } from '../../webdav/served.ts'
+import { cidOf, namesIn, streamOf } from './content.ts'
+
+const machines = await servedCluster([onLoopback])
+const [nas] = machines
+const { folders } = nas.peer
+const dav = await serve(nas)
+after(async () => {
+  await dav[Symbol.asyncDispose]()
+  await machines[Symbol.asyncDispose]()
+})
+
+test('no key changes the ignore rules', async () => {
+  const [name, rules] = ['rules', '.potluckignore']
+  const copy = `${rules} (conflict of ben, 2026-12-24 18.05.11)`
+  await folders.create(name)
+  await folders.put(name, 'other', streamOf('*'))
+  const atMs = Date.now()
+  await until('the clock has moved', () => Date.now() > atMs)
+  for (const file of [rules, copy, `${rules}.txt`, `below/${rules}.rtf`, 'spare'])
+    await folders.put(name, file, streamOf('secret/'))
+  await folders.delete(name, `${rules}.txt`)
+  const before = await folders.stat(name)
+
+  const phone = await Phone.pair(nas)
+  const codeOf = async (path, args) => {
+    const { code, json } = await phone.ask(`folder/${path}`, { name, ...args })
+    return code ?? (json.failed?.[0] ?? json.results?.[0].failed)?.code
+  }
+  for (const [path, args] of [
+    ['delete', { file: rules }],
+    ['delete', { file: copy }],
+    ['delete-many', { files: [`./${rules}`] }],
+    ['mv', { from: rules, to: 'moved' }],
+    ['mv', { from: 'other', to: '.PotluckIgnore.TXT' }],
+    ['move-many', { files: [`below/${rules}.rtf`], to: '' }],
+    ['mkdir', { file: `${rules}.rtf/a` }],
+    ['settle', { file: copy, keep: 'both' }],
+    ['undelete', { files: [`${rules}.txt`] }],
+    ['restore', { atMs }],
+    ['upload/finish', { files: [{ file: rules, cid: await cidOf('*'), size: 1 }], replace: true }],
+  ])
+    assert.equal(await codeOf(path, args), 'RULES_PROTECTED', `${path} ${JSON.stringify(args)}`)
+  assert.match((await phone.ask('folder/delete', { name, file: rules })).text, /decides which files/)
+
+  assert.equal(await nas.client.outcome('PUT', `/rules/${rules}`, '*'), '403 AccessDenied')
+  assert.equal(await nas.client.outcome('DELETE', `/rules/${rules}`), '403 AccessDenied')
+  for (const [method, path, destination] of [
+    ['PUT', rules],
+    ['DELETE', rules],
+    ['LOCK', `${rules}.txt`],
+    ['MKCOL', `${rules}.txt`],
+    ['MOVE', rules, '/rules/moved'],
+    ['COPY', 'other', `/rules/${rules}`],
+  ]) {
+    const lock = '<lockinfo xmlns="DAV:"><lockscope><exclusive/></lockscope><locktype><write/></locktype></lockinfo>'
+    const body = method === 'LOCK' ? lock : undefined
+    assert.equal(await dav.status(method, `/rules/${path}`, destination && { destination }, body), 403, method)
+  }
+  assert.deepEqual(await folders.stat(name), before)
+
+  assert.equal((await dav.send('GET', `/rules/${rules}`)).text, 'secret/')
+  const later = Date.now()
+  await until('the clock has moved', () => Date.now() > later)
+  const { json } = await phone.ask('folder/delete-many', { name, files: [rules, 'below', 'spare'] })
+  assert.deepEqual(json.done, ['below', 'spare'])
+  assert.equal(await codeOf('restore', { atMs: later }), undefined)
+  assert.ok((await namesIn(folders, name)).includes('spare'))
+})
