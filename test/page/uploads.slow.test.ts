@@ -100,6 +100,15 @@ test('reused names keep every photo, and refusals stop with one message', { skip
   assert.deepEqual(await namesIn(folders, 'photos'), [hostile.replace('.jpg', ' (2).jpg'), hostile, 'notes.txt'])
   assert.equal((await folders.stat('photos', 'notes.txt')).cid, await cidOf('new'))
 
+  await folders.set('photos', { keepMs: 0 })
+  await choose(page, picked('notes.txt', 'newest'))
+  await panel.getByRole('button', { name: 'Replace' }).click()
+  await page.getByRole('dialog', { name: 'Replace 1 older file?' }).waitFor()
+  assert.equal((await folders.stat('photos', 'notes.txt')).cid, await cidOf('new'))
+  assert.deepEqual(await findingsOf(page), [])
+  await page.getByRole('button', { name: 'Replace permanently' }).click()
+  await panel.getByText('1 file was replaced', { exact: true }).waitFor()
+
   const full = t.mock.method(served, 'ingest', async () => {
     throw new StoreError('STORE_FULL', 'the disk is full')
   })

@@ -1,10 +1,12 @@
 // The progress of uploads at the edge of every view, and afterwards what was added, skipped, renamed or failed.
 import { html } from 'htm/preact'
-import { useMemo } from 'preact/hooks'
+import { useMemo, useState } from 'preact/hooks'
 import { nowMs } from '../clock.js'
+import { ask } from '../peer.js'
 import { dismissUploads, useUploads } from '../uploads.js'
 import { counted, sentence, sizeText, spanText } from '../words.js'
 import { Act } from './act.js'
+import { Dialog } from './dialog.js'
 import { Icon } from './icon.js'
 
 const listedMost = 100
@@ -43,8 +45,31 @@ function Outcomes({ queue }) {
   return html`
     <${Listed} title=${`${were(skipped)} already there`} lines=${skipped.map(line)} />
     <${Listed} title=${`${were(renamed)} renamed, because another has the name`} lines=${renamed.map(line)} />
-    <${Listed} title=${`${were(replaced)} replaced; earlier versions are kept`} lines=${replaced.map(line)} />
-    ${queue.replaceable().length > 0 && html`<${Act} run=${() => queue.replaceOlder()}>Replace instead of keeping both<//>`}
+    <${Listed} title=${`${were(replaced)} replaced`} lines=${replaced.map(line)} />
+    ${queue.replaceable().length > 0 && html`<${Replace} queue=${queue} />`}
+  `
+}
+
+/** Asks first if a folder keeps no earlier versions. The period is read at the click, since it can change during an upload. */
+function Replace({ queue }) {
+  const [lostCount, setLostCount] = useState(0)
+  const close = () => setLostCount(0)
+  const replaceOrAsk = async () => {
+    let count = 0
+    for (const [name, files] of Map.groupBy(queue.replaceable(), ({ upload }) => upload.folder))
+      if ((await ask('folder/browse', { name, limit: 1 })).keepMs === 0) count += files.length
+    if (count === 0) await queue.replaceOlder()
+    else setLostCount(count)
+  }
+  return html`
+    <${Act} run=${replaceOrAsk}>Replace instead of keeping both<//>
+    ${
+      lostCount > 0 &&
+      html`<${Dialog} title=${`Replace ${counted(lostCount, 'older file')}?`} onClose=${close}>
+        <p>The folder keeps no earlier versions, so this cannot be undone.</p>
+        <${Act} class="danger" run=${() => queue.replaceOlder().then(close)}>Replace permanently<//>
+      <//>`
+    }
   `
 }
 

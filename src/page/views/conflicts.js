@@ -1,5 +1,5 @@
 // Files that two machines changed without knowing of each other: both versions side by side, and the choice. What is not kept stays
-// among the versions, so that no choice is wrong for good.
+// among the versions, if the folder keeps any.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { Act } from '../parts/act.js'
@@ -9,7 +9,7 @@ import { Preview } from '../parts/preview.js'
 import { ask } from '../peer.js'
 import { counted, momentText, sizeText } from '../words.js'
 
-export function Conflicts({ folder: { name, conflicts }, isReadOnly }) {
+export function Conflicts({ folder: { name, conflicts, keepMs }, isReadOnly }) {
   const [path, open] = useState()
   const conflict = conflicts.find((one) => one.path === path)
   const [first] = conflicts
@@ -19,11 +19,11 @@ export function Conflicts({ folder: { name, conflicts }, isReadOnly }) {
       <span>${which} ${conflicts.length === 1 ? 'was' : 'were'} changed on two machines at once. Both versions are here.</span>
       ${!isReadOnly && html`<button onClick=${() => open(first.path)}>Compare</button>`}
     </p>
-    ${conflict && html`<${Compare} key=${path} name=${name} conflict=${conflict} onClose=${() => open(undefined)} />`}
+    ${conflict && html`<${Compare} key=${path} name=${name} keepMs=${keepMs} conflict=${conflict} onClose=${() => open(undefined)} />`}
   `
 }
 
-function Compare({ name, conflict: { path, file, machine, at }, onClose }) {
+function Compare({ name, keepMs, conflict: { path, file, machine, at }, onClose }) {
   const [sides, set] = useState()
   useEffect(() => {
     const above = path.split('/').slice(0, -1).join('/')
@@ -38,6 +38,10 @@ function Compare({ name, conflict: { path, file, machine, at }, onClose }) {
     await ask('folder/settle', { name, file: path, keep: which })
     onClose()
   }
+  const fate =
+    keepMs === 0
+      ? 'This folder keeps no earlier versions, so the other one is deleted permanently.'
+      : 'The other one stays among the versions.'
   const title = file.split('/').at(-1)
   const side = (entry, heading, about, which) =>
     entry &&
@@ -55,7 +59,7 @@ function Compare({ name, conflict: { path, file, machine, at }, onClose }) {
         ${side(sides[0], 'This one has the name', sides[0] && `Changed ${momentText(sides[0].changedMs)}`, 'file')}
         ${side(sides[1], `The one from ${machine}`, `Changed ${momentText(at)}`, 'copy')}
       </div>
-      <p class="quiet">The other one stays among the versions. <${Act} class="plain" run=${keep('both')}>Keep both, under two names<//></p>
+      <p class=${keepMs === 0 ? 'wrong' : 'quiet'}>${fate} <${Act} class="plain" run=${keep('both')}>Keep both, under two names<//></p>
     <//>
   `
 }

@@ -37,8 +37,10 @@ export function useFileActions({ name, path, keepMs, onDone }) {
     close()
     say(`${wasOrWere(result.done)} ${verb}`, { action: remedy })
   }
-  const remove = async (/** @type {string[]} */ names) => {
+  /** @type {(names: string[], onRemoved?: () => void) => Promise<void>} */
+  const remove = async (names, onRemoved) => {
     const result = await runBatch('folder/delete-many', { name }, names.map(pathOf))
+    if (result.failed.length === 0) onRemoved?.()
     const { done, atMs: sinceMs } = result
     const run = async () => report(await runBatch('folder/undelete', { name, sinceMs }, done), 'restored')
     await report(result, 'deleted', done.length > 0 && keepMs !== 0 ? { text: 'Undo', run } : undefined)
@@ -52,13 +54,13 @@ export function useFileActions({ name, path, keepMs, onDone }) {
   }
   return {
     dialog,
-    /** @param {string[]} names */
-    async remove(names) {
-      if (keepMs !== 0) return await remove(names)
+    /** @type {typeof remove} */
+    async remove(names, onRemoved) {
+      if (keepMs !== 0) return await remove(names, onRemoved)
       show(html`
         <${Dialog} title=${`Delete ${described(names)}?`} onClose=${close}>
           <p>This folder keeps no earlier versions, so this cannot be undone.</p>
-          <${Act} class="danger" run=${() => remove(names)}>Delete permanently<//>
+          <${Act} class="danger" run=${() => remove(names, onRemoved)}>Delete permanently<//>
         <//>`)
     },
     /** @param {string[]} names */

@@ -69,6 +69,7 @@ export function FileList({ name, path, listing: { entries, total, keepMs }, page
       at >= 0 &&
       html`<${Viewer} ...${{ name, path, entries, isReadOnly }} entry=${entries[at]} onClose=${() => go(here)}>
         <button onClick=${rename}><${Icon} name="rename" />Rename</button>
+        <${Act} run=${() => actions?.remove([viewed ?? ''], () => go(here))}><${Icon} name="trash" />Delete<//>
       <//>`
     }
     ${fileActions.dialog}

@@ -15,7 +15,7 @@ import { placeOf, to } from '../place.js'
 import { agoText, momentText, sizeText } from '../words.js'
 import { LinkButton } from './links.js'
 
-/** `children` are more buttons that change the file. */
+/** `children` are the buttons that change the file. */
 export function Viewer({ name, path, entries, entry, isReadOnly, onClose, children }) {
   const file = [...path, entry.name].join('/')
   const device = useDevice()
@@ -26,11 +26,6 @@ export function Viewer({ name, path, entries, entry, isReadOnly, onClose, childr
   const shown = { folder: name, path: file, name: entry.name, cid: old?.cid ?? entry.cid }
   const { previous, next, step } = useNeighbours({ name, path, entries, entry })
   const swipe = useSwipe(step)
-  const remove = async () => {
-    await ask('folder/delete', { name, file })
-    onClose()
-    say(`${entry.name} was deleted`, { action: { text: 'Undo', run: () => undelete(name, file).catch(sayWrong) } })
-  }
   return html`
     <${Dialog} title=${entry.name} onClose=${onClose} wide>
       <div class="viewer">
@@ -47,7 +42,6 @@ export function Viewer({ name, path, entries, entry, isReadOnly, onClose, childr
             <a class="button main" href=${addressOf(shown, { download: true })} download><${Icon} name="download" />Download</a>
             ${!device && html`<${LinkButton} linkTo=${`${name}/${file}`} name=${entry.name} />`}
             ${mayChange && children}
-            ${mayChange && html`<${Act} run=${remove}><${Icon} name="trash" />Delete<//>`}
           </div>
           <${Versions} name=${name} file=${file} entry=${entry} old=${old} show=${setOld} mayRestore=${mayChange} />
         </aside>
@@ -88,12 +82,6 @@ function useNeighbours({ name, path, entries, entry }) {
     }
   }, [ahead.join(' ')])
   return { previous, next, step }
-}
-
-/** What was there just before it was deleted is there again. */
-async function undelete(name, file) {
-  const { failed } = await ask('folder/undelete', { name, files: [file] })
-  if (failed.length > 0) sayWrong(failed[0])
 }
 
 const versionsShown = 100
