@@ -41,6 +41,9 @@ export function useLive(pick) {
 /** Who is using the page: undefined for the owner, `{ name, isReadOnly }` on a paired device. Known before any view is drawn. */
 export const useDevice = () => useLive((live) => live.device)
 
+/** Whether the peer answers. An effect that depends on it can repeat what failed during an outage. */
+export const useIsConnected = () => useLive((live) => live.link === 'live')
+
 /** The present moment, drawn anew each half minute: for texts such as `3 minutes ago`. Or more often, to look again at what no event tells. */
 export function useNow(everyMs = 30_000) {
   const [now, set] = useState(nowMs)

@@ -191,6 +191,8 @@ test('a private folder is reached only if it is named', async () => {
 })
 
 test('errors do not name paths of the machine', async () => {
+  const { text: why } = await reader.ask('folder/thumbnail', { name: 'photos', file: 'beach.txt' })
+  assert.match(why, /not a picture in a supported format/)
   const full = describeError(deviceError(new FilesError('DISK_FULL', `no room in ${nas.directory}`), silentLog))
   assert.deepEqual([full.http, /no space left/.test(full.message), leaksIn(full.message)], [507, true, []])
   assert.deepEqual(leaksIn(deviceError(new TypeError(nas.directory), silentLog).message), [])

@@ -81,9 +81,11 @@ describe('photos', { skip: noBrowser }, () => {
       const { page, errors } = await viewer.look({ ...touchScreen, colorScheme: where === 'page' ? 'light' : 'dark' })
       const pictures: string[] = []
       page.on('request', (request) => request.resourceType() === 'image' && pictures.push(request.url()))
+      if (where === 'page') await page.route(/a\.jpg.*size=small/, (route) => route.abort(), { times: 2 })
       if (where === 'link') await page.goto((await viewer.peer.links.create('photos')).url)
       else await page.evaluate(() => location.assign('#/folders/photos'))
       await page.getByRole('link', { name: markup }).waitFor()
+      if (where === 'page') await shows(page, 'a.jpg', 320)
       await page.waitForFunction(() => !document.querySelector('.pending, .loading'))
       assert.equal(await page.locator('main li img').count(), 3)
       await check(page, `${where}-grid`)
@@ -145,7 +147,7 @@ describe('photos', { skip: noBrowser }, () => {
       await openPdf(true)
       assert.equal((await framed).frame().parentFrame(), page.mainFrame())
       assert.deepEqual(
-        errors.filter((error) => !error.includes('status of 422')),
+        errors.filter((error) => !/status of 422|ERR_FAILED.*a\.jpg/.test(error)),
         [],
       )
       await page.context().close()

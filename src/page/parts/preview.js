@@ -3,6 +3,7 @@
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { addressOf, kindOf, textOf } from '../content.js'
+import { useIsConnected } from '../live.js'
 import { load } from '../peer.js'
 import { sentence } from '../words.js'
 import { Icon } from './icon.js'
@@ -24,8 +25,16 @@ export function Preview({ file }) {
   return html`<${View} key=${addressOf(file)} file=${{ ...file, name }} />`
 }
 
+/** State for a failure, which is cleared when the peer is back after an outage. */
+function useFailure() {
+  const [failure, setFailure] = useState()
+  const isConnected = useIsConnected()
+  useEffect(() => void (isConnected && failure && setFailure(undefined)), [isConnected])
+  return [failure, setFailure]
+}
+
 function Media({ file }) {
-  const [isBroken, setBroken] = useState(false)
+  const [isBroken, setBroken] = useFailure()
   const [kind, src, fail] = [kindOf(file.name), addressOf(file), () => setBroken(true)]
   if (isBroken) return html`<${Nothing} icon=${kind} text="The browser cannot show this one." />`
   if (kind === 'file') return html`<${Nothing} icon=${kind} text="There is no preview for this kind of file." />`
@@ -39,7 +48,7 @@ function Media({ file }) {
 let acceptsOriginals = false
 
 function Photo({ file }) {
-  const [failure, setFailure] = useState()
+  const [failure, setFailure] = useFailure()
   const [showsOriginal, setShowsOriginal] = useState(acceptsOriginals)
   const src = addressOf(file, { size: 'large' })
   // An image does not say why it failed.
@@ -72,12 +81,14 @@ const Nothing = ({ icon, text, children }) => html`
 `
 
 function Text({ file }) {
-  const [{ text, isCut, error }, set] = useState({})
+  const [{ text, isCut }, set] = useState({})
+  const [error, setError] = useFailure()
   useEffect(() => {
+    if (error) return
     const left = new AbortController()
-    textOf(file, left).then(set, (error) => left.signal.aborted || set({ error }))
+    textOf(file, left).then(set, (error) => left.signal.aborted || setError(error))
     return () => left.abort()
-  }, [])
+  }, [error])
   if (error) return html`<p class="preview none">${sentence(error.message)}</p>`
   return html`
     <div class="preview text" tabindex="0">

@@ -2,13 +2,18 @@
 // and those that scroll away are dropped. The original is never loaded.
 import { html } from 'htm/preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
+import { after } from '../clock.js'
 import { addressOf, kindOf } from '../content.js'
+import { useIsConnected } from '../live.js'
+import { load } from '../peer.js'
 import { Icon } from './icon.js'
 
 /** @typedef {import('../../api/folder-files.ts').FolderEntry} Entry */
 /** @typedef {{ name: string, path: string[], entry: Entry }} Place */
 
 const loadingMax = 4
+/** Pauses before the retries of one thumbnail. */
+const retryPausesMs = [1, 2, 5, 15, 30, 60, 60, 120, 300].map((seconds) => seconds * 1000)
 /** @type {Set<() => void>} */
 const waiting = new Set()
 /** @type {Set<() => void>} */
@@ -48,6 +53,8 @@ export function Thumbnail(place) {
 export function QueuedImage({ src, alt, fallback }) {
   const image = useRef(/** @type {HTMLImageElement | null} */ (null))
   const [state, setState] = useState('pending')
+  const hasFailed = state === 'failed'
+  useRetry(src, hasFailed, () => setState('pending'))
   useEffect(() => {
     const element = image.current
     if (!element) return
@@ -56,16 +63,47 @@ export function QueuedImage({ src, alt, fallback }) {
       setState(/** @type {Event} */ (event).type === 'load' ? 'loaded' : 'failed')
       release(start)
     }
-    waiting.add(start)
-    advance()
+    enqueue(start)
     return () => {
       element.onload = element.onerror = null
       // This cancels the request.
       element.removeAttribute('src')
       release(start)
     }
-  }, [])
-  return state === 'failed' ? fallback : html`<img ref=${image} class=${state} alt=${alt} draggable=${false} />`
+  }, [hasFailed])
+  return hasFailed ? fallback : html`<img ref=${image} class=${state} alt=${alt} draggable=${false} />`
+}
+
+/**
+ * Calls `onAvailable` when a thumbnail that failed can be loaded. An image does not say why it failed, so this requests one byte.
+ * @param {string} src
+ * @param {boolean} hasFailed
+ * @param {() => void} onAvailable
+ */
+function useRetry(src, hasFailed, onAvailable) {
+  const isConnected = useIsConnected()
+  const [retries, setRetries] = useState(0)
+  useEffect(() => {
+    const pauseMs = retryPausesMs[retries]
+    if (!hasFailed || !isConnected || pauseMs === undefined) return
+    const left = new AbortController()
+    const start = async () => {
+      const failure = await load(src, { most: 1, signal: left.signal }).then(onAvailable, (error) => error)
+      if (!left.signal.aborted) setRetries(failure?.code === 'NO_THUMBNAIL' ? retryPausesMs.length : retries + 1)
+    }
+    const cancel = after(pauseMs, () => enqueue(start))
+    return () => {
+      cancel()
+      left.abort()
+      release(start)
+    }
+  }, [hasFailed, isConnected, retries])
+}
+
+/** @param {() => void} start */
+function enqueue(start) {
+  waiting.add(start)
+  advance()
 }
 
 /** @param {() => void} start */
