@@ -19,6 +19,17 @@ export const rateText = (bytesPerSecond) => `${sizeText(bytesPerSecond)}/s`
 /** `3 files`, `1 file`. */
 export const counted = (number, one, many = `${one}s`) => `${number.toLocaleString('en')} ${number === 1 ? one : many}`
 
+/** `2 proven copies`, from the `replication` of a folder's status. Undefined if the folder has nothing to copy. */
+export function copiesText(replication) {
+  if (!replication) return undefined
+  const { state, copies, copiesWithAway, groups } = replication
+  if (state === 'safe' && groups === 0 && copies === 0) return undefined
+  if (state === 'unknown') return 'copies cannot be checked now'
+  if (state === 'unavailable') return 'some content is unavailable'
+  const proven = copies === 0 ? 'no proven copy' : counted(copies, 'proven copy', 'proven copies')
+  return copiesWithAway > copies ? `${proven}, ${copiesWithAway - copies} more offline` : proven
+}
+
 const steps = [
   [60, 'second', 1],
   [3600, 'minute', 60],

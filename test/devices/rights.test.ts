@@ -173,7 +173,7 @@ test('lists, search and events show only the folders of the device', async () =>
   }
   events.destroy()
   assert.deepEqual([...seen.keys()].sort(), ['folders', 'status'])
-  assert.match(seen.get('folders')!, /"photos"/)
+  assert.match(seen.get('folders')!, /"photos".*"copiesWithAway":\d,"groups":\d+,"holders":\[\]\}/)
   assert.deepEqual(leaksIn([...seen.values()].join()), [])
 })
 

@@ -52,6 +52,7 @@ test('the owner pairs a read-only phone, sees that it was used, and revokes it',
     await device.getByRole('button', { name: /add|upload|link|new|delete|settings/i }).allInnerTexts(),
     [],
   )
+  await device.getByText('1 proven copy').waitFor()
   await device.evaluate(() => localStorage.clear())
   await device.reload()
   await device.getByText('note.txt').waitFor()

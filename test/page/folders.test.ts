@@ -56,7 +56,7 @@ test('a folder is added, filled, looked at and mended', { skip: noBrowser }, asy
   await writeFile(join(summer, '100%41.txt'), Buffer.from('\ufeffsand', 'utf16le'))
   await dropOn(page, summer)
   await page.getByRole('link', { name: 'summer' }).click()
-  await page.getByText('1 file, 10 bytes, on 1 machine').waitFor()
+  await page.getByText('1 file, 10 bytes, 1 proven copy').waitFor()
   assert.equal(await downloaded(page, 'Download all'), 'summer.zip')
   await page.getByRole('link', { name: '100%41.txt' }).click()
   await page.locator('pre').getByText('sand', { exact: true }).waitFor()

@@ -1,6 +1,7 @@
 // What a paired device may ask of a folder. An operation that is not listed here is refused, and so is an argument that is not.
 // Never list an argument that is a path on this machine, names a second folder, or reads content by its CID alone.
 import type { FolderInfo } from '../../api/folders.ts'
+import type { Replication } from '../../api/pins.ts'
 import type { Use } from '../served/objects.ts'
 
 export interface Rule {
@@ -45,7 +46,7 @@ export const folderRules: Readonly<Record<string, Rule>> = {
   },
 }
 
-/** The status of a folder without its directory, disks, replicas and readers. */
+/** The status of a folder without its directory, disks and readers, and with the number of its copies but not their holders. */
 export function shownStatus(status: FolderInfo): FolderInfo {
   const { name, mode, cid, state, files, size, keepMs, keep, machines, conflicts, changes, paused } = status
   const hidden = { path: '', extra: 0, holders: [], behind: [], problems: [] }
@@ -62,7 +63,12 @@ export function shownStatus(status: FolderInfo): FolderInfo {
     changes,
     paused,
     private: status.private,
+    ...(status.replication && { replication: shownCopies(status.replication) }),
     ...kept,
     ...hidden,
   }
+}
+
+function shownCopies({ state, wanted, copies, copiesWithAway, groups }: Replication): Replication {
+  return { state, wanted, copies, copiesWithAway, groups, holders: [] }
 }

@@ -11,7 +11,7 @@ import { Icon } from '../parts/icon.js'
 import { to } from '../place.js'
 import { useRemembered } from '../remembered.js'
 import { chosenFiles, uploadTo } from '../uploads.js'
-import { counted, sentence, sizeText } from '../words.js'
+import { copiesText, counted, sentence, sizeText } from '../words.js'
 import { Conflicts } from './conflicts.js'
 import { Deleted } from './deleted.js'
 import { FileList } from './file-list.js'
@@ -85,11 +85,11 @@ function Facts({ name, path, folder, listing, showsDeleted }) {
   const device = useDevice()
   const here = to('folders', name, ...path)
   const inside = listing ?? (path.length === 0 ? folder : undefined)
-  const machines = folder?.machines > 0 ? `, on ${counted(folder.machines, 'machine')}` : ''
+  const copies = copiesText(folder?.replication)
   return html`
     <p class="facts">
       ${folder && html`<${FolderState} state=${folder.state} />`}
-      ${inside && html`<span class="quiet">${counted(inside.files, 'file')}, ${sizeText(inside.size)}${machines}</span>`}
+      ${inside && html`<span class="quiet">${counted(inside.files, 'file')}, ${sizeText(inside.size)}${copies && `, ${copies}`}</span>`}
       ${!device && !folder?.path && html`<span class="quiet">Not synchronized to this machine; files are fetched when needed</span>`}
       ${!device && folder?.readers && html`<span class="quiet">Private, read by ${folder.readers.map(readerText).join(', ')}</span>`}
       ${!device && folder && html`<span class="quiet wide-only">Versions kept for ${(folder.keepLimit ?? folder).keep}</span>`}

@@ -7,7 +7,7 @@ import { Icon } from '../parts/icon.js'
 import { useRole } from '../parts/roles.js'
 import { ask } from '../peer.js'
 import { go, to } from '../place.js'
-import { counted, sizeText } from '../words.js'
+import { capital, copiesText, counted, sizeText } from '../words.js'
 import { Folder } from './folder.js'
 import { OpenHere, RecoverDialog, ShareDialog } from './folder-chooser.js'
 
@@ -77,7 +77,7 @@ const emptyTexts = {
   device: 'None of the folders that this device may use is available.',
 }
 
-function OpenRow({ folder: { name, path, files, size, machines, state, private: isPrivate } }) {
+function OpenRow({ folder: { name, path, files, size, replication, state, private: isPrivate } }) {
   const device = useDevice()
   const contents = `${counted(files, 'file')}, ${sizeText(size)}`
   return html`
@@ -87,7 +87,7 @@ function OpenRow({ folder: { name, path, files, size, machines, state, private: 
         <span class="name">${name}<small>${isPrivate ? 'Private · ' : ''}${device ? contents : path || 'No directory on this machine'}</small></span>
         ${
           !device &&
-          html`<span class="quiet wide-only">${contents}</span><span class="quiet wide-only">${counted(machines, 'machine')}</span>`
+          html`<span class="quiet wide-only">${contents}</span><span class="quiet wide-only">${capital(copiesText(replication) ?? '')}</span>`
         }
         <${FolderState} state=${state} />
       </a>

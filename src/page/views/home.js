@@ -195,7 +195,7 @@ function spaceText(member) {
   return member.capacity === 0 ? 'gives no space' : `${sizeText(freeBytes(member))} free`
 }
 
-/** Pointing at a folder shows in the ring which machines have all of it. */
+/** Pointing at a folder shows in the ring which machines have proven all of it. */
 function FolderList({ folders, choose }) {
   // What wants a look comes first: there may be more than are listed.
   const isCalm = ({ state }) => state === 'in step'
@@ -204,8 +204,8 @@ function FolderList({ folders, choose }) {
     <section class="card" aria-labelledby="folders">
       <h2 id="folders">Folders</h2>
       <ul class="rows">
-        ${shown.map(({ name, files, size, state, holders }) => {
-          const show = () => choose(new Set(holders))
+        ${shown.map(({ name, files, size, state, replication }) => {
+          const show = () => choose(new Set(replication?.holders))
           const hide = () => choose(undefined)
           return html`
             <li key=${name}>
