@@ -1,11 +1,11 @@
 // Folders: all that are shared, those of other machines too, and the way to share one more. The first name of the address opens one.
 import { html } from 'htm/preact'
-import { useEffect, useState } from 'preact/hooks'
-import { useDevice, useLive, useNow } from '../live.js'
+import { useState } from 'preact/hooks'
+import { useDevice, useLive } from '../live.js'
 import { FolderState } from '../parts/folder-state.js'
 import { Icon } from '../parts/icon.js'
+import { useOtherFolders } from '../parts/other-folders.js'
 import { useRole } from '../parts/roles.js'
-import { ask } from '../peer.js'
 import { go, to } from '../place.js'
 import { capital, copiesText, counted, sizeText } from '../words.js'
 import { Folder } from './folder.js'
@@ -22,15 +22,9 @@ function AllFolders() {
   const open = useLive((live) => live.folders)
   const device = useDevice()
   const { role } = useRole()
-  const [known, setKnown] = useState([])
+  const elsewhere = useOtherFolders() ?? []
   const [dialog, show] = useState()
-  const now = useNow(5_000)
-  useEffect(() => {
-    // While the peer is away, the frame says so.
-    ask('folder/ls').then(setKnown, () => {})
-  }, [open?.length, now])
   if (!open) return html`<p class="quiet" role="status">Looking at your folders …</p>`
-  const elsewhere = known.filter(({ name, path }) => path === null && !open.some((one) => one.name === name))
   const mayAdd = !device && role !== 'storage'
   const isEmpty = open.length + elsewhere.length === 0
   const outcomes = { onDone: (name) => go(to('folders', name)), onClose: () => show(undefined) }
@@ -72,7 +66,7 @@ function AllFolders() {
 
 const emptyTexts = {
   owner:
-    'Choose one that matters to you. It stays where it is, every version is kept, and your other machines can have it too.',
+    'Choose one that matters to you. It stays where it is, earlier versions are kept for 30 days, and your other machines can have it too.',
   storage: 'This is a storage machine. It keeps encrypted copies for the others, and cannot have folders of its own.',
   device: 'None of the folders that this device may use is available.',
 }

@@ -7,6 +7,7 @@ import { useAnswer } from '../parts/answer.js'
 import { Chart } from '../parts/chart.js'
 import { FolderState } from '../parts/folder-state.js'
 import { Icon } from '../parts/icon.js'
+import { useOtherFolders } from '../parts/other-folders.js'
 import { isAway, nameOf, Ring, zonesOf } from '../parts/ring.js'
 import { useRole } from '../parts/roles.js'
 import { ask } from '../peer.js'
@@ -26,6 +27,7 @@ function Summary() {
   const status = useLive((live) => live.status)
   const members = useLive((live) => live.members)
   const folders = useLive((live) => live.folders)
+  const elsewhere = useOtherFolders()
   const [chosen, choose] = useState()
   const step = setup.error ? 'done' : setup.value?.step
   if (!status || !members || !folders || !step)
@@ -33,7 +35,9 @@ function Summary() {
   if (step !== 'done')
     return html`<${FirstRun} step=${step} status=${status} members=${members} onChange=${setup.reload} />`
   const there = members.filter(({ state }) => state !== 'left')
-  const isNew = role !== 'storage' && folders.length === 0 && status.store.pins === 0
+  const hasOtherFolders = elsewhere ? elsewhere.length > 0 : there.length > 1
+  const isEmpty = folders.length === 0 && status.store.pins === 0 && !status.replicas?.heldBytes
+  const isNew = role !== 'storage' && isEmpty && !hasOtherFolders
   return html`
     <${Safety} status=${status} members=${there} folders=${folders} isNew=${isNew} />
     ${isNew && html`<${Begin} isAlone=${there.length < 2} />`}
@@ -44,6 +48,7 @@ function Summary() {
       </div>
       <div class="stack">
         ${folders.length > 0 && html`<${FolderList} folders=${folders} members=${there} choose=${choose} />`}
+        ${role !== 'storage' && elsewhere?.length > 0 && html`<${OtherFolders} folders=${elsewhere} />`}
         <${Moving} folders=${folders} />
       </div>
     </div>
@@ -56,6 +61,7 @@ const seals = { new: 'plus', ill: 'alert', busy: 'arrows', well: 'check' }
 function Safety({ status, members, folders, isNew }) {
   const now = useNow()
   const { safety, troubles = [] } = status
+  const heldBytes = status.replicas?.heldBytes ?? 0
   const away = members.filter(isAway)
   const isWell = safety?.ok !== false && troubles.length === 0
   const kind = isNew ? 'new' : !isWell ? 'ill' : safety?.copying ? 'busy' : 'well'
@@ -74,6 +80,7 @@ function Safety({ status, members, folders, isNew }) {
             ${away.length === 0 ? `${presentText(members.length)} here.${lastText(folders, now)}` : awayText(away, members.length)}
           </p>`
         }
+        ${folders.length === 0 && heldBytes > 0 && html`<p class="quiet">This machine keeps ${sizeText(heldBytes)} of copies for the cluster.</p>`}
         ${
           !isNew &&
           html`<div class="buttons">
@@ -110,7 +117,7 @@ function Begin({ isAlone }) {
     <ol class="steps">
       <li>
         <h2>Choose a folder</h2>
-        <p>It stays where it is. Every version of every file is kept, so nothing you change or delete is gone.</p>
+        <p>It stays where it is. What you change or delete can be restored for 30 days, or for a period that you choose.</p>
         <a class="button main" href=${to('folders')}><${Icon} name="folder" />Add a folder</a>
       </li>
       ${
@@ -229,6 +236,24 @@ function FolderList({ folders, choose }) {
   `
 }
 
+const OtherFolders = ({ folders }) => html`
+  <section class="card" aria-labelledby="other-folders">
+    <h2 id="other-folders">Other folders of the cluster</h2>
+    <ul class="rows">
+      ${folders.slice(0, listed).map(
+        ({ name, id }) => html`
+          <li key=${id ?? name}>
+            <a href=${to('folders', name)}>
+              <${Icon} name="folder" size=${22} />
+              <span class="name">${name}<small>Not synchronized to this machine</small></span>
+            </a>
+          </li>`,
+      )}
+    </ul>
+    ${folders.length > listed && html`<a class="all" href=${to('folders')}>All folders</a>`}
+  </section>
+`
+
 /** How fast content comes and goes, and what each machine still lacks. */
 function Moving({ folders }) {
   const { sentPerSecond, receivedPerSecond } = useLive((live) => live.traffic) ?? {
@@ -242,7 +267,7 @@ function Moving({ folders }) {
       <h2 id="moving">Moving now</h2>
       ${
         isQuiet
-          ? html`<p class="quiet">Nothing. Everything is where it belongs.</p>`
+          ? html`<p class="quiet">Nothing is being transferred.</p>`
           : html`
               <dl class="pace">
                 <div><dt>Coming in</dt><dd>${rateText(receivedPerSecond)}</dd></div>
