@@ -19,6 +19,12 @@ export function pageHead(title: string, more: string): string {
 ${more}</style></head><body>`
 }
 
+/** Also shows bidirectional control characters, with which a name could pass for another. */
 export function escaped(text: string): string {
-  return text.replace(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`)
+  return escapedContent(text.replace(/[\u202a-\u202e\u2066-\u2069]/g, (one) => `\\u${one.charCodeAt(0).toString(16)}`))
+}
+
+/** For the content of a file. */
+export function escapedContent(text: string): string {
+  return text.toWellFormed().replace(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`)
 }

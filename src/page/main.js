@@ -20,6 +20,7 @@ import { Links } from './views/links.js'
 import { Machines } from './views/machines.js'
 import { Search } from './views/search.js'
 import { Settings } from './views/settings.js'
+import { showBidiControls } from './visible-text.js'
 
 /** In the order in which people see them. A view gets the rest of the address as `names`, and what stands behind `?` as `query`. */
 const allViews = [
@@ -83,4 +84,5 @@ async function enterOwner() {
 
 const { isIn, refusal, device } = await (isDevicePage ? enterDevice() : enterOwner())
 if (isIn) watch(device)
+showBidiControls()
 render(html`<${Page} isIn=${isIn} refusal=${refusal} />`, document.getElementById('page'))

@@ -63,7 +63,7 @@ describe('photos', { skip: noBrowser }, () => {
       [markup]: await photo(2, { width: 700, height: 1000 }),
       'c.jpg': await photo(3, { width: 800, height: 600 }),
       'd cut.jpg': (await photo(4)).subarray(0, 50_000),
-      'e text.jpg': Buffer.from('only text'),
+      'e \u202etext.jpg': Buffer.from('only text'),
       'f bomb.png': pngOfSize(50_000),
       'g.heic': heic,
       'h.webm': await recording(page),
@@ -88,6 +88,8 @@ describe('photos', { skip: noBrowser }, () => {
       if (where === 'page') await shows(page, 'a.jpg', 320)
       await page.waitForFunction(() => !document.querySelector('.pending, .loading'))
       assert.equal(await page.locator('main li img').count(), 3)
+      await page.getByRole('link', { name: 'e \\u202etext.jpg' }).waitFor()
+      assert.doesNotMatch(await page.content(), /\u202e/)
       await check(page, `${where}-grid`)
 
       const ahead = page.waitForRequest(/\/b%20.*size=large/)

@@ -6,8 +6,9 @@ import type { BlockReader } from '../../core/ports.ts'
 import { readFile } from '../../files/read/read.ts'
 import type { Resolved } from '../../files/read/resolve.ts'
 import { typeByBytes, typeByName } from '../../http/media-type.ts'
+import { escaped, escapedContent } from '../page.ts'
 import { hrefOf, kindOf, mayHaveThumbnail, shortSize } from './folder.ts'
-import { cardPage, escaped, pageBegin, pageEnd, signs } from './look.ts'
+import { cardPage, pageBegin, pageEnd, signs } from './look.ts'
 
 export interface FilePage {
   name: string
@@ -71,7 +72,7 @@ function shown({ name, type, text, wantsOriginal, failure }: FilePage): string {
   if (kind === 'book')
     return `<iframe data-pdf hidden title="${escaped(name)}"></iframe><div class="card">${signs.text}<p>This browser cannot show a PDF inside a page.</p><a class="button quiet" href="?raw">Open</a></div>`
   if (kind === 'page') return `<iframe src="?raw" sandbox title="${escaped(name)}"></iframe>`
-  return `<pre>${escaped(text ?? '')}</pre>`
+  return `<pre>${escapedContent(text ?? '')}</pre>`
 }
 
 /** By its name, or by how it begins. */

@@ -2,8 +2,9 @@
 // that is too large to be sorted is a list in the order in which it is read.
 
 import { typeByName } from '../../http/media-type.ts'
+import { escaped } from '../page.ts'
 import type { Listed as Entry } from './listing.ts'
-import { escaped, pageBegin, pageEnd, type Sign, signs, tilesInGroup } from './look.ts'
+import { pageBegin, pageEnd, type Sign, signs, tilesInGroup } from './look.ts'
 
 export interface FolderPage {
   /** What people call it, then the folders down to this one. */

@@ -2,6 +2,7 @@
 // is, on a phone as on a large screen. Styles and the one small script are ours and allowed by their hashes: nothing that comes with
 // content can run or load anything.
 import { createHash } from 'node:crypto'
+import { escaped } from '../page.ts'
 import { script } from './script.ts'
 
 /** Tiles in one list of a gallery, which the browser lays out only when it is near the screen. Each number of columns divides it. */
@@ -126,10 +127,6 @@ export const signs = {
 export type Sign = keyof typeof signs
 
 /** Text of others in a page: never markup. */
-export function escaped(text: string): string {
-  return text.toWellFormed().replace(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`)
-}
-
 export function pageBegin(title: string): string {
   return `<!doctype html><html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width,initial-scale=1,viewport-fit=cover"><meta name="robots" content="noindex"><link rel="icon" href="data:,"><title>${escaped(title)}</title><style>${style}</style></head><body>`
 }

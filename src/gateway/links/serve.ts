@@ -17,12 +17,13 @@ import type { Reading } from '../../operations/reading.ts'
 import { ThumbnailFailure } from '../../operations/thumbnails/failure.ts'
 import { type ThumbnailSize, thumbnailSizeOf } from '../../operations/thumbnails/sizes.ts'
 import type { Thumbnails } from '../../operations/thumbnails/thumbnails.ts'
+import { escaped } from '../page.ts'
 import { type Reply, ranged } from '../reply.ts'
 import { cookieHeader, Door, type Opened } from './door.ts'
 import { bytesPolicy, filePage, isShownAsThumbnail, textOf, typeOf } from './file.ts'
 import { folderPage, isTile, kindOf } from './folder.ts'
 import { entriesIn, Listings } from './listing.ts'
-import { cardPage, escaped, pagePolicy } from './look.ts'
+import { cardPage, pagePolicy } from './look.ts'
 
 export interface LinkPagesDeps {
   links: Pick<Links, 'answer' | 'find' | 'whileOpen' | 'shownBy'>

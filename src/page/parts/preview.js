@@ -92,7 +92,7 @@ function Text({ file }) {
   if (error) return html`<p class="preview none">${sentence(error.message)}</p>`
   return html`
     <div class="preview text" tabindex="0">
-      <pre>${text}</pre>
+      <pre textContent=${text ?? ''}></pre>
       ${isCut && html`<p class="quiet">This is the beginning. Download it to read on.</p>`}
     </div>
   `
