@@ -28,10 +28,10 @@ const allViews = [
   { name: 'folders', title: 'Folders', icon: 'folder', View: Folders, isForDevices: true },
   { name: 'links', title: 'Links', icon: 'link', View: Links },
   { name: 'machines', title: 'Machines', icon: 'machine', View: Machines },
-  { name: 'devices', title: 'Devices', icon: 'phone', View: Devices, isWideOnly: true },
+  { name: 'devices', title: 'Devices', icon: 'phone', View: Devices },
   { name: 'activity', title: 'Activity', icon: 'activity', View: Activity },
   { name: 'search', title: 'Search', icon: 'search', View: Search, isForDevices: true },
-  { name: 'settings', title: 'Settings', icon: 'settings', View: Settings },
+  { name: 'settings', title: 'Settings', icon: 'settings', View: Settings, isBesideBrand: true },
 ]
 const views = allViews.filter(({ isForDevices }) => isForDevices || !isDevicePage)
 

@@ -19,7 +19,7 @@ test('somebody looks around, adds a machine, ends a link, and renames this machi
   const [wide, small] = [await viewer.look(), await viewer.look({ ...phone, colorScheme: 'dark' })]
   const found: string[] = []
   for (const { page } of [wide, small])
-    for (const name of ['Machines', 'Links', 'Activity', 'Search', 'Settings']) {
+    for (const name of ['Machines', 'Links', 'Devices', 'Activity', 'Search', 'Settings']) {
       await page.getByRole('link', { name, exact: true }).click()
       await page.getByRole('heading', { name, exact: true }).waitFor()
       found.push(...(await findingsOf(page)).map((finding) => `${name}: ${finding}`))
@@ -37,6 +37,7 @@ test('somebody looks around, adds a machine, ends a link, and renames this machi
   await page.getByRole('button', { name: 'Add a machine' }).click()
   await page.getByRole('button', { name: 'Create the invite' }).click()
   assert.match(await page.getByLabel('Command').inputValue(), /^potluck join potluck1-/)
+  await page.locator('code').getByText('potluck config listen').waitFor()
   await page.keyboard.press('Escape')
   // A browser on another machine may have a clock that is years off.
   await page.clock.setFixedTime('2001-01-01')

@@ -133,6 +133,10 @@ test('reused names keep every photo, and refusals stop with one message', { skip
   await choose(page, picked('large.bin', noise(2 * MiB + 1)))
   await panel.getByText('1 file added').waitFor()
   assert.equal(writes.mock.callCount(), 3)
+
+  await choose(page, picked(`${'a'.repeat(300)}.txt`, 'long'))
+  await panel.getByText(/^1 file could not be added. The name "a+…" cannot be used here: it has 304 bytes/).waitFor()
+  assert.equal(await panel.getByRole('button', { name: 'Try again' }).count(), 0)
 })
 
 test('a paired phone has only the controls that it may use, and stops when revoked', { skip: noBrowser }, async (t) => {

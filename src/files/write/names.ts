@@ -7,11 +7,7 @@ import { FilesError } from '../errors.ts'
 /** Throws NAME_INVALID unless the name can be an entry of a folder on this platform. */
 export function requireEntryName(name: string, platform: NodeJS.Platform): void {
   const problem = problemOf(name) ?? (platform === 'win32' ? windowsProblemOf(name) : undefined)
-  if (problem)
-    throw new FilesError(
-      'NAME_INVALID',
-      `the folder has an entry ${shown(name)}, ${problem}: it cannot be written here`,
-    )
+  if (problem) throw new FilesError('NAME_INVALID', `the name ${shown(name)} cannot be used here: ${problem}`)
 }
 
 /** Throws NAME_INVALID unless that is so for each name of a path, and it leads nowhere else. */
@@ -20,20 +16,20 @@ export function requirePath(path: string, platform: NodeJS.Platform): void {
 }
 
 function problemOf(name: string): string | undefined {
-  if (name === '') return 'which has no name'
-  if (name === '.' || name === '..') return 'which would be another folder'
-  if (name.includes('/') || name.includes('\0')) return 'whose name would lead elsewhere'
+  if (name === '') return 'it is empty'
+  if (name === '.' || name === '..') return 'it refers to another directory'
+  if (name.includes('/') || name.includes('\0')) return 'it contains a slash or a null character'
   const length = Buffer.byteLength(name)
-  if (length > limits.nameBytesMax) return `whose name has ${length} bytes, more than ${limits.nameBytesMax}`
+  if (length > limits.nameBytesMax) return `it has ${length} bytes, more than ${limits.nameBytesMax}`
   return undefined
 }
 
 // https://learn.microsoft.com/windows/win32/fileio/naming-a-file
 function windowsProblemOf(name: string): string | undefined {
-  if (/[\\:*?"<>|\u0001-\u001f]/.test(name)) return 'whose name has characters that Windows does not allow'
-  if (/[. ]$/.test(name)) return 'whose name ends in a way that Windows does not allow'
+  if (/[\\:*?"<>|\u0001-\u001f]/.test(name)) return 'it has characters that Windows does not allow'
+  if (/[. ]$/.test(name)) return 'it ends in a way that Windows does not allow'
   if (/^(con|prn|aux|nul|conin\$|conout\$|(com|lpt)[\d¹²³]) *(\.|$)/i.test(name))
-    return 'whose name Windows keeps for a device'
+    return 'Windows reserves it for a device'
   return undefined
 }
 

@@ -24,10 +24,17 @@ export function Frame({ views, view, children }) {
     <a class="skip" href="#main" onClick=${(event) => skip(event, main)}>Skip to the content</a>
     <header class="frame">
       <a class="brand" href=${to()}><img src="/page/icon.svg" alt="" width="28" height="28" />potluck</a>
+      ${views.map(
+        ({ name, title, icon, isBesideBrand }) =>
+          isBesideBrand &&
+          html`<a class="beside-brand" href=${to(name)} aria-label=${title} aria-current=${name === view.name ? 'page' : undefined}>
+            <${Icon} name=${icon} />
+          </a>`,
+      )}
       <nav aria-label="Main">
         ${views.map(
-          ({ name, title, icon, isWideOnly }) => html`
-            <a href=${name === 'home' ? to() : to(name)} class=${isWideOnly ? 'wide-only' : undefined} aria-current=${name === view.name ? 'page' : undefined}>
+          ({ name, title, icon, isBesideBrand }) => html`
+            <a href=${name === 'home' ? to() : to(name)} class=${isBesideBrand ? 'wide-only' : undefined} aria-current=${name === view.name ? 'page' : undefined}>
               <${Icon} name=${icon} />${title}
             </a>`,
         )}

@@ -75,11 +75,13 @@ function Replace({ queue }) {
 
 function Failures({ failed, onRetry }) {
   const { upload, why } = failed.at(-1)
+  // Another try would fail too, and the message already quotes the name.
+  const areNamesInvalid = failed.every(({ code }) => code === 'NAME_INVALID')
   const lines = failed.slice(0, listedMost + 1).map((one) => [one.upload.path, one.why === why ? '' : one.why])
   return html`
-    <p class="wrong" role="alert">${failed.length === 1 ? upload.path : counted(failed.length, 'file')} could not be added. ${sentence(why)}</p>
+    <p class="wrong" role="alert">${failed.length === 1 && !areNamesInvalid ? upload.path : counted(failed.length, 'file')} could not be added. ${sentence(why)}</p>
     ${failed.length > 1 && html`<${Listed} title="Which files" lines=${lines} />`}
-    <button onClick=${onRetry}>Try again</button>
+    ${!areNamesInvalid && html`<button onClick=${onRetry}>Try again</button>`}
   `
 }
 

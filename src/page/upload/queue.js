@@ -18,7 +18,7 @@ export class UploadQueue {
   isConnected = true
   /** @type {Placed[]} */
   placed = []
-  /** @type {{ upload: Upload, why: string }[]} */
+  /** @type {{ upload: Upload, why: string, code?: string | undefined }[]} */
   failed = []
   /** @type {Upload[]} Taken from the end. */
   #waiting = []
@@ -158,7 +158,7 @@ export class UploadQueue {
       upload.restarts++ < uploadLimits.restartsMax
     )
       this.#waiting.push(Object.assign(upload, { cid: undefined }))
-    else this.failed.push({ upload, why: failed?.message ?? '' })
+    else this.failed.push({ upload, why: failed?.message ?? '', code: failed?.code })
   }
 
   /**
@@ -166,7 +166,7 @@ export class UploadQueue {
    * @param {Failure} failure
    */
   #fail(upload, failure) {
-    this.failed.push({ upload, why: failure.message })
+    this.failed.push({ upload, why: failure.message, code: failure.code })
     if (reactionTo(failure, 0) === 'skip') return
     for (const other of this.#waiting.toReversed())
       if (other.folder === upload.folder) this.failed.push({ upload: other, why: failure.message })

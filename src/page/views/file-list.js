@@ -145,6 +145,6 @@ const Empty = ({ isReadOnly }) => html`
   <div class=${`empty ${isReadOnly ? '' : 'drop'}`}>
     <${Icon} name=${isReadOnly ? 'folder' : 'up'} size=${36} />
     <h2>Nothing in it yet</h2>
-    ${!isReadOnly && html`<p>Drop files or folders here, or add them with the button.</p>`}
+    ${!isReadOnly && html`<p>Drop files or directories here, or add them with the button.</p>`}
   </div>
 `

@@ -145,7 +145,7 @@ function AddFiles({ add }) {
   }
   return html`
     <button class="main" onClick=${() => files.current.click()}><${Icon} name="plus" />Add files</button>
-      <button class="wide-only" onClick=${() => folder.current.click()}>Add a folder</button>
+      <button class="wide-only" onClick=${() => folder.current.click()}>Add a directory</button>
       <input ref=${files} type="file" multiple hidden onChange=${chosen} />
       <input ref=${folder} type="file" webkitdirectory hidden onChange=${chosen} />
   `

@@ -7,6 +7,7 @@ import { useAnswer } from '../parts/answer.js'
 import { Chart } from '../parts/chart.js'
 import { FolderState } from '../parts/folder-state.js'
 import { Icon } from '../parts/icon.js'
+import { Message } from '../parts/message.js'
 import { useOtherFolders } from '../parts/other-folders.js'
 import { isAway, nameOf, Ring, zonesOf } from '../parts/ring.js'
 import { useRole } from '../parts/roles.js'
@@ -73,7 +74,7 @@ function Safety({ status, members, folders, isNew }) {
       <span class="seal"><${Icon} name=${seals[kind]} size=${28} /></span>
       <div>
         <h1>${headline}</h1>
-        ${troubles.map((trouble) => html`<p>${sentence(trouble)}</p>`)}
+        ${troubles.map((trouble) => html`<p><${Message} text=${trouble} /></p>`)}
         ${
           !isNew &&
           html`<p class="quiet">

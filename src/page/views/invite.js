@@ -1,16 +1,19 @@
 // Adding a machine: the terms of an invite, then the invite itself to copy or scan. Nothing is issued before the user asks.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
+import { useLive } from '../live.js'
 import { Act } from '../parts/act.js'
 import { Copy } from '../parts/copy.js'
 import { Dialog } from '../parts/dialog.js'
 import { Choice, Option } from '../parts/fields.js'
+import { Message } from '../parts/message.js'
 import { QrCode } from '../parts/qr.js'
+import { nameOf } from '../parts/ring.js'
 import { roleOptions, rolesNotice, useRole } from '../parts/roles.js'
 import { ask } from '../peer.js'
-import { sentence } from '../words.js'
 
 /** @typedef {import('../../api/cluster.ts').Invited} Invited */
+/** @typedef {import('../../api/cluster.ts').MemberInfo} MemberInfo */
 
 /** The peer reads these, so the browser's clock does not matter. */
 const expiries = ['1 hour', '2 days', '30 days']
@@ -30,7 +33,7 @@ export function InviteDialog({ onClose }) {
     <${Dialog} title="Add a machine" onClose=${onClose}>
       ${
         invite
-          ? html`<${Invite} invite=${invite} terms=${terms} />`
+          ? html`<${Invite} invite=${invite} terms=${terms} onClose=${onClose} />`
           : html`
               <${Choice} legend="Role of the new machine" options=${roleOptions} value=${role} onChange=${setRole} />
               <label>
@@ -48,10 +51,27 @@ export function InviteDialog({ onClose }) {
   `
 }
 
-/** @param {{ invite: Invited, terms: string }} props */
-function Invite({ invite: { line, note, role, rotated }, terms }) {
+/** The names of the machines that have joined since the first render. */
+function useNewMembers() {
+  /** @type {MemberInfo[]} */
+  const members = useLive((/** @type {{ members?: MemberInfo[] }} */ live) => live.members) ?? []
+  const present = members.filter(({ state }) => state !== 'left')
+  const [before] = useState(() => new Set(present.map(({ peerId }) => peerId)))
+  return present.filter(({ peerId }) => !before.has(peerId)).map(nameOf)
+}
+
+/** @param {{ invite: Invited, terms: string, onClose: () => void }} props */
+function Invite({ invite: { line, note, role, rotated }, terms, onClose }) {
   const [isCode, showCode] = useState(false)
+  const joined = useNewMembers()
   return html`
+    ${
+      joined.length > 0 &&
+      html`<p class="banner" role="status">
+        <strong>${joined.join(', ')} ${joined.length === 1 ? 'has' : 'have'} joined.</strong>
+        <button class="main" onClick=${onClose}>Done</button>
+      </p>`
+    }
     <ol class="how">
       <li>Install potluck on the other machine, and run <code>potluck start --open</code> there.</li>
       <li>
@@ -61,7 +81,7 @@ function Invite({ invite: { line, note, role, rotated }, terms }) {
     </ol>
     <p>${terms} Whoever has it can join, so send it privately. ${role && 'This machine must be running when it is used.'}</p>
     ${Boolean(rotated?.missed.length) && html`<p class="banner care">Start the machines that are offline within 7 days, so that they get the new cluster secret.</p>`}
-    ${note && html`<p class="banner">${sentence(note)}</p>`}
+    ${note && html`<p class="banner"><${Message} text=${note} /></p>`}
     <button aria-expanded=${isCode} onClick=${() => showCode(!isCode)}>${isCode ? 'Hide the QR code' : 'Show it as a QR code'}</button>
     ${isCode && html`<${QrCode} text=${line} label="QR code of the invite line" />`}
   `
