@@ -53,7 +53,7 @@ test('nothing that others tell is written outside of the folder', async () => {
   await world.rest(60_000)
   assert.deepEqual(Object.keys(world.onDisk), ['good'])
   assert.deepEqual(world.files.filesBelow('/others'), [])
-  assert.match(world.disk.status().missing.why ?? '', /would be another folder/)
+  assert.match(world.disk.status().missing.why ?? '', /refers to another directory/)
   await world.kill()
 })
 
