@@ -72,11 +72,18 @@ export function serveOperations(
       const give = named.isLegacyStream ? giveLinesAtOnce : giving(operation, request)
       await give({ request, reply, signal: gone.signal, run })
     } finally {
-      // Whoever is still sending would wait for ever for somebody to read it.
-      request.raw.resume()
+      discardRest(request.raw)
     }
     return reply
   })
+}
+
+/**
+ * Reads what is left of a body, so that its sender can finish and use the connection again. `resume()` would have no effect while an
+ * iterator that the operation abandoned still listens for `readable`.
+ */
+function discardRest(body: Readable): void {
+  body.on('data', () => {}).removeAllListeners('readable')
 }
 
 /** Calls the method that an operation is: positional arguments come before its options. */

@@ -110,14 +110,19 @@ test('revoking on another machine ends an upload, a download and the events, and
   const laptop = await machines.invite(nas, 'laptop', {}, { capacity: 0 })
   const phone = await Phone.pair(nas)
   const [events, download] = [await phone.stream('/api/v1/events'), await phone.stream('/file/photos/film')]
-  const headers = { 'content-type': 'application/octet-stream', 'content-length': String(8 << 20) }
-  const claim = `name=photos&file=half&cid=${await cidOf('half')}&size=${8 << 20}&offset=0`
+  const size = 32 << 20
+  const headers = { 'content-type': 'application/octet-stream', 'content-length': `${size}`, connection: 'keep-alive' }
+  const claim = `name=photos&file=half&cid=${await cidOf('half')}&size=${size}&offset=0`
   const upload = phone.begin(`/api/v1/folder/upload/write?${claim}`, { method: 'POST', headers })
   const [answer, before] = [answerTo(upload), nas.blockBytes()]
   upload.write(randomBytes(4 << 20))
   await until('the upload is being stored', () => nas.blockBytes() > before)
   await laptop.peer.keys.remove('phone')
   assert.match((await answer).json.error.message, /no longer paired/)
+  // A browser sends its next request on this connection, behind the rest of the body.
+  let isSent = false
+  upload.socket!.write(Buffer.alloc(size - (4 << 20)), (error) => (isSent = !error))
+  await until('the peer has read the rest of the body', () => isSent)
   upload.destroy()
   await text(events)
   await assert.rejects(buffer(download), { code: 'ECONNRESET' })
