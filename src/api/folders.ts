@@ -126,6 +126,12 @@ export const folderStatus = object({
     }),
     'machines that are not up to date',
   ),
+  unwritten: optional(
+    object(
+      { files: count(), cause: word(['full', 'other'], 'full: the disk has no space left'), why: optional(text()) },
+      'files that are not in the directory on this machine, because writing has failed; it is retried',
+    ),
+  ),
   problems: list(
     object({ path: text(), why: text() }),
     'local entries that cannot be shared, such as unreadable files and names that are not UTF-8',

@@ -13,7 +13,7 @@ export const noDisk: FolderDisk = {
 }
 
 /** Other machines show this reason too. */
-const pausedReason = "it was paused with 'potluck folder pause'"
+const pausedReason = "it was paused on request; 'potluck folder resume' continues it"
 
 /** The caller still owns `disk` and disposes of it. */
 export function pausedDisk(disk: FolderDisk, why = pausedReason): FolderDisk {

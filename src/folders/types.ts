@@ -142,7 +142,7 @@ export interface DiskStatus {
   /** Why what people do on this disk does not get into the folder now. */
   failure?: string | undefined
   /** What is not written out yet, with the commonest reason if there is one. */
-  missing: { files: number; bytes: number; why?: string | undefined }
+  missing: { files: number; bytes: number; why?: string | undefined; cause?: 'full' | 'other' | undefined }
   /** Bytes of files that others have replaced, and that are kept for a while. */
   extraBytes: number
   /** Of a lean or partial disk: the size of its files, to which the store refers. */

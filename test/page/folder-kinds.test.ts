@@ -12,7 +12,7 @@ test('free space is the smaller of quota and disk', () => {
   assert.deepEqual(both({ capacity: 50, used: 60 }), [0, 50])
 })
 
-test('a folder is shown without a directory, in part and paused', { skip: noBrowser }, async () => {
+test('a folder is shown without a directory, in part and paused', { skip: noBrowser }, async (t) => {
   await using viewer = await Viewer.open()
   const { folders } = viewer.peer
   await folders.create('scans')
@@ -24,7 +24,16 @@ test('a folder is shown without a directory, in part and paused', { skip: noBrow
   assert.equal(await page.getByText('Check now').count(), 0)
   await folders.open('scans', join(viewer.directory, 'scans'), { only: ['taxes'] })
   await page.getByText('This machine keeps only 1 path: taxes').waitFor()
+  const [status] = await Array.fromAsync(folders.status('scans'))
+  const full = t.mock.method(folders, 'status', async function* () {
+    yield { ...status, state: 'syncing', unwritten: { files: 9, cause: 'full' } }
+  })
+  await page.getByText(/9 files could not be written.*disk is full/).waitFor()
+  await page.getByText('Disk full', { exact: true }).waitFor()
+  full.mock.restore()
   await folders.pause('scans')
   await page.getByText('Paused', { exact: true }).waitFor()
   assert.deepEqual(await findingsOf(page), [])
+  await page.getByRole('button', { name: 'Resume' }).click()
+  await page.getByRole('button', { name: 'Add files' }).waitFor()
 })

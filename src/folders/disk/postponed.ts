@@ -33,6 +33,12 @@ export class Postponed extends Map<string, Failure> {
     return [...whys].sort(([, a], [, b]) => b.length - a.length)[0]?.[0]
   }
 
+  /** Undefined if no write has failed. */
+  get cause(): 'full' | 'other' | undefined {
+    if (this.size === 0) return undefined
+    return this.values().some(({ code }) => code === 'DISK_FULL') ? 'full' : 'other'
+  }
+
   fail(path: string, error: unknown): void {
     const [code, failures] = [codeOf(error), (this.get(path)?.failures ?? 0) + 1]
     // No event says that a file has been closed.

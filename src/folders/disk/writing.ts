@@ -72,7 +72,7 @@ export class Writing implements AsyncDisposable {
 
   get missing(): DiskStatus['missing'] {
     const { files, bytes, others } = this.#deps.memory.missing
-    return { files: files || others, bytes, why: this.#postponed.commonestReason }
+    return { files: files || others, bytes, why: this.#postponed.commonestReason, cause: this.#postponed.cause }
   }
 
   /** True while something is on the list that has not failed yet. */

@@ -64,6 +64,7 @@ export function shownStatus(status: FolderInfo): FolderInfo {
     paused,
     private: status.private,
     ...(status.replication && { replication: shownCopies(status.replication) }),
+    ...(status.unwritten && { unwritten: { files: status.unwritten.files, cause: status.unwritten.cause } }),
     ...kept,
     ...hidden,
   }

@@ -251,8 +251,10 @@ function shown({
   path,
   ...status
 }: FolderStatus): Omit<FolderInfo, 'keepMs' | 'keep'> {
+  const { files, cause, why: reason } = checks.missing
   return {
     ...status,
+    ...(cause && files > 0 && { unwritten: { files, cause, ...(reason && { why: reason }) } }),
     path: path ?? '',
     cid: cid?.toString() ?? null,
     ...(why !== undefined && { why }),

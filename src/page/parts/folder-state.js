@@ -8,8 +8,9 @@ const states = {
   conflicts: ['care', 'Two versions'],
 }
 
-/** `state` as `folder/status` has it. */
-export function FolderState({ state }) {
-  const [kind, text] = states[state] ?? ['care', state]
+/** `folder` is a result of `folder/status`. */
+export function FolderState({ folder: { state, unwritten } }) {
+  const isFull = state === 'syncing' && unwritten?.cause === 'full'
+  const [kind, text] = isFull ? ['ill', 'Disk full'] : (states[state] ?? ['care', state])
   return html`<span class=${`state ${kind}`}>${text}</span>`
 }

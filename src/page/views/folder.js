@@ -6,8 +6,11 @@ import { useEffect, useRef } from 'preact/hooks'
 import { addressOf } from '../content.js'
 import { useListing } from '../listing.js'
 import { useDevice, useLive, useNow } from '../live.js'
+import { Act } from '../parts/act.js'
 import { FolderState } from '../parts/folder-state.js'
 import { Icon } from '../parts/icon.js'
+import { Message } from '../parts/message.js'
+import { ask } from '../peer.js'
 import { to } from '../place.js'
 import { useRemembered } from '../remembered.js'
 import { chosenFiles, uploadTo } from '../uploads.js'
@@ -60,7 +63,8 @@ function Directory({ name, path, query, folder }) {
         </div>
       </header>
       <${Facts} name=${name} path=${path} folder=${folder} listing=${listing} showsDeleted=${query.has('deleted')} />
-      ${folder?.why ? html`<p class="banner care">${sentence(folder.why)}</p>` : listing?.readOnly && html`<p class="banner">${sentence(listing.readOnly)}</p>`}
+      <${Obstacle} folder=${folder} readOnly=${listing?.readOnly} />
+      ${folder?.unwritten && html`<${Unwritten} ...${folder.unwritten} />`}
       ${!device && folder && html`<${LocalState} folder=${folder} isTop=${path.length === 0} />`}
       ${folder?.conflicts.length > 0 && html`<${Conflicts} folder=${folder} isReadOnly=${isReadOnly} />`}
       ${failure && link !== 'lost' && html`<p class=${`banner ${isGone ? '' : 'care'}`}>${sentence(failure.message)}</p>`}
@@ -88,7 +92,7 @@ function Facts({ name, path, folder, listing, showsDeleted }) {
   const copies = copiesText(folder?.replication)
   return html`
     <p class="facts">
-      ${folder && html`<${FolderState} state=${folder.state} />`}
+      ${folder && html`<${FolderState} folder=${folder} />`}
       ${inside && html`<span class="quiet">${counted(inside.files, 'file')}, ${sizeText(inside.size)}${copies && `, ${copies}`}</span>`}
       ${!device && !folder?.path && html`<span class="quiet">Not synchronized to this machine; files are fetched when needed</span>`}
       ${!device && folder?.readers && html`<span class="quiet">Private, read by ${folder.readers.map(readerText).join(', ')}</span>`}
@@ -99,6 +103,28 @@ function Facts({ name, path, folder, listing, showsDeleted }) {
       </span>
     </p>
   `
+}
+
+/** Why the folder does not synchronize, or cannot be changed here. */
+function Obstacle({ folder, readOnly }) {
+  const device = useDevice()
+  if (folder?.paused)
+    return html`
+      <div class="banner care">
+        <span>This folder is paused on ${device ? 'the machine that runs potluck' : 'this machine'}. No files can be added or changed here until it is resumed.</span>
+        ${!device && html`<${Act} run=${() => ask('folder/resume', { name: folder.name })}>Resume<//>`}
+      </div>
+    `
+  const text = folder?.why ?? readOnly
+  return text && html`<p class=${`banner ${folder?.why ? 'care' : ''}`}><${Message} text=${text} /></p>`
+}
+
+/** A paired device gets no `why`, which can name local paths. */
+function Unwritten({ files, cause, why }) {
+  const machine = useDevice() ? 'the machine that runs potluck' : 'this machine'
+  const reason =
+    cause === 'full' ? 'Its disk is full. Free some space there, and writing continues.' : why && sentence(why)
+  return html`<p class="banner care">${counted(files, 'file')} could not be written to the folder's directory on ${machine}. ${reason}</p>`
 }
 
 const LocalState = ({ folder, isTop }) => html`

@@ -71,7 +71,8 @@ const emptyTexts = {
   device: 'None of the folders that this device may use is available.',
 }
 
-function OpenRow({ folder: { name, path, files, size, replication, state, private: isPrivate } }) {
+function OpenRow({ folder }) {
+  const { name, path, files, size, replication, private: isPrivate } = folder
   const device = useDevice()
   const contents = `${counted(files, 'file')}, ${sizeText(size)}`
   return html`
@@ -83,7 +84,7 @@ function OpenRow({ folder: { name, path, files, size, replication, state, privat
           !device &&
           html`<span class="quiet wide-only">${contents}</span><span class="quiet wide-only">${capital(copiesText(replication) ?? '')}</span>`
         }
-        <${FolderState} state=${state} />
+        <${FolderState} folder=${folder} />
       </a>
     </li>
   `

@@ -7,7 +7,7 @@ import { useAnswer } from '../parts/answer.js'
 import { Chart } from '../parts/chart.js'
 import { FolderState } from '../parts/folder-state.js'
 import { Icon } from '../parts/icon.js'
-import { Message } from '../parts/message.js'
+import { Message, withCommands } from '../parts/message.js'
 import { useOtherFolders } from '../parts/other-folders.js'
 import { isAway, nameOf, Ring, zonesOf } from '../parts/ring.js'
 import { useRole } from '../parts/roles.js'
@@ -73,7 +73,7 @@ function Safety({ status, members, folders, isNew }) {
     <section class=${`safety ${kind}`}>
       <span class="seal"><${Icon} name=${seals[kind]} size=${28} /></span>
       <div>
-        <h1>${headline}</h1>
+        <h1>${withCommands(headline)}</h1>
         ${troubles.map((trouble) => html`<p><${Message} text=${trouble} /></p>`)}
         ${
           !isNew &&
@@ -212,7 +212,8 @@ function FolderList({ folders, choose }) {
     <section class="card" aria-labelledby="folders">
       <h2 id="folders">Folders</h2>
       <ul class="rows">
-        ${shown.map(({ name, files, size, state, replication }) => {
+        ${shown.map((folder) => {
+          const { name, files, size, replication } = folder
           const show = () => choose(new Set(replication?.holders))
           const hide = () => choose(undefined)
           return html`
@@ -226,7 +227,7 @@ function FolderList({ folders, choose }) {
               >
                 <${Icon} name="folder" size=${22} />
                 <span class="name">${name}<small>${counted(files, 'file')}, ${sizeText(size)}</small></span>
-                <${FolderState} state=${state} />
+                <${FolderState} folder=${folder} />
               </a>
             </li>
           `
@@ -283,7 +284,7 @@ function Moving({ folders }) {
                       <div>
                         <span class="name">
                           ${name} to ${machine}
-                          <small>${files ? `${counted(files, 'file')} to go, ${sizeText(bytes)}${time}` : sentence(why)}</small>
+                          <small>${files ? `${counted(files, 'file')} to go, ${sizeText(bytes)}${time}. ` : ''}${sentence(why)}</small>
                         </span>
                       </div>
                     </li>

@@ -4,6 +4,7 @@ import { html } from 'htm/preact'
 import { useEffect } from 'preact/hooks'
 import { useAnswer } from '../parts/answer.js'
 import { Icon } from '../parts/icon.js'
+import { Message } from '../parts/message.js'
 import { to } from '../place.js'
 import { describeFinding, obstacleText } from '../risk-words.js'
 import { counted, momentText, sentence, spanText } from '../words.js'
@@ -82,7 +83,7 @@ function Finding({ finding, itemsMax }) {
         ${folder !== undefined && html`<span class="quiet wraps">Folder <bdi>${folder}</bdi></span>`}
       </p>
       <h3>${title}</h3>
-      ${why && html`<p>${sentence(why)}</p>`}
+      ${why && html`<p><${Message} text=${why} /></p>`}
       ${obstacles.map((obstacle) => html`<p>${obstacleText(obstacle)}</p>`)}
       ${advice && html`<p>${advice}</p>`}
       ${

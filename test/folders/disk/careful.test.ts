@@ -17,6 +17,7 @@ test('a file that is open for writing is replaced or deleted only after it is cl
   await world.clock.advance(900_000)
   assert.deepEqual([textAt(world, 'a'), textAt(world, 'b')], ['old a', 'old b'])
   assert.match(world.disk.status().missing.why, /in use/)
+  assert.equal(world.disk.status().missing.cause, 'other')
   world.files.openFiles.clear()
   await world.clock.advance(15_000)
   assert.deepEqual([textAt(world, 'a'), textAt(world, 'b')], ['new', undefined])
