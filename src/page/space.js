@@ -8,6 +8,15 @@ export function freeBytes({ capacity, used, free }) {
 }
 
 /**
+ * Only of members that answer: of the others just the quota is known, which can exceed the disk.
+ * @param {(Space & { liveness?: string })[]} members
+ */
+export function totalFreeBytes(members) {
+  const answering = members.filter(({ used, liveness }) => used !== null && liveness !== 'dead')
+  return answering.reduce((sum, member) => sum + freeBytes(member), 0)
+}
+
+/**
  * The most that it can store.
  * @param {Space} member
  */

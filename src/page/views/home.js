@@ -13,7 +13,7 @@ import { isAway, nameOf, Ring, zonesOf } from '../parts/ring.js'
 import { useRole } from '../parts/roles.js'
 import { ask } from '../peer.js'
 import { to } from '../place.js'
-import { freeBytes } from '../space.js'
+import { freeBytes, totalFreeBytes } from '../space.js'
 import { agoText, capital, compareNames, counted, rateText, sentence, sizeText, spanText } from '../words.js'
 import { FirstRun } from './first-run.js'
 import { Risk } from './risk.js'
@@ -141,7 +141,7 @@ function Machines({ members, chosen }) {
   const zones = zonesOf(members)
   const marked = pointed ? new Set([pointed]) : chosen
   const one = members.find(({ peerId }) => peerId === pointed)
-  const left = members.reduce((sum, member) => sum + freeBytes(member), 0)
+  const left = totalFreeBytes(members)
   // Who is away comes first: there may be more machines than are listed.
   const shown = members.toSorted(
     (a, b) => isAway(b) - isAway(a) || b.self - a.self || compareNames(nameOf(a), nameOf(b)),
@@ -200,7 +200,8 @@ function Space() {
 }
 
 function spaceText(member) {
-  return member.capacity === 0 ? 'gives no space' : `${sizeText(freeBytes(member))} free`
+  if (member.capacity === 0) return 'gives no space'
+  return member.used === null ? 'usage unknown' : `${sizeText(freeBytes(member))} free`
 }
 
 /** Pointing at a folder shows in the ring which machines have proven all of it. */

@@ -75,6 +75,9 @@ function Verdict({ report: { verdict, at, checked } }) {
 function Finding({ finding, itemsMax }) {
   const { severity, folder, count, items, obstacles, why } = finding
   const { title, advice, link } = describeFinding(finding)
+  // A machine that is offline explains both.
+  const isOffline = obstacles.some(({ reason }) => reason === 'offline')
+  const distinct = obstacles.filter(({ reason }) => !(isOffline && reason === 'untracked'))
   const isCut = items.length === itemsMax && count > itemsMax
   return html`
     <section class="card form">
@@ -84,12 +87,12 @@ function Finding({ finding, itemsMax }) {
       </p>
       <h3>${title}</h3>
       ${why && html`<p><${Message} text=${why} /></p>`}
-      ${obstacles.map((obstacle) => html`<p>${obstacleText(obstacle)}</p>`)}
+      ${distinct.map((obstacle) => html`<p>${obstacleText(obstacle)}</p>`)}
       ${advice && html`<p>${advice}</p>`}
       ${
         items.length > 0 &&
         html`<details class="extras" open=${severity === 'loss' && items.length <= 10}>
-          <summary>${isCut ? `${itemsMax} of them; no more are listed` : 'Which ones'}</summary>
+          <summary>${isCut ? `The first ${itemsMax}` : 'Which ones'}</summary>
           <ul class="findings">${items.map((item) => html`<li key=${item}><bdi>${item}</bdi></li>`)}</ul>
         </details>`
       }
