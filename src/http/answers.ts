@@ -15,7 +15,7 @@ import { settingWarning } from '../home/config-warnings.ts'
 import { describeError, NodeError } from '../home/errors.ts'
 import { faultOf } from './check.ts'
 import type { Route } from './legacy.ts'
-import { accepts, drained } from './replies.ts'
+import { accepts, drained, dropBody } from './replies.ts'
 import { readQuantities } from './typed-arguments.ts'
 
 type Args = Record<string, unknown>
@@ -72,18 +72,11 @@ export function serveOperations(
       const give = named.isLegacyStream ? giveLinesAtOnce : giving(operation, request)
       await give({ request, reply, signal: gone.signal, run })
     } finally {
-      discardRest(request.raw)
+      // Whoever is still sending would wait for ever for somebody to read it.
+      dropBody(request.raw)
     }
     return reply
   })
-}
-
-/**
- * Reads what is left of a body, so that its sender can finish and use the connection again. `resume()` would have no effect while an
- * iterator that the operation abandoned still listens for `readable`.
- */
-function discardRest(body: Readable): void {
-  body.on('data', () => {}).removeAllListeners('readable')
 }
 
 /** Calls the method that an operation is: positional arguments come before its options. */

@@ -1,10 +1,12 @@
 // The protocols of other programs on the API listener: Kubo's RPC and the Pinning Service API. They have their own logins and
 // error forms, so their requests bypass Fastify's routes. Each is loaded on its first request.
+
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { NodeError } from '../home/errors.ts'
 import type { Rpc } from '../operations/rpc/rpc.ts'
 import type { Protocol } from './foreign-call.ts'
 import type { Logins } from './logins.ts'
+import { dropBody } from './replies.ts'
 
 const protocols: Record<string, () => Promise<Protocol>> = {
   '/api/v0': async () => (await import('./kubo/serve.ts')).kuboRpc,
@@ -44,7 +46,7 @@ export class ForeignProtocols {
       protocol.fail(request, response, error)
     } finally {
       // A client that is still sending would never read the answer.
-      request.resume()
+      dropBody(request)
     }
   }
 }

@@ -1,4 +1,5 @@
 // What all answers over HTTP need: what the reader wants, and waiting until it takes more.
+import type { IncomingMessage } from 'node:http'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import { sentenceOf } from '../base/errors.ts'
 import { NodeError } from '../home/errors.ts'
@@ -19,6 +20,11 @@ export function drained(raw: FastifyReply['raw'], signal: AbortSignal): Promise<
     raw.once('drain', done)
     signal.addEventListener('abort', done, { once: true })
   })
+}
+
+/** Drops the rest of a request's body. An abandoned iterator still listens for `readable`, which would keep the stream paused. */
+export function dropBody(request: IncomingMessage): IncomingMessage {
+  return request.removeAllListeners('readable').resume()
 }
 
 /** Fastify's own refusals, such as of a body that is not JSON, as errors with a code. */

@@ -1,9 +1,11 @@
 // The S3 server: authenticates each request, runs its operation, and turns every failure into S3's own error.
+
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { type Clock, systemClock } from '../base/clock.ts'
 import { type Log, silentLog } from '../base/log.ts'
 import { NodeError } from '../home/errors.ts'
 import { type Exposed, FailedLogins, openExposed } from '../http/exposed.ts'
+import { dropBody } from '../http/replies.ts'
 import type { LocalPeer } from '../operations/local-peer.ts'
 import { authenticate } from './authenticate.ts'
 import { Call, sendError, sendReply } from './call.ts'
@@ -65,7 +67,7 @@ async function respond(deps: ServerDeps, incoming: IncomingMessage, response: Se
 
 function discardBody(incoming: IncomingMessage): void {
   let leftBytes = s3Limits.discardedBytesMax
-  incoming.resume().on('data', (piece: Buffer) => {
+  dropBody(incoming).on('data', (piece: Buffer) => {
     leftBytes -= piece.byteLength
     if (leftBytes < 0) incoming.destroy()
   })

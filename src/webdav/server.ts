@@ -1,9 +1,11 @@
 // The WebDAV server (RFC 4918, classes 1 and 2): authentication, and the dispatch of methods. Each folder is at /NAME/.
+
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { type Clock, systemClock } from '../base/clock.ts'
 import { type Log, silentLog } from '../base/log.ts'
 import { systemRandom } from '../base/random.ts'
 import { type Exposed, FailedLogins, openExposed } from '../http/exposed.ts'
+import { dropBody } from '../http/replies.ts'
 import { type Grant, idOf } from '../operations/keys/record.ts'
 import type { LocalPeer } from '../operations/local-peer.ts'
 import { Call, type Services, sendXml } from './call.ts'
@@ -86,7 +88,7 @@ export function openWebdav(
       refuse(response, refusal)
     } finally {
       // Many clients read the answer only after they have sent all of the body.
-      request.resume()
+      dropBody(request)
     }
   }
   const options = { address, what: 'WebDAV', flag: '--webdav', settings: peer.settings }
