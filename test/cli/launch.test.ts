@@ -81,8 +81,11 @@ test('compiled code is kept once, and used for nothing but the program that it w
   const whole = await readFile(cache)
   for (const damaged of [whole.subarray(0, 100), Buffer.alloc(whole.length), Buffer.alloc(0)]) {
     await writeFile(cache, damaged)
-    assert.equal((await run())[0], 20)
-    assert.deepEqual((await readFile(cache)).length, whole.length)
+    const { ino } = await stat(cache)
+    const repaired = await run()
+    assert.equal(repaired[0], 20)
+    assert.notEqual(repaired[1], ino, 'it is replaced')
+    assert.deepEqual(await run(), repaired, 'and the replacement is used')
   }
 })
 
