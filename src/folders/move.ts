@@ -1,4 +1,5 @@
 // Renames a file or directory in a folder's state. Only the map is read: the content need not be on this machine.
+import { limits } from '../core/limits.ts'
 import { FilesError } from '../files/errors.ts'
 import { FoldersError } from './errors.ts'
 import type { Nodes } from './map/nodes.ts'
@@ -11,7 +12,8 @@ type Names = readonly string[]
 
 /**
  * The puts of a move, to be applied in one change, and how many files they move. Each removes only the write that it copies, so
- * an edit that arrives in between survives under the old name. Throws FOLDER_PATH_UNKNOWN, TARGET_EXISTS and OPTION_CONFLICT.
+ * an edit that arrives in between survives under the old name. Throws FOLDER_PATH_UNKNOWN, TARGET_EXISTS, OPTION_CONFLICT
+ * and NAME_INVALID.
  */
 export async function planMove(
   nodes: Nodes,
@@ -33,6 +35,8 @@ export async function planMove(
   const waiting: [below: Names, Shown][] = [[[], moved]]
   for (let next = waiting.pop(); next; next = waiting.pop()) {
     const [below, shown] = next
+    // A disk can have deeper paths, which may be renamed and moved up.
+    if (to.length > from.length) requireDepth(to.length + below.length)
     // A conflict copy that is given another name is an ordinary file.
     const copyOfMs = shown.isCopy && shown.name === (below.at(-1) ?? to.at(-1)) ? shown.entries[0]?.atMs : undefined
     puts.push({ names: [...from, ...below], item: undefined, before: tagOf(shown) })
@@ -41,6 +45,12 @@ export async function planMove(
       waiting.push([[...below, child.name], child])
   }
   return { puts, files: puts.filter(({ item }) => item && item.type !== 'folder').length }
+}
+
+/** Throws NAME_INVALID. A folder's map is walked recursively, so a very deep path would stop the folder on every machine. */
+export function requireDepth(levels: number, levelsMax: number = limits.pathDepthMax): void {
+  if (levels > levelsMax)
+    throw new FilesError('NAME_INVALID', `a path in a folder can have at most ${levelsMax} levels, not ${levels}`)
 }
 
 /** Throws TARGET_EXISTS if a file is where a parent directory of the path has to be. */

@@ -20,13 +20,14 @@ import { FoldersError } from '../../folders/errors.ts'
 import type { ChangeOptions } from '../../folders/ignore/protection.ts'
 import { originalOf } from '../../folders/map/conflict-names.ts'
 import { listShown } from '../../folders/map/put.ts'
-import { planMove, requireParents } from '../../folders/move.ts'
+import { planMove, requireDepth, requireParents } from '../../folders/move.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Home } from '../../home/home.ts'
 import type { Operations } from '../operations.ts'
 import { requireChoice, requireTime } from './arguments.ts'
 import { requireReachable, waitForCopies } from './copies.ts'
+import { fileLimits } from './limits.ts'
 import { entryOf } from './listings.ts'
 
 type Methods = Pick<PeerFolders, 'files' | 'put' | 'delete' | 'move' | 'settle' | 'places'>
@@ -73,7 +74,7 @@ export function folderFiles(deps: FolderFilesDeps): Methods {
       }),
     move: (name, from, to, options = {}) =>
       change(name, options, async ({ state }, how) => {
-        const paths = { from: pathOf(from), to: newPath(to) }
+        const paths = { from: pathOf(from), to: newPath(to, fileLimits.diskDepthMax) }
         if (paths.from.length === 0) throw new NodeError('REQUEST_INVALID', 'the top of a folder cannot be moved')
         const { puts, files } = await planMove(state.nodes, state.state.top, paths)
         await state.put(puts, how)
@@ -121,7 +122,7 @@ async function putFile(
 ): ReturnType<Methods['put']> {
   const folders = needFolders()
   requireTime('modifiedMs', modifiedMs ?? 0, Number.MAX_SAFE_INTEGER)
-  const names = newPath(file)
+  const names = newPath(file, fileLimits.diskDepthMax)
   const before = writable(await folders.attach(name, signal))
   before.requireRunning()
   if (wait !== undefined) await requireReachable(before, wait, { signal })
@@ -173,9 +174,10 @@ export function pathOf(file = ''): string[] {
   return file.split('/').filter((name) => name !== '' && name !== '.')
 }
 
-/** Throws NAME_INVALID for names that no disk could have. */
-export function newPath(file: string): string[] {
+/** Throws NAME_INVALID for names that no disk could have, and for too many of them. */
+export function newPath(file: string, levelsMax?: number): string[] {
   const names = pathOf(file)
+  requireDepth(names.length, levelsMax)
   if (names.length === 0) throw new NodeError('REQUEST_INVALID', 'say what the file shall be called')
   if (names.includes('..'))
     throw new FilesError(

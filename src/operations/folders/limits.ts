@@ -3,6 +3,8 @@
 export const fileLimits = {
   /** One change holds all its edits in memory, and other writes to the folder wait for it. */
   batchMax: 5_000,
+  /** Levels of a path given to `put` or `move`: what fits into a path on Linux, so that they reach every file of a shared disk. */
+  diskDepthMax: 2_048,
   /** About 85 kB of JSON. */
   browsedByDefault: 500,
   /** Entries of directory listings kept in memory, about 300 bytes each. */

@@ -3,6 +3,7 @@
 import type { Committer } from '../../folders/commits/committer.ts'
 import { requireOutsideRules } from '../../folders/ignore/protection.ts'
 import type { State } from '../../folders/map/types.ts'
+import { requireDepth } from '../../folders/move.ts'
 import { pathOfKey } from '../../folders/objects/keys.ts'
 import { mergeKeys, walkKeys } from '../../folders/objects/listing.ts'
 import type { ObjectFolders } from '../../folders/objects/object-folders.ts'
@@ -93,7 +94,9 @@ class FolderBucket implements Bucket {
   write: Bucket['write'] = async ({ key, object, check }) => {
     if (key === '' || Buffer.byteLength(key) > keyBytesMax || !key.isWellFormed())
       throw new NodeError('REQUEST_INVALID', `a key has between 1 and ${keyBytesMax} bytes of UTF-8`)
-    requireOutsideRules(pathOfKey(key))
+    const names = pathOfKey(key)
+    requireOutsideRules(names)
+    if (object) requireDepth(names.length)
     const item = object && {
       ...{ type: 'file' as const, cid: object.content.cid, sizeBytes: object.content.sizeBytes },
       ...{ dagBytes: object.content.dagBytes, mode: 0o644, extension: object.extension },

@@ -73,3 +73,22 @@ test('no key changes the ignore rules', async () => {
   assert.equal(await codeOf('restore', { atMs: later }), undefined)
   assert.ok((await namesIn(folders, name)).includes('spare'))
 })
+
+test('no way of creating a path makes it too deep', async () => {
+  const name = 'deep'
+  const path = (levels) => Array(levels).fill('a').join('/')
+  await folders.create(name)
+  const tooDeep = { code: 'NAME_INVALID', message: /at most \d+ levels/ }
+  await assert.rejects(folders.makeDirectory(name, path(513)), tooDeep)
+  await assert.rejects(folders.uploadCheck(name, path(513), await cidOf('x'), 1), tooDeep)
+  await assert.rejects(folders.put(name, path(2_049), streamOf('x')), tooDeep)
+  assert.equal(await nas.client.outcome('PUT', `/deep/b${'/'.repeat(512)}`, 'x'), '400 InvalidArgument')
+  assert.equal(await dav.status('MKCOL', `/deep/${path(513)}`), 414)
+  await folders.put(name, 'b/c/d', streamOf('x'))
+  await assert.rejects(folders.move(name, 'b', path(511)), tooDeep)
+  assert.equal((await folders.moveMany(name, ['b'], path(510))).failed[0].code, 'NAME_INVALID')
+  // Earlier releases accepted this, and a disk can hold it.
+  await folders.put(name, path(514), streamOf('x'))
+  await folders.move(name, path(514), 'up')
+  assert.deepEqual(await namesIn(folders, name), ['b', 'up'])
+})
