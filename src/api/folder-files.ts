@@ -44,7 +44,13 @@ const batchOperations = {
     options: {
       sinceMs: optional(count("restore what was deleted since this time; default: each path's last deletion")),
     },
-    result: object(batch),
+    result: object({
+      ...batch,
+      remaining: list(
+        object({ file: text(), files: count() }),
+        'directories with files that were deleted earlier, and stay deleted',
+      ),
+    }),
   }),
   moveMany: operation({
     path: 'folder/move-many',

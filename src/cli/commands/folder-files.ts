@@ -17,6 +17,8 @@ const outcomes = {
   skipped: 'already there',
 } as const
 
+const restoreHint = "run this again, or use 'potluck folder restore'"
+
 const kept = ['copy', 'file', 'both'] as const
 
 export const registerFolderFiles: Register = (folder) => {
@@ -88,7 +90,13 @@ const registerPaths: Register = (folder) => {
     summary: 'undo the last deletion of files or directories; nothing is overwritten',
     examples: ['potluck folder undelete photos 2026/blurred.jpg'],
     action: onPeer(async ({ peer, output, signal }, [name = '', ...files]) => {
-      await report(output, name, await peer.folders.undelete(name, files, { signal }), 'restored')
+      const { done, failed, remaining } = await peer.folders.undelete(name, files, { signal })
+      for (const file of done) {
+        const left = remaining.find((one) => one.file === file)?.files ?? 0
+        const note = left > 0 ? `; ${count(left, 'file')} deleted earlier not restored: ${restoreHint}` : ''
+        await output.result({ name, file, remaining: left }, `${oneLine(file)}  restored${note}`)
+      }
+      reportFailures(output, failed)
     }),
   })
   define(folder, {
@@ -128,6 +136,10 @@ async function report(
   verb: string,
 ): Promise<void> {
   for (const file of done) await output.result({ name, file }, `${oneLine(file)}  ${verb}`)
+  reportFailures(output, failed)
+}
+
+function reportFailures(output: Output, failed: FileFailure[]): void {
   for (const { message, code } of failed.slice(0, -1)) output.fail(message, code)
   const last = failed.at(-1)
   if (last) throw new NodeError(last.code as NodeErrorCode, last.message)

@@ -30,10 +30,16 @@ export function folderBatches(deps: FolderFilesDeps, listings: Listings): Method
         return { atMs, ...(await applyAll(folder, files, how, (names) => planDelete(nodes, state.top, names))) }
       }),
     undelete: (name, files, { sinceMs, ...options } = {}) =>
-      change(name, options, (folder, how) => {
+      change(name, options, async (folder, how) => {
         const { nodes, state } = folder.state
         requireTime('sinceMs', sinceMs ?? 0)
-        return applyAll(folder, files, how, (names) => planUndelete(nodes, state.top, names, sinceMs))
+        const remaining: { file: string; files: number }[] = []
+        const result = await applyAll(folder, files, how, async (names) => {
+          const plan = await planUndelete(nodes, state.top, names, sinceMs)
+          if (plan.remaining > 0) remaining.push({ file: names.join('/'), files: plan.remaining })
+          return plan.puts
+        })
+        return { ...result, remaining }
       }),
     moveMany: (name, files, to, { keepBoth, ...options } = {}) =>
       change(name, options, async (folder, how) => {

@@ -1,12 +1,13 @@
 // Plans the deletion of a path and its undoing as puts, so that many paths can share one change. Only the folder's map is read.
+
 import { FilesError } from '../../files/errors.ts'
 import { FoldersError } from '../../folders/errors.ts'
-import { keyOfDot } from '../../folders/map/entries.ts'
+import { isSameContent, keyOfDot } from '../../folders/map/entries.ts'
 import type { Nodes } from '../../folders/map/nodes.ts'
 import type { Put } from '../../folders/map/put.ts'
 import { isShown, type Shown, shownIn } from '../../folders/map/shown.ts'
 import { tagOf } from '../../folders/map/tags.ts'
-import type { Directory, Row, Version } from '../../folders/map/types.ts'
+import type { Directory, Entry, Row, Version } from '../../folders/map/types.ts'
 import { requireParents } from '../../folders/move.ts'
 import { unknownPath } from './files.ts'
 
@@ -27,43 +28,77 @@ export async function planDelete(nodes: Nodes, top: Directory | undefined, path:
   return puts
 }
 
+interface Deleted {
+  names: Names
+  /** Several if they were in conflict. */
+  versions: Version[]
+  atMs: number
+  /** Nothing is at its path now, and no file is in the place of its directories. */
+  isAbsent: boolean
+  /** What is in its way. */
+  obstacle: Names | undefined
+}
+
 /**
- * Restores what was deleted at and below a path since a time; default: its last deletion. Nothing is replaced. Throws
- * FOLDER_PATH_UNKNOWN, and TARGET_EXISTS if a name is in use again.
+ * Restores what was deleted at and below a path since a time; default: its last deletion that has not been undone. Nothing is
+ * replaced. `remaining` counts the files that stay deleted. Throws FOLDER_PATH_UNKNOWN, and TARGET_EXISTS if a name is in use again.
  */
 export async function planUndelete(
   nodes: Nodes,
   top: Directory | undefined,
   path: Names,
-  givenMs: number | undefined,
-): Promise<Put[]> {
-  let first: Row | undefined
-  for (const [level, name] of path.entries()) first = await nodes.row((level === 0 ? top : first?.below)?.names, name)
-  const sinceMs = givenMs ?? Math.max(first?.past[0]?.untilMs ?? 0, first?.below?.latestMs ?? 0)
+  sinceMs: number | undefined,
+): Promise<{ puts: Put[]; remaining: number }> {
   await requireParents(nodes, top, path)
-  const puts: Put[] = []
-  const waiting: [Names, Row][] = first ? [[path, first]] : []
-  for (let next = waiting.pop(); next; next = waiting.pop()) {
-    const [names, row] = next
-    const deleted = lastDeleted(row, sinceMs)
-    const below = row.below && row.below.latestMs >= sinceMs ? await nodes.rows(row.below.names) : []
-    const hasFile = row.live.some(({ item }) => item.type !== 'folder')
-    if (
-      deleted.some(({ item }) => item.type !== 'folder') ? isShown(row) : hasFile && deleted.length + below.length > 0
-    )
-      throw new FilesError('TARGET_EXISTS', `'${names.join('/')}' exists again; rename or delete it first`)
-    for (const { item, isCopy, atMs } of deleted)
-      puts.push({ names, item, before: null, copyOfMs: isCopy ? atMs : undefined })
-    for (const [name, child] of below) waiting.push([[...names, name], child])
-  }
+  const all = await deletedAt(nodes, top, path)
+  const absent = all.filter(({ isAbsent }) => isAbsent)
+  const lastMs = (absent.length > 0 ? absent : all).reduce((last, { atMs }) => Math.max(last, atMs), 0)
+  const isChosen = ({ atMs }: Deleted) => (sinceMs === undefined ? atMs === lastMs : atMs >= sinceMs)
+  const puts = all.filter(isChosen).flatMap(({ names, versions, obstacle }) => {
+    if (obstacle)
+      throw new FilesError('TARGET_EXISTS', `'${obstacle.join('/')}' exists again; rename or delete it first`)
+    return versions.map(({ item, isCopy, atMs }) => ({
+      names,
+      item,
+      before: null,
+      copyOfMs: isCopy ? atMs : undefined,
+    }))
+  })
   if (puts.length === 0)
     throw new FoldersError('FOLDER_PATH_UNKNOWN', `no deleted version of '${path.join('/')}' is kept`)
-  return puts
+  return { puts, remaining: absent.filter((one) => !isChosen(one) && hasFile(one.versions)).length }
+}
+
+/** The last deletion of each row at and below a path, except for contents of the path that have been restored since. */
+async function deletedAt(nodes: Nodes, top: Directory | undefined, path: Names): Promise<Deleted[]> {
+  let first: Row | undefined
+  for (const [level, name] of path.entries()) first = await nodes.row((level === 0 ? top : first?.below)?.names, name)
+  const found: Deleted[] = []
+  const waiting: [Names, Row, fileAbove?: Names | undefined][] = first ? [[path, first]] : []
+  for (let next = waiting.pop(); next; next = waiting.pop()) {
+    const [names, row, fileAbove] = next
+    const versions = lastDeleted(row)
+    const isRestored = versions.every(({ item }) => row.live.some((entry) => isSameContent(entry.item, item)))
+    if (versions.length > 0 && (names === path || !isRestored)) {
+      const isTaken = hasFile(versions) ? isShown(row) : hasFile(row.live)
+      const obstacle = fileAbove ?? (isTaken ? names : undefined)
+      found.push({ names, versions, atMs: versions[0]!.untilMs, isAbsent: !fileAbove && !isShown(row), obstacle })
+    }
+    if (row.below?.oldestMs === undefined) continue
+    const file = fileAbove ?? (hasFile(row.live) ? names : undefined)
+    for await (const rows of nodes.groupsWhere(row.below.names, ({ oldestMs }) => oldestMs !== undefined))
+      for (const [name, child] of rows) waiting.push([[...names, name], child, file])
+  }
+  return found
+}
+
+function hasFile(entries: readonly Entry[]): boolean {
+  return entries.some(({ item }) => item.type !== 'folder')
 }
 
 /** The versions that the row's last deletion ended: several if they were in conflict. */
-function lastDeleted({ live, past }: Row, sinceMs: number): Version[] {
+function lastDeleted({ live, past }: Row): Version[] {
   const writes = new Set([...live, ...past].map(({ dot }) => keyOfDot(dot)))
-  const deleted = past.filter(({ by, untilMs }) => untilMs >= sinceMs && !(by && writes.has(keyOfDot(by))))
+  const deleted = past.filter(({ by }) => !(by && writes.has(keyOfDot(by))))
   return deleted.filter(({ untilMs }) => untilMs === deleted[0]!.untilMs)
 }

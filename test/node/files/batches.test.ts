@@ -1,7 +1,9 @@
 // Batches and paged listings through the library of a real peer.
+
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import { SharedState } from '../../../src/folders/state.ts'
+import { until } from '../../twins/until.ts'
 import { Machines } from '../access/machines.ts'
 import { cidOf, namesIn, streamOf } from './content.ts'
 
@@ -64,4 +66,22 @@ test('a batch overwrites nothing and reports each path that fails', async () => 
   assert.deepEqual(contents(await folders.browse('f', 'y')), contents(before))
   assert.deepEqual((await folders.undelete('f', ['y/old'])).done, ['y/old'])
   await assert.rejects(folders.deleteMany('f', Array(5_001).fill('a')), { code: 'REQUEST_INVALID' })
+})
+
+test('undelete undoes one deletion at a time, and counts the files that stay deleted', async () => {
+  await using machines = new Machines()
+  const { folders } = (await machines.start('nas')).peer
+  await folders.create('f')
+  for (const file of ['a', 'b', 'c', 'd']) await folders.put('f', `trip/${file}`, streamOf(file))
+  for (const files of [['trip/a', 'trip/b'], ['trip']]) {
+    await folders.deleteMany('f', files)
+    const atMs = Date.now()
+    await until('the clock has moved', () => Date.now() > atMs)
+  }
+  await folders.put('f', 'trip/new', streamOf('new'))
+  await folders.undelete('f', ['trip/d'])
+  const undelete = async () => [(await folders.undelete('f', ['trip'])).remaining, await namesIn(folders, 'f', 'trip')]
+  assert.deepEqual(await undelete(), [[{ file: 'trip', files: 2 }], ['c', 'd', 'new']])
+  await folders.put('f', 'trip/c', streamOf('edited'))
+  assert.deepEqual(await undelete(), [[], ['a', 'b', 'c', 'd', 'new']])
 })
