@@ -1,7 +1,7 @@
 // Operations that read a folder's content by path. They need no local directory.
 import { aFile, byName, inFolder } from './folder-files.ts'
 import { operation, positional } from './operation.ts'
-import { count, list, nullable, object, optional, text, word } from './schema.ts'
+import { count, flag, list, nullable, object, optional, text, word } from './schema.ts'
 
 const aPath = positional<[name: string, file?: string]>({ ...byName.fields, file: optional(inFolder) })
 const cid = optional(text('a version of this path, as `folder/versions` lists them; default: the current one'))
@@ -18,6 +18,7 @@ export const readOperations = {
       type: word(['file', 'link', 'folder']),
       cid: nullable(text(), 'null for an empty directory'),
       size: count('bytes; for a directory, the total of its contents'),
+      private: optional(flag('true in a private folder')),
     }),
   }),
   read: operation({

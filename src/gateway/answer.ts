@@ -16,7 +16,7 @@ import { type Listener, refusalOf } from './access.ts'
 import { type Asked, askedOf, mediaTypes } from './asked.ts'
 import { type Address, originOf, ownPlace, placeOfUri, usualName } from './origins.ts'
 import { escaped, pageHead, pagePolicy } from './page.ts'
-import { headersOf, Refused, type Reply } from './reply.ts'
+import { headersOf, Refused, type Reply, unstored } from './reply.ts'
 import type { Ways } from './ways.ts'
 
 /** Brings in the media type database, which a peer whose gateway is idle does not need. */
@@ -111,7 +111,8 @@ async function serve(
     const isHere = (cid: CID) => reading.isHere(cid)
     const about = { freshSeconds, isPublic, atMs: clock.nowMs() }
     const reader = { asked, headers: request.headers, content, ways, isHere, ...about, signal }
-    await send(await (await contentReplies()).replyTo(reader, resolved))
+    const reply = await (await contentReplies()).replyTo(reader, resolved)
+    await send(resolved.space ? unstored(reply) : reply)
   })
 }
 

@@ -86,6 +86,11 @@ export function unlessKnown(
   return give(headers)
 }
 
+/** For content of a private folder, which must stay out of caches on disk. */
+export function unstored(reply: Reply): Reply {
+  return { ...reply, headers: { ...reply.headers, 'cache-control': 'no-store' } }
+}
+
 /** Pages may look otherwise after an update of this program, whatever they are of. */
 export function pageFresh({ isPublic, freshSeconds }: Reader): string {
   const fresh = freshSeconds ?? '604800, stale-while-revalidate=2678400'

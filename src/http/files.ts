@@ -71,14 +71,14 @@ function parseAddress(url: string): Pick<Asked, 'folder' | 'path' | 'query'> {
 
 async function fileAnswer({ folders, folder, path, query, headers: given, signal }: Asked): Promise<Answer> {
   const version = query.get('cid') || undefined
-  const { name, type, cid, size } = await folders.stat(folder, path, { cid: version, signal })
+  const { name, type, cid, size, private: isPrivate } = await folders.stat(folder, path, { cid: version, signal })
   if (type !== 'file') throw notAFile(path, type)
   const isDownload = !['false', '0', null].includes(query.get('download'))
   const etag = `"${cid}"`
   const headers = {
     ...typeHeaders(typeOf(name)),
     etag,
-    'cache-control': cacheControlOf(version),
+    'cache-control': cacheControlOf(version, isPrivate),
     'content-disposition': (isDownload ? 'attachment' : 'inline') + called(name),
     'accept-ranges': 'bytes',
   }
@@ -96,14 +96,20 @@ async function fileAnswer({ folders, folder, path, query, headers: given, signal
 
 async function thumbnailAnswer({ folders, folder, path, query, headers: given, signal }: Asked): Promise<Answer> {
   const [version, size] = [query.get('cid') || undefined, thumbnailSizeOf(query.get('size'))]
-  const { type, cid } = await folders.stat(folder, path, { cid: version, signal })
+  const { type, cid, private: isPrivate } = await folders.stat(folder, path, { cid: version, signal })
   if (type !== 'file') throw notAFile(path, type)
-  const headers = { ...typeHeaders('image/webp'), etag: `W/"${cid}.${size}"`, 'cache-control': cacheControlOf(version) }
+  const headers = {
+    ...typeHeaders('image/webp'),
+    etag: `W/"${cid}.${size}"`,
+    'cache-control': cacheControlOf(version, isPrivate),
+  }
   if (isKnown(given['if-none-match'], headers.etag)) return { status: 304, headers }
   return { status: 200, headers, body: () => folders.thumbnail(folder, path, { cid: cid!, size, signal }) }
 }
 
-function cacheControlOf(version: string | undefined): string {
+/** A browser's disk cache is not encrypted, and outlives a revocation. */
+function cacheControlOf(version: string | undefined, isPrivate = false): string {
+  if (isPrivate) return 'no-store'
   return version ? 'private, max-age=31536000, immutable' : 'private, no-cache'
 }
 

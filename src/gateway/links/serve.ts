@@ -18,7 +18,7 @@ import { ThumbnailFailure } from '../../operations/thumbnails/failure.ts'
 import { type ThumbnailSize, thumbnailSizeOf } from '../../operations/thumbnails/sizes.ts'
 import type { Thumbnails } from '../../operations/thumbnails/thumbnails.ts'
 import { escaped } from '../page.ts'
-import { type Reply, ranged } from '../reply.ts'
+import { type Reply, ranged, unstored } from '../reply.ts'
 import { cookieHeader, Door, type Opened } from './door.ts'
 import { bytesPolicy, filePage, isShownAsThumbnail, textOf, typeOf } from './file.ts'
 import { folderPage, isTile, kindOf } from './folder.ts'
@@ -112,7 +112,8 @@ export class LinkPages {
       const give = wanted.query.has('size') ? thumbnailReply : found.type === 'directory' ? folderReply : fileReply
       const thumbnail = (size: ThumbnailSize) => thumbnails.of({ cid: found.cid, space }, size, { signal })
       const parts = { content, found, request, thumbnail, listings: this.#listings }
-      await send(await give({ ...wanted, ...parts, atMs: clock.nowMs(), signal }))
+      const reply = await give({ ...wanted, ...parts, atMs: clock.nowMs(), signal })
+      await send(space ? unstored(reply) : reply)
     })
   }
 }

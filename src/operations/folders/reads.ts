@@ -40,9 +40,10 @@ export function folderReads(deps: FolderReadsDeps): Pick<PeerFolders, 'stat' | '
   return {
     stat: (name, file = '', { cid, ...options } = {}) =>
       operations.run(options, async (signal) => {
-        const { item, below, name: last } = await locate(needFolders(), { name, file, cid }, signal)
-        if (item.type !== 'folder') return { name: last, type: item.type, cid: `${item.cid}`, size: item.sizeBytes }
-        return { name: last, type: item.type, cid: below?.picture.toString() ?? null, size: below?.bytes ?? 0 }
+        const { item, below, space, name: last } = await locate(needFolders(), { name, file, cid }, signal)
+        const about = { name: last, type: item.type, ...(space && { private: true }) }
+        if (item.type !== 'folder') return { ...about, cid: `${item.cid}`, size: item.sizeBytes }
+        return { ...about, cid: below?.picture.toString() ?? null, size: below?.bytes ?? 0 }
       }),
     read: (name, file, { cid, offset, length, ...options } = {}) =>
       operations.stream(options, async function* (signal) {

@@ -1,10 +1,15 @@
 // What holds for every kind of access key: a paired device, S3 and WebDAV, on one real peer.
+
 import assert from 'node:assert/strict'
+import { request } from 'node:http'
 import { after, test } from 'node:test'
+import sharp from 'sharp'
+import { systemClock } from '../../../src/base/clock.ts'
+import { openGateway } from '../../../src/gateway/server.ts'
 import { onLoopback, Phone } from '../../devices/phone.ts'
-import { servedCluster } from '../../s3/harness.ts'
+import { Client, servedCluster } from '../../s3/harness.ts'
 import { until } from '../../twins/until.ts'
-import { serve } from '../../webdav/served.ts'
+import { answerOf, basic, serve } from '../../webdav/served.ts'
 import { cidOf, namesIn, streamOf } from './content.ts'
 
 const machines = await servedCluster([onLoopback])
@@ -91,4 +96,32 @@ test('no way of creating a path makes it too deep', async () => {
   await folders.put(name, path(514), streamOf('x'))
   await folders.move(name, path(514), 'up')
   assert.deepEqual(await namesIn(folders, name), ['b', 'up'])
+})
+
+test('no cache may store private content', async () => {
+  await folders.create('diary', { private: true })
+  const picture = sharp({ create: { width: 8, height: 8, channels: 3, background: 'red' } })
+  const { cid } = await folders.put('diary', 'a.png', streamOf(await picture.png().toBuffer()))
+  const phone = await Phone.pair(nas, { folders: ['diary'] })
+  const key = await nas.peer.keys.create('diary', { folders: ['diary'] })
+  const { reading, routing, links, thumbnails, opening } = nas.peer
+  const listener = { host: '127.0.0.1', port: 0, network: 'private', token: 'token' }
+  await using gateway = await openGateway({ reading, routing, links, thumbnails, clock: systemClock }, listener)
+  opening.servedAt(gateway.address)
+  const link = gateway.address + new URL((await links.create('diary/a.png')).url).pathname
+  const get = (url) => answerOf(request(url, { agent: false, headers: { authorization: 'Bearer token' } }).end())
+  const answers = [
+    await get(link),
+    await get(`${link}?size=small`),
+    await get(`${gateway.address}/ipfs/${cid}`),
+    await phone.send(`/file/diary/a.png?cid=${cid}`),
+    await phone.send(`/file/diary/a.png?cid=${cid}&size=small`),
+    await phone.send('/file/diary/a.png'),
+    await dav.send('GET', '/diary/a.png', { authorization: basic(key.name, key.secret) }),
+    await new Client({ ...nas.client.endpoint, ...key }).send('GET', '/diary/a.png'),
+  ]
+  assert.deepEqual(
+    answers.map(({ status, outcome, headers }) => `${status ?? outcome} ${headers['cache-control']}`),
+    answers.map(() => '200 no-store'),
+  )
 })
