@@ -7,7 +7,7 @@ import { codeOf } from '../../base/errors.ts'
 import { FilesError } from '../../files/errors.ts'
 import { type ChangeOptions, requirePermitted } from '../../folders/ignore/protection.ts'
 import type { Put } from '../../folders/map/put.ts'
-import { planMove, requireParents } from '../../folders/move.ts'
+import { planMove } from '../../folders/move.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { NodeError } from '../../home/errors.ts'
 import { requireTime } from './arguments.ts'
@@ -16,6 +16,7 @@ import { changerOf, type FolderFilesDeps, newPath, pathOf } from './files.ts'
 import { fileLimits } from './limits.ts'
 import type { Listings } from './listings.ts'
 import { numberedName } from './naming.ts'
+import { existsAlready, Targets } from './targets.ts'
 
 type Methods = Pick<PeerFolders, 'deleteMany' | 'moveMany' | 'undelete' | 'makeDirectory'>
 
@@ -45,28 +46,31 @@ export function folderBatches(deps: FolderFilesDeps, listings: Listings): Method
       change(name, options, async (folder, how) => {
         const { nodes, state } = folder.state
         const target = pathOf(to).length === 0 ? [] : newPath(to)
-        const taken = new Set((await listings.at(folder, target)).entries.keys())
+        const targets = new Targets(folder, listings)
         const renamed: { file: string; storedAs: string }[] = []
         const result = await applyAll(folder, files, how, async (from) => {
           const own = from.at(-1)!
-          const wanted = [...target, own].join('/')
+          const { above, contents } = await targets.directory(target)
+          const wanted = [...above, own].join('/')
           if (wanted === from.join('/')) throw new FilesError('OPTION_CONFLICT', `'${wanted}' is there already`)
-          if (taken.has(own) && !keepBoth) throw new FilesError('TARGET_EXISTS', `'${wanted}' exists already`)
-          const free = taken.has(own) ? numberedName(own, taken) : own
-          const { puts } = await planMove(nodes, state.top, { from, to: [...target, free] })
-          taken.add(free)
-          if (free !== own) renamed.push({ file: from.join('/'), storedAs: [...target, free].join('/') })
+          const taken = contents.find(own)
+          if (taken && !keepBoth) throw existsAlready([...above, taken.name])
+          const free = taken ? numberedName(own, contents) : own
+          const { puts } = await planMove(nodes, state.top, { from, to: [...above, free] })
+          contents.add(free, { type: 'file', cid: null })
+          if (free !== own) renamed.push({ file: from.join('/'), storedAs: [...above, free].join('/') })
           return puts
         })
         return { ...result, renamed }
       }),
     makeDirectory: (name, file, options = {}) =>
-      change(name, options, async ({ state }, how) => {
-        const names = newPath(file)
-        await requireParents(state.nodes, state.state.top, names)
-        if (await state.nodes.shownAt(state.state.top, names))
-          throw new FilesError('TARGET_EXISTS', `'${names.join('/')}' exists already`)
-        await state.put([{ names, item: { type: 'folder', mode: 0o755 } }], how)
+      change(name, options, async (folder, how) => {
+        const given = newPath(file)
+        const { above, contents } = await new Targets(folder, listings).directory(given.slice(0, -1))
+        const taken = contents.find(given.at(-1)!)
+        if (taken) throw existsAlready([...above, taken.name])
+        const names = [...above, given.at(-1)!]
+        await folder.state.put([{ names, item: { type: 'folder', mode: 0o755 } }], how)
         return { name, file: names.join('/') }
       }),
   }

@@ -14,7 +14,7 @@ import { addStream } from '../../files/add/add.ts'
 import { FilesError } from '../../files/errors.ts'
 import { readFolder, realPath } from '../../files/system/disk.ts'
 import { defaultProfile } from '../../files/unixfs/profiles.ts'
-import { requireEntryName } from '../../files/write/names.ts'
+import { foldedName, requireEntryName } from '../../files/write/names.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import { FoldersError } from '../../folders/errors.ts'
 import type { ChangeOptions } from '../../folders/ignore/protection.ts'
@@ -28,7 +28,8 @@ import type { Operations } from '../operations.ts'
 import { requireChoice, requireTime } from './arguments.ts'
 import { requireReachable, waitForCopies } from './copies.ts'
 import { fileLimits } from './limits.ts'
-import { entryOf } from './listings.ts'
+import { entryOf, type Listings } from './listings.ts'
+import { existsAlready, Targets } from './targets.ts'
 
 type Methods = Pick<PeerFolders, 'files' | 'put' | 'delete' | 'move' | 'settle' | 'places'>
 
@@ -43,7 +44,7 @@ export interface FolderFilesDeps {
   collectSoon: () => void
 }
 
-export function folderFiles(deps: FolderFilesDeps): Methods {
+export function folderFiles(deps: FolderFilesDeps, listings: Listings): Methods {
   const { operations, needFolders } = deps
   const change = changerOf(deps)
   return {
@@ -73,9 +74,13 @@ export function folderFiles(deps: FolderFilesDeps): Methods {
         return { name, file: names.join('/'), files }
       }),
     move: (name, from, to, options = {}) =>
-      change(name, options, async ({ state }, how) => {
-        const paths = { from: pathOf(from), to: newPath(to, fileLimits.diskDepthMax) }
-        if (paths.from.length === 0) throw new NodeError('REQUEST_INVALID', 'the top of a folder cannot be moved')
+      change(name, options, async (folder, how) => {
+        const { state } = folder
+        const paths = await pathsOfMove(
+          new Targets(folder, listings),
+          pathOf(from),
+          newPath(to, fileLimits.diskDepthMax),
+        )
         const { puts, files } = await planMove(state.nodes, state.state.top, paths)
         await state.put(puts, how)
         return { name, from: paths.from.join('/'), to: paths.to.join('/'), files }
@@ -107,6 +112,21 @@ export function changerOf({ operations, needFolders }: FolderFilesDeps) {
         work(writable(folder), { signal, protectsRules: options.protectsRules }),
       ),
     )
+}
+
+/** Throws TARGET_EXISTS if another spelling of the new name exists, unless the move only changes the spelling. */
+async function pathsOfMove(
+  targets: Targets,
+  from: string[],
+  given: string[],
+): Promise<{ from: string[]; to: string[] }> {
+  if (from.length === 0) throw new NodeError('REQUEST_INVALID', 'the top of a folder cannot be moved')
+  const name = given.at(-1)!
+  const { above, contents } = await targets.directory(given.slice(0, -1))
+  const taken = contents.find(name)
+  const isRespelled = above.join('/') === from.slice(0, -1).join('/') && foldedName(name) === foldedName(from.at(-1)!)
+  if (taken && taken.name !== name && !isRespelled) throw existsAlready([...above, taken.name])
+  return { from, to: [...above, name] }
 }
 
 type PutOptions = OptionsOf<typeof folderOperations.put> & { signal: AbortSignal }

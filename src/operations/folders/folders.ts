@@ -160,7 +160,7 @@ function folderMethods(deps: Deps): PeerFolders {
     ...folderHistory(deps),
     ...folderAccess(deps),
     ...folderChecks(deps, statusOf),
-    ...folderFiles(deps),
+    ...folderFiles(deps, listings),
     ...folderReads(deps),
     ...folderBatches(deps, listings),
     ...folderUploads(deps, listings),

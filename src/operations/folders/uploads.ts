@@ -10,7 +10,6 @@ import { formatSize } from '../../core/units.ts'
 import { leavesOf } from '../../files/read/read.ts'
 import { type ChangeOptions, requirePermitted } from '../../folders/ignore/protection.ts'
 import type { Put } from '../../folders/map/put.ts'
-import { requireParents } from '../../folders/move.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { NodeError } from '../../home/errors.ts'
 import { isUnreadable } from '../../store/errors.ts'
@@ -20,7 +19,8 @@ import { failureOf, requireBatch } from './batches.ts'
 import { type FolderFilesDeps, newPath } from './files.ts'
 import { fileLimits } from './limits.ts'
 import type { Listings } from './listings.ts'
-import { namesWith, type Occupant, placeArrival } from './naming.ts'
+import { namesWith, placeArrival } from './naming.ts'
+import { Targets } from './targets.ts'
 import { type Claim, UploadParts, type UploadPartsDeps } from './upload-parts.ts'
 
 type Methods = Pick<PeerFolders, 'uploadCheck' | 'uploadWrite' | 'uploadFinish' | 'uploadCancel'>
@@ -47,9 +47,8 @@ export function folderUploads(deps: FolderUploadsDeps, listings: Listings): Meth
         const claim = claimOf({ file, cid, size })
         const folder = await open(name, signal)
         await folder.catchUp(signal)
-        await requireParents(folder.state.nodes, folder.state.state.top, claim.names)
-        const { entries } = await listings.at(folder, claim.names.slice(0, -1))
-        if (namesWith(entries, claim.cid).length > 0 && (await isKept(folder, claim, signal))) return { offset: size }
+        const { contents } = await new Targets(folder, listings).directory(claim.names.slice(0, -1))
+        if (contents.namesWith(claim.cid).length > 0 && (await isKept(folder, claim, signal))) return { offset: size }
         const offset = parts().offset(folder, claim)
         if (offset < size) await parts().requireRoom(size - offset)
         return { offset }
@@ -102,35 +101,31 @@ class UploadBatch implements AsyncDisposable {
   readonly #folder: OpenFolder
   readonly #deps: BatchDeps
   readonly #scope = new Scope()
-  readonly #directories = new Map<string, Map<string, Occupant>>()
+  readonly #targets: Targets
   readonly #puts: Put[] = []
   readonly #placed: Claim[] = []
 
   constructor(folder: OpenFolder, deps: BatchDeps) {
     this.#folder = folder
     this.#deps = deps
+    this.#targets = new Targets(folder, deps.listings)
   }
 
   async add(file: UploadedFile & { modifiedMs: number }, replace: boolean | undefined): Promise<PlacedFile> {
-    const { nodes, state } = this.#folder.state
     const claim = claimOf(file)
     requireTime('modifiedMs', file.modifiedMs, Number.MAX_SAFE_INTEGER)
-    await requireParents(nodes, state.top, claim.names)
-    const above = claim.names.slice(0, -1)
-    const contents =
-      this.#directories.get(above.join('/')) ?? new Map((await this.#deps.listings.at(this.#folder, above)).entries)
-    this.#directories.set(above.join('/'), contents)
+    const { above, contents } = await this.#targets.directory(claim.names.slice(0, -1))
     const arrival = { name: claim.names.at(-1)!, cid: claim.cid, anyName: file.anyName, replace }
     const { name, outcome } = placeArrival(contents, arrival)
     const names = [...above, name]
     if (outcome !== 'skipped') {
       requirePermitted([{ names }], this.#deps)
-      const { cid, sizeBytes, dagBytes } = await this.#content(claim)
+      const { cid, sizeBytes, dagBytes } = await this.#content(claim, above)
       const mtimeMs = Math.max(0, Math.round(file.modifiedMs))
       // Of two files that replace the same one, the second becomes a conflict copy.
       const before = outcome === 'replaced' ? undefined : null
       this.#puts.push({ names, before, item: { type: 'file', cid, sizeBytes, dagBytes, mode: 0o644, mtimeMs } })
-      contents.set(name, { type: 'file', cid: claim.cid })
+      contents.add(name, { type: 'file', cid: claim.cid })
     } else if (claim.size > 0) {
       // It may have been sent because blocks of the existing file were missing here.
       await (await this.#deps.parts.join(this.#folder, claim, this.#deps.signal))?.[Symbol.asyncDispose]()
@@ -151,12 +146,11 @@ class UploadBatch implements AsyncDisposable {
   }
 
   /** What was sent, or else a file of the same directory. Throws UPLOAD_UNKNOWN and MISMATCH. */
-  async #content(claim: Claim): Promise<Content> {
+  async #content(claim: Claim, above: readonly string[]): Promise<Content> {
     const { parts, listings, signal } = this.#deps
     const joined = await parts.join(this.#folder, claim, signal)
     if (joined) return this.#scope.use(joined)
     const { nodes, state } = this.#folder.state
-    const above = claim.names.slice(0, -1)
     const [twin] = namesWith((await listings.at(this.#folder, above)).entries, claim.cid)
     const item = twin === undefined ? undefined : (await nodes.shownAt(state.top, [...above, twin]))?.item
     if (item?.type === 'file' && item.cid.toString() === claim.cid) return item

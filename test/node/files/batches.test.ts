@@ -5,7 +5,7 @@ import test from 'node:test'
 import { SharedState } from '../../../src/folders/state.ts'
 import { until } from '../../twins/until.ts'
 import { Machines } from '../access/machines.ts'
-import { cidOf, namesIn, streamOf } from './content.ts'
+import { cidOf, namesIn, streamOf, upload } from './content.ts'
 
 const codes = ({ failed }) => failed.map(({ file, code }) => `${file} ${code}`)
 
@@ -84,4 +84,22 @@ test('undelete undoes one deletion at a time, and counts the files that stay del
   assert.deepEqual(await undelete(), [[{ file: 'trip', files: 2 }], ['c', 'd', 'new']])
   await folders.put('f', 'trip/c', streamOf('edited'))
   assert.deepEqual(await undelete(), [[], ['a', 'b', 'c', 'd', 'new']])
+})
+
+test('names that differ only in case or Unicode form are one name, except for put', async () => {
+  await using machines = new Machines()
+  const { folders } = (await machines.start('nas')).peer
+  await folders.create('f')
+  const [composed, decomposed] = ['caf\u00e9', 'cafe\u0301']
+  for (const file of [`trip/${composed}`, 'x', 'X', decomposed]) await folders.put('f', file, streamOf('old'))
+  const send = (content, options) => upload(folders, 'f', `Trip/${decomposed}`, content, options)
+  assert.deepEqual(await send('old'), ['skipped', `trip/${composed}`, 0])
+  assert.deepEqual(await send('new'), ['renamed', `trip/${decomposed} (2)`, 3])
+  assert.deepEqual(await send('new', { replace: true }), ['replaced', `trip/${composed}`, 0])
+  await assert.rejects(folders.makeDirectory('f', 'TRIP'), { code: 'TARGET_EXISTS', message: /'trip'/ })
+  await assert.rejects(folders.move('f', 'x', 'Trip'), { code: 'TARGET_EXISTS' })
+  const moved = await folders.moveMany('f', [decomposed, 'x', 'X'], 'TRIP')
+  assert.deepEqual(codes(moved), [`${decomposed} TARGET_EXISTS`, 'X TARGET_EXISTS'])
+  await folders.move('f', 'trip', 'Trip')
+  assert.deepEqual(await namesIn(folders, 'f'), ['Trip', decomposed, 'X'])
 })

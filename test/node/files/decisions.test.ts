@@ -1,25 +1,39 @@
 // The pure decisions of uploads, batches and listings.
+
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import fc from 'fast-check'
+import { foldedName } from '../../../src/files/write/names.ts'
 import { outermost } from '../../../src/operations/folders/batches.ts'
 import { sortEntries } from '../../../src/operations/folders/browse.ts'
-import { placeArrival } from '../../../src/operations/folders/naming.ts'
+import { Contents, placeArrival } from '../../../src/operations/folders/naming.ts'
 
 const options = { seed: 1, numRuns: 500 }
-const name = fc.constantFrom('image.jpg', 'image (2).jpg', 'image (3).jpg', 'a', '.a', `${'é'.repeat(125)}.jpg`)
+const name = fc.constantFrom(
+  'image.jpg',
+  'image (2).jpg',
+  'image (3).jpg',
+  'IMAGE.JPG',
+  '\u00e9',
+  'e\u0301',
+  'a',
+  '.a',
+  `${'é'.repeat(125)}.jpg`,
+)
 const arrival = fc.record({ name, cid: fc.constantFrom('1', '2', '3', '4', '5'), anyName: fc.boolean() })
 
 test('no arrival hides another, and the same ones are all skipped a second time', () => {
   const property = fc.property(fc.array(arrival, { maxLength: 20 }), name, (arrivals, directory) => {
-    const contents = new Map([[directory, { type: 'folder', cid: '1' }]])
+    const contents = new Contents(new Map([[directory, { type: 'folder', cid: '1' }]]))
+    const folded = new Set([foldedName(directory)])
     for (const one of arrivals) {
       const { name, outcome } = placeArrival(contents, one)
-      assert.equal(contents.has(name), outcome === 'skipped')
+      assert.equal(folded.has(foldedName(name)), outcome === 'skipped')
       assert.ok(Buffer.byteLength(name) <= 255)
-      if (outcome === 'skipped') assert.deepEqual(contents.get(name), { type: 'file', cid: one.cid })
-      else assert.equal(outcome, contents.has(one.name) ? 'renamed' : 'added')
-      contents.set(name, { type: 'file', cid: one.cid })
+      if (outcome === 'skipped') assert.deepEqual(contents.find(name), { name, type: 'file', cid: one.cid })
+      else assert.equal(outcome, folded.has(foldedName(one.name)) ? 'renamed' : 'added')
+      contents.add(name, { type: 'file', cid: one.cid })
+      folded.add(foldedName(name))
     }
     for (const one of arrivals.toReversed()) assert.equal(placeArrival(contents, one).outcome, 'skipped')
     assert.equal(placeArrival(contents, { name: directory, cid: 'new', replace: true }).outcome, 'renamed')
