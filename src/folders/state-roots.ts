@@ -5,7 +5,6 @@ import { Block, codecs } from '../core/block.ts'
 import { encodeCbor } from '../core/cbor.ts'
 import type { GcRoots } from '../store/gc-roots.ts'
 import type { Keeps } from './records.ts'
-import type { Item } from './types.ts'
 
 type Roots = Pick<GcRoots, 'keep' | 'kept' | 'names'>
 
@@ -68,10 +67,12 @@ export class StateRoots {
   }
 
   /** A block that links to written content, if that needs a root of its own. */
-  listOf(items: readonly (Item | undefined)[]): Block | undefined {
-    const contents =
-      this.keeps === 'all' ? [] : items.flatMap((item) => (item && item.type !== 'folder' ? [item.cid] : []))
-    return contents.length > 0 ? Block.of(codecs.dagCbor, encodeCbor(contents)) : undefined
+  listOf(contents: readonly CID[]): Block | undefined {
+    return this.keeps !== 'all' && contents.length > 0 ? Block.of(codecs.dagCbor, encodeCbor(contents)) : undefined
+  }
+
+  async keepWritten(list: CID): Promise<void> {
+    await this.#pins.keep(this.#names.written + list, list)
   }
 
   /** `isOwn`: its content is here as far as that of the last state was. */
@@ -81,7 +82,7 @@ export class StateRoots {
   ): Promise<void> {
     const isWhole = isOwn && this.isWhole
     if (this.keeps !== 'all') await this.adapt()
-    if (written) await this.#pins.keep(this.#names.written + written, written)
+    if (written) await this.keepWritten(written)
     if (next) await this.#pins.keep(this.#names.next, next, this.#scope)
     await this.#pins.keep(this.#names.state, state, this.#scope)
     if (isWhole) await this.keepWhole(state)

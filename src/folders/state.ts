@@ -174,6 +174,19 @@ export class SharedState implements FolderState {
     })
   }
 
+  /** Keeps content that the state lists already as if it had been written here. The caller must hold a lease on it. */
+  keepContent(contents: readonly CID[], options: Abortable): Promise<void> {
+    return this.#change(options, async ({ writer }) => {
+      const list = this.roots.listOf(contents)
+      if (list) {
+        await writer.put(list)
+        await writer.flush()
+        await this.roots.keepWritten(list.cid)
+      }
+      return { state: this.#state, result: undefined }
+    })
+  }
+
   /** A change that is not part of the state until it is adopted. The caller must hold a lease until then. */
   draft(decide: (base: State) => Promise<readonly Put[]>, options: Abortable): Promise<Draft> {
     return this.#change(options, async (deps) => ({
@@ -358,7 +371,7 @@ export class SharedState implements FolderState {
     // With what others have told it may be more than can be read again, and the folder could never be opened any more.
     decodeState(block.bytes)
     await writer.put(block)
-    const written = this.roots.listOf(items)
+    const written = this.roots.listOf(items.flatMap((item) => (item && item.type !== 'folder' ? [item.cid] : [])))
     if (written) await writer.put(written)
     await writer.flush()
     this.nodes.flushed()

@@ -13,6 +13,10 @@ export const fileLimits = {
   partBytes: 8 * 1024 ** 2,
   /** Every request of an upload reads the list of its parts. */
   uploadBytesMax: 256 * 1024 ** 3,
+  /** If nobody has confirmed a file's content by then, its upload is not skipped. Less than the page waits for an answer. */
+  availabilityMs: 10_000,
+  /** For so long, finishing an upload relies on the check that found its content. */
+  availableForMs: 60_000,
   /** A request that delivers nothing for this long is ended, and what it has delivered is kept. */
   uploadSilenceMs: 60_000,
 } as const

@@ -1,20 +1,19 @@
 // The operations of resumable uploads. A claimed CID is only compared with the files of the target directory and with the bytes
 // that were sent. The store is never searched for it, so a claim reveals nothing about other content.
 
-import { CID } from 'multiformats/cid'
+import type { CID } from 'multiformats/cid'
 import type { PlacedFile, UploadedFile } from '../../api/folder-uploads.ts'
 import type { PeerFolders } from '../../api/operations.ts'
 import { Scope } from '../../base/scope.ts'
-import { CoreError, codecs } from '../../core/block.ts'
+import { CoreError } from '../../core/block.ts'
 import { formatSize } from '../../core/units.ts'
-import { leavesOf } from '../../files/read/read.ts'
 import { type ChangeOptions, requirePermitted } from '../../folders/ignore/protection.ts'
 import type { Put } from '../../folders/map/put.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { NodeError } from '../../home/errors.ts'
-import { isUnreadable } from '../../store/errors.ts'
 import type { Ingested } from '../served/folders.ts'
 import { requireCount, requireTime } from './arguments.ts'
+import { Availability } from './availability.ts'
 import { failureOf, requireBatch } from './batches.ts'
 import { type FolderFilesDeps, newPath } from './files.ts'
 import { fileLimits } from './limits.ts'
@@ -34,6 +33,7 @@ export interface FolderUploadsDeps extends FolderFilesDeps {
 
 export function folderUploads(deps: FolderUploadsDeps, listings: Listings): Methods {
   const { operations, needFolders, clock } = deps
+  const availability = new Availability(clock)
   let created: UploadParts | undefined
   const parts = (): UploadParts => (created ??= new UploadParts({ clock, ...deps.uploading() }))
   const open = async (name: string, signal: AbortSignal): Promise<OpenFolder> => {
@@ -48,7 +48,8 @@ export function folderUploads(deps: FolderUploadsDeps, listings: Listings): Meth
         const folder = await open(name, signal)
         await folder.catchUp(signal)
         const { contents } = await new Targets(folder, listings).directory(claim.names.slice(0, -1))
-        if (contents.namesWith(claim.cid).length > 0 && (await isKept(folder, claim, signal))) return { offset: size }
+        if (contents.namesWith(claim.cid).length > 0 && (await availability.check(folder, cid, signal)))
+          return { offset: size }
         const offset = parts().offset(folder, claim)
         if (offset < size) await parts().requireRoom(size - offset)
         return { offset }
@@ -63,7 +64,13 @@ export function folderUploads(deps: FolderUploadsDeps, listings: Listings): Meth
       operations.run(options, async (signal) => {
         requireBatch(files)
         const results = await needFolders().write(name, signal, async (folder) => {
-          await using batch = new UploadBatch(accepting(folder), { ...options, parts: parts(), listings, signal })
+          await using batch = new UploadBatch(accepting(folder), {
+            ...options,
+            parts: parts(),
+            listings,
+            availability,
+            signal,
+          })
           const results: Results = []
           for (const file of files) {
             const placing = batch.add({ ...file, modifiedMs: file.modifiedMs ?? clock.nowMs() }, replace)
@@ -93,6 +100,7 @@ export function folderUploads(deps: FolderUploadsDeps, listings: Listings): Meth
 interface BatchDeps extends ChangeOptions {
   parts: UploadParts
   listings: Listings
+  availability: Availability
   signal: AbortSignal
 }
 
@@ -103,6 +111,8 @@ class UploadBatch implements AsyncDisposable {
   readonly #scope = new Scope()
   readonly #targets: Targets
   readonly #puts: Put[] = []
+  /** Of files that the folder lists already. */
+  readonly #sentAgain: CID[] = []
   readonly #placed: Claim[] = []
 
   constructor(folder: OpenFolder, deps: BatchDeps) {
@@ -126,10 +136,7 @@ class UploadBatch implements AsyncDisposable {
       const before = outcome === 'replaced' ? undefined : null
       this.#puts.push({ names, before, item: { type: 'file', cid, sizeBytes, dagBytes, mode: 0o644, mtimeMs } })
       contents.add(name, { type: 'file', cid: claim.cid })
-    } else if (claim.size > 0) {
-      // It may have been sent because blocks of the existing file were missing here.
-      await (await this.#deps.parts.join(this.#folder, claim, this.#deps.signal))?.[Symbol.asyncDispose]()
-    }
+    } else await this.#skip(claim)
     this.#placed.push(claim)
     return { file: claim.names.join('/'), storedAs: names.join('/'), outcome }
   }
@@ -137,6 +144,7 @@ class UploadBatch implements AsyncDisposable {
   /** The uploads are discarded last, so a failure loses nothing that was sent. */
   async commit(): Promise<void> {
     const { parts, signal } = this.#deps
+    if (this.#sentAgain.length > 0) await this.#folder.state.keepContent(this.#sentAgain, { signal })
     if (this.#puts.length > 0) await this.#folder.state.put(this.#puts, { signal })
     await Promise.all(this.#placed.map((claim) => parts.discard(this.#folder, claim, { isUsed: true })))
   }
@@ -153,9 +161,25 @@ class UploadBatch implements AsyncDisposable {
     const { nodes, state } = this.#folder.state
     const [twin] = namesWith((await listings.at(this.#folder, above)).entries, claim.cid)
     const item = twin === undefined ? undefined : (await nodes.shownAt(state.top, [...above, twin]))?.item
-    if (item?.type === 'file' && item.cid.toString() === claim.cid) return item
-    throw new NodeError('UPLOAD_UNKNOWN', 'the file has not been sent completely, or its upload has expired')
+    if (item?.type !== 'file' || item.cid.toString() !== claim.cid) throw notSent()
+    await this.#requireAvailable(claim)
+    return item
   }
+
+  /** The bytes were sent if the existing file could not be read, and may be its only copy. Throws UPLOAD_UNKNOWN and MISMATCH. */
+  async #skip(claim: Claim): Promise<void> {
+    const joined = await this.#deps.parts.join(this.#folder, claim, this.#deps.signal)
+    if (joined) this.#sentAgain.push(this.#scope.use(joined).cid)
+    else await this.#requireAvailable(claim)
+  }
+
+  async #requireAvailable({ cid }: Claim): Promise<void> {
+    if (!(await this.#deps.availability.confirm(this.#folder, cid, this.#deps.signal))) throw notSent()
+  }
+}
+
+function notSent(): NodeError {
+  return new NodeError('UPLOAD_UNKNOWN', 'the file has not been sent completely, or its upload has expired')
 }
 
 /** Throws ROLE_REFUSED, which tells a client that no other file will succeed either. */
@@ -176,19 +200,4 @@ function claimOf({ file, cid, size }: Pick<UploadedFile, 'file' | 'cid' | 'size'
   if (!/^baf(kre|ybe)i[a-z2-7]{52}$/.test(cid))
     throw new NodeError('REQUEST_INVALID', "cid must be the file's CIDv1 with SHA-256, in base32")
   return { names: newPath(file), cid, size }
-}
-
-/** False if this machine should have the content of a file of the folder and lacks some: sending it again repairs that. */
-async function isKept({ state, store }: OpenFolder, { cid }: Claim, signal: AbortSignal): Promise<boolean> {
-  if (state.roots.keeps !== 'all') return true
-  const root = CID.parse(cid)
-  if (!store.has(root)) return false
-  if (root.code === codecs.raw) return true
-  try {
-    for await (const leaf of leavesOf(store, root, { skipRaw: true, signal })) if (!store.has(leaf.cid)) return false
-    return true
-  } catch (error) {
-    if (isUnreadable(error)) return false
-    throw error
-  }
 }

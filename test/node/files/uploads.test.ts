@@ -1,10 +1,12 @@
 // Resumable uploads through the library of a real peer.
+
 import assert from 'node:assert/strict'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import test from 'node:test'
 import { systemClock } from '../../../src/base/clock.ts'
 import { uploadFile } from '../../../src/cli/upload.ts'
 import { uploadLimits } from '../../../src/operations/served/uploads.ts'
+import { until } from '../../twins/until.ts'
 import { Machines } from '../access/machines.ts'
 import { cidOf, MiB, namesIn, noise, streamOf, upload } from './content.ts'
 
@@ -105,3 +107,34 @@ test('a full disk and a paused or one-way folder refuse an upload; what has arri
   await folders.share(machine.at('mirror'), { mode: 'receive' })
   await assert.rejects(upload(folders, 'mirror', 'v', 'v'), { code: 'ROLE_REFUSED', message: /receive-only/ })
 })
+
+for (const isPrivate of [false, true])
+  test(`an upload is skipped only while its content can be read${isPrivate ? ', in a private folder' : ''}`, async () => {
+    await using machines = new Machines()
+    const holder = await machines.start('holder', { copies: 1 })
+    const other = await machines.invite(holder, 'other', {}, { copies: 1 })
+    const photo = noise(2 * MiB + 1)
+    mkdirSync(holder.at('photos'))
+    writeFileSync(holder.at('photos/x.jpg'), photo)
+    await holder.peer.folders.share(holder.at('photos'), { private: isPrivate })
+    if (isPrivate) await holder.peer.folders.grant('photos', 'other')
+    await holder.peer.folders.scan('photos')
+    const { folders } = other.peer
+    const claim = { file: 'x.jpg', cid: await cidOf(photo), size: photo.length }
+    const check = () => folders.uploadCheck('photos', claim.file, claim.cid, claim.size).catch(() => ({}))
+    await until('the photo is listed', async () => (await check()).offset === claim.size)
+    assert.deepEqual(await upload(folders, 'photos', 'x.jpg', photo), ['skipped', 'x.jpg', 0])
+    await holder.stop()
+    assert.deepEqual(await check(), { offset: 0 })
+    const { results } = await folders.uploadFinish('photos', [claim, { ...claim, file: 'copy.jpg' }])
+    assert.deepEqual(
+      results.map(({ failed }) => failed?.code),
+      ['UPLOAD_UNKNOWN', 'UPLOAD_UNKNOWN'],
+    )
+    assert.deepEqual(await upload(folders, 'photos', 'x.jpg', photo), ['skipped', 'x.jpg', photo.length])
+    await other.stop()
+    await other.start()
+    await other.peer.gc()
+    const read = other.peer.folders.read('photos', 'x.jpg', { cid: claim.cid, signal: AbortSignal.timeout(20_000) })
+    assert.ok(Buffer.concat(await Array.fromAsync(read)).equals(photo))
+  })
