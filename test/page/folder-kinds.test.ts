@@ -24,6 +24,7 @@ test('a folder is shown without a directory, in part and paused', { skip: noBrow
   await page.getByText('No directory on this machine').click()
   await page.getByRole('link', { name: /taxes/ }).waitFor()
   assert.equal(await page.getByText('Check now').count(), 0)
+  await page.getByRole('button', { name: 'Sync here' }).waitFor()
   await folders.open('scans', join(viewer.directory, 'scans'), { only: ['taxes'] })
   await page.getByText('This machine keeps only 1 path: taxes').waitFor()
   const [status] = await Array.fromAsync(folders.status('scans'))

@@ -39,6 +39,7 @@ test('a QR code appears only after the user opens links to the home network', { 
   await page.getByLabel('QR code of the link').waitFor()
   const url = await page.getByRole('textbox', { name: 'Link' }).inputValue()
   assert.equal(new URL(url).host, `${homeIp}:8104`)
+  assert.match(String(await page.getByRole('link', { name: 'View' }).getAttribute('href')), /links\.localhost/)
   assert.equal(await (await fetch(url)).text(), 'bread')
   await assert.rejects(once(get(url, { localAddress: publicIp }), 'response'), { code: 'ECONNRESET' })
   assert.deepEqual(await findingsOf(page), [])

@@ -1,7 +1,8 @@
 // The one script of the pages of links, which their policy allows by its hash. Without it they still lead to every file.
 
-/** Arrow keys and swipes go from picture to picture. Dragging along the bottom of a player seeks. */
+/** Arrow keys and swipes go from picture to picture. Dragging along the bottom of a player seeks. Back returns to the gallery. */
 const steps = `const go=rel=>document.querySelector('a[rel='+rel+']')?.click();let x,y
+addEventListener('click',e=>{const a=e.target.closest('a.step');if(a&&!e.ctrlKey&&!e.metaKey&&!e.shiftKey&&!e.altKey){e.preventDefault();location.replace(a.href)}})
 addEventListener('keydown',e=>{const rel={ArrowLeft:'prev',ArrowRight:'next',Escape:'up'}[e.key];if(rel&&!e.altKey&&!e.ctrlKey&&!e.metaKey&&!e.target.closest('video,audio,input'))go(rel)})
 addEventListener('touchstart',e=>{const t=e.touches[0],player=e.target.closest('video,audio');y=t.clientY;x=e.touches.length>1||player&&y>player.getBoundingClientRect().bottom-72?NaN:t.clientX},{passive:true})
 addEventListener('touchend',e=>{const t=e.changedTouches[0],d=t.clientX-x;if(visualViewport.scale<1.05&&Math.abs(d)>60&&Math.abs(d)>2*Math.abs(t.clientY-y)&&!e.target.closest('pre'))go(d>0?'prev':'next')},{passive:true})

@@ -119,7 +119,7 @@ export class Uploads implements Worker {
   async requireRoom(sizeBytes: number): Promise<void> {
     const { freeBytes, totalBytes } = await this.#deps.space()
     if (freeBytes - sizeBytes < Math.min(uploadLimits.reserveBytes, totalBytes / 20))
-      throw new NodeError('UPLOADS_FULL', 'the disk of this machine is too full for this upload; free some space')
+      throw new NodeError('UPLOADS_FULL', 'the disk of the machine that runs potluck is too full for this upload')
   }
 
   /** Durable when it resolves. Replaces a part with the same number. The content must be leased until then. */

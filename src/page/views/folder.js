@@ -59,7 +59,8 @@ function Directory({ name, path, query, folder }) {
         <div class="buttons">
           ${!device && listing?.total > 0 && html`<${LinkButton} linkTo=${[name, ...path].join('/')} name=${path.at(-1) ?? name} />`}
           ${!isReadOnly && html`<${AddFiles} add=${(files) => uploadTo([name, ...path], files)} />`}
-          ${isOwnTop && (folder ? html`<${FolderMore} folder=${folder} />` : html`<${OpenHere} name=${name} />`)}
+          ${isOwnTop && !folder?.path && html`<${OpenHere} name=${name} />`}
+          ${isOwnTop && folder && html`<${FolderMore} folder=${folder} />`}
         </div>
       </header>
       <${Facts} name=${name} path=${path} folder=${folder} listing=${listing} showsDeleted=${query.has('deleted')} />

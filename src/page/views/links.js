@@ -91,12 +91,12 @@ const reachText = {
 }
 
 /** A tunnel forwards only the page's port. Links are served there under a host name of their own; see src/http/hosts.ts. */
-function viewAddressOf({ url }) {
+function viewAddressOf({ url, opens }) {
   const isLoopback = ({ hostname, protocol }) =>
     protocol === 'http:' && ['127.0.0.1', 'localhost', '[::1]'].includes(hostname)
-  if (!isLoopback(new URL(url))) return url
-  if (!isLoopback(location)) return undefined
-  return `http://links.localhost:${location.port || 80}/link/${secretOf(url)}/`
+  if (opens !== 'everybody' && isLoopback(location))
+    return `http://links.localhost:${location.port || 80}/link/${secretOf(url)}/`
+  return isLoopback(new URL(url)) ? undefined : url
 }
 
 const secretOf = (url) => url.split('/').at(-1)
