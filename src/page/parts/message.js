@@ -1,4 +1,4 @@
-// Messages of the peer, with the commands that they quote set as code.
+// Messages of the peer, which are written for the command line too. The commands that they quote are set as code; all of it stays text.
 import { html } from 'htm/preact'
 import { sentence } from '../words.js'
 
