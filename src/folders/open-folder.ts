@@ -10,6 +10,7 @@ import { WorkerLoop } from '../base/worker.ts'
 import { CoreError } from '../core/block.ts'
 import type { PeerId, PeerInfo } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
+import { isPrivateId } from '../rights/statement.ts'
 import { Arrival } from './arrival.ts'
 import { FoldersError } from './errors.ts'
 import { GitRepairer } from './git/repairer.ts'
@@ -124,6 +125,10 @@ export class OpenFolder implements AsyncDisposable {
     if (isNew) await folder.#publishRules()
     if (!options.isView && deps.access !== 'none') folder.#start()
     return folder
+  }
+
+  get isPrivate(): boolean {
+    return isPrivateId(this.options.id)
   }
 
   get self(): PeerId {

@@ -4,7 +4,6 @@ import mime from 'mime'
 import type { Bytes } from '../http/ranges.ts'
 import { element } from '../http/xml.ts'
 import type { Bucket, ObjectInfo } from '../operations/served/objects.ts'
-import { isPrivateId } from '../rights/statement.ts'
 import { acceptPrivateAcl, privateAcl } from './acl.ts'
 import {
   type Attributes,
@@ -51,7 +50,7 @@ export async function getObject(call: Call): Promise<Reply> {
   const validators = { etag: etagOf(attributes), ...versionHeaders(object) }
   const described = describedBy(request, attributes)
   // A header that the client has stored or asked for is part of the object.
-  if (isPrivateId(folder.options.id)) described['cache-control'] ??= 'no-store'
+  if (folder.isPrivate) described['cache-control'] ??= 'no-store'
   if (!isModified(request.headers, '', validators.etag, object.writtenMs))
     return { status: 304, headers: { ...validators, 'cache-control': described['cache-control'] } }
   const part = requestedPart(request, attributes, object.sizeBytes)

@@ -7,7 +7,6 @@ import { requireOutsideRules } from '../folders/ignore/protection.ts'
 import { type Content, childrenOf, element, readXml, type XmlElement, xmlDeclaration } from '../http/xml.ts'
 import type { Grant } from '../operations/keys/record.ts'
 import type { ServedFolders, Use } from '../operations/served/folders.ts'
-import { isPrivateId } from '../rights/statement.ts'
 import type { DeadProperties } from './dead-properties.ts'
 import { type ConditionList, parseIf } from './if-header.ts'
 import { davLimits } from './limits.ts'
@@ -69,7 +68,7 @@ export class Call {
   /** Throws as `ServedFolders.open` does. */
   async locate(use: Use, path: Path = this.path): Promise<Resource> {
     const folder = await this.services.served.open(this.grant, folderOf(path), use, { signal: this.signal })
-    if (isPrivateId(folder.options.id)) this.response.setHeader('cache-control', 'no-store')
+    if (folder.isPrivate) this.response.setHeader('cache-control', 'no-store')
     if (use === 'write') requireOutsideRules(path.slice(1))
     return await resourceIn(folder, path.slice(1))
   }
