@@ -14,7 +14,7 @@ import { fileLimits } from './limits.ts'
 
 export interface UploadPartsDeps {
   clock: Clock
-  served: Pick<ServedFolders, 'ingest' | 'read'>
+  served: Pick<ServedFolders, 'ingest' | 'read' | 'isOnHomeDisk'>
   uploads: Uploads
 }
 
@@ -41,9 +41,12 @@ export class UploadParts {
     return bytesIn(this.#parts(folder, claim))
   }
 
-  /** Throws UPLOADS_FULL unless the disk can take so many more bytes. */
-  requireRoom(sizeBytes: number): Promise<void> {
-    return this.#deps.uploads.requireRoom(sizeBytes)
+  /** Throws UPLOADS_FULL unless the home's disk can take the rest of the file, and what a directory on that disk will still get. */
+  async requireRoom(folder: OpenFolder, { size }: Claim, offset: number): Promise<void> {
+    const { path } = folder.options
+    const isShared = path !== undefined && (await this.#deps.served.isOnHomeDisk(path))
+    const directoryBytes = isShared ? size + folder.disk.status().missing.bytes : 0
+    await this.#deps.uploads.requireRoom(size - offset + directoryBytes)
   }
 
   /** Returns the new offset. If the content breaks off, its complete chunks are stored before the error is thrown. */
@@ -54,7 +57,7 @@ export class UploadParts {
   ): Promise<number> {
     const { clock, served, uploads } = this.#deps
     if (start !== this.offset(folder, claim)) return this.offset(folder, claim)
-    await uploads.requireRoom(claim.size - start)
+    await this.requireRoom(folder, claim, start)
     await using reader = new ChunkReader(clock, content, claim.size - start, signal)
     for (let offset = start; await reader.hasMore(); ) {
       // Without the signal: what has arrived is stored even if the client has gone.

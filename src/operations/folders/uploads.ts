@@ -51,7 +51,7 @@ export function folderUploads(deps: FolderUploadsDeps, listings: Listings): Meth
         if (contents.namesWith(claim.cid).length > 0 && (await availability.check(folder, cid, signal)))
           return { offset: size }
         const offset = parts().offset(folder, claim)
-        if (offset < size) await parts().requireRoom(size - offset)
+        if (offset < size) await parts().requireRoom(folder, claim, offset)
         return { offset }
       }),
     uploadWrite: (name, file, cid, size, offset, content, options = {}) =>

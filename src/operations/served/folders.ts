@@ -13,7 +13,7 @@ import type { AllFolders } from '../../folders/all-folders.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { Online } from '../../node/online.ts'
 import { isPrivateId } from '../../rights/statement.ts'
-import { type DiskSpace, diskSpace } from '../../store/disk-space.ts'
+import { type DiskSpace, diskSpace, isSameDisk } from '../../store/disk-space.ts'
 import type { Grant } from '../keys/record.ts'
 import type { Operations } from '../operations.ts'
 import type { Reading } from '../reading.ts'
@@ -57,6 +57,10 @@ export class ServedFolders {
   /** Of the disk on which ingested content is stored. */
   diskSpace(): Promise<DiskSpace> {
     return diskSpace(this.#deps.home.path)
+  }
+
+  isOnHomeDisk(path: string): Promise<boolean> {
+    return isSameDisk(path, this.#deps.home.path)
   }
 
   /** The names of the folders that a key can read, sorted. */

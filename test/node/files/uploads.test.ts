@@ -84,6 +84,9 @@ test('a full disk and a paused or one-way folder refuse an upload; what has arri
   await folders.uploadWrite('photos', 'v', await cidOf(video), 2 * MiB, 0, streamOf(video.subarray(0, MiB + 7)))
   const full = t.mock.method(served, 'diskSpace', async () => ({ freeBytes: MiB, totalBytes: 1e12 }))
   await assert.rejects(upload(folders, 'photos', 'v', video), { code: 'UPLOADS_FULL' })
+  // Enough for the rest in the store, but not for the file in the directory too.
+  full.mock.mockImplementation(async () => ({ freeBytes: uploadLimits.reserveBytes + 2 * MiB, totalBytes: 1e12 }))
+  await assert.rejects(upload(folders, 'photos', 'v', video), { code: 'UPLOADS_FULL' })
   full.mock.restore()
   await folders.pause('photos')
   await assert.rejects(upload(folders, 'photos', 'v', video), { code: 'FOLDER_PAUSED' })
