@@ -1,9 +1,25 @@
 // Builds `dist`: the library with its type declarations, and the bundle that the command runs. `npm run check` checks the types.
 import { execFileSync } from 'node:child_process'
-import { rmSync } from 'node:fs'
-import { join } from 'node:path'
+import { readdirSync, rmSync } from 'node:fs'
+import { join, resolve } from 'node:path'
 import { root } from './npm.js'
 
 rmSync(join(root, 'dist'), { recursive: true, force: true })
 for (const args of [['node_modules/typescript/bin/tsc', '-p', 'src', '--noCheck'], ['tools/bundle.js']])
   execFileSync(process.execPath, args, { cwd: root, stdio: ['ignore', 2, 2] })
+
+// Only dist/index.js can be imported, so the declarations that it does not lead to would just take space in every installation.
+const list = [
+  'node_modules/typescript/bin/tsc',
+  '--ignoreConfig',
+  '--listFilesOnly',
+  '--module',
+  'nodenext',
+  'dist/index.d.ts',
+]
+const listed = execFileSync(process.execPath, list, { cwd: root, encoding: 'utf8' }).split(/\r?\n/)
+const used = new Set(listed.map((path) => resolve(root, path)))
+const dist = join(root, 'dist')
+if (used.has(join(dist, 'index.d.ts')))
+  for (const path of readdirSync(dist, { recursive: true, encoding: 'utf8' }))
+    if (path.endsWith('.d.ts') && !used.has(join(dist, path))) rmSync(join(dist, path))
