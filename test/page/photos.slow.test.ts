@@ -46,11 +46,15 @@ async function check(page: Page, name: string): Promise<void> {
   assert.deepEqual(await findingsOf(page), [], name)
 }
 
-const shows = (page: Page, name: string, width: number) =>
-  page.waitForFunction(
+async function shows(page: Page, name: string, width: number): Promise<void> {
+  await page.waitForFunction(
     ([name, width]) => [...document.images].some((image) => image.alt === name && image.naturalWidth === width),
     [name, width],
   )
+  // In a link each picture is a new document, which takes input only when its script has run and it has been painted.
+  await page.waitForLoadState()
+  await page.screenshot({ clip: { x: 0, y: 0, width: 1, height: 1 } })
+}
 
 describe('photos', { skip: noBrowser }, () => {
   let viewer: Viewer
