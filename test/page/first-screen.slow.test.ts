@@ -73,9 +73,11 @@ async function counting(address: string) {
 async function filled(page: Page, tiles: string): Promise<number> {
   await page.waitForFunction((tiles) => {
     const isOnScreen = (tile: Element) => tile.getBoundingClientRect().top < innerHeight
-    const visible = [...document.querySelectorAll(tiles)].slice(0, 100).filter(isOnScreen)
+    const first = [...document.querySelectorAll(tiles)].slice(0, 200)
+    const visible = first.filter(isOnScreen)
+    const isFull = visible.length > 0 && visible.length < first.length
     const hasPicture = (tile: Element) => tile.querySelector('img')?.naturalWidth === 320
-    return visible.length >= 12 && visible.every(hasPicture) && !document.querySelector('img.pending, .loading')
+    return isFull && visible.every(hasPicture) && !document.querySelector('img.pending, .loading')
   }, tiles)
   return await page.locator(`${tiles} img`).count()
 }
