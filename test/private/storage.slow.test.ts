@@ -1,6 +1,7 @@
 // A private folder on storage machines, with real peers: what they learn, what they do alone, and what a bad writer cannot destroy.
 import assert from 'node:assert/strict'
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { relative } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { lineLog } from '../../src/base/log.ts'
 import { Machines, meet } from '../node/access/machines.ts'
@@ -11,7 +12,8 @@ describe('storage machines', () => {
   const photo = bytesOf(3 * MiB, 1)
   const machines = new Machines()
   const logged = []
-  const settings = { 'repair.grace': 1_000 }
+  // As many copies as there will be machines, so that any one of them has everything.
+  const settings = { 'repair.grace': 1_000, copies: 5 }
   let [anna, ben, stores, key] = []
   const addStore = (name) =>
     machines.invite(
@@ -23,7 +25,7 @@ describe('storage machines', () => {
   const holds = (store) => eventually(`${store.settings.name} holds it`, () => store.blockBytes() > photo.length)
 
   before(async () => {
-    anna = await machines.start('anna', { ...settings, copies: 4 })
+    anna = await machines.start('anna', settings)
     stores = [await addStore('s0'), await addStore('s1'), await addStore('s2')]
   })
   after(() => machines[Symbol.asyncDispose]())
@@ -67,19 +69,23 @@ describe('storage machines', () => {
     rmSync(altered)
     writeFileSync(altered, Buffer.from(bytes).fill(0, 100, 200))
     for (const [path] of others) rmSync(path)
-    assert.equal((await damaged.peer.verify()).problems.length, files.length)
-    await eventually('it is repaired', () => damaged.blockBytes() > photo.length)
-    const repaired = damaged.blockFiles().map((path) => digest(readFileSync(path)))
-    for (const [, content] of files) assert.ok(repaired.includes(digest(content)))
+    assert.ok(files.length >= 3)
+    // An audit may have found some of the damage first, so `verify` need not report all of it.
+    await damaged.peer.verify()
+    await eventually('it is repaired', () => {
+      const repaired = damaged.blockFiles().map((path) => digest(damaged.read(relative(damaged.at(), path)) ?? ''))
+      return files.every(([, content]) => repaired.includes(digest(content)))
+    })
   })
 
   test('keep what a member destroys, until an admin restores it', async () => {
     await anna.start()
     for (const store of stores) await meet(anna, store)
-    ben = await machines.invite(anna, 'ben', { role: 'member' })
+    ben = await machines.invite(anna, 'ben', { role: 'member' }, settings)
     await anna.peer.folders.grant('diary', 'ben')
     await open(ben, 'diary')
     await has(ben, 'diary/holiday/beach-secret.jpg', photo)
+    await has(ben, 'diary/notes-secret.txt', 'the first confidential note')
     const atMs = Date.now()
     ben.write('diary/notes-secret.txt', 'pay the ransom')
     rmSync(ben.at('diary/holiday'), { recursive: true })
@@ -96,7 +102,7 @@ describe('storage machines', () => {
     await anna.peer.folders.restore('diary', atMs)
     await has(anna, 'diary/holiday/beach-secret.jpg', photo)
     await has(anna, 'diary/notes-secret.txt', 'the first confidential note')
-    await proven(anna, 'diary', 4, 2)
+    await proven(anna, 'diary', 5, 2)
   })
 
   test('give the folder back for its key after a rotation, and nothing else', async () => {

@@ -156,7 +156,9 @@ test('lean files, pauses, local changes and unshareable files are never called s
   await laptop.peer.folders.share(laptop.at('notes'))
   await lean.peer.folders.open('notes', lean.at('notes'), { lean: true, mode: 'receive' })
   await eventually('the file has arrived', async () => lean.read('notes/a.txt') !== undefined)
-  const report = await reportWhen(laptop, (report) => itemsOf(report, 'files', 'loss').length === 1)
+  // The laptop hears of the lean machine some time after that has fetched the file.
+  const report = await reportWhen(laptop, ({ findings }) => findings[0]?.obstacles[0]?.reason === 'lean')
+  assert.deepEqual(itemsOf(report, 'files', 'loss'), ['a.txt'])
   assert.deepEqual(report.findings[0].obstacles, [{ reason: 'lean', peerId: lean.id, machine: 'm1' }])
   await reportWhen(lean, ({ verdict }) => verdict === 'nothing')
 
