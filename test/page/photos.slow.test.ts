@@ -102,10 +102,13 @@ describe('photos', { skip: noBrowser }, () => {
       await ahead
       await check(page, `${where}-viewer`)
       const historyLength = await page.evaluate('history.length')
-      await swipe(page, 300, 120)
-      await shows(page, markup, 700)
-      await swipe(page, 120, 300)
-      await shows(page, 'a.jpg', 1920)
+      // A browser that is allowed to takes only some of these for Back.
+      for (let round = 0; round < 4; round++) {
+        await swipe(page, 300, 120)
+        await shows(page, markup, 700)
+        await swipe(page, 120, 300)
+        await shows(page, 'a.jpg', 1920)
+      }
       assert.equal(await page.evaluate('navigation.canGoForward'), false, 'the swipe was not taken for Back')
       assert.equal(await page.evaluate('history.length'), historyLength, 'Back leads to the grid')
       await page.keyboard.press('ArrowRight')

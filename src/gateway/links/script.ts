@@ -5,6 +5,7 @@ const steps = `const go=rel=>document.querySelector('a[rel='+rel+']')?.click();l
 addEventListener('click',e=>{const a=e.target.closest('a.step');if(a&&!e.ctrlKey&&!e.metaKey&&!e.shiftKey&&!e.altKey){e.preventDefault();location.replace(a.href)}})
 addEventListener('keydown',e=>{const rel={ArrowLeft:'prev',ArrowRight:'next',Escape:'up'}[e.key];if(rel&&!e.altKey&&!e.ctrlKey&&!e.metaKey&&!e.target.closest('video,audio,input'))go(rel)})
 addEventListener('touchstart',e=>{const t=e.touches[0],player=e.target.closest('video,audio');y=t.clientY;x=e.touches.length>1||player&&y>player.getBoundingClientRect().bottom-72?NaN:t.clientX},{passive:true})
+if(document.querySelector('.step'))addEventListener('touchmove',e=>{const t=e.touches[0];if(e.cancelable&&visualViewport.scale<1.05&&Math.abs(t.clientX-x)>2*Math.abs(t.clientY-y)&&!e.target.closest('pre'))e.preventDefault()},{passive:false})
 addEventListener('touchend',e=>{const t=e.changedTouches[0],d=t.clientX-x;if(visualViewport.scale<1.05&&Math.abs(d)>60&&Math.abs(d)>2*Math.abs(t.clientY-y)&&!e.target.closest('pre'))go(d>0?'prev':'next')},{passive:true})
 addEventListener('load',()=>{for(const a of document.querySelectorAll('a[data-preload]'))new Image().src=a.pathname+'?size=large'})`
 

@@ -30,7 +30,12 @@ export function useSwipe(onSwipe) {
       start.current = touch && !isTaken && !isSeeking ? { x: touch.clientX, y: touch.clientY } : undefined
     },
     /** @param {TouchEvent} event */
-    ontouchmove: (event) => shift(event, distanceOf(event)),
+    ontouchmove(event) {
+      const distance = distanceOf(event)
+      // Otherwise the browser may also take a swipe to the right for Back.
+      if (distance !== 0 && event.cancelable) event.preventDefault()
+      shift(event, distance)
+    },
     /** @param {TouchEvent} event */
     ontouchcancel: (event) => shift(event, 0),
     /** @param {TouchEvent} event */
