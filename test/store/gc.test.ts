@@ -13,6 +13,14 @@ import { both, node, putAll, raw, withStore } from './stores.ts'
 
 const text = (cid: CID) => cid.toString()
 
+/** Resolves when a collection is under way. Calling `gc` does not begin one at once: it first looks at the disk. */
+async function beginCollection(store) {
+  const begun = Promise.withResolvers()
+  const ended = store.gc({ onProgress: begun.resolve })
+  await Promise.race([begun.promise, ended])
+  return { ended }
+}
+
 both('two pinned roots share blocks: unpinning one keeps the other whole', ({ withStore }) =>
   withStore(async (store) => {
     const [shared, own, other] = [raw(randomBytes(100_000)), raw('own'), raw('other')]
@@ -141,10 +149,10 @@ both('a lease that ends during a collection has its late pin respected', ({ with
     await writer.put(late)
     await writer.put(root)
     await writer.flush()
-    const collecting = store.gc()
+    const collection = await beginCollection(store)
     await store.pins.add(root.cid, { recursive: true })
     lease[Symbol.dispose]()
-    await collecting
+    await collection.ended
     assert.ok(store.has(late.cid) && store.has(root.cid))
     // What was written in the generation of the lease waits for a collection that begins after it.
     assert.equal((await store.gc()).blocks, 2_000)
@@ -156,12 +164,12 @@ both('adding again what a collection is about to take keeps it', ({ withStore })
   withStore(async (store) => {
     const blocks = Array.from({ length: 2_000 }, (_, index) => raw(`again ${index}`))
     await putAll(store, blocks)
-    const collecting = store.gc()
+    const collection = await beginCollection(store)
     const lease = store.lease('adding')
     const writer = store.writer(lease)
     for (const block of blocks) await writer.put(block)
     await writer.flush()
-    await collecting
+    await collection.ended
     for (const { cid } of blocks) assert.ok(store.has(cid))
     lease[Symbol.dispose]()
     assert.equal((await store.gc()).blocks, 2_000)
