@@ -41,3 +41,19 @@ test('the runner fails when a path selects nothing', () => {
   assert.equal(status, 1)
   assert.match(String(stderr), /no test file/)
 })
+
+test('an unhandled rejection fails its file and shows where it came from', async () => {
+  await using directory = await mkdtempDisposable(join(tmpdir(), 'potluck-suites-'))
+  const file = join(directory.path, 'rejecting.mjs')
+  await writeFile(
+    file,
+    `import { test } from 'node:test'
+    async function forgotten() { throw new Error('nobody waits for this') }
+    test('passes', async () => { forgotten(); await new Promise(setImmediate) })`,
+  )
+  const preload = `--import=${new URL('../../tools/untracked-promises.js', import.meta.url)}`
+  const env = { ...process.env, NODE_TEST_CONTEXT: undefined }
+  const { status, stdout } = spawnSync(process.execPath, ['--test', '--test-reporter=spec', preload, file], { env })
+  assert.equal(status, 1)
+  assert.match(String(stdout), /at forgotten /)
+})
