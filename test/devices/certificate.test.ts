@@ -12,6 +12,7 @@ import { certificateFor } from '../../src/http/devices/certificate.ts'
 import { selfSigned } from '../../src/http/devices/self-signed.ts'
 
 const dayMs = 86_400_000
+const halfCertificate = '-----BEGIN CERTIFICATE-----\nAAAA\n'
 
 test('any hosts, serial and date give a certificate that meets the rules of Apple', () => {
   const subjects = fc.record({
@@ -62,6 +63,16 @@ test('it is kept until it is damaged or about to expire, or lacks the address wh
   assert.equal(await isReplaced(780, '10.0.0.3', false), false)
   assert.equal(await isReplaced(795, '10.0.0.2', false), true)
   assert.equal(await isReplaced(795, '10.0.0.3', true), true)
-  kept = kept!.slice(0, -90)
-  assert.equal(await isReplaced(795, '10.0.0.3', false), true)
+  for (const damaged of ['', kept!.slice(0, -90), kept + halfCertificate]) {
+    kept = damaged
+    assert.equal(await isReplaced(795, '10.0.0.3', false), true)
+  }
+})
+
+test('a configured one that TLS cannot use is refused with the names of the settings', async () => {
+  using directory = mkdtempDisposableSync(join(tmpdir(), 'potluck-certificate-'))
+  const path = join(directory.path, 'chain.pem')
+  writeFileSync(path, selfSigned({ hosts: ['nas.lan'], serial: randomBytes(16), nowMs: 0 }) + halfCertificate)
+  const loading = certificateFor({ settings: { 'tls.cert': path, 'tls.key': path } }, { hosts: [], mayReplace: false })
+  await assert.rejects(loading, { code: 'CONFIG_INVALID', message: /tls\.cert and tls\.key/ })
 })

@@ -1,6 +1,7 @@
 // The certificate of the listener for devices: the configured one, or else one that the peer makes and keeps in its home.
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { isIP, isIPv4 } from 'node:net'
+import { createSecureContext } from 'node:tls'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
@@ -65,7 +66,10 @@ export function namesIn({ subjectAltName = '' }: X509Certificate): string[] {
 function parse({ cert, key }: DeviceCertificate['pem']): X509Certificate | string {
   try {
     const x509 = new X509Certificate(cert)
-    return x509.checkPrivateKey(createPrivateKey(key)) ? x509 : 'the key belongs to another certificate'
+    if (!x509.checkPrivateKey(createPrivateKey(key))) return 'the key belongs to another certificate'
+    // TLS also reads the rest of the chain, and refuses weak keys.
+    createSecureContext({ cert, key })
+    return x509
   } catch (error) {
     return sentenceOf(error)
   }
