@@ -61,6 +61,14 @@ test('odd names of homes steer neither systemd nor launchd', () => {
   assert.ok(plist.includes('<string>/srv/100% "$HOME" \\ &lt;b&gt;&amp;</string>'), plist)
 })
 
+test('systemd gets a program that it refuses to name through the shell, and no line break', () => {
+  for (const node of ["/home/o'brien/node", '/home/pc$/node', '/home/WORK\\anna/node']) {
+    const unit = serviceFor(anna, { ...options, home: '/srv/a\nb', command: [node] })!.text
+    assert.match(unit, /^ExecStart="\/bin\/sh" "-c" "exec \\"\$\$@\\"" "potluck" "\/home\/.*\/node" "--home"/m)
+    assert.match(unit, /"--home" "\/srv\/a\\nb" "start"$/m)
+  }
+})
+
 test('where nothing starts services there is none', () => {
   assert.equal(serviceFor({ ...anna, hasSystemd: false }, options), undefined)
   assert.equal(serviceFor({ ...anna, platform: 'freebsd' }, options), undefined)

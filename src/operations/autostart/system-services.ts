@@ -65,6 +65,8 @@ function systemd({ uid, userHome }: Machine, { home, command }: ServiceOptions, 
   const scope = forSystem ? [] : ['--user']
   const control = (...words: string[]) => ['systemctl', ...scope, ...words]
   const folder = forSystem ? '/etc/systemd/system' : `${userHome}/.config/systemd/user`
+  // systemd refuses quotes and backslashes in the path of the program, and does not unescape `$` there.
+  const shell = /['"\\$\p{Cc}]/u.test(command[0] ?? '') ? ['/bin/sh', '-c', 'exec "$@"', 'potluck'] : []
   return {
     name,
     file: `${folder}/${name}.service`,
@@ -78,7 +80,7 @@ StartLimitIntervalSec=0
 [Service]
 # A disk that comes later shall not be taken for a new home.
 ExecStartPre=/usr/bin/test -f ${quoted(`${home}/config.json`)}
-ExecStart=${[...command, '--home', home, 'start'].map(quoted).join(' ')}
+ExecStart=${[...shell, ...command, '--home', home, 'start'].map(quoted).join(' ')}
 Restart=on-failure
 RestartSec=10
 TimeoutStopSec=15
@@ -147,7 +149,7 @@ function quoted(text: string): string {
 
 /** systemd reads `%` everywhere, and quotes as C does. */
 function word(text: string): string {
-  return `"${text.replace(/%/g, '%%').replace(/\\/g, '\\\\').replace(/"/g, '\\"')}"`
+  return JSON.stringify(text).replace(/%/g, '%%')
 }
 
 function markup(text: string): string {
