@@ -1,12 +1,13 @@
 // Registers the peer of a home with the system's service manager, and removes it again. It needs no running peer, and starts or
 // stops none: `potluck service` does that in addition.
 import { existsSync } from 'node:fs'
-import { rm, writeFile } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { readFile, realpath, rm, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import type { InstalledService, ServiceStatus } from '../../api/autostart.ts'
 import type { Peer } from '../../api/operations.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
+import { shellWord } from '../../base/shell-word.ts'
 import { makeFolders } from '../../files/system/make-folders.ts'
 import { writeSettings } from '../../home/config.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -46,14 +47,14 @@ export class Autostart {
     const service = await this.#find()
     if (!service) return { available: false, installed: false, running: false }
     const { name, file, log, status } = service
-    const installed = existsSync(file)
+    const installed = existsSync(file) && (await this.#otherHome(service)) === undefined
     const running = installed && (await (status ? this.#succeeds(status) : isTaken(this.#home)))
     return { available: true, installed, running, name, file, log }
   }
 
   /** Throws SERVICE_FAILED. */
   async install(): Promise<InstalledService> {
-    const { name, file, text, enable, linger, needsLogin, log } = await this.need()
+    const { name, file, text, enable, linger, needsLogin, log } = await this.#needOwn()
     // The service waits for this file, since the disk of the home may come later.
     if ((await this.#home.readFile('config.json')) === undefined) await writeSettings(this.#home, {})
     const isNew = !existsSync(file)
@@ -73,7 +74,7 @@ export class Autostart {
 
   /** `stops`: the service manager also ends a peer that it has started. Throws REQUEST_INVALID and SERVICE_FAILED. */
   async remove({ stops = false } = {}): Promise<{ name: string; file: string }> {
-    const { name, file, remove, disable } = await this.need()
+    const { name, file, remove, disable } = await this.#needOwn()
     if (!existsSync(file)) throw new NodeError('REQUEST_INVALID', `there is no service ${name} (${file})`)
     await this.run(stops ? remove : disable)
     await rm(file, { force: true })
@@ -82,6 +83,22 @@ export class Autostart {
 
   async run(commands: readonly string[][]): Promise<void> {
     for (const command of commands) await this.#system.run(command)
+  }
+
+  async #needOwn(): Promise<Service> {
+    const service = await this.need()
+    const other = await this.#otherHome(service)
+    if (other === undefined) return service
+    const advice = `give this home's directory another name, or run 'potluck --home ${shellWord(other)} service remove'`
+    throw new NodeError('SERVICE_FAILED', `the service ${service.name} starts another home, ${other}; ${advice}`)
+  }
+
+  /** The name of a service has only the last part of the path, which homes can share. A home that has moved away has no claim. */
+  async #otherHome({ file, homeIn }: Service): Promise<string | undefined> {
+    const other = homeIn(await readFile(file, 'utf8').catch(() => ''))
+    if (other === undefined || !existsSync(join(other, 'config.json'))) return undefined
+    const [theirs, ours] = await Promise.all([other, this.#home.path].map((path) => realpath(path).catch(() => path)))
+    return theirs === ours ? undefined : other
   }
 
   #succeeds(command: string[]): Promise<boolean> {

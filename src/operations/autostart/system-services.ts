@@ -28,6 +28,8 @@ export interface Service {
   name: string
   file: string
   text: string
+  /** The home that an existing `file` starts, given its text. */
+  homeIn(text: string): string | undefined
   /** Registers it for the next login or boot, without starting it. */
   enable: string[][]
   /** Starts it now, once it is enabled. */
@@ -88,6 +90,10 @@ TimeoutStopSec=15
 [Install]
 WantedBy=${forSystem ? 'multi-user' : 'default'}.target
 `,
+    homeIn(text) {
+      const [, path] = /^RequiresMountsFor=("(?:[^"\\\p{Cc}]|\\["\\nrt])*")$/mu.exec(text) ?? []
+      return path && JSON.parse(path).replace(/%%/g, '%')
+    },
     enable: [control('daemon-reload'), control('enable', name)],
     start: [control('restart', name)],
     disable: [control('disable', name)],
@@ -124,6 +130,12 @@ ${words.map((word) => `    <string>${markup(word)}</string>`).join('\n')}
 </dict>
 </plist>
 `,
+    homeIn: (text) =>
+      /<string>([^<]*)\/service\.log</
+        .exec(text)?.[1]
+        ?.replace(/&lt;/g, '<')
+        .replace(/&gt;/g, '>')
+        .replace(/&amp;/g, '&'),
     // launchd loads the files of that directory at login or boot.
     enable: [],
     disable: [],

@@ -17,6 +17,7 @@ interface LoginOptions {
 interface LoginItem {
   file: string
   text: string
+  homeIn(text: string): string | undefined
   log: string
   install: string[][]
   remove: string[][]
@@ -51,6 +52,10 @@ while (isCurrent()) {
   WScript.Sleep(10000);
 }
 `,
+    homeIn(text) {
+      const [, path] = /FileExists\(("(?:[^"\\\p{Cc}]|\\\\|\\u[\da-f]{4})*")\)/u.exec(text) ?? []
+      return path && win32.dirname(JSON.parse(path))
+    },
     install: [register],
     // Deleting fails if the user has already removed the value.
     remove: [register, [windowsProgram('reg'), 'delete', runKey, '/v', name, '/f']],

@@ -1,0 +1,49 @@
+// Homes whose directories have the same name get the same service name. One must not take over the service of the other.
+import assert from 'node:assert/strict'
+import { mkdirSync, mkdtempDisposableSync, readFileSync, renameSync, symlinkSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { seededRandom } from '../../src/base/random.ts'
+import { Home } from '../../src/home/home.ts'
+import { Autostart } from '../../src/operations/autostart/autostart.ts'
+import { serviceFor } from '../../src/operations/autostart/system-services.ts'
+
+function autostartIn(userHome: string, platform: string, disk: string): Autostart {
+  const system = {
+    machine: async () => ({ platform, uid: 1000, userHome, hasSystemd: true }),
+    command: () => ({ command: ['/usr/bin/potluck'], versionedPath: undefined }),
+    run: async () => {},
+  }
+  const path = join(userHome, disk, 'potluck')
+  mkdirSync(path, { recursive: true })
+  return new Autostart({ home: new Home(path), random: seededRandom(1), system })
+}
+
+for (const platform of ['linux', 'darwin'])
+  test(`${platform}: a service belongs to its home, until that has moved`, async () => {
+    using directory = mkdtempDisposableSync(join(tmpdir(), 'potluck-service-'))
+    const on = (disk: string) => autostartIn(directory.path, platform, disk)
+    const { file } = await on('first').install()
+    const text = readFileSync(file, 'utf8')
+    assert.partialDeepStrictEqual(await on('second').status(), { installed: false, running: false })
+    await assert.rejects(on('second').install(), { code: 'SERVICE_FAILED', message: /another home.*first/ })
+    await assert.rejects(on('second').remove(), { code: 'SERVICE_FAILED', message: /another home.*first/ })
+    assert.equal(readFileSync(file, 'utf8'), text)
+
+    symlinkSync(join(directory.path, 'first'), join(directory.path, 'link'), 'junction')
+    assert.equal((await on('link').status()).installed, true)
+    renameSync(join(directory.path, 'first'), join(directory.path, 'moved'))
+    await on('moved').install()
+    assert.match(readFileSync(file, 'utf8'), /moved/)
+  })
+
+test('the home is read back from the file of every service manager', () => {
+  const odd = '/srv/100% "$$HOME" \\n\n<b>&lt;ü'
+  for (const [platform, home] of Object.entries({ linux: odd, darwin: odd, win32: 'D:\\Zoë & co (2)\\potluck' })) {
+    const machine = { platform, uid: 1000, userHome: '/home/anna', hasSystemd: true }
+    const { text, homeIn } = serviceFor(machine, { home, isDefaultHome: false, command: ['p'], installId: '1' })!
+    assert.equal(homeIn(text), home)
+    assert.equal(homeIn(''), undefined)
+  }
+})
