@@ -2,11 +2,14 @@
 // present program then opens each home alone, so that nothing missing can be fetched, and must show and return the same data.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { readFile, rm } from 'node:fs/promises'
+import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { after, before, describe, test } from 'node:test'
+import type { RiskReport } from '../../src/api/risk.ts'
 import { freePort } from '../../src/bench/others/program.ts'
+import { Phone } from '../devices/phone.ts'
+import { halves } from '../thumbnails/pictures.ts'
 import { lacksRelease, openRelease, releases } from '../twins/last-release.ts'
 import { Program, type RunningPeer } from '../twins/program.ts'
 import { until } from '../twins/until.ts'
@@ -50,6 +53,7 @@ async function fillFolderAndTrash(old: Program, anna: RunningPeer, carl: Running
   const [here, there] = [`${anna.home}-docs`, `${carl.home}-docs`]
   await ok(anna, 'config', 'gateway', `127.0.0.1:${await freePort()}`)
   await writeTree(here, { ...album, edited: 'draft', deleted: 'deleted text', disputed: 'base' })
+  await writeFile(join(here, 'photo.jpg'), await halves().jpeg().toBuffer())
   await ok(anna, 'folder', 'share', here, '--name', 'docs')
   await until('the folder is listed', async () => (await ok(carl, 'folder', 'ls')).name === 'docs')
   await ok(carl, 'folder', 'open', 'docs', there)
@@ -100,6 +104,7 @@ for (const commit of releases)
     test('new commands work with the old running peer, or ask for a restart', () => checkOldPeer(upgrade))
     test('both homes open with all their data', () => checkHomes(upgrade))
     if (withFolders) test('links open and the trash can be restored', () => checkLinksAndTrash(upgrade))
+    if (withFolders) test('a phone pairs, sees a thumbnail and resumes an upload', () => checkPhone(upgrade))
     test('old commands work with the new peer', () => checkOldCommands(upgrade))
   })
 
@@ -174,6 +179,35 @@ async function checkLinksAndTrash({ anna, trashed }: Upgrade) {
   }
   await ok(anna, 'pin', 'restore', trashed)
   assert.equal((await anna.run('cat', trashed)).stdout, 'trashed')
+}
+
+async function checkPhone({ present, anna }: Upgrade) {
+  await ok(anna, 'config', 'devices', '127.0.0.1:0')
+  const url = String((await ok(anna, 'ui', '--pair')).url)
+  const phone = new Phone(url, await readFile(join(anna.home, 'devices.pem')))
+  assert.equal((await phone.scan(url)).status, 200)
+  assert.match((await phone.ask('folder/thumbnail', { name: 'docs', file: 'photo.jpg' })).text, /^RIFF.{1,4}WEBP/s)
+
+  const identify = async (text: string) => {
+    const client = { run: (...args: string[]) => present.run(anna.home, args, Buffer.from(text)) }
+    const { cid } = await ok(client, 'add', '-', '--only-hash', '--profile', 'unixfs-v1-2025')
+    return { cid, size: text.length }
+  }
+  const ask = (step: string, args: object) => phone.ask(`folder/upload/${step}`, { name: 'docs', ...args })
+  const known = { file: 'large.hex', ...(await identify(album['large.hex'])) }
+  assert.deepEqual((await ask('check', known)).json, { offset: known.size })
+  const [video, offset] = [randomBytes(600_000).toString('hex'), 2 ** 20]
+  const upload = { file: 'video', ...(await identify(video)) }
+  await ask('write', { ...upload, offset: 0, content: video.slice(0, offset) })
+  assert.deepEqual((await ask('check', upload)).json, { offset })
+  await ask('write', { ...upload, offset, content: video.slice(offset) })
+  await ask('finish', { files: [upload] })
+  await untilSynced([`${anna.home}-docs`], (files) => files.video === video)
+
+  // The other member is offline and was last seen on the old release, so nothing proves a second copy of the upload.
+  const { verdict, findings } = (await ok(anna, 'risk')) as RiskReport
+  assert.match(verdict, /^(loss|unknown)$/)
+  assert.partialDeepStrictEqual(findings, [{ folder: 'docs' }])
 }
 
 async function checkOldCommands({ old, anna }: Upgrade) {
