@@ -429,6 +429,8 @@ export const times = {
   trashMs: 7 * 24 * 3_600_000,
   /** A running peer answers its own commands within this, also on a machine that has much else to do. */
   apiAnswerMs: 30_000,
+  /** `service install` waits this long for the peer before it says that the peer does not answer yet. */
+  serviceStartMs: 5_000,
   /** A clean stop must end within this. */
   stopMs: 5_000,
 

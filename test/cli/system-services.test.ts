@@ -1,7 +1,7 @@
 // What the managers of services are told. Nothing is installed: tests must not change what runs on a machine, so that a played systemctl
 // believes everything.
 import assert from 'node:assert/strict'
-import { readFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { serviceFor } from '../../src/operations/autostart/system-services.ts'
@@ -34,11 +34,18 @@ test('a service is installed, installed again, and removed', async () => {
   const unit = join(shell.home('server'), '.config/systemd/user/potluck.service')
   const type = async (line: string) => await shell.type('server', `potluck service ${line}`)
   assert.match((await type('status')).stdout, /^not installed$/m)
-  for (const _ of ['once', 'again']) {
-    const { code, stdout, stderr } = await type('install')
-    assert.equal(code, 0, stderr)
-    assert.match(stdout, /^potluck runs, and starts with this machine; its log: journalctl --user -u potluck$/m)
-  }
+  const silent = await type('install')
+  assert.equal(silent.code, 0, silent.stderr)
+  assert.match(silent.stdout, /^potluck is installed but does not answer yet, .* its log: journalctl/m)
+  // Now the played service has a peer that comes up.
+  const restart = `echo '{"token":"new"}' >"$HOME/.potluck/api.json"`
+  await writeFile(
+    join(shell.folder, 'bin/systemctl'),
+    `#!/bin/sh\ncase "$*" in *restart*) ${restart};; esac\necho running\n`,
+  )
+  const { code, stdout, stderr } = await type('install')
+  assert.equal(code, 0, stderr)
+  assert.match(stdout, /^potluck runs, and starts with this machine; its log: journalctl --user -u potluck$/m)
   assert.match(await readFile(unit, 'utf8'), /^ExecStart=.* "start"$/m)
   assert.match((await type('status')).stdout, /^potluck runs$/m)
   assert.equal((await type('remove')).code, 0)

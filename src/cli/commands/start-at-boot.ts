@@ -61,8 +61,10 @@ async function installService(context: Context, { starts: startsNow }: { starts:
   const { start, launch, status } = await autostart.need()
   const isBesideAnother = status && !(await autostart.status()).running && (await isTaken(context.home))
   const { name, file, log, starts, versionedPath } = await autostart.install()
+  const oldToken = (await context.home.readApi())?.token
   if (startsNow) await autostart.run(start)
   if (startsNow && launch) await launchDetached(context, launch, log)
+  const isUp = startsNow && !isBesideAnother && (await servesAnew(context, oldToken, times.serviceStartMs))
   if (versionedPath)
     context.output.say(
       `the service uses ${versionedPath}; run 'potluck service install' again if an upgrade removes that`,
@@ -70,7 +72,7 @@ async function installService(context: Context, { starts: startsNow }: { starts:
   const when = `, and starts ${starts === 'boot' ? 'with this machine' : 'when you log in'}`
   const running = isBesideAnother
     ? `${name} is installed, and takes over as soon as you stop the peer that runs now`
-    : `${name} runs${starts === 'session' ? '' : when}`
+    : `${name} ${isUp ? 'runs' : 'is installed but does not answer yet'}${starts === 'session' ? '' : when}`
   const sentences = [
     startsNow ? running : `${name} is installed${when}`,
     `its log: ${log}`,
@@ -82,7 +84,7 @@ async function installService(context: Context, { starts: startsNow }: { starts:
 
 /** Replaces a running peer by the service, and waits until that serves its API. */
 async function launchDetached(context: Context, [program = '', ...args]: string[], log: string): Promise<void> {
-  const { home, signal } = context
+  const { home } = context
   if (await isTaken(home)) await stopPeer(context)
   const oldToken = (await home.readApi())?.token
   // The working directory of a process cannot be deleted on Windows.
@@ -91,13 +93,24 @@ async function launchDetached(context: Context, [program = '', ...args]: string[
     throw new NodeError('SERVICE_FAILED', `${program} cannot be started: ${sentenceOf(error)}`, { cause: error })
   })
   child.unref()
-  const untilMs = systemClock.monotonicMs() + times.apiAnswerMs
-  while ((await home.readApi())?.token === oldToken) {
-    if (child.exitCode !== null || systemClock.monotonicMs() > untilMs)
-      throw new NodeError(
-        'SERVICE_FAILED',
-        `the service is installed, but the peer has not started; see ${log}, and check that ${program} is allowed to run scripts`,
-      )
+  if (!(await servesAnew(context, oldToken, times.apiAnswerMs, () => child.exitCode !== null)))
+    throw new NodeError(
+      'SERVICE_FAILED',
+      `the service is installed, but the peer has not started; see ${log}, and check that ${program} is allowed to run scripts`,
+    )
+}
+
+/** Waits for a peer to serve its API with a new token. A service manager reports success before the peer can fail. */
+async function servesAnew(
+  { home, signal }: Context,
+  oldToken: string | undefined,
+  waitMs: number,
+  hasFailed: () => boolean = () => false,
+): Promise<boolean> {
+  const untilMs = systemClock.monotonicMs() + waitMs
+  while (((await home.readApi())?.token ?? oldToken) === oldToken) {
+    if (hasFailed() || systemClock.monotonicMs() > untilMs) return false
     await sleep(systemClock, 100, signal)
   }
+  return true
 }
