@@ -28,6 +28,7 @@ const defaults = [
   // Many tests wait for sockets or the disk, so one file per core would leave the cores idle.
   `--test-concurrency=${Math.min(availableParallelism() + 1, 8)}`,
   `--import=${new URL('./untracked-promises.js', import.meta.url)}`,
+  `--import=${new URL('./seeded-properties.js', import.meta.url)}`,
   `--test-timeout=${suite === 'quick' ? 300_000 : 900_000}`,
   ...(flags.some((flag) => flag.startsWith('--test-reporter=')) ? [] : ['--test-reporter=spec']),
 ]

@@ -5,6 +5,7 @@ import { mkdir, mkdtempDisposable, readdir, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
+import fc from 'fast-check'
 import slowFiles from '../../tools/slow-tests.json' with { type: 'json' }
 import { testFiles } from '../../tools/test-files.ts'
 
@@ -56,4 +57,11 @@ test('an unhandled rejection fails its file and shows where it came from', async
   const { status, stdout } = spawnSync(process.execPath, ['--test', '--test-reporter=spec', preload, file], { env })
   assert.equal(status, 1)
   assert.match(String(stdout), /at forgotten /)
+})
+
+test('a property without a seed gets the same cases every time', {
+  skip: !process.env.npm_lifecycle_event && 'needs npm test',
+}, () => {
+  const seedOf = () => fc.check(fc.property(fc.nat(), () => true)).seed
+  assert.equal(seedOf(), seedOf())
 })
