@@ -1,8 +1,10 @@
 // Faults that the simulation of rights has found, each under a script.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Block, codecs } from '../../src/core/block.ts'
 import type { PrivateFolder } from '../../src/folders/private/private-folder.ts'
 import { statusOfFolder } from '../../src/folders/status.ts'
+import { entryOf } from '../../src/pins/groups/manifest.ts'
 import { marks } from '../../src/sim/rights/peer.ts'
 import { worldOf } from './rights-world.ts'
 
@@ -48,4 +50,30 @@ test('the only writer gets the versions back when its file list is damaged', asy
   await world.cluster.startAll([peer])
   await world.settle()
   for (const { program } of world.machines) assert.equal(program.folder!.state.root, root)
+})
+
+test('a missing block that only a read-only machine has matters only while the folder needs it', async () => {
+  using world = await worldOf(['read', 'none'])
+  const [owner, reader] = world.machines.map(({ program }) => program.folder!)
+  // As after a change that the reader had taken in, and that was then overruled.
+  const block = Block.of(codecs.raw, Buffer.from('of an overruled change'))
+  using lease = reader!.store.lease('test')
+  await using writer = reader!.store.writer(lease)
+  await world.call(writer.put(block).then(() => writer.flush()))
+  const { set } = owner!.replication
+  const [{ group }] = set.records.values()
+  const entries = await world.call(set.deps.sealing!.placeholders([entryOf(block.cid, 0)]))
+  const how = { kind: 'index', basis: new Uint8Array(), label: '', placement: async () => group.placement } as const
+  await world.call(set.append('missing', entries, how))
+  await world.cluster.time.run(15_000)
+  assert.equal(String(reader!.replication.set.ungrouped()), String(block.cid))
+  assert.equal((await world.call(reader!.replication.status())).state, 'safe')
+
+  // The owner links the block without having it, so the reader has the only copy, and cannot put it into a group.
+  const sizes = { sizeBytes: block.bytes.length, dagBytes: block.bytes.length }
+  const item = { type: 'file', cid: block.cid, ...sizes, mode: 0o644, mtimeMs: 1 } as const
+  await world.call(owner!.state.put([{ names: ['linked'], item }]))
+  await world.cluster.time.run(60_000)
+  assert.equal(String(reader!.replication.set.covered), owner!.state.root)
+  assert.partialDeepStrictEqual(await world.call(reader!.replication.status()), { state: 'copying', copies: 0 })
 })

@@ -9,14 +9,16 @@ import { incompleteFiles } from '../../files/read/incomplete.ts'
 import { type Losses, lossesOf } from '../../pins/groups/availability.ts'
 import { groupLimits, groupTimes } from '../../pins/groups/limits.ts'
 import type { LiveSet } from '../../pins/groups/live-set.ts'
+import { keyOfBlock } from '../../pins/groups/manifest.ts'
 import { type GroupState, isDown } from '../../pins/groups/summary.ts'
+import { walkBlocks } from '../../pins/groups/walk.ts'
 import type { Nodes } from '../map/nodes.ts'
 import type { Directory } from '../map/types.ts'
 import type { SharedState } from '../state.ts'
 
 export interface Found {
   lost: LostFiles | undefined
-  /** The folder or its groups have changed since it was found, or a missing block has turned up and is in no group yet. */
+  /** The folder or its groups have changed since it was found, or a missing block that it needs has turned up and is in no group yet. */
   isOutdated: boolean
 }
 
@@ -38,6 +40,7 @@ export class LostFileFinder {
     const damaged = states.filter((state) => isDown(state) || state.pin?.group.missing)
     if (damaged.length === 0) return { lost: undefined, isOutdated: false }
     const here = groups.here()
+    const { cid: root } = this.#state
     const signature = [
       this.#state.root,
       ...here,
@@ -52,13 +55,24 @@ export class LostFileFinder {
       return { ...last.found, isOutdated: last.found.isOutdated || !isSame }
     const losses = await lossesOf(this.#set.deps, states, options)
     const missing = this.#set.ungrouped()
-    const gone = (await losses?.absent(missing)) ?? []
+    const gone = new Set((await losses?.absent(missing))?.map(keyOfBlock))
+    const turnedUp = new Set(missing.map(keyOfBlock)).difference(gone)
     const found = {
       lost: losses && (await searchLostFiles({ state: this.#state, clock }, losses, options)),
-      isOutdated: gone.length < missing.length,
+      isOutdated: turnedUp.size > 0 && (await this.#mayNeed(root, turnedUp, options)),
     }
     this.#last = { signature, found, atMs, tookMs: Math.min(groupTimes.adoptMs, clock.monotonicMs() - atMs) }
     return found
+  }
+
+  /** Only a writer removes a missing block from its group, so a read-only machine can have one that is obsolete for long. */
+  async #mayNeed(root: CID | undefined, keys: ReadonlySet<string>, options: Abortable): Promise<boolean> {
+    let mayNeed = false
+    const visit = (cid: CID, kind: string): undefined => {
+      mayNeed ||= kind === 'unreadable' || keys.has(keyOfBlock(cid))
+    }
+    if (root) await walkBlocks(this.#set.deps, root, visit, options)
+    return mayNeed
   }
 }
 
