@@ -163,8 +163,10 @@ export class RightsProgram implements Leaving {
     })
   }
 
-  purge(): Promise<number> {
-    return this.#limited((signal) => this.folders.history.purge(folderName, [], signal))
+  async purge(): Promise<number> {
+    // The name of a folder that was never granted is not known here. Typed nevertheless, it is looked up as a plain folder.
+    if (this.folders.private.all().length === 0) throw new Error('the folder is not known here')
+    return await this.#limited((signal) => this.folders.history.purge(folderName, [], signal))
   }
 
   setAccess(peer: PeerId, level: Level): Promise<boolean> {
