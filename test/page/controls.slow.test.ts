@@ -93,7 +93,11 @@ for (const [size, options] of Object.entries({ phone, desktop: { colorScheme: 'd
     await check('unknown')
     await page.getByRole('link', { name: 'Open the folder' }).click()
     await press(/^More$/)
-    await press(/^Resume/)
+    // The banner behind the menu has such a button too, and is there first.
+    await page
+      .getByRole('dialog')
+      .getByRole('button', { name: /^Resume/ })
+      .click()
     await until('it is resumed', async () => !(await folder()).paused)
 
     await visit('#/settings')
