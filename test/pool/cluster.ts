@@ -89,11 +89,20 @@ export async function clusterOf(settings) {
     const { line } = await machines[0].peer.invite()
     for (const machine of machines.slice(1)) await machine.peer.join(line)
     for (const machine of machines) await sees(machine, machines.length)
+    for (const machine of machines) await knowsNames(machine, machines)
   } catch (error) {
     await close()
     throw error
   }
   return Object.assign(machines, { [Symbol.asyncDispose]: close })
+}
+
+/** A name arrives after its machine has become a member. */
+export function knowsNames(machine, others) {
+  return eventually('the names have arrived', async () => {
+    const names = await machine.peer.machines()
+    return others.every(({ id, settings }) => names[id] === settings.name)
+  })
 }
 
 export function sees(machine, count) {

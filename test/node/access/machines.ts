@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { Home } from '../../../src/home/home.ts'
 import { decodeSecrets } from '../../../src/net/secrets/secrets.ts'
 import { openPeer } from '../../../src/operations/open.ts'
-import { eventually, Machine } from '../../pool/cluster.ts'
+import { eventually, knowsNames, Machine } from '../../pool/cluster.ts'
 
 export class Machines {
   readonly #directory = mkdtempSync(join(tmpdir(), 'potluck-roles-'))
@@ -24,11 +24,13 @@ export class Machines {
     return machine
   }
 
-  /** Starts a machine, and waits until the admin and it list each other. */
+  /** Starts a machine, and waits until the admin and it list each other by name. */
   async invite(admin: Machine, name: string, options = {}, settings = {}): Promise<Machine> {
     const machine = await this.start(name, settings)
     await machine.peer.join((await admin.peer.invite(options)).line)
     await meet(admin, machine)
+    await knowsNames(admin, [machine])
+    if (options.role !== 'storage') await knowsNames(machine, [admin])
     return machine
   }
 
