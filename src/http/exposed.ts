@@ -1,10 +1,12 @@
 // A listener that other machines may reach with an access key: plain HTTP on loopback, and TLS anywhere else unless the user has
 // waived that. It also limits failed logins.
-import { readFile } from 'node:fs/promises'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import type { Server as SecureServer } from 'node:https'
 import type { Clock } from '../base/clock.ts'
-import { sentenceOf } from '../base/errors.ts'
+import type { Log } from '../base/log.ts'
 import { Lru } from '../base/lru.ts'
+import { type Worker, WorkerLoop } from '../base/worker.ts'
+import { type Certificate, readCertificate } from '../home/certificate.ts'
 import type { Config } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
 import { listen } from './listen.ts'
@@ -21,6 +23,8 @@ const exposedLimits = {
   failuresMax: 20,
   failureMs: 3_000,
   clientsMax: 10_000,
+  /** How often the certificate's files are read again. */
+  renewalMs: 60_000,
 } as const
 
 export interface Exposed extends AsyncDisposable {
@@ -35,16 +39,16 @@ export interface ExposedOptions {
   what: string
   flag: string
   settings: Pick<Config, 'tls.cert' | 'tls.key' | 'insecure'>
+  clock: Clock
+  log: Log
 }
 
 /** It must never throw or reject. With `Expect: 100-continue` it has to call `writeContinue` before it reads the body. */
 export type Handler = (request: IncomingMessage, response: ServerResponse) => void
 
 /** Throws CONFIG_INVALID and API_FAILED. */
-export async function openExposed(
-  handler: Handler,
-  { address, what, flag, settings }: ExposedOptions,
-): Promise<Exposed> {
+export async function openExposed(handler: Handler, options: ExposedOptions): Promise<Exposed> {
+  const { address, what, flag, settings, clock, log } = options
   const [host = '', port = ''] = address.split(/:(?=\d+$)/)
   const tls = await readCertificate(settings)
   if (!tls && !settings.insecure && !/^(127(\.\d{1,3}){3}|localhost|\[::1\])$/.test(host))
@@ -52,17 +56,19 @@ export async function openExposed(
       'CONFIG_INVALID',
       `${what} on ${address} would be unencrypted; set tls.cert and tls.key with 'potluck config', or start with --insecure`,
     )
-  const server = tls ? await secureServer(tls) : createServer()
+  const secure = tls && (await import('node:https')).createServer(tls.pem)
+  const server = secure ?? createServer()
   limitServer(server)
   server.on('request', handler).on('checkContinue', handler)
   const listening = (where: { host: string; port: number }): Promise<void> =>
     new Promise((resolve, reject) => server.once('error', reject).listen(where, resolve))
   const bound = await listen({ server, listen: listening }, { host, port: Number(port), what, flag })
-  const close = (): Promise<void> =>
-    new Promise((resolve) => {
-      server.close(() => resolve())
-      server.closeAllConnections()
-    })
+  const renewing = secure && new WorkerLoop({ worker: renewal(secure, tls, options), clock, log })
+  renewing?.start()
+  const close = async (): Promise<void> => {
+    await renewing?.stop()
+    await new Promise((resolve) => server.close(resolve).closeAllConnections())
+  }
   return { address: `${tls ? 'https' : 'http'}://${host}:${bound}`, [Symbol.asyncDispose]: close }
 }
 
@@ -73,35 +79,18 @@ export function limitServer(server: Server): void {
   Object.assign(server, { requestTimeout: 0, timeout: idleMs })
 }
 
-interface Certificate {
-  cert: Buffer
-  key: Buffer
-}
-
-/** Undefined if none is configured. Throws CONFIG_INVALID. */
-export async function readCertificate(
-  settings: Pick<Config, 'tls.cert' | 'tls.key'>,
-): Promise<Certificate | undefined> {
-  if (!settings['tls.cert'] && !settings['tls.key']) return undefined
-  const read = async (name: 'tls.cert' | 'tls.key'): Promise<Buffer> => {
-    if (!settings[name])
-      throw new NodeError('CONFIG_INVALID', `TLS needs both tls.cert and tls.key, and ${name} is not set`)
-    return await readFile(settings[name]).catch((error: unknown) => {
-      throw new NodeError('CONFIG_INVALID', `${name} cannot be read: ${sentenceOf(error)}`)
-    })
-  }
-  return { cert: await read('tls.cert'), key: await read('tls.key') }
-}
-
-async function secureServer(certificate: Certificate): Promise<Server> {
-  const https = await import('node:https')
-  try {
-    return https.createServer(certificate)
-  } catch (error) {
-    throw new NodeError(
-      'CONFIG_INVALID',
-      `tls.cert and tls.key must be a certificate and its key in PEM: ${sentenceOf(error)}`,
-    )
+/** While the files are unusable, as in the middle of a renewal, the listener keeps the certificate that it has. */
+function renewal(server: SecureServer, first: Certificate, { what, settings }: ExposedOptions): Worker {
+  let current = first
+  return {
+    name: `renewing the certificate of ${what}`,
+    status: () => `serves a certificate that is valid until ${current.x509.validTo}`,
+    async step() {
+      const next = (await readCertificate(settings)) ?? current
+      if (String(next.pem.cert) !== String(current.pem.cert)) server.setSecureContext(next.pem)
+      current = next
+      return { next: 'later', delayMs: exposedLimits.renewalMs }
+    },
   }
 }
 

@@ -15,6 +15,7 @@ import { upgradeText } from '../pins/groups/upgrades.ts'
 import type { Shortage } from '../pins/ports.ts'
 import { isPrivateId } from '../rights/statement.ts'
 import { diskSpace } from '../store/disk-space.ts'
+import { certificateCheck } from './certificate-check.ts'
 import { diagnose, membersCheck, type OnlineFacts, outdatedSecret } from './doctor.ts'
 import { lostContent } from './lost.ts'
 import type { PageLinks } from './page-links.ts'
@@ -173,8 +174,8 @@ function cutOff(components: Online['components'], refusing: readonly string[]): 
 
 /** What `doctor` says. */
 export async function* checkup(
-  { home, store }: Pick<OnlineDeps, 'home' | 'store'>,
-  { capacity }: Config,
+  { home, store, clock }: Pick<OnlineDeps, 'home' | 'store' | 'clock'>,
+  config: Config,
   online: Online | undefined,
   options: Abortable,
 ): AsyncGenerator<CheckResult> {
@@ -184,9 +185,11 @@ export async function* checkup(
     home: home.path,
     disk,
     storeBytes,
-    capacity,
+    capacity: config.capacity,
     online: online && (await factsOf(online, options)),
   })
+  const certificate = await certificateCheck(config, clock.nowMs())
+  if (certificate) yield certificate
 }
 
 async function factsOf(all: Online, options: Abortable): Promise<OnlineFacts> {

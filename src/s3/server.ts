@@ -38,6 +38,8 @@ export function openS3(
     what: 'S3',
     flag: '--s3',
     settings,
+    clock,
+    log,
   })
 }
 

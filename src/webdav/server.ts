@@ -91,7 +91,7 @@ export function openWebdav(
       dropBody(request)
     }
   }
-  const options = { address, what: 'WebDAV', flag: '--webdav', settings: peer.settings }
+  const options = { address, what: 'WebDAV', flag: '--webdav', settings: peer.settings, clock, log }
   return openExposed((request, response) => void handle(request, response).catch(() => response.destroy()), options)
 }
 

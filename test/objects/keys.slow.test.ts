@@ -6,6 +6,8 @@ import { get } from 'node:https'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test from 'node:test'
+import { systemClock } from '../../src/base/clock.ts'
+import { silentLog } from '../../src/base/log.ts'
 import { FailedLogins, openExposed } from '../../src/http/exposed.ts'
 import { Machines } from '../node/access/machines.ts'
 import { eventually } from '../pool/cluster.ts'
@@ -81,6 +83,8 @@ const open = (address, settings) =>
     what: 'S3',
     flag: '--s3',
     settings: { ...off, ...settings },
+    clock: systemClock,
+    log: silentLog,
   })
 
 test('a listener beyond loopback needs TLS, and says what is wrong with a certificate', async (context) => {
