@@ -246,7 +246,10 @@ export function memberNamed(members: Components['members'], names: MachineNames,
     const peers = known.map(({ peer }) => peer).join(' and ')
     throw new NodeError('REQUEST_INVALID', `${known.length} machines are called '${given}': say which, ${peers}`)
   }
-  throw new NodeError('REF_NOT_FOUND', `'${given}' is not a member; 'potluck members' shows all of them`)
+  // A name arrives after its machine has become a member.
+  const unnamed = members.members().find(({ peer, state }) => state !== 'left' && !names.has(peer))
+  const doubt = unnamed ? `, unless it is ${unnamed.peer}, whose name is not known here` : ''
+  throw new NodeError('REF_NOT_FOUND', `'${given}' is not a member${doubt}; 'potluck members' shows all of them`)
 }
 
 /**
