@@ -6,6 +6,7 @@ import { flag, object, optional, type TypeOf, text, word } from './schema.ts'
 const status = object({
   available: flag('false if this machine has no supported service manager'),
   installed: flag(),
+  enabled: flag('it is installed, and has not been disabled in the service manager'),
   running: flag('the service runs now; false while a peer that was started by hand runs in its place'),
   name: optional(text('name of the service; this and the following fields are present if `available`')),
   file: optional(text('the file that defines the service')),

@@ -9,11 +9,11 @@ import { Home } from '../../src/home/home.ts'
 import { Autostart } from '../../src/operations/autostart/autostart.ts'
 import { serviceFor } from '../../src/operations/autostart/system-services.ts'
 
-function autostartIn(userHome: string, platform: string, disk: string): Autostart {
+function autostartIn(userHome: string, platform: string, disk: string, run = async (_command) => {}): Autostart {
   const system = {
     machine: async () => ({ platform, uid: 1000, userHome, hasSystemd: true }),
     command: () => ({ command: ['/usr/bin/potluck'], versionedPath: undefined }),
-    run: async () => {},
+    run,
   }
   const path = join(userHome, disk, 'potluck')
   mkdirSync(path, { recursive: true })
@@ -37,6 +37,20 @@ for (const platform of ['linux', 'darwin'])
     await on('moved').install()
     assert.match(readFileSync(file, 'utf8'), /moved/)
   })
+
+test('a service that was disabled by hand is not reported as starting automatically', async () => {
+  using directory = mkdtempDisposableSync(join(tmpdir(), 'potluck-service-'))
+  let isEnabled = false
+  const autostart = autostartIn(directory.path, 'linux', 'disk', async (command) => {
+    isEnabled ||= command.includes('enable')
+    if (command.includes('is-enabled') && !isEnabled) throw new Error('disabled')
+  })
+  await autostart.install()
+  isEnabled = false
+  assert.partialDeepStrictEqual(await autostart.status(), { installed: true, enabled: false })
+  await autostart.install()
+  assert.equal((await autostart.status()).enabled, true)
+})
 
 test('the home is read back from the file of every service manager', () => {
   const odd = '/srv/100% "$$HOME" \\n\n<b>&lt;ü'

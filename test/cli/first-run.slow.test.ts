@@ -45,7 +45,7 @@ test('one command opens the page, and start at login leaves the peer running', {
   assert.match((await ask('service/install')).error.message, /was not installed.*no bus/)
   assert.ok(!existsSync(file))
   await standIn('systemctl', 'echo offline')
-  assert.deepEqual(await ask('service/status'), { available: false, installed: false, running: false })
+  assert.deepEqual(await ask('service/status'), { available: false, installed: false, enabled: false, running: false })
 
   const { stdout } = await shell.type('laptop', 'potluck folder share notes && potluck risk')
   assert.match(stdout, /^data would be lost if this machine died\n\nloss: in notes, 1 file .*\n {4}a\.txt\n.*invite/m)

@@ -22,7 +22,7 @@ async function newMachine({ hasSystemd }: { hasSystemd: boolean }) {
     command: () => ({ command: ['/usr/bin/potluck'], versionedPath: undefined }),
     async run(command: string[]) {
       if (command.includes('is-active')) throw new Error('inactive')
-      commands.push(command.join(' '))
+      if (!command.includes('is-enabled')) commands.push(command.join(' '))
     },
   }
   let service: ReturnType<typeof peerService> | undefined

@@ -44,12 +44,14 @@ export const registerService: Register = (parent) => {
     async action(context) {
       const autostart = autostartOf(context)
       const { name, log } = await autostart.need()
-      const { installed, running } = await autostart.status()
+      const { installed, enabled, running } = await autostart.status()
       const idle = (await isTaken(context.home))
         ? `${name} is installed; the peer that runs now was started by hand`
         : `${name} is installed and does not run; ${log} says why`
       const text = running ? `${name} runs` : installed ? idle : 'not installed'
-      await context.output.result({ name, installed, running }, text)
+      if (installed && !enabled)
+        context.output.say(`${name} is disabled and will not start by itself; 'potluck service install' enables it`)
+      await context.output.result({ name, installed, enabled, running }, text)
     },
   })
 }

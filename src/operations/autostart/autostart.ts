@@ -45,11 +45,12 @@ export class Autostart {
 
   async status(): Promise<ServiceStatus> {
     const service = await this.#find()
-    if (!service) return { available: false, installed: false, running: false }
-    const { name, file, log, status } = service
+    if (!service) return { available: false, installed: false, enabled: false, running: false }
+    const { name, file, log, status, isEnabled } = service
     const installed = existsSync(file) && (await this.#otherHome(service)) === undefined
     const running = installed && (await (status ? this.#succeeds(status) : isTaken(this.#home)))
-    return { available: true, installed, running, name, file, log }
+    const enabled = installed && (!isEnabled || (await this.#succeeds(isEnabled)))
+    return { available: true, installed, enabled, running, name, file, log }
   }
 
   /** Throws SERVICE_FAILED. */

@@ -32,6 +32,8 @@ export interface Service {
   homeIn(text: string): string | undefined
   /** Registers it for the next login or boot, without starting it. */
   enable: string[][]
+  /** Succeeds while it is registered. Undefined where the file alone registers it. */
+  isEnabled?: string[]
   /** Starts it now, once it is enabled. */
   start: string[][]
   /** Lets it go on without a session. Undefined where it does anyway. */
@@ -95,6 +97,7 @@ WantedBy=${forSystem ? 'multi-user' : 'default'}.target
       return path && JSON.parse(path).replace(/%%/g, '%')
     },
     enable: [control('daemon-reload'), control('enable', name)],
+    isEnabled: control('is-enabled', name),
     start: [control('restart', name)],
     disable: [control('disable', name)],
     ...(!forSystem && { linger: ['loginctl', 'enable-linger'] }),

@@ -20,6 +20,7 @@ interface LoginItem {
   homeIn(text: string): string | undefined
   log: string
   install: string[][]
+  isEnabled: string[]
   remove: string[][]
   launch: string[]
 }
@@ -57,6 +58,7 @@ while (isCurrent()) {
       return path && win32.dirname(JSON.parse(path))
     },
     install: [register],
+    isEnabled: [windowsProgram('reg'), 'query', runKey, '/v', name],
     // Deleting fails if the user has already removed the value.
     remove: [register, [windowsProgram('reg'), 'delete', runKey, '/v', name, '/f']],
     launch: [host, ...flags, file],

@@ -20,28 +20,28 @@ export function Autostart() {
       whatever starts programs on it. In a container, use its restart policy.
     </p>`
   const change = async () => {
-    const result = await ask(status.installed ? 'service/remove' : 'service/install')
-    setAdded(status.installed ? undefined : result)
+    const result = await ask(status.enabled ? 'service/remove' : 'service/install')
+    setAdded(status.enabled ? undefined : result)
     reload()
   }
   return html`
     <div class="form">
       <p role="status">
         ${
-          status.installed
+          status.enabled
             ? `potluck starts automatically${added ? (added.starts === 'boot' ? ' with this machine' : ' when you log in') : ''}.`
             : 'potluck does not start automatically. While it is not running, changes here get no copies.'
         }
       </p>
       ${
-        status.installed &&
+        status.enabled &&
         !status.running &&
         html`<p class="quiet">It was started by hand this time: keep its window open. The service takes over after the next restart of this machine.</p>`
       }
       ${added?.starts === 'session' && html`<p class="banner care">It stops when you log out, until you run <code>sudo loginctl enable-linger $USER</code>.</p>`}
       ${added?.versionedPath && html`<p class="quiet wraps">It depends on ${added.versionedPath}. If an upgrade removes that, turn this off and on again.</p>`}
       <div class="buttons">
-        <${Act} class=${status.installed ? '' : 'main'} run=${change}>${status.installed ? 'Do not start automatically' : 'Start automatically'}<//>
+        <${Act} class=${status.enabled ? '' : 'main'} run=${change}>${status.enabled ? 'Do not start automatically' : 'Start automatically'}<//>
       </div>
     </div>
   `
