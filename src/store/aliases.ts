@@ -40,7 +40,8 @@ export class Aliases {
   add(sealed: CID, alias: Alias): void {
     if (this.get(sealed)?.hidden.equals(alias.hidden)) return
     this.#waiting.set(rowOf(sealed), alias)
-    if (this.#waiting.size >= limits.tableBatchMax) this.flush().catch(() => {})
+    // A flush copies the keys that wait, so one for every alias of a backlog would be quadratic.
+    if (this.#waiting.size >= limits.tableBatchMax && !this.#writing) this.flush().catch(() => {})
   }
 
   async flush(): Promise<void> {
