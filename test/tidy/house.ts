@@ -81,7 +81,7 @@ const house: Record<string, Room> = {
     imports: 'below',
     vendors: [...words, ...disk, '@ipld/dag-cbor', 'chokidar', 'ignore'],
   },
-  home: { floor: 5, imports: 'below', vendors: [...words, ...disk, 'node:net', 'node:os'] },
+  home: { floor: 5, imports: 'below', vendors: [...words, ...disk, 'node:crypto', 'node:net', 'node:os', 'node:tls'] },
   node: { floor: 6, imports: 'below', vendors: [...words, 'node:crypto', 'node:v8'] },
   operations: {
     floor: 7,
