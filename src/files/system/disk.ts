@@ -267,7 +267,8 @@ export async function moveNew(from: string, to: string): Promise<boolean> {
     await rename(from, to)
     return true
   }
-  await remove(from)
+  // Whoever deletes the directory at this moment takes both names.
+  await remove(from).catch((error: unknown) => (codeOf(error) === 'NOT_FOUND_PATH' ? undefined : Promise.reject(error)))
   return true
 }
 

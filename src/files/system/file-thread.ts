@@ -110,7 +110,11 @@ function move(from: string, to: string, replaces: boolean): Described | false | 
     if ((error as NodeJS.ErrnoException).code === 'EEXIST') return false
     throw error
   }
-  fs.unlinkSync(from)
+  try {
+    fs.unlinkSync(from)
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
+  }
   return describe(to)
 }
 

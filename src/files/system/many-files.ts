@@ -132,25 +132,29 @@ export async function writeAll(
   }
 }
 
-/** Gives files other names; undefined where something has that name already, unless files may be replaced. */
+/**
+ * Gives files other names; undefined where something has that name already, unless files may be replaced, and null where the file
+ * was gone right after the move.
+ */
 export async function moveAll(
   moves: { from: string; to: string }[],
   { replaces = false } = {},
-): Promise<(Described | undefined | Error)[]> {
+): Promise<(Described | null | undefined | Error)[]> {
   // The thread cannot wait for a virus scanner to close one file without holding up all others.
   if (platform.hasSharingViolations)
     return await Promise.all(moves.map(({ from, to }) => moveOne(from, to, replaces).catch((error: Error) => error)))
   const { results } = await perform({ do: 'move', moves, replaces })
   return results.map((each, at) => {
     if (isFailed(each)) return diskError(errorOf(each), 'write', moves[at]!.to)
+    if (each === undefined) return null
     return typeof each === 'object' ? each : undefined
   })
 }
 
-async function moveOne(from: string, to: string, replaces: boolean): Promise<Described | undefined> {
+async function moveOne(from: string, to: string, replaces: boolean): Promise<Described | null | undefined> {
   if (replaces) await rename(from, to)
   else if (!(await moveNew(from, to))) return undefined
-  return await describe(to)
+  return (await describe(to)) ?? null
 }
 
 function isFailed(result: Result): result is Failed {

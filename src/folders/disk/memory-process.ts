@@ -150,11 +150,11 @@ function naming(tree: MemoryTree, gate: Gate): Naming {
   return {
     move,
     moveAll: async (moves) => {
-      const moved: (Seen | undefined | Error)[] = []
+      const moved: (Seen | null | undefined | Error)[] = []
       for (const { from, to } of moves)
         moved.push(
           await move(from, to).then(
-            (isMoved) => (isMoved ? tree.seenAt(to) : undefined),
+            (isMoved) => (isMoved ? (tree.seenAt(to) ?? null) : undefined),
             (error: Error) => error,
           ),
         )

@@ -14,7 +14,7 @@ import { databaseOf, hasDatabaseSize } from './databases.ts'
 import { stepTo } from './decide.ts'
 import { type Aside, type Change, folderOf } from './known.ts'
 import { inUse, isHidden, type Looked, type Looking } from './looking.ts'
-import { changedHere, type Placement, Steps, type StepsDeps, type Temporary } from './steps.ts'
+import { changedHere, type Placement, Steps, type StepsDeps, seenOfGone, type Temporary } from './steps.ts'
 import { type Storage, type Stored, storedAside, storedNothing } from './storage.ts'
 
 export interface PlacingDeps extends StepsDeps {
@@ -179,9 +179,9 @@ export class Placing {
     )
     return all.map((one, at) => {
       const now = moved[at]
-      if (!now || now instanceof Error) return { one, error: now ?? changedHere(one.path) }
+      if (now === undefined || now instanceof Error) return { one, error: now ?? changedHere(one.path) }
       one.isMoved = true
-      return { one, changes: this.#steps.placed(one, now) }
+      return { one, changes: this.#steps.placed(one, now ?? seenOfGone(one)) }
     })
   }
 

@@ -172,8 +172,8 @@ export class Steps {
       await files.makeLink(node.target, place)
     }
     const now = await files.look(place)
-    if (!isFree || !now) throw changedHere(path)
-    return readOnly.shown(path, now)
+    if (!isFree) throw changedHere(path)
+    return now ? readOnly.shown(path, now) : seenOfGone(one)
   }
 
   async #adjust(item: Item, tag: string, { path, known, now, isMount, volume }: Placement): Promise<Known> {
@@ -214,6 +214,16 @@ export class Steps {
     await files.move(to, place)
     throw changedHere(aside.path)
   }
+}
+
+/**
+ * Stands in for the look of something that was deleted or renamed as soon as it had its name. It has been here, so the next look
+ * reports its deletion; unrecorded, it would be written again.
+ */
+export function seenOfGone({ wanted, parent }: Placement): Seen {
+  const item = wanted.item!
+  const mode = item.type === 'link' ? 0 : ownersMode(item)
+  return { kind: item.type, sizeBytes: 0, mode, mtimeMs: 0, mark: '', changedMs: 0, device: parent!.device }
 }
 
 /** A journal that release 0.1 has shared is recorded, and the disk is left as it is. */

@@ -132,8 +132,8 @@ export interface UserFiles {
   removeFolder(path: string): Promise<boolean>
   /** Gives a file or link another path; false if something is there already. */
   move(from: string, to: string): Promise<boolean>
-  /** The same for many, with what is at their new paths then; undefined where something was there already. */
-  moveAll(moves: { from: string; to: string }[]): Promise<(Seen | undefined | Error)[]>
+  /** The same for many, with what is at their new paths then; undefined where something was there already, null if nothing is. */
+  moveAll(moves: { from: string; to: string }[]): Promise<(Seen | null | undefined | Error)[]>
   /** The same at once, to a path that nobody else uses; false if that is on another disk. */
   rename(from: string, to: string): Promise<boolean>
   remove(path: string): Promise<void>
@@ -243,12 +243,12 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
     removeFolder,
     move: moveNew,
     async moveAll(moves) {
-      const moved = (await moveAll(moves)).map(seenOrNot)
+      const moved = (await moveAll(moves)).map((found) => found && seenOrNot(found))
       // No second names on this disk.
       for (const [at, { from, to }] of moves.entries())
         if (moved[at] instanceof Error)
           moved[at] = await this.move(from, to)
-            .then((isMoved) => (isMoved ? this.look(to) : undefined))
+            .then(async (isMoved) => (isMoved ? ((await this.look(to)) ?? null) : undefined))
             .catch(errorOf)
       return moved
     },

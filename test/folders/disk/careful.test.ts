@@ -108,3 +108,22 @@ test('a receive-only disk reports local changes, and a revert undoes them withou
   assert.deepEqual([world.onDisk, world.inState, changes(), skipped, world.lost], [shared, shared, [], [], []])
   assert.deepEqual(world.files.filesBelow(savedIn[0]), [`${savedIn[0]}/a`, `${savedIn[0]}/e/mine`])
 })
+
+for (const before of [undefined, 'old'])
+  test(`a ${before ? 'changed' : 'new'} file that is deleted the moment it arrives stays deleted`, async (context) => {
+    const world = await started(context)
+    world.save('other', 'other')
+    if (before) world.save('a', before)
+    await world.rest()
+    const seenAt = world.files.seenAt.bind(world.files)
+    const looks = context.mock.method(world.files, 'seenAt', (path) => {
+      if (path === `${root}/a` && textAt(world, 'a') === 'new') {
+        looks.mock.restore()
+        world.delete('a')
+      }
+      return seenAt(path)
+    })
+    await world.saveElsewhere('a', 'new')
+    await world.rest()
+    assert.deepEqual([Object.keys(world.onDisk), Object.keys(world.inState)], [['other'], ['other']])
+  })
