@@ -165,7 +165,8 @@ async function stageAt(
 
 function shortage({ count, refusals, failures }: { count: number; refusals: string[]; failures: string[] }): Error {
   const needs = `a write must be stored on ${count} ${count === 1 ? 'machine' : 'machines'}`
-  if (refusals[0]) return new PinsError('NO_ROOM', `${needs}, and too few have room: ${refusals[0]}`)
+  const advice = "try again in a moment, raise 'capacity', or shorten 'folder set --keep'"
+  if (refusals[0]) return new PinsError('NO_ROOM', `${needs}, and too few have room: ${refusals[0]}; ${advice}`)
   const why = `${needs}, and too few that give space can be reached${failures[0] ? `: ${failures[0]}` : ''}`
   return new PinsError('COPIES_UNAVAILABLE', why, { retryable: true })
 }

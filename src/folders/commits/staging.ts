@@ -110,7 +110,7 @@ export class Staging implements Worker, Disposable {
     const roomBytes = contentBytes > 0 ? await this.#deps.freeBytes(id) : 0
     const takenBytes = this.#staged.values().reduce((sum, one) => sum + one.contentBytes, this.#comingBytes)
     const leftBytes = Math.max(0, roomBytes - takenBytes)
-    if (contentBytes > leftBytes) return `it needs ${formatSize(contentBytes)}, and ${formatSize(leftBytes)} are free`
+    if (contentBytes > leftBytes) return `it needs ${formatSize(contentBytes - leftBytes)} more than is free`
     this.#comingBytes += contentBytes
     try {
       using lease = store.lease('staging')
