@@ -109,6 +109,11 @@ export class AllFolders implements AsyncDisposable {
       throw new FoldersError('FOLDER_PAUSED', `the folder '${name}' was replaced; try again`, { retryable: true })
   }
 
+  /** Throws QUORUM_UNAVAILABLE if a plain folder of this name could be made known only to a minority. */
+  requireMajority(name: string, options: Abortable): Promise<void> {
+    return this.#records.requireMajority(name, options)
+  }
+
   /** True if this machine reads a private folder that has not been removed. */
   async hasPrivate(options: Abortable = {}): Promise<boolean> {
     for (const folder of await this.private.current())

@@ -150,6 +150,11 @@ export class FolderRecords {
     return found.stale && found.siblings.length === 0 ? 'unreached' : definitionOf(found)
   }
 
+  /** Throws QUORUM_UNAVAILABLE unless a majority of the machines that keep this name answers. */
+  async requireMajority(name: string, options: Abortable = {}): Promise<void> {
+    await this.#records.get(keyOf(name), { ...options, r: 'quorum' })
+  }
+
   /**
    * In place of what had been read of it. What others have shared under this name meanwhile stays beside it: a folder whose id is
    * gone would be closed where it is open.

@@ -5,7 +5,7 @@ import { after, before, describe, test } from 'node:test'
 import { Machines } from '../node/access/machines.ts'
 import { bytesOf, clusterOf, eventually, MiB } from '../pool/cluster.ts'
 import { has, leaksIn } from '../private/readers.ts'
-import { client } from './buckets.ts'
+import { client, grant } from './buckets.ts'
 
 describe('a bucket on three members', () => {
   let [cluster, a, b, c] = []
@@ -107,6 +107,8 @@ describe('a bucket on three members', () => {
     await cluster[2].stop()
     await assert.rejects(b.put('small', 'alone'), { code: 'QUORUM_UNAVAILABLE' })
     await assert.rejects(b.text('small'), { code: 'QUORUM_UNAVAILABLE' })
+    await assert.rejects(cluster[1].peer.served.create(grant, 'alone', {}), { code: 'QUORUM_UNAVAILABLE' })
+    assert.ok(!(await cluster[1].peer.served.names(grant, {})).includes('alone'))
     await cluster[0].start()
     await eventually('a majority is back', async () => (await a.text('small').catch(() => {})) === 'with two members')
   })

@@ -106,10 +106,13 @@ export class ServedFolders {
     return await this.#deps.needFolders().write(name, signal, work)
   }
 
-  /** Throws FOLDER_EXISTS and ROLE_REFUSED. */
+  /** Throws FOLDER_EXISTS, ROLE_REFUSED, and QUORUM_UNAVAILABLE, after which the folder may exist. */
   async create(grant: Grant, name: string, options: Abortable): Promise<void> {
     requireUse(grant, name.normalize('NFC'), 'write', name)
+    // A user can create a folder offline, but a client expects it at every member.
+    await this.#deps.needFolders().requireMajority(name, options)
     await this.#deps.folders.create(name, options)
+    await this.#deps.needFolders().requireMajority(name, options)
   }
 
   /** Moves a folder to the trash. Every member knows the secret of a key, so no key has the rights of an admin. */
