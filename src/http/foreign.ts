@@ -38,6 +38,8 @@ export class ForeignProtocols {
       if (refusal) throw new NodeError('ACCESS_DENIED', refusal)
       this.#logins ??= import('./logins.ts').then(({ Logins }) => new Logins(this.#rpc.deps, this.#token))
       const caller = await (await this.#logins).callerOf(request, response)
+      const { keyId } = caller
+      using _revocation = keyId ? this.#rpc.deps.peer.keys.onRevoked(keyId, () => response.destroy()) : undefined
       const [path = '', query = ''] = url.slice(root.length).split(/\?(.*)/s)
       const rpc = this.#rpc
       const call = { request, response, path, query: new URLSearchParams(query), rpc }

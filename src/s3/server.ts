@@ -52,6 +52,7 @@ async function respond(deps: ServerDeps, incoming: IncomingMessage, response: Se
   try {
     const request = parseRequest(incoming.method ?? '', incoming.url ?? '', incoming.rawHeaders)
     const caller = await authenticate(deps, incoming, request)
+    using _revocation = deps.keys.onRevoked(caller.grant.id, () => response.destroy())
     const operation = operationOf(request)
     await served.run(gone, async (signal) => {
       const reply = await operation(new Call({ served, uploads, clock, incoming, response, request, caller, signal }))

@@ -77,6 +77,7 @@ export function openWebdav(
         // Otherwise a client that stalls would keep the peer from stopping.
         signal.addEventListener('abort', () => response.writableEnded || request.socket.destroy())
         const grant = await authenticate(peer, logins, request)
+        using _revocation = peer.keys.onRevoked(grant.id, () => response.destroy())
         if (request.method === 'OPTIONS')
           response.writeHead(200, { allow, dav: '1, 2', 'ms-author-via': 'DAV', 'content-length': 0 }).end()
         else await dispatch(new Call({ services, request, response, grant, signal }))

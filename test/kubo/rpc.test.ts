@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { request } from 'node:http'
+import { connect } from 'node:net'
+import { finished } from 'node:stream/promises'
 import { after, test } from 'node:test'
 import { gunzipSync } from 'node:zlib'
 import { unpackTar } from 'modern-tar'
@@ -124,6 +126,24 @@ test('a key has only its own rights', async () => {
   assert.equal((await full.send('POST', '/api/v0/id', undefined, { origin: 'http://localhost:1' })).status, 403)
   await peer.keys.remove('full')
   await assert.rejects(full.rpc('version'), { status: 401 })
+})
+
+test('removing a key breaks off its upload', async () => {
+  const { secret } = await peer.keys.create('brief')
+  const headers = { 'content-type': multipartType, authorization: `Bearer ${secret}` }
+  const upload = request(`${api.address}/api/v0/add?progress=true`, { method: 'POST', headers })
+  upload.on('error', () => {}).write(multipart([['late', bytesOf(600_000, 2)]]).subarray(0, -100))
+  const [response] = await once(upload, 'response')
+  await Promise.all([assert.rejects(response.toArray(), { code: 'ECONNRESET' }), peer.keys.remove('brief')])
+})
+
+test('a refused client that asked to close the connection can finish sending', async () => {
+  const socket = connect({ host: '127.0.0.1', port: Number(new URL(api.address).port), allowHalfOpen: true })
+  const body = Buffer.alloc(16_000_000)
+  const head = `POST /api/v0/add HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\nContent-Length: ${body.length}`
+  socket.write(`${head}\r\n\r\n`)
+  assert.match(String(await once(socket, 'data')), /^HTTP\/1.1 401.*access key/s)
+  await finished(socket.end(body))
 })
 
 test('a private folder is out of reach, by name and by CID', async () => {

@@ -76,6 +76,16 @@ test('a key reaches only its folders, also as the source of a copy', async () =>
   assert.equal((await fetch(`${client.endpoint.address}/other/secret`)).status, 403)
 })
 
+test('removing a key breaks off its upload', async () => {
+  const { id, secret } = await peer.keys.create('brief')
+  const headers = { 'content-length': '6', expect: '100-continue' }
+  const sending = new Client({ ...client.endpoint, id, secret }).open('PUT', '/main/late', {}, headers)
+  await once(sending, 'continue')
+  sending.write('abc')
+  await Promise.all([once(sending, 'error'), peer.keys.remove('brief')])
+  assert.equal(await client.outcome('GET', '/main/late'), '404 NoSuchKey')
+})
+
 test('failed logins are limited, and nothing about them is logged', async () => {
   const clock = { ...systemClock, monotonicMs: () => 0 }
   const log = lineLog('debug', (line) => logged.push(line))

@@ -257,3 +257,11 @@ test('what Windows and Finder ask for is answered, and reaches the disk', async 
   assert.match((await dav.send('PROPFIND', '/disk/')).text, /propfind-finite-depth/)
   assert.equal(await dav.status('PROPFIND', '/disk/', { depth: 0 }, ' '.repeat(MiB)), 413)
 })
+
+test('removing a key breaks off its upload', async () => {
+  const sending = dav.begin('PUT', '/f/late', { ...(await as('brief')), 'content-length': 6, expect: '100-continue' })
+  await once(sending, 'continue')
+  sending.write('abc')
+  await Promise.all([once(sending, 'error'), peer.keys.remove('brief')])
+  assert.equal(await dav.status('GET', '/f/late'), 404)
+})

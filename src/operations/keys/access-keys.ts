@@ -156,6 +156,24 @@ export class AccessKeys implements PeerKeys {
     return timingSafeEqual(given!, expected!) ? grant : undefined
   }
 
+  /** Calls `end` if the key stops working before the result is disposed of, so that no request outlasts a revocation. */
+  onRevoked(id: string, end: () => void): Disposable {
+    const { clock } = this.#deps
+    let isOver = false
+    const check = async (): Promise<void> => {
+      const stillWorks = await this.byId(id).then(Boolean, () => true)
+      if (isOver) return
+      if (stillWorks) cancel = clock.timer(keyLimits.recheckMs, () => void check())
+      else end()
+    }
+    let cancel = clock.timer(keyLimits.recheckMs, () => void check())
+    const stop = (): void => {
+      isOver = true
+      cancel()
+    }
+    return { [Symbol.dispose]: stop }
+  }
+
   #known(id: string): Promise<Known | undefined> {
     const { records } = this.#deps.needMember()
     const [cache, nowMs] = [this.#cache(), this.#deps.clock.monotonicMs()]

@@ -19,6 +19,8 @@ export const keyLimits = {
   secretBytes: 30,
   /** How long a key is used without reading its record again, in case the news of its removal was lost. */
   cachedMs: 5_000,
+  /** How often the key of a request under way is looked up again. */
+  recheckMs: 1_000,
 } as const
 
 export const keyPrefix = 'key/'
