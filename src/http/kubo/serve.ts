@@ -1,6 +1,7 @@
 // Kubo's RPC at /api/v0: finds the command, checks its arguments, and writes its answer or error as Kubo does.
 // Reference: https://docs.ipfs.tech/reference/kubo/rpc/
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import { finished } from 'node:stream'
 import { linkedController } from '../../base/abort.ts'
 import { BaseError } from '../../base/errors.ts'
 import { describeError } from '../../home/errors.ts'
@@ -105,5 +106,10 @@ function readsTrailers({ headers }: IncomingMessage): boolean {
 }
 
 function sendError(response: ServerResponse, status: number, message: string): void {
-  sendJson(response, status, { Message: message, Code: status === 500 ? 0 : 1, Type: 'error' })
+  const body = lineOf({ Message: message, Code: status === 500 ? 0 : 1, Type: 'error' })
+  response
+    .writeHead(status, { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) })
+    .write(body)
+  // Kubo's client asks to close the connection. If that happened while it still sends, it would report only a broken pipe.
+  finished(response.req, () => response.end())
 }
