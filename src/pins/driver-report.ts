@@ -1,5 +1,6 @@
 // What is known of pins, asked of those that drive them. Many pins are asked for at once, a few messages to each driver; who
 // is asked and does not know, or does not answer, is passed over for the next owner.
+
 import type { Abortable } from '../base/abort.ts'
 import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
@@ -10,6 +11,7 @@ import { times } from '../core/times.ts'
 import { formatSize, formatTime } from '../core/units.ts'
 import type { DrivenPin } from './driven-pin.ts'
 import type { DriverWorker } from './driver.ts'
+import { keptText } from './groups/summary.ts'
 import { type HeldPin, progressOf } from './held-pin.ts'
 import type { Cause, DriverReport, ReportedHolder } from './messages.ts'
 import type { Peers } from './peers.ts'
@@ -180,8 +182,8 @@ function whyNot(
   const onAll = { cause: 'members', why: onAllText(pin, pin.group ? Math.max(possible, held) : possible) } as const
   // Whoever is not here could not help.
   if (held >= possible && !isTooLarge && holders.length === held) return onAll
-  const keptText = kept >= 2 ? `; ${kept} machines have it, counting those that are away` : ''
-  const away = (why: string) => ({ cause: 'away', why: why + keptText }) as const
+  // Other groups of the same content may have fewer copies, so only their summary gives a count.
+  const away = (why: string) => ({ cause: 'away', why: why + (pin.group ? '' : keptText(kept)) }) as const
   if (!presence.seesMost) {
     const { joined, seen } = presence.counted
     return away(

@@ -309,6 +309,13 @@ const stateOf = (holders, { possible = 3, proven = [], ...report } = {}) => ({
   report: { possible, holders: Object.entries(holders).map(([peer, state]) => ({ peer, state })), ...report },
 })
 
+test('the count of copies on machines that are away is that of the least-replicated group', () => {
+  const away = (copiesWithAway) =>
+    stateOf({ A: 'held', B: 'away' }, { cause: 'away', why: 'B is away', copiesWithAway })
+  assert.equal(summarize([away(4), away(1)], 3).why, 'B is away')
+  assert.match(summarize([away(4), away(2)], 3).why, /^B is away; 2 machines have it/)
+})
+
 test('the least-replicated group decides, and what nobody reports on has no copy', () => {
   const said = (...states) => {
     const { state, copies, holders } = summarize(states, 2)

@@ -66,7 +66,12 @@ export function summarize(all: readonly GroupState[], wanted: number): Replicati
   const [blocked] = short.filter((state) => !isMoving(state)).sort((a, b) => holdersOf(a).length - holdersOf(b).length)
   if (!blocked) return { ...counts, state: 'copying' }
   const { why, cause } = blocked.report ?? {}
-  return { ...counts, state: 'waiting', ...(why !== undefined && { why }), ...(cause && { cause }) }
+  const kept = cause === 'away' ? keptText(copiesWithAway) : ''
+  return { ...counts, state: 'waiting', ...(why !== undefined && { why: why + kept }), ...(cause && { cause }) }
+}
+
+export function keptText(copiesWithAway: number): string {
+  return copiesWithAway >= 2 ? `; ${copiesWithAway} machines have it, counting those that are away` : ''
 }
 
 const unknown: GroupState = { key: '', pin: undefined, report: undefined }
