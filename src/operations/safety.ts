@@ -135,7 +135,8 @@ function safetyOfShared(facts: SafetyFacts): CheckResult {
       `the folder ${blocked.name} has fewer copies than wanted, and no more are made for now (${blocked.why})`,
       "'potluck members' shows who is away or full",
     )
-  if (!check.ok) return check
+  const awaited = folders.filter((folder) => folder.is === 'awaited').map(({ name }) => name)
+  const exposed = awaited.length > 0 && `what is new in ${awaited.slice(0, 3).join(', ')} is on this machine alone`
   const named = (is: FolderCopies['is']) => {
     const [one, ...more] = folders.filter((folder) => folder.is === is)
     if (!one) return undefined
@@ -143,13 +144,10 @@ function safetyOfShared(facts: SafetyFacts): CheckResult {
   }
   const lost = named('alone')
   if (lost) return alone(lost, "start the machines that are away: 'potluck members' shows them")
+  if (!check.ok) return exposed ? { ...check, message: `${exposed}, and ${check.message}` } : check
   const copying = named('copying')
   if (copying) return { ...check, copying: true, message: `${copying} being copied to other machines` }
-  const awaited = folders.filter((folder) => folder.is === 'awaited').map(({ name }) => name)
-  if (awaited.length > 0) {
-    const message = `what is new in ${awaited.slice(0, 3).join(', ')} is on this machine alone until another one is back`
-    return { ...check, copying: true, message }
-  }
+  if (exposed) return { ...check, copying: true, message: `${exposed} until another one is back` }
   if (replicas && replicas.underReplicated > 0 && waiting?.pins === 0) return { ...check, copying: true }
   // An empty folder has no blocks to copy.
   const least = Math.min(...folders.map(({ copies }) => copies || machines))

@@ -38,6 +38,11 @@ test('it speaks of folders, and never calls safe what is on one machine', () => 
     said({ folders: [...photos, ...foldersOf('awaited', 1, 'notes')] }),
     'soon what is new in notes is on this machine alone until another one is back',
   )
+  assert.match(
+    said({ waiting: full, folders: foldersOf('awaited', 1, 'notes') }),
+    /^ILL what is new in notes is on this machine alone, and 2 pins have fewer copies/,
+  )
+  assert.match(said({ waiting: full, folders: foldersOf('alone', 1, 'notes') }), /^ILL the folder notes is on this/)
   assert.match(said({ folders: foldersOf('alone', 1, 'notes') }), /^ILL the folder notes is on this machine alone/)
 })
 
