@@ -45,6 +45,7 @@ describe('answers about private folders', () => {
     await anna.peer.folders.revoke('diary', 'ben')
     await says(ben, /changes to diary stay on this disk/)
     assert.equal((await ben.folder('diary')).replication, undefined)
+    await assert.rejects(ben.peer.folders.key('diary'), refusal('ROLE_REFUSED', /would not work/))
   })
 
   test('a machine that becomes storage does not count the copies of its former folders', async () => {

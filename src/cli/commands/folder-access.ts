@@ -15,7 +15,9 @@ export const keyAdvice = (name: string): string =>
 export function readerLines({ name, readers }: Pick<FolderInfo, 'name' | 'readers'>): string[] {
   if (!readers) return []
   const names = readers.map(({ peerId, access }) => (access === 'read' ? `${peerId} (read-only)` : peerId))
-  const warning = readers.some(({ recoveryKey }) => recoveryKey) ? [] : [`  it has no recovery key: ${keyAdvice(name)}`]
+  const warning = readers.some(({ recoveryKey }) => recoveryKey)
+    ? []
+    : [`  it has no recovery key: on a reader, ${keyAdvice(name)}`]
   return [`  private, read by ${names.join(', ') || 'no machine'}`, ...warning]
 }
 

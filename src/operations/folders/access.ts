@@ -58,6 +58,11 @@ export function folderAccess(deps: AccessDeps): Pick<PeerFolders, 'grant' | 'rev
     key: (name, options = {}) =>
       operations.run(options, async (signal) => {
         const folder = await needPrivate(deps, name, { signal })
+        if (folder.access === 'none')
+          throw new CoreError(
+            'ROLE_REFUSED',
+            `this machine no longer reads '${folder.name}', so its recovery key would not work; print one on a reader`,
+          )
         return { name: folder.name, key: await ownRecoveryKey(needOnline(), folder.id) }
       }),
     recover: (key, path, { from, name, ...options } = { from: '' }) =>
