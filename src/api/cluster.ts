@@ -124,6 +124,7 @@ export const clusterOperations = {
     summary: 'Remove a permanently lost member',
     allows: 'manage',
     positional: positional<[peer: string]>({ peer: text('machine name, peer ID or a suffix of the peer ID') }),
+    options: { acceptLoss: optional(flag('also if it is the only reader of a private folder')) },
     result: who,
   }),
   recover: operation({

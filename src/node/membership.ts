@@ -13,6 +13,7 @@ import { formatSize } from '../core/units.ts'
 import { NodeError } from '../home/errors.ts'
 import { sentenceOfTrouble } from '../members/problems.ts'
 import { ringOf } from '../placement/ring.ts'
+import { requireMayBeForgotten } from './access/role-checks.ts'
 import type { Components } from './assemble.ts'
 import { type MachineNames, machinePrefix } from './machines.ts'
 import type { Online } from './online.ts'
@@ -167,15 +168,14 @@ function findHeirs({ records, pins }: Keeping, others: readonly Member[]): boole
   )
 }
 
-/** Throws REQUEST_INVALID for this peer itself and for a peer that is no member. */
+/** Throws REQUEST_INVALID for this peer itself and for a peer that is no member, and ROLE_REFUSED. */
 export async function forgetMember(
-  components: Components,
-  names: MachineNames,
+  { components, machines, folders }: Online,
   given: string,
-  { signal }: Abortable,
+  { signal, acceptLoss }: Abortable & { acceptLoss?: boolean | undefined },
 ): Promise<{ peerId: PeerId }> {
   const { members } = components
-  const peer = admittedNamed(components, names, given)
+  const peer = admittedNamed(components, machines.names, given)
   const member = members.member(peer)
   if (peer === members.self)
     throw new NodeError('REQUEST_INVALID', "a peer cannot forget itself: 'potluck leave' is the way out")
@@ -184,6 +184,7 @@ export async function forgetMember(
       'REQUEST_INVALID',
       `${member.peer} is alive: run 'potluck leave' there, so that it hands off what it holds`,
     )
+  if (acceptLoss !== true) await requireMayBeForgotten({ ...components, folders }, peer, { signal })
   await abortable(members.forget(peer), signal)
   return { peerId: peer }
 }

@@ -253,9 +253,9 @@ export class LocalPeer implements Peer {
     return this.#operations.run(options, (signal) => this.#belonging.leave({ ...options, signal }))
   }
 
-  forget(peer: string, options: Abortable = {}): Promise<{ peerId: PeerId }> {
-    const components = this.#needMember()
-    return this.#operations.run(options, (signal) => forgetMember(components, this.machineNames, peer, { signal }))
+  forget(peer: string, options: Parameters<Peer['forget']>[1] = {}): Promise<{ peerId: PeerId }> {
+    this.#needMember()
+    return this.#operations.run(options, (signal) => forgetMember(this.#needOnline(), peer, { ...options, signal }))
   }
 
   readonly recover: Peer['recover'] = (options = {}) =>

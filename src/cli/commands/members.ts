@@ -45,13 +45,15 @@ export const registerMembers: Register = (parent) => {
     name: 'forget',
     args: '<peer>',
     summary: 'remove a permanently lost member; its machine can rejoin only as a new peer',
+    flags: [['--accept-loss', 'also if it is the only reader of a private folder']],
     examples: ['potluck forget laptop', 'potluck forget 12D3KooW…'],
-    action: onPeer(async ({ peer, output, signal }, [given = '']) => {
-      const forgotten = await peer.forget(given, { signal })
+    action: onPeer(async ({ peer, output, signal }, [given = ''], { acceptLoss }) => {
+      const forgotten = await peer.forget(given, { signal, ...(acceptLoss === true && { acceptLoss }) })
       await output.result(forgotten, `${forgotten.peerId} is forgotten`)
       output.say("it still has the cluster's secret: 'potluck rotate --exclude PEER' shuts it out")
       output.say('if it read private folders, the recovery keys that it printed do not open later changes')
-      output.say("a private folder that only it read now opens only with its key: 'potluck folder recover'")
+      if (acceptLoss)
+        output.say("a private folder that only it read now opens only with its key: 'potluck folder recover'")
       output.say(accessKeysEnded)
     }),
   })

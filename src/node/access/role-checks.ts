@@ -20,6 +20,14 @@ export async function requireMayLeave(cluster: Cluster, options: Abortable): Pro
   await requireOtherReaders(cluster, members.self, options)
 }
 
+/** A forgotten machine cannot come back with its keys. Throws ROLE_REFUSED. */
+export async function requireMayBeForgotten(cluster: Cluster, peer: PeerId, options: Abortable): Promise<void> {
+  if ((await countSoleReads(cluster, peer, options)) === 0) return
+  throw refused(
+    `${peer} is the only reader of a private folder, which would then open only with its recovery key; if that machine is lost for good, add --accept-loss`,
+  )
+}
+
 /** `copies`: how many members store each record. Throws ROLE_REFUSED. */
 export async function requireMayBecome(
   cluster: Cluster,

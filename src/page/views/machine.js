@@ -78,10 +78,10 @@ const ways = {
   }),
   forget: (member) => ({
     title: `Is ${nameOf(member)} lost for good?`,
-    text: 'The others make its copies anew. If it is only away, do nothing: it goes on by itself when it is back. Access keys that it made stop working when it is forgotten.',
+    text: 'The others make its copies anew. If it is only away, do nothing: it goes on by itself when it is back. Access keys that it made stop working when it is forgotten, and a private folder that only it reads then opens only with its recovery key.',
     preview: `forget=${member.peerId}`,
     verb: 'Forget it',
-    run: () => ask('forget', { peer: member.peerId }),
+    run: () => ask('forget', { peer: member.peerId, acceptLoss: true }),
     done: `${nameOf(member)} is forgotten`,
   }),
   exclude: (member) => ({

@@ -79,7 +79,7 @@ test('the last admin stays, and so does the only holder of a pin', async () => {
   await eventually('the copy is proven', () => ann.peer.role(ben.id, 'storage').catch(() => false))
 })
 
-test('the only reader of a private folder cannot leave, join another cluster or become storage', async () => {
+test('the only reader of a private folder cannot leave, join another cluster, become storage or be forgotten', async () => {
   await using machines = new Machines()
   const [ann, other] = [await machines.start('ann'), await machines.start('other')]
   await other.peer.folders.share(dirname(other.write('diary/a', 'a')), { private: true })
@@ -88,6 +88,10 @@ test('the only reader of a private folder cannot leave, join another cluster or 
   await ben.peer.folders.share(dirname(ben.write('diary/a', 'a')), { private: true })
   await assert.rejects(ben.peer.leave(), refusal(/only reader/))
   await assert.rejects(ann.peer.role(ben.id, 'storage'), refusal(/only reader/))
+  await ben.stop()
+  await eventually('ben is away', async () => (await memberAt(ann, ben.id)).liveness === 'dead')
+  await assert.rejects(ann.peer.forget(ben.id), refusal(/only reader.*--accept-loss/))
+  await ann.peer.forget(ben.id, { acceptLoss: true })
   await other.peer.folders.remove('diary')
   await other.peer.join((await ann.peer.invite()).line)
 })
