@@ -9,7 +9,7 @@ import type { PlanningAnswer, PlanningCommand } from '../../src/bench/planning-r
 import { benchRepair } from '../../src/bench/repair.ts'
 import { Role } from '../../src/bench/role.ts'
 
-test('what a killed member held is copied once, and seen to be', async () => {
+test('what a killed member held is copied once, and seen to be', async ({ signal }) => {
   const directory = await mkdtemp(join(tmpdir(), 'potluck-bench-test-'))
   try {
     const { figures } = await benchRepair({
@@ -21,7 +21,7 @@ test('what a killed member held is copied once, and seen to be', async () => {
       pinnedBytes: 6e6,
       budget: 20_000,
       plannedPins: 20,
-      signal: AbortSignal.timeout(120_000),
+      signal,
       say: () => {},
     })
     const values = (what: RegExp) => figures.find((figure) => what.test(figure.what))
@@ -39,8 +39,8 @@ test('what a killed member held is copied once, and seen to be', async () => {
   }
 })
 
-test('a planner moves the part of the member that went, and little else', async () => {
-  using planner = new Role<PlanningCommand, PlanningAnswer>('planning-role', AbortSignal.timeout(60_000))
+test('a planner moves the part of the member that went, and little else', async ({ signal }) => {
+  using planner = new Role<PlanningCommand, PlanningAnswer>('planning-role', signal)
   const { moves, heapBytes, planSeconds, roundSeconds } = await planner.ask({ pins: 600, members: 6 })
   // Each member holds half of all.
   assert.ok(moves > 200 && moves < 450, `${moves} moves`)
