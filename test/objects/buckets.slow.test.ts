@@ -130,13 +130,18 @@ test('a private bucket counts storage machines, and shows nothing to those who s
   const anna = await machines.start('anna', { copies: 4 })
   const ben = await machines.invite(anna, 'ben', { role: 'member' }, { copies: 4 })
   const store = await machines.invite(anna, 'store', { role: 'storage' }, { copies: 4 })
-  await machines.invite(anna, 'other', { role: 'storage' }, { copies: 4 })
+  const other = await machines.invite(anna, 'other', { role: 'storage' }, { copies: 4 })
   await anna.peer.folders.create('diary', { private: true })
   await assert.rejects(client(anna, 'diary').keys(), { code: 'ROLE_REFUSED' })
   const key = await anna.peer.keys.bySecret((await anna.peer.keys.create('s3', { folders: ['diary'] })).secret)
-  await client(anna, 'diary', key).put('name-secret', 'confidential')
-  const { replication } = await anna.folder('diary')
-  assert.ok(replication.copies >= 3, JSON.stringify(replication))
+  const content = 'confidential'.repeat(40_000)
+  await client(anna, 'diary', key).put('name-secret', content)
+  // Three of four is a majority, so one storage machine has it already.
+  const stores = await Promise.all([store, other].map(async ({ peer }) => (await peer.status()).store))
+  assert.ok(
+    stores.some(({ fileBytes }) => fileBytes >= content.length),
+    JSON.stringify(stores),
+  )
   for (const machine of [ben, store])
     assert.deepEqual(leaksIn(machine.at('home'), ['-secret', 'confidential', key.secret]), [])
   await anna.peer.folders.grant('diary', 'ben')
