@@ -39,7 +39,7 @@ describe('storage machines', () => {
     const pinned = await anna.peer.add(anna.write('pinned-secret', bytesOf(MiB, 2)), { name: 'name-secret' })
     ;({ key } = await anna.peer.folders.key('diary'))
     const status = await proven(anna, 'diary', 4, 2)
-    const plain = await anna.folder('recipes')
+    const plain = await proven(anna, 'recipes', 1, 1)
     assert.equal(plain.replication.copies, 1)
     const cids = [status, plain].flatMap(({ cid, changes }) => [cid, ...changes.map((one) => one.cid)])
     const contents = [photo, bytesOf(MiB, 2)].map((bytes) => bytes.subarray(4096, 4112))
