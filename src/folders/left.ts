@@ -14,7 +14,7 @@ import type { Fetcher, Membership, Table, TableOperation } from '../core/ports.t
 import { equalRights, type Rights } from '../core/rights.ts'
 import { count, flag, message, row, type TypeOf, text } from '../core/shapes.ts'
 import { times } from '../core/times.ts'
-import { isReplicated, isSubject } from '../pins/groups/summary.ts'
+import { isReplicated, isSubject } from '../pins/safety/summary.ts'
 import type { Pins } from '../pins/types.ts'
 import { closedIndex } from './disk/baseline.ts'
 import { invalid } from './errors.ts'

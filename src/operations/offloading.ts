@@ -10,8 +10,8 @@ import type { BlockStore, BlockWriter, Lease } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { linksOf } from '../files/unixfs/links.ts'
 import type { SetBuilder } from '../pins/groups/set-builder.ts'
-import { isMoving } from '../pins/groups/summary.ts'
 import { kindOf } from '../pins/groups/walk.ts'
+import { isMoving } from '../pins/safety/summary.ts'
 
 export interface OffloadingDeps {
   store: BlockStore

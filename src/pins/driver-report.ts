@@ -11,13 +11,13 @@ import { times } from '../core/times.ts'
 import { formatSize, formatTime } from '../core/units.ts'
 import type { DrivenPin } from './driven-pin.ts'
 import type { DriverWorker } from './driver.ts'
-import { keptText } from './groups/summary.ts'
 import { type HeldPin, progressOf } from './held-pin.ts'
 import type { Cause, DriverReport, ReportedHolder } from './messages.ts'
 import type { Peers } from './peers.ts'
 import { copiesOf, encodePin, type Pin } from './pin.ts'
 import type { Plan } from './plan.ts'
 import type { Presence } from './presence.ts'
+import { keptText } from './safety/summary.ts'
 
 export interface ReportDeps {
   driver: DriverWorker

@@ -10,10 +10,10 @@ import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { askDrivers, type ReportDeps, reportOn } from './driver-report.ts'
 import { isOfPin, setOfKey } from './groups/record.ts'
-import { untrackedText } from './groups/summary.ts'
 import type { Reason } from './messages.ts'
 import { decodePinOf } from './pin.ts'
 import type { Shortage } from './ports.ts'
+import { untrackedText } from './safety/summary.ts'
 
 export interface ShortageDeps extends ReportDeps {
   membership: Membership

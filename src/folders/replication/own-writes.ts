@@ -3,8 +3,8 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { LiveSet } from '../../pins/groups/live-set.ts'
-import { isReplicated } from '../../pins/groups/summary.ts'
 import { walkBlocks } from '../../pins/groups/walk.ts'
+import { isReplicated } from '../../pins/safety/summary.ts'
 import type { StateRoots } from '../state-roots.ts'
 
 /** The state that has these writes must be covered, and the set current. */

@@ -3,8 +3,8 @@
 import type { Abortable } from '../../base/abort.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Groups } from '../../pins/groups/groups.ts'
-import type { GroupState } from '../../pins/groups/summary.ts'
 import { isGroup, isWanted, type Pin, pinOf } from '../../pins/pin.ts'
+import type { GroupState } from '../../pins/safety/summary.ts'
 import type { Found, RecordCopy, Records } from '../../records/types.ts'
 import { type Exposure, exposureOfCopies, levels, type Scenario } from './decide.ts'
 

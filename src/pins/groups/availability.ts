@@ -4,11 +4,11 @@ import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Random } from '../../base/random.ts'
 import type { PeerId } from '../../core/peer.ts'
+import { type GroupState, isDown } from '../safety/summary.ts'
 import { BlockIndex } from './block-index.ts'
 import type { Groups } from './groups.ts'
 import type { Contents } from './manifest.ts'
 import { sortedPeers } from './record.ts'
-import { type GroupState, isDown } from './summary.ts'
 
 export interface Losses {
   /** Those of the blocks that cannot be had. */

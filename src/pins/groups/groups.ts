@@ -15,12 +15,12 @@ import { askDrivers, type ReportDeps } from '../driver-report.ts'
 import { PinsError } from '../errors.ts'
 import { decodePinOf, encodePin, type GroupPin, isGroup, mergePins, type Pin, pinOf } from '../pin.ts'
 import type { PinRecord, PinRecords, PinsSettings } from '../ports.ts'
+import type { GroupState } from '../safety/summary.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import { type Contents, chunksOf, readManifest } from './manifest.ts'
 import { groupBytesOf, initialPlaces } from './placement.ts'
 import { compareRevisions, type Placement, prefixOfSet } from './record.ts'
 import type { Sealing } from './sealing.ts'
-import type { GroupState } from './summary.ts'
 
 export interface GroupsDeps extends ReportDeps {
   membership: Membership

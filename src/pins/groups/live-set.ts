@@ -9,6 +9,7 @@ import type { Log } from '../../base/log.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Lease, Losses, Table } from '../../core/ports.ts'
 import { type GroupPin, isWanted, mergePins } from '../pin.ts'
+import type { GroupState } from '../safety/summary.ts'
 import { groupLimits } from './limits.ts'
 import { LiveIndex, openBasis } from './live-index.ts'
 import {
@@ -27,7 +28,6 @@ import {
 import { compareRevisions, type Kind, type Placement, prefixOfSet } from './record.ts'
 import type { Sealing } from './sealing.ts'
 import type { SetBuilderDeps } from './set-builder.ts'
-import type { GroupState } from './summary.ts'
 import type { WalkDeps } from './walk.ts'
 
 export interface LiveSetDeps extends SetBuilderDeps, Omit<WalkDeps, 'readable'> {

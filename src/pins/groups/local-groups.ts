@@ -15,11 +15,11 @@ import type { Copy, Custody } from '../custody/custody.ts'
 import { PinsError } from '../errors.ts'
 import { decodePinOf, encodePin, type GroupPin, isWanted } from '../pin.ts'
 import type { NamedRoots } from '../ports.ts'
+import { type GroupState, isReplicated } from '../safety/summary.ts'
 import type { Groups } from './groups.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import { readManifest } from './manifest.ts'
 import { isOfPin } from './record.ts'
-import { type GroupState, isReplicated } from './summary.ts'
 
 export interface LocalGroup {
   pin: GroupPin

@@ -7,11 +7,11 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { GroupPin } from '../pin.ts'
+import { type GroupState, holdersOf } from '../safety/summary.ts'
 import { BlockIndex } from './block-index.ts'
 import { openBasis, plainEntries } from './live-index.ts'
 import type { LiveSet } from './live-set.ts'
 import { type Entry, keyOfBlock, noContents } from './manifest.ts'
-import { type GroupState, holdersOf } from './summary.ts'
 import { walkBlocks } from './walk.ts'
 
 /** True if holders have tried in vain, and nobody who might have the rest is away. Pure. */

@@ -27,11 +27,11 @@ import {
 import type { PinRecords, PinsDeps } from '../ports.ts'
 import type { Presence } from '../presence.ts'
 import { allProve, type ProofDeps, pickOf } from '../proof.ts'
+import { type GroupState, holdersOf, isReplicated, isUntracked } from '../safety/summary.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import { isStuck } from './maintenance.ts'
 import { type GroupSet, keysOfSet, setOfKey, stagedWishId } from './record.ts'
 import { SetBuilder, type SetBuilderDeps, type SetOptions } from './set-builder.ts'
-import { type GroupState, holdersOf, isReplicated, isUntracked } from './summary.ts'
 import type { Upgrades } from './upgrades.ts'
 import { hasAllBlocks, type WalkDeps, walkBlocks } from './walk.ts'
 

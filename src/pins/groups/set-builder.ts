@@ -8,6 +8,7 @@ import type { BlockStore } from '../../core/ports.ts'
 import type { ClusterTime } from '../cluster-time.ts'
 import { PinsError } from '../errors.ts'
 import { type GroupPin, mergePins, type Wish, withoutWishes } from '../pin.ts'
+import { type GroupState, isReplicated } from '../safety/summary.ts'
 import { BlockIndex } from './block-index.ts'
 import type { Groups } from './groups.ts'
 import { groupLimits, groupTimes } from './limits.ts'
@@ -22,7 +23,6 @@ import {
   prefixOfSet,
   stagedWishId,
 } from './record.ts'
-import { type GroupState, isReplicated } from './summary.ts'
 
 export interface SetBuilderDeps {
   groups: Groups

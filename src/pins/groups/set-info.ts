@@ -5,8 +5,8 @@ import type { Membership } from '../../core/ports.ts'
 import type { Holdings } from '../holdings.ts'
 import { copiesOf, type Pin } from '../pin.ts'
 import type { Presence } from '../presence.ts'
+import { type GroupState, holdersOf, placesOf, summarize } from '../safety/summary.ts'
 import { infoOf } from '../status.ts'
-import { type GroupState, holdersOf, placesOf, summarize } from './summary.ts'
 
 export function infoOfSet(
   deps: { membership: Membership; presence: Presence; holdings: Pick<Holdings, 'get'> },
