@@ -10,6 +10,7 @@ import { platform } from '../base/platform.ts'
 import { sharingRetry } from '../base/sharing-retry.ts'
 import { decodeText } from '../base/text-file.ts'
 import { makeFolders } from '../files/system/make-folders.ts'
+import { type DiskSpace, diskSpace } from '../store/disk-space.ts'
 import { syncDirectory } from '../store/sync-directory.ts'
 import { restrictToUser } from './access-list.ts'
 import { NodeError } from './errors.ts'
@@ -52,6 +53,11 @@ export class Home {
 
   at(name: string): string {
     return join(this.path, name)
+  }
+
+  /** Of the disk that it is on. */
+  space(): Promise<DiskSpace> {
+    return diskSpace(this.path)
   }
 
   /** True if the directory does not exist or has none of a home's files. Other errors show when it is opened. */

@@ -7,7 +7,6 @@ import { codeOf } from '../base/errors.ts'
 import type { Random } from '../base/random.ts'
 import { limits } from '../core/limits.ts'
 import type { Roots } from '../pins/ports.ts'
-import { diskSpace } from '../store/disk-space.ts'
 import type { Home } from './home.ts'
 
 const name = 'reserve'
@@ -24,8 +23,8 @@ export async function withReserve<T>(home: Home, work: () => Promise<T>): Promis
 }
 
 /** Roots that can be let go of however full the disk is: what they keep is often what fills it. */
-export function removable(roots: Roots, home: Home): Roots {
-  return { ...roots, remove: (cid) => withReserve(home, () => roots.remove(cid)) }
+export function removable(roots: Roots, environment: { withReserve<T>(work: () => Promise<T>): Promise<T> }): Roots {
+  return { ...roots, remove: (cid) => environment.withReserve(() => roots.remove(cid)) }
 }
 
 /** Makes the reserve if it is not there and the disk has room for it twice. */
@@ -34,7 +33,7 @@ export async function makeReserve({ home, random }: { home: Home; random: Random
   try {
     const present = await stat(path).catch(() => undefined)
     if (present?.size === limits.reserveBytes) return
-    if ((await diskSpace(home.path)).freeBytes < 2 * limits.reserveBytes) return
+    if ((await home.space()).freeBytes < 2 * limits.reserveBytes) return
     await using file = await open(path, 'w', 0o600)
     // Chance, since a file system that compresses keeps no room for anything else.
     for (let at = 0; at < limits.reserveBytes; at += pieceBytes) await file.write(random.bytes(pieceBytes))

@@ -14,7 +14,7 @@ import { NodeError } from '../home/errors.ts'
 import { requireMayLeave } from './access/role-checks.ts'
 import { joining, leaving } from './join.ts'
 import { leaveCluster, requireMember, rotateSecret } from './membership.ts'
-import { type Online, type OnlineDeps, openOnline } from './online.ts'
+import type { Online, OnlineDeps } from './online.ts'
 
 export class Belonging implements AsyncDisposable {
   readonly #deps: OnlineDeps
@@ -57,7 +57,7 @@ export class Belonging implements AsyncDisposable {
   }
 
   async open(config = this.#config): Promise<void> {
-    this.#online = await openOnline(this.#deps, config)
+    this.#online = await this.#deps.environment.openOnline(this.#deps, config)
     this.#config = config
     this.#session = new AbortController()
     this.#wayOnline = undefined

@@ -1,40 +1,34 @@
-// The part of a peer that talks to others: identity, cluster secret, host and components. It is opened again when the peer
-// joins another cluster, since the secret is part of every handshake.
+// The part of a peer that talks to others: components, folders and background work. It is opened again when the peer joins another
+// cluster, since the secret is part of every handshake. It opens no file and no socket, so the simulator runs it as production does.
 
 import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
-import { Scope } from '../base/scope.ts'
+import type { Scope } from '../base/scope.ts'
 import type { Worker, WorkerLoop } from '../base/worker.ts'
 import { runWorkers } from '../base/worker.ts'
-import type { BlockStore, Calls, LinksOf } from '../core/ports.ts'
+import type { BlockStore, Broadcast, Calls, Dht, LinksOf } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import type { ExchangeOptions } from '../exchange/exchange.ts'
 import { measureDag } from '../files/read/dag.ts'
 import type { WrittenPieces } from '../files/write/written-pieces.ts'
 import type { AllFolders } from '../folders/all-folders.ts'
 import type { ObjectFolders } from '../folders/objects/object-folders.ts'
-import { bootstrapAddresses } from '../home/bootstrap.ts'
+import type { OpenDisk } from '../folders/private/private-folder.ts'
 import type { Config } from '../home/config.ts'
-import { noticeCopy } from '../home/copied.ts'
 import type { Home } from '../home/home.ts'
 import { removable } from '../home/reserve.ts'
 import { clusterTables } from '../home/tables.ts'
-import { version } from '../home/version.ts'
 import { isAddress } from '../net/addresses.ts'
-import { type Host, type HostOptions, openHost } from '../net/host.ts'
-import { newIdentity } from '../net/identity.ts'
-import { newSecret } from '../net/secrets/keys.ts'
+import type { Host } from '../net/host.ts'
 import type { Rotations } from '../net/secrets/rotation.ts'
-import { decodeSecrets } from '../net/secrets/secrets.ts'
 import { HubIndex } from '../routing/hub-index.ts'
-import { type HubPort, serveHubPort } from '../routing/hub-port.ts'
+import type { HubPort } from '../routing/hub-port.ts'
 import { Collecting } from '../store/collecting.ts'
-import { diskSpace } from '../store/disk-space.ts'
 import { MissingFiles } from '../store/missing.ts'
 import type { Store } from '../store/open.ts'
 import { Scrub } from '../store/scrub.ts'
-import { assemble, type Components, type Ports } from './assemble.ts'
+import type { assemble, Components, Ports } from './assemble.ts'
 import { openFolders } from './folders.ts'
 import { answerTries, tryProtocol } from './link-tries.ts'
 import { Machines } from './machines.ts'
@@ -55,10 +49,39 @@ export interface OnlineDeps {
   random: Random
   log: Log
   hubPort: HubPort
+  environment: Environment
+}
+
+/** Everything that a peer needs from the operating system, except its home and its store. */
+export interface Environment {
+  /** Starts a host, and calls `assembleOnline` with it. */
+  openOnline(deps: OnlineDeps, config: Config): Promise<Online>
+  /** Runs the work again with the home's reserved space if the disk is too full for it. */
+  withReserve<T>(work: () => Promise<T>): Promise<T>
+  makeReserve(): Promise<void>
+  /** Resolves symbolic links. Throws if nothing is at the path. */
+  realPath(path: string): Promise<string>
+  /** The same for a path that may not exist yet. */
+  futurePath(path: string): Promise<string>
+  /** Takes a real path. */
+  isDirectory(path: string): Promise<boolean>
+}
+
+/** A host, without anything that only libp2p has. */
+export interface OnlineHost extends Omit<Host, 'dht' | 'broadcast' | typeof Symbol.asyncDispose> {
+  readonly dht: Dht
+  readonly broadcast: Broadcast
+}
+
+export interface OnlinePorts extends OnlineDeps {
+  host: OnlineHost
+  openDisk: OpenDisk
+  /** The simulator passes its own, to shorten periods and to inject bugs. */
+  assemble: typeof assemble
 }
 
 export interface Online extends AsyncDisposable {
-  readonly host: Host
+  readonly host: OnlineHost
   /** Undefined in an open network. */
   readonly rotations: Rotations | undefined
   /** Undefined in an open network and on a hub. */
@@ -82,27 +105,18 @@ export interface Online extends AsyncDisposable {
   readonly loops: readonly WorkerLoop[]
 }
 
-/** Starts host and components. Makes identity and cluster secret at the first start. */
-export async function openOnline(deps: OnlineDeps, config: Config): Promise<Online> {
-  const { home, store, clock, random, log } = deps
-  await using scope = new Scope()
-  const identity = await readOrMake(home, 'identity.key', () => newIdentity())
-  const secret =
-    config.network === 'private' ? await readOrMake(home, 'cluster.key', () => newSecret(random)) : undefined
-  const host = scope.use(
-    await openHost({ clock, random, log, datastore: store.table('libp2p') }, hostOptions(config, identity, secret)),
-  )
-  await noticeCopy(deps)
-  const hubs = openHubs({ host, clock, log }, config)
-  if (config.hub) scope.defer(await serveHubPort(host.network, deps.hubPort))
-  const collecting = new Collecting({ store, space: () => diskSpace(home.path), clock, log }, config)
-  const space = { diskFreeBytes: async () => (await diskSpace(home.path)).freeBytes, onLetGo: () => collecting.soon() }
+/** Wires everything above the ports, and starts it. The result takes over the scope. */
+export async function assembleOnline(deps: OnlinePorts, config: Config, scope: Scope): Promise<Online> {
+  const { home, host, store, clock, random, log } = deps
+  const hubs = openHubs(deps, config)
+  const collecting = new Collecting({ store, space: () => home.space(), clock, log }, config)
+  const space = { diskFreeBytes: async () => (await home.space()).freeBytes, onLetGo: () => collecting.soon() }
   const components: Components = scope.use(
-    await assemble(
+    await deps.assemble(
       {
         ...deps,
         ...portsOf(host),
-        roots: removable(rootsOf(store.pins), home),
+        roots: removable(rootsOf(store.pins), deps.environment),
         hubs,
         measure: async (cid, { reader = store, signal } = {}) => (await measureDag(reader, cid, { signal })).dagBytes,
         ...space,
@@ -111,7 +125,7 @@ export async function openOnline(deps: OnlineDeps, config: Config): Promise<Onli
       {
         ...config,
         isInvited: config.bootstrap.length > 0,
-        private: secret !== undefined,
+        private: config.network === 'private',
         ...keepingOf(config),
         ...ratesOf(config),
         trashMs: times.trashMs,
@@ -119,14 +133,14 @@ export async function openOnline(deps: OnlineDeps, config: Config): Promise<Onli
     ),
   )
   let inForce = config
-  const folders = await openFolders(deps, components, () => inForce)
+  const folders = await openFolders({ ...deps, settings: () => inForce }, components)
   if (folders) scope.use(folders)
   const shared = { ...deps, ...space, components, settings: () => inForce }
   const { objects, loops: objectLoops = [] } = folders ? await openObjects({ ...shared, folders }, scope) : {}
   scope.defer(offerRecovery(host, components, random))
   const table = store.table(clusterTables.members)
   scope.defer(host.onOwnCopy((place) => components.members.meetCopy(place)))
-  const { workers, ...secrets } = await openClusterSecrets({ ...deps, host, components, table }, config, scope)
+  const { workers, ...secrets } = await openClusterSecrets({ ...deps, components, table }, config, scope)
   // Work that needs the host or the disk, and so is none of the components'.
   const scrub = new Scrub({ store, table: store.table('scrub'), clock, log, onRot: () => components.pins.mend() })
   const missing = new MissingFiles({ store, log, onMissing: () => components.pins.mend() })
@@ -164,7 +178,7 @@ async function changeParts({ host, hubs, components, machines, collecting }: Cha
   await components.members.move(config)
 }
 
-function portsOf({ network, dht, broadcast, signer, admission, envelopes }: Host) {
+function portsOf({ network, dht, broadcast, signer, admission, envelopes }: OnlineHost) {
   return { network, dht, broadcast, signer, admission, envelopes }
 }
 
@@ -199,36 +213,10 @@ function tablesOf(store: Store): Ports['tables'] {
 // Node.js loads what `fetch` needs when it is first named, which takes as long as a tenth of a start.
 export const fetchLate: typeof fetch = (...given) => fetch(...given)
 
-function openHubs({ host, clock, log }: { host: Host; clock: Clock; log: Log }, config: Config): HubIndex {
+function openHubs({ host, clock, log }: OnlinePorts, config: Config): HubIndex {
   const token = () => host.hubTokens()?.[0]
   return new HubIndex(
     { network: host.network, fetch: fetchLate, isAddress, token, clock, log, onSelf: host.suspectCopyAt },
     { hubs: config.hubs, kind: config.network },
   )
-}
-
-function hostOptions(config: Config, identity: Uint8Array, secret: Uint8Array | undefined): HostOptions {
-  return {
-    identity,
-    listen: [...config.listen],
-    bootstrap: bootstrapAddresses(config),
-    network: secret ? { kind: 'private', secrets: decodeSecrets(secret) } : { kind: 'open' },
-    mdns: config.mdns,
-    upnp: config.upnp,
-    announce: config.announce,
-    relay: { alwaysRelay: config.hub, relayRate: config['relay.rate'] },
-    version,
-  }
-}
-
-async function readOrMake(
-  home: Home,
-  name: 'identity.key' | 'cluster.key',
-  make: () => Uint8Array | Promise<Uint8Array>,
-): Promise<Uint8Array> {
-  const present = await home.readSecret(name)
-  if (present) return present
-  const made = await make()
-  await home.writeSecret(name, made)
-  return made
 }

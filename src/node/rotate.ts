@@ -20,7 +20,7 @@ import type { Components } from './assemble.ts'
 
 interface ClusterDeps {
   home: Home
-  host: Host
+  host: Pick<Host, 'door' | 'network' | 'signer' | 'secrets' | 'changeSecrets'>
   components: Pick<Components, 'members' | 'ledger' | 'pins'>
   /** The table of members. */
   table: Table

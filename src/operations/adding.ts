@@ -11,7 +11,6 @@ import { NodeError } from '../home/errors.ts'
 import type { Home } from '../home/home.ts'
 import { groupLimits } from '../pins/groups/limits.ts'
 import type { Pins } from '../pins/types.ts'
-import { diskSpace } from '../store/disk-space.ts'
 import type { Store } from '../store/open.ts'
 import { addContent } from './content.ts'
 import { OffloadingWriter } from './offloading.ts'
@@ -80,7 +79,7 @@ async function store(
 async function stream(deps: AddingDeps, pins: Pins, source: Source, options: Options): Promise<Stored> {
   const { pinning, home, config } = deps
   const { copies = config.copies, signal } = options
-  const roomBytes = Math.min((await diskSpace(home.path)).freeBytes, config.capacity || Number.POSITIVE_INFINITY)
+  const roomBytes = Math.min((await home.space()).freeBytes, config.capacity || Number.POSITIVE_INFINITY)
   const groupBytes = Math.max(groupLimits.bytesMin, roomBytes / groupLimits.partsOfFreeSpace)
   let totalBytes = 0
   const onProgress = (progress: Progress): void => {

@@ -28,7 +28,6 @@ import { resolvePath } from '../files/read/resolve.ts'
 import type { AllFolders } from '../folders/all-folders.ts'
 import type { Config } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
-import { makeReserve, withReserve } from '../home/reserve.ts'
 import { giveRole } from '../node/access/give-role.ts'
 import type { Components } from '../node/assemble.ts'
 import { Belonging } from '../node/belonging.ts'
@@ -59,7 +58,7 @@ import { Rpc } from './rpc/rpc.ts'
 import { ServedFolders } from './served/folders.ts'
 import { Uploads } from './served/uploads.ts'
 import { checkup, connectionsOf, wholeStatus } from './status.ts'
-import { Thumbnails } from './thumbnails/thumbnails.ts'
+import { Thumbnails, type ThumbnailsDeps } from './thumbnails/thumbnails.ts'
 import { peerTrash } from './trash.ts'
 
 export class LocalPeer implements Peer {
@@ -96,7 +95,7 @@ export class LocalPeer implements Peer {
   readonly #trash: ReturnType<typeof peerTrash>
 
   /** `opened` is what must be closed after this peer: the store and the lock. */
-  constructor(deps: OnlineDeps, config: Config, opened: Scope) {
+  constructor(deps: OnlineDeps & Pick<ThumbnailsDeps, 'thumbnailCache'>, config: Config, opened: Scope) {
     this.#deps = deps
     this.reading = new Reading({ ...deps, operations: this.#operations, peer: this }, () => this.#online)
     this.routing = routingIndex({ ...deps, operations: this.#operations }, () => this.#needOnline())
@@ -376,10 +375,10 @@ export class LocalPeer implements Peer {
   }
 
   async #collect(options: LongOptions): Promise<Collected> {
-    const { home, store } = this.#deps
-    const { blocks, bytes, kept, incomplete } = await withReserve(home, () => store.gc(options))
+    const { environment, store } = this.#deps
+    const { blocks, bytes, kept, incomplete } = await environment.withReserve(() => store.gc(options))
     await this.thumbnails.prune()
-    await makeReserve(this.#deps)
+    await environment.makeReserve()
     return { blocks, bytes, kept, incomplete: incomplete.map(String) }
   }
 }

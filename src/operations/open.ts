@@ -15,6 +15,7 @@ import { settingWarning } from '../home/config-warnings.ts'
 import type { Home } from '../home/home.ts'
 import { lockHome } from '../home/lock.ts'
 import { makeReserve, withReserve } from '../home/reserve.ts'
+import { realEnvironment } from '../node/environment.ts'
 import { openStore } from '../store/open.ts'
 import { LocalPeer } from './local-peer.ts'
 
@@ -58,7 +59,8 @@ export async function openPeer({
   const pieces = new WrittenPieces({ ...deps, table: store.table('pieces'), references: store.references })
   // On a full disk the home must still open, so that 'potluck gc' can run.
   await pieces.migrate().catch((error) => log.warn(`cannot upgrade the list of fetched files: ${sentenceOf(error)}`))
-  const peer = new LocalPeer({ ...deps, store, pieces, readable: store.readable }, config, scope.move())
+  const environment = realEnvironment(home, systemRandom)
+  const peer = new LocalPeer({ ...deps, environment, store, pieces, readable: store.readable }, config, scope.move())
   if (!online) return peer
   scope.use(peer)
   await peer.goOnline()

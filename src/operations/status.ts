@@ -14,7 +14,6 @@ import type { Online, OnlineDeps } from '../node/online.ts'
 import { upgradeText } from '../pins/groups/upgrades.ts'
 import type { Shortage } from '../pins/ports.ts'
 import { isPrivateId } from '../rights/statement.ts'
-import { diskSpace } from '../store/disk-space.ts'
 import { certificateCheck } from './certificate-check.ts'
 import { diagnose, membersCheck, type OnlineFacts, outdatedSecret } from './doctor.ts'
 import { lostContent } from './lost.ts'
@@ -179,7 +178,7 @@ export async function* checkup(
   online: Online | undefined,
   options: Abortable,
 ): AsyncGenerator<CheckResult> {
-  const disk = await diskSpace(home.path)
+  const disk = await home.space()
   const storeBytes = store.stats().inlineBytes + store.stats().fileBytes
   yield* diagnose({
     home: home.path,

@@ -14,7 +14,7 @@ import { systemRandom } from '../../src/base/random.ts'
 import { Block, codecs } from '../../src/core/block.ts'
 import { limits } from '../../src/core/limits.ts'
 import { Home } from '../../src/home/home.ts'
-import { makeReserve, removable } from '../../src/home/reserve.ts'
+import { makeReserve, removable, withReserve } from '../../src/home/reserve.ts'
 import { openPeer } from '../../src/operations/open.ts'
 import { StoreError, writeError } from '../../src/store/errors.ts'
 
@@ -99,7 +99,7 @@ test('a root can be let go of in the room of the reserve', async () => {
   const roots = { has: () => true, list: () => kept, add: async () => {}, remove }
   await makeReserve({ home, random: systemRandom })
   await assert.rejects(remove(cid))
-  assert.equal(await removable(roots, home).remove(cid), true)
+  assert.equal(await removable(roots, { withReserve: (work) => withReserve(home, work) }).remove(cid), true)
   assert.equal(kept.size, 0)
   await rm(home.path, { recursive: true })
 })

@@ -1,7 +1,6 @@
 // Folders of a running peer as commands and programs use them: each method checks its arguments, runs as one
 // operation, and returns the shapes of the API.
 
-import { stat } from 'node:fs/promises'
 import { basename, sep } from 'node:path'
 import type { FolderInfo } from '../../api/folders.ts'
 import type { PeerFolders } from '../../api/operations.ts'
@@ -12,7 +11,6 @@ import { times } from '../../core/times.ts'
 import { describeDuration } from '../../core/units.ts'
 import { discardingWriter } from '../../files/add/add.ts'
 import { FilesError } from '../../files/errors.ts'
-import { futurePath, realPath } from '../../files/system/disk.ts'
 import type { WriteOptions } from '../../files/write/write.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import type { Cost } from '../../folders/cost.ts'
@@ -23,7 +21,7 @@ import { Nodes } from '../../folders/map/nodes.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { type FolderStatus, statusOfFolder } from '../../folders/status.ts'
 import { NodeError } from '../../home/errors.ts'
-import type { Home } from '../../home/home.ts'
+import type { OnlineDeps } from '../../node/online.ts'
 import { isName } from '../../records/names.ts'
 import { isPrivateId } from '../../rights/statement.ts'
 import { almostCid } from '../refs.ts'
@@ -41,13 +39,13 @@ import { type FolderReadsDeps, folderReads } from './reads.ts'
 
 import { type FolderUploadsDeps, folderUploads } from './uploads.ts'
 
-export type PeerFoldersDeps = FolderUploadsDeps & FolderReadsDeps & Omit<AccessDeps, 'placeOf'>
-type Deps = FolderUploadsDeps & FolderReadsDeps & AccessDeps
+export type PeerFoldersDeps = Omit<Deps, 'placeOf'>
+type Deps = FolderUploadsDeps & FolderReadsDeps & AccessDeps & Pick<OnlineDeps, 'environment'>
 
 export function peerFolders(deps: PeerFoldersDeps): PeerFolders {
   const placeOf = async (path: string): Promise<string> => {
-    const real = await futurePath(path)
-    await requireOutside(deps.home, real)
+    const real = await deps.environment.futurePath(path)
+    await requireOutside(deps, real)
     return real
   }
   return withFolderArguments(folderMethods({ ...deps, placeOf }), deps.needFolders)
@@ -57,7 +55,7 @@ const modes = ['both', 'send', 'receive']
 
 /** Making a folder, opening it, and changing its settings. */
 function openings(deps: Deps): Pick<PeerFolders, 'create' | 'share' | 'open' | 'set'> {
-  const { home, operations, needFolders } = deps
+  const { environment, operations, needFolders } = deps
   const share = async (wish: ShareOptions, isPrivate: boolean | undefined): Promise<string> => {
     requireFlag('private', isPrivate)
     return (await (isPrivate ? sharePrivate(deps, wish) : needFolders().share(wish))).options.name
@@ -72,10 +70,10 @@ function openings(deps: Deps): Pick<PeerFolders, 'create' | 'share' | 'open' | '
       operations.run(options, async (signal) => {
         requireChoice('mode', mode, modes)
         requireFlag('lean', lean)
-        const real = await realPath(path)
-        if (!(await stat(real)).isDirectory())
+        const real = await environment.realPath(path)
+        if (!(await environment.isDirectory(real)))
           throw new FilesError('NOT_DIRECTORY', `'${path}' is not a folder; put it into one, and share that`)
-        await requireOutside(home, real)
+        await requireOutside(deps, real)
         const wish = { name: folderName(name), path: real, keepMs: validKeepMs(keepMs), mode, lean }
         return { name: await share({ ...wish, signal }, options.private), path: real }
       }),
@@ -196,8 +194,8 @@ export async function attributesOfRef(
 }
 
 /** Takes a path without links: with them, one folder has many. */
-async function requireOutside(home: Home, path: string): Promise<void> {
-  if (!`${path}${sep}`.startsWith(`${await realPath(home.path)}${sep}`)) return
+async function requireOutside({ home, environment }: PeerFoldersDeps, path: string): Promise<void> {
+  if (!`${path}${sep}`.startsWith(`${await environment.realPath(home.path)}${sep}`)) return
   throw new FilesError(
     'SPECIAL_FILE',
     `'${path}' is in the home of this peer, which holds its secrets; it is not shared`,

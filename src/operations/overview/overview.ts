@@ -15,7 +15,6 @@ import { changesIn } from '../../folders/map/history.ts'
 import { type Config, readSettings } from '../../home/config.ts'
 import type { Home } from '../../home/home.ts'
 import type { Online } from '../../node/online.ts'
-import { diskSpace } from '../../store/disk-space.ts'
 import type { Store } from '../../store/open.ts'
 import type { Operations } from '../operations.ts'
 import { riskReport } from '../risk/risk.ts'
@@ -116,7 +115,7 @@ export class Overview implements PeerOverview, Worker {
 
   async #sample() {
     const { clock, home, store } = this.#deps
-    const { freeBytes } = await diskSpace(home.path)
+    const { freeBytes } = await home.space()
     return { atMs: Math.max(0, Math.round(clock.nowMs())), usedBytes: store.stats().bytes, freeBytes }
   }
 

@@ -13,7 +13,7 @@ import type { AllFolders } from '../../folders/all-folders.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { Online } from '../../node/online.ts'
 import { isPrivateId } from '../../rights/statement.ts'
-import { type DiskSpace, diskSpace, isSameDisk } from '../../store/disk-space.ts'
+import { type DiskSpace, isSameDisk } from '../../store/disk-space.ts'
 import type { Grant } from '../keys/record.ts'
 import type { Operations } from '../operations.ts'
 import type { Reading } from '../reading.ts'
@@ -27,7 +27,7 @@ export interface ServedFoldersDeps {
   needFolders: () => AllFolders
   needOnline: () => Online
   collectSoon: () => void
-  home: { readonly path: string }
+  home: { readonly path: string; space(): Promise<DiskSpace> }
   store: { table(name: string): Table }
 }
 
@@ -56,7 +56,7 @@ export class ServedFolders {
 
   /** Of the disk on which ingested content is stored. */
   diskSpace(): Promise<DiskSpace> {
-    return diskSpace(this.#deps.home.path)
+    return this.#deps.home.space()
   }
 
   isOnHomeDisk(path: string): Promise<boolean> {

@@ -24,6 +24,8 @@ export interface ThumbnailsDeps {
   clock: Clock
   home: { at(name: string): string }
   reading: Pick<Reading, 'run' | 'isHere'>
+  /** Default: a directory in the home. */
+  thumbnailCache?: Pick<DiskCache, keyof DiskCache>
 }
 
 export interface Picture {
@@ -36,7 +38,7 @@ export class Thumbnails implements Worker, AsyncDisposable {
   readonly name = 'thumbnails'
   readonly #decoder: Decoder
   readonly #deps: ThumbnailsDeps
-  readonly #disk: DiskCache
+  readonly #disk: Pick<DiskCache, keyof DiskCache>
   readonly #private: PrivateCache
   readonly #queue = new JobQueue<Uint8Array>(limits)
   readonly #failures = new Lru<string, { failure: ThumbnailFailure; untilMs: number }>(limits.failuresMax)
@@ -44,7 +46,7 @@ export class Thumbnails implements Worker, AsyncDisposable {
   constructor(deps: ThumbnailsDeps, decoder = new Decoder(deps)) {
     this.#deps = deps
     this.#decoder = decoder
-    this.#disk = new DiskCache(deps.home.at('thumbnails'), limits)
+    this.#disk = deps.thumbnailCache ?? new DiskCache(deps.home.at('thumbnails'), limits)
     this.#private = new PrivateCache(deps)
   }
 

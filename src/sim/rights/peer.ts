@@ -9,7 +9,7 @@ import type { AllFolders } from '../../folders/all-folders.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { setAccess } from '../../folders/private/access.ts'
 import type { Components } from '../../node/assemble.ts'
-import { assembleFolders } from '../../node/folders.ts'
+import { openFolders } from '../../node/folders.ts'
 import { leaveCluster } from '../../node/membership.ts'
 import { groupPrefix } from '../../pins/groups/record.ts'
 import { ledgerRows } from '../../rights/ledger.ts'
@@ -78,15 +78,14 @@ export class RightsProgram implements Leaving {
     if (rows.length > 0) await table.write(rows.map(([put, value]) => ({ put, value })))
     const components = scope.use(await assemblePeer(ports, store, options))
     const folders = scope.use(
-      await assembleFolders(
+      (await openFolders(
         {
           ...{ store, clock, random, log },
-          copies: () => options.copies,
-          machine: () => ports.name,
+          settings: () => ({ copies: options.copies, name: ports.name }),
           openDisk: (parts, state, opened) => disk.open({ ...parts, state }, opened),
         },
         tamper?.(components) ?? components,
-      ),
+      ))!,
     )
     scope.defer(meetInviters(ports))
     return new RightsProgram(ports, { components, folders, store, opened: scope.move() })
