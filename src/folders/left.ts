@@ -21,7 +21,7 @@ import { invalid } from './errors.ts'
 import { includes } from './map/join.ts'
 import type { FolderRecords } from './records.ts'
 import { releaseIntentKeys } from './release-intent.ts'
-import { compactionKey } from './replication/upkeep.ts'
+import { compactionKey } from './replication/hooks.ts'
 import { readState, type StateDeps } from './state.ts'
 import { dropState, keptState } from './state-roots.ts'
 

@@ -13,7 +13,6 @@ import type { DriverWorker } from './driver.ts'
 import { reportOn } from './driver-report.ts'
 import { PinsError } from './errors.ts'
 import type { PinSets } from './groups/pin-sets.ts'
-import { poolLevel } from './groups/upgrades.ts'
 import type { HolderWorker } from './holder.ts'
 import { type Answer, answers, type Request, requests } from './messages.ts'
 import { pinKey } from './pin.ts'
@@ -21,6 +20,7 @@ import type { Presence } from './presence.ts'
 import type { ReconcileWorker } from './reconcile.ts'
 import type { Room } from './room.ts'
 import { waitingHere } from './shortage.ts'
+import { poolLevel } from './upgrades.ts'
 
 /** About what one place takes in a message. */
 const bytesOfPlace = 256

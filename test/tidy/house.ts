@@ -145,6 +145,20 @@ export function floors(sources: Source[]): Finding[] {
   })
 }
 
+/** The checkers of the simulations may read the stored formats. */
+export function internals(sources: Source[]): Finding[] {
+  return sources
+    .filter(({ path }) => path.startsWith('src/') && !/^src\/(pins|sim)\//.test(path))
+    .flatMap((source) =>
+      importsOf(source)
+        .filter(({ path }) => path?.startsWith('src/pins/groups/'))
+        .map(
+          ({ path, line }) =>
+            `${source.path}:${line}: ${path} is internal; use src/pins/pool.ts or src/pins/folder-set.ts`,
+        ),
+    )
+}
+
 /** Each package is imported where it belongs and nowhere else. */
 export function fences(sources: Source[]): Finding[] {
   return inSource(sources).flatMap((source) =>
