@@ -145,6 +145,15 @@ export function floors(sources: Source[]): Finding[] {
   })
 }
 
+export function ownRole(sources: Source[]): Finding[] {
+  return sources.flatMap((source) =>
+    Array.from(
+      folderOf(source.path) ? source.text.matchAll(/roleOf\([^()]*\bself\) [=!]== 'admin'/g) : [],
+      ({ index }) => `${source.path}:${lineOf(source, index)}: use may() or requireRight() of src/core/rights.ts`,
+    ),
+  )
+}
+
 /** The checkers of the simulations may read the stored formats. */
 export function internals(sources: Source[]): Finding[] {
   return sources
