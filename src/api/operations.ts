@@ -12,6 +12,7 @@ import type { Methods } from './operation.ts'
 import { overviewOperations } from './overview.ts'
 import { peerOperations, type StatusMethod } from './peer.ts'
 import { pinOperations } from './pins.ts'
+import { wait } from './wait.ts'
 
 export const operations = {
   ...contentOperations,
@@ -19,6 +20,7 @@ export const operations = {
   ...clusterOperations,
   ...peerOperations,
   ...eventOperations,
+  wait,
   names: nameOperations,
   folders: folderOperations,
   keys: keyOperations,

@@ -40,6 +40,7 @@ export class Context {
   readonly output: Output
   readonly signal: AbortSignal
   #scratch: ReturnType<typeof scratchHome> | undefined
+  #timeout: { limitMs: number; cancel: () => void; abort: () => void } | undefined
   isHomeMissing = false
 
   constructor(options: GlobalOptions) {
@@ -60,8 +61,17 @@ export class Context {
       const limitMs = parseTime(options.timeout)
       const late = () =>
         controller.abort(new BaseError('TIMED_OUT', `not done after ${options.timeout}`, { retryable: true }))
-      systemClock.timer(limitMs, late)
+      this.#timeout = { limitMs, cancel: systemClock.timer(limitMs, late), abort: late }
     }
+  }
+
+  /** Returns `--timeout` for a peer that applies it itself. The signal then aborts only if that peer does not answer. */
+  delegateTimeout(): number | undefined {
+    if (!this.#timeout) return undefined
+    const { limitMs, cancel, abort } = this.#timeout
+    cancel()
+    systemClock.timer(limitMs + times.catchUpMs, abort)
+    return Math.round(limitMs)
   }
 
   /** The running peer. Throws NO_PEER. */

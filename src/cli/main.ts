@@ -29,6 +29,7 @@ import { registerStatus } from './commands/status.ts'
 import { registerStop } from './commands/stop.ts'
 import { registerUi } from './commands/ui.ts'
 import { registerUpkeep } from './commands/upkeep.ts'
+import { registerWait } from './commands/wait.ts'
 import { Interrupted } from './context.ts'
 import { currentContext, exitHelp, type Register } from './define.ts'
 import { whenLoaded } from './loaded.ts'
@@ -63,6 +64,7 @@ export function program(): Command {
     registerCluster,
     registerMembers,
     registerStatus,
+    registerWait,
     registerRisk,
     registerOverview,
     registerConfig,
@@ -122,8 +124,8 @@ function report(error: unknown): number {
     current?.output.fail('interrupted', 'INTERRUPTED')
     return exitCodes.interrupted
   }
-  const { exit, message, code } = describeError(reason)
-  if (current) current.output.fail(message, code)
+  const { exit, message, code, reasons } = describeError(reason)
+  if (current) current.output.fail(message, code, reasons && { reasons })
   else process.stderr.write(`potluck: ${visible(message)}\n`)
   if (code === 'INTERNAL' && process.env.POTLUCK_DEBUG) console.error(reason, codeOf(reason))
   return exit

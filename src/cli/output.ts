@@ -65,9 +65,9 @@ export class Output {
   }
 
   /** Why it failed; shown even when quiet. */
-  fail(sentence: string, code: string): void {
+  fail(sentence: string, code: string, details?: object): void {
     this.clear()
-    const document = { error: { code, message: sentence } }
+    const document = { error: { code, message: sentence, ...details } }
     process.stderr.write(this.#json ? `${JSON.stringify(document)}\n` : `potluck: ${this.#shown(sentence)}\n`)
   }
 

@@ -13,6 +13,7 @@ export type Phase =
   | 'announcing'
   | 'handing off'
   | 'copying'
+  | 'waiting'
 
 export interface Progress {
   phase: Phase

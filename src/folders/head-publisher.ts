@@ -61,8 +61,8 @@ export class HeadPublisher implements Worker {
     return this.#told === '' ? 'nothing has been told yet' : 'the others are told of every change'
   }
 
-  step(signal: AbortSignal): Promise<StepResult> {
-    return this.#turns.run(() => this.#publish(signal))
+  step(signal: AbortSignal, { isUrgent = false } = {}): Promise<StepResult> {
+    return this.#turns.run(() => this.#publish(signal, isUrgent))
   }
 
   /** Publishes a change at once, so that the next read on another machine finds it. If that fails, the worker retries. */
@@ -80,7 +80,7 @@ export class HeadPublisher implements Worker {
     await this.#turns.run(async () => {})
   }
 
-  async #publish(signal: AbortSignal): Promise<StepResult> {
+  async #publish(signal: AbortSignal, isUrgent: boolean): Promise<StepResult> {
     if (this.#isClosed) return { next: 'never' }
     const { state, options, disk } = this.#folder
     const { records, membership, clock } = this.#deps
@@ -94,7 +94,7 @@ export class HeadPublisher implements Worker {
     const now = JSON.stringify([root?.toString(), files, bytes, why, trouble, replica, day])
     // What is in it is nobody's business in a cluster that does not know it.
     if (root && now !== this.#told && this.#folder.isKnown) {
-      const waitMs = this.#waitMs(replica.grouped ?? root)
+      const waitMs = isUrgent ? 0 : this.#waitMs(replica.grouped ?? root)
       if (waitMs > 0) return { next: 'later', delayMs: waitMs }
       const machine = writerPrefix(this.#deps.machine())
       const atMs = Math.max(0, Math.round(clock.nowMs()))

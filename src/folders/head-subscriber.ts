@@ -36,6 +36,14 @@ export function mergeable(heads: Iterable<Head>): Head[] {
   return [...heads].flatMap((head) => (head.grouped === null ? [] : [{ ...head, root: head.grouped ?? head.root }]))
 }
 
+/** What a merge of all heads has missed. */
+export interface MergeGaps {
+  /** Members that count as present, and did not list their records. */
+  unreached: PeerId[]
+  /** Members whose state could not be fetched. */
+  unmerged: PeerId[]
+}
+
 export class HeadSubscriber implements Worker {
   readonly name: string
   readonly #deps: Deps
@@ -85,11 +93,11 @@ export class HeadSubscriber implements Worker {
     this.#wake()
   }
 
-  async ask(signal: AbortSignal, wake = this.#wake): Promise<void> {
+  async ask(signal: AbortSignal, wake = this.#wake, unreached?: Set<PeerId>): Promise<void> {
     const { records } = this.#deps
     const silent = new Set(this.#heads.keys())
     for (const id of this.#ids)
-      for (const head of await records.heads(id, { signal })) {
+      for (const head of await records.heads(id, { signal, unreached })) {
         silent.delete(head.peer)
         this.heard(head.peer, head, wake)
       }
@@ -100,12 +108,14 @@ export class HeadSubscriber implements Worker {
   }
 
   /** Merges the newest states that can be reached. Throws FOLDER_PAUSED if there is a state and none can be. */
-  async catchUp(signal: AbortSignal): Promise<void> {
-    const { clock, log, records } = this.#deps
+  async catchUp(signal: AbortSignal): Promise<MergeGaps> {
+    const { clock, log, records, membership } = this.#deps
     const { state, options } = this.#folder
     // A machine that is cut off goes on with what it has.
-    await this.ask(signal).catch((error: unknown) => {
+    const silent = new Set<PeerId>()
+    await this.ask(signal, this.#wake, silent).catch((error: unknown) => {
       if (signal.aborted || !state.cid) throw error
+      silent.add(membership.self)
     })
     const attempt = (root: CID, isAway: boolean): Promise<boolean> => {
       const join = (signal: AbortSignal): Promise<void> => this.#join(root, signal)
@@ -131,13 +141,20 @@ export class HeadSubscriber implements Worker {
       ;(isJoined ? this.#joined : this.#unavailable).set(peer, text)
       hasFailed ||= !isJoined
     }
-    if (!hasFailed && heads.length > 0) return
+    const isMissed = ({ peer, root }: Head): boolean =>
+      this.#unavailable.get(peer) === `${root}` && this.#joined.get(peer) !== `${root}` && !this.#hasLeft(peer)
+    const gaps = {
+      unreached: [...silent].filter((peer) => membership.member(peer)?.liveness !== 'dead'),
+      unmerged: heads.filter(isMissed).map(({ peer }) => peer),
+    }
+    if (!hasFailed && heads.length > 0) return gaps
     const kept = await records.kept(this.#ids, { signal }).catch(() => [])
     for (const root of kept) await attempt(root, true)
     if (!state.cid && heads.length + kept.length > 0) {
       const why = `no machine that has the file list of the folder '${options.name}' can be reached`
       throw new FoldersError('FOLDER_PAUSED', why, { retryable: true })
     }
+    return gaps
   }
 
   #join(root: CID, signal: AbortSignal): Promise<void> {

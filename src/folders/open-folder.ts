@@ -15,7 +15,7 @@ import { Arrival } from './arrival.ts'
 import { FoldersError } from './errors.ts'
 import { GitRepairer } from './git/repairer.ts'
 import { HeadPublisher } from './head-publisher.ts'
-import { HeadSubscriber } from './head-subscriber.ts'
+import { HeadSubscriber, type MergeGaps } from './head-subscriber.ts'
 import { noDisk, pausedDisk } from './idle-disks.ts'
 import { folderLimits } from './limits.ts'
 import { writerPrefix } from './map/entries.ts'
@@ -171,7 +171,7 @@ export class OpenFolder implements AsyncDisposable {
   }
 
   /** Merges the newest states that can be reached, also beside a directory. */
-  mergeHeads(signal: AbortSignal): Promise<void> {
+  mergeHeads(signal: AbortSignal): Promise<MergeGaps> {
     return this.#subscriber.catchUp(signal)
   }
 
@@ -197,6 +197,11 @@ export class OpenFolder implements AsyncDisposable {
   /** Gives the other machines a moment to learn of the present state. Never throws. */
   publish(): Promise<void> {
     return this.#publisher.flush()
+  }
+
+  /** Publishes the present head without the usual delay. Throws what writing a record throws. */
+  async publishNow(signal: AbortSignal): Promise<void> {
+    await this.#publisher.step(signal, { isUrgent: true })
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

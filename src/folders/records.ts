@@ -8,12 +8,14 @@ import type { PeerId } from '../core/peer.ts'
 import { cid, count, flag, list, map, maybe, message, sentence, type TypeOf, text, word } from '../core/shapes.ts'
 import { times } from '../core/times.ts'
 import { lastDateMs } from '../core/units.ts'
-import type { Keeps } from '../pins/folder-set.ts'
-import { prefixOfSet } from '../pins/group-keys.ts'
+import { prefixOfSet } from '../pins/groups/record.ts'
 import { pinOf } from '../pins/pin.ts'
 import { requireName } from '../records/names.ts'
 import type { Found, Records } from '../records/types.ts'
 import { invalid } from './errors.ts'
+
+/** `all`: every version, in its store. `files`: a lean or partial directory. `nothing`: it has no directory. */
+export type Keeps = 'all' | 'files' | 'nothing'
 
 const definition = map('folder', {
   /** Random: a folder that is ended and shared anew under its name is another. */
@@ -218,10 +220,13 @@ export class FolderRecords {
     return found === 'unreached' ? undefined : !found?.ids.includes(id)
   }
 
-  /** What all machines say that have it open. */
-  async heads(id: string, { signal }: Abortable = {}): Promise<Head[]> {
+  /** What all machines say that have it open. Members that did not answer are added to `unreached`. */
+  async heads(
+    id: string,
+    { signal, unreached }: Abortable & { unreached?: Set<PeerId> | undefined } = {},
+  ): Promise<Head[]> {
     const found: Head[] = []
-    for await (const record of this.#all(`${headPrefix}${id}/`, signal)) found.push(...headsIn(record))
+    for await (const record of this.#all(`${headPrefix}${id}/`, signal, unreached)) found.push(...headsIn(record))
     return found
   }
 
@@ -290,10 +295,11 @@ export class FolderRecords {
     })
   }
 
-  async *#all(prefix: string, signal: AbortSignal | undefined): AsyncGenerator<Found> {
+  async *#all(prefix: string, signal: AbortSignal | undefined, unreached?: Set<PeerId>): AsyncGenerator<Found> {
     let after: string | undefined
     do {
       const page = await this.#records.list(prefix, { signal, ...(after !== undefined && { after }) })
+      for (const peer of page.unreached) unreached?.add(peer)
       yield* page.entries
       after = page.next
     } while (after !== undefined)

@@ -141,6 +141,8 @@ export interface DiskStatus {
   why?: string | undefined
   /** Why what people do on this disk does not get into the folder now. */
   failure?: string | undefined
+  /** True while something is to be written or removed that has not failed, or is being tried again. */
+  isWriting?: boolean
   /** What is not written out yet, with the commonest reason if there is one. */
   missing: { files: number; bytes: number; why?: string | undefined; cause?: 'full' | 'other' | undefined }
   /** Bytes of files that others have replaced, and that are kept for a while. */

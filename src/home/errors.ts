@@ -1,5 +1,6 @@
 // What each error code means to the outside: the exit code of the command and the HTTP status. One row per code, and the
 // type checker insists that none is missing.
+import type { WaitReason } from '../api/wait.ts'
 import { type BaseErrorCode, CodedError } from '../base/errors.ts'
 import type { CoreErrorCode } from '../core/block.ts'
 import type { ExchangeErrorCode } from '../exchange/errors.ts'
@@ -49,11 +50,22 @@ export type NodeErrorCode =
   | 'STOPPING'
   | 'THUMBNAILS_BUSY'
   | 'TOKEN_INVALID'
+  | 'UNSETTLED'
   | 'UPLOAD_UNKNOWN'
   | 'UPLOADS_FULL'
   | 'VERIFY_FAILED'
 
 export class NodeError extends CodedError<NodeErrorCode> {}
+
+/** `wait` has ended before the work was done. */
+export class UnsettledError extends NodeError {
+  readonly reasons: readonly WaitReason[]
+
+  constructor(sentence: string, reasons: readonly WaitReason[]) {
+    super('UNSETTLED', sentence, { retryable: true })
+    this.reasons = reasons
+  }
+}
 
 export type AnyErrorCode =
   | BaseErrorCode
@@ -88,6 +100,8 @@ export interface ShownError {
   code: string
   message: string
   exit: number
+  /** Only with UNSETTLED. */
+  reasons?: readonly WaitReason[]
 }
 
 /** An error that the running peer told of. */
@@ -106,7 +120,13 @@ export function describeError(error: unknown): ShownError & { http: number } {
   if (error instanceof RelayedError) return { ...error.shown, http: 502 }
   if (error instanceof CodedError) {
     const [exit, http] = meanings[error.code as AnyErrorCode]
-    return { code: error.code, message: error.message, exit, http }
+    return {
+      code: error.code,
+      message: error.message,
+      exit,
+      http,
+      ...(error instanceof UnsettledError && { reasons: error.reasons }),
+    }
   }
   const what = error instanceof Error ? `${error.name}: ${error.message}` : String(error)
   return {
@@ -274,6 +294,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   SERVICE_FAILED: [failed, 500],
   SIMULATION_FAILED: [failed, 500],
   STILL_NAMED: [failed, 409],
+  UNSETTLED: [unavailable, 503],
   UPLOAD_UNKNOWN: [notFound, 404],
   UPLOADS_FULL: [failed, 503],
   STOPPING: [failed, 503],

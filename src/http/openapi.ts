@@ -2,7 +2,8 @@
 // Client generators take it as it is; what they make asks for JSON documents.
 import { named, type Operation } from '../api/operation.ts'
 import { operations } from '../api/operations.ts'
-import { count, object, optional, type Schema, text, word } from '../api/schema.ts'
+import { count, list, object, optional, type Schema, text, word } from '../api/schema.ts'
+import { waitReason } from '../api/wait.ts'
 import type { Phase, Progress } from '../core/progress.ts'
 import { errorCodes } from '../home/errors.ts'
 import { argumentsOf } from './answers.ts'
@@ -25,6 +26,7 @@ const schemas = {
       code: word(errorCodes),
       message: text('human-readable message'),
       exit: count('exit code of the equivalent command'),
+      reasons: optional(list(waitReason, 'only with UNSETTLED')),
     }),
   }),
   Progress: progress,

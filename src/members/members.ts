@@ -4,7 +4,7 @@
 //
 // Only peers that have shown on their connection that they hold the secret are heard. A peer without it (a hub) opens this
 // component too: it is no member, has no members, and everything here stays quiet.
-import { withDeadline } from '../base/abort.ts'
+import { type Abortable, withDeadline } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import { Listeners } from '../base/listeners.ts'
@@ -56,6 +56,8 @@ export interface Members extends Membership, AsyncDisposable {
   readonly newsLeft: number
   /** One sentence about this peer's place in the cluster. */
   status(): string
+  /** Exchanges member lists with a proven member now. */
+  compareWith(peer: PeerId, options: Abortable): Promise<void>
   /** Another place, or other room, from now on; durable and told when it resolves. Throws as `openMembers` does. */
   move(to: MembersOptions): Promise<void>
   /** Out of the ring from now on, still serving; durable and told when it resolves. Throws NOT_JOINED. */
@@ -241,6 +243,10 @@ class ClusterMembers implements Members {
     const alive = others.filter(({ liveness }) => liveness === 'alive').length
     const doing = own?.state === 'leaving' ? 'leaving its cluster' : 'a member of its cluster'
     return `this peer is ${doing}; ${alive} of ${others.length} other members are alive`
+  }
+
+  compareWith(peer: PeerId, options: Abortable): Promise<void> {
+    return this.#reconciling.with(peer, options)
   }
 
   async move({ zone, capacity }: MembersOptions): Promise<void> {

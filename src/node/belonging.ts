@@ -3,7 +3,7 @@
 // fails it is tried again until it works, so that a peer which runs is never offline for good.
 import type { Joined, Left, Rotated } from '../api/cluster.ts'
 import type { LongOptions } from '../api/operation.ts'
-import { type Abortable, linkedController } from '../base/abort.ts'
+import { type Abortable, linkedController, withDeadline } from '../base/abort.ts'
 import { sleep } from '../base/clock.ts'
 import { codeOf, sentenceOf } from '../base/errors.ts'
 import type { PeerId } from '../core/peer.ts'
@@ -108,8 +108,17 @@ export class Belonging implements AsyncDisposable {
     const inviting = bootstrap.flatMap((address) => /\/p2p\/([^/]+)$/.exec(address)?.[1] ?? []) as PeerId[]
     const { clock } = this.#deps
     const untilMs = clock.monotonicMs() + times.welcomeMs
+    // The next command may run on the inviter, and name this machine.
+    const introduce = (peer: PeerId): Promise<boolean> =>
+      withDeadline(clock, times.welcomeMs, 'joining', (signal) => members.compareWith(peer, { signal }), {
+        signal,
+      }).then(
+        () => true,
+        () => false,
+      )
     while (clock.monotonicMs() < untilMs && members.standing === 'member') {
-      if (inviting.some((peer) => members.proven(peer))) break
+      const inviter = inviting.find((peer) => members.proven(peer))
+      if (inviter && (await introduce(inviter))) break
       await sleep(clock, times.proofPollMs, signal)
     }
     return members.standing !== 'forgotten'

@@ -14,7 +14,7 @@ import type { Rights } from '../core/rights.ts'
 import { times } from '../core/times.ts'
 import { isMachineName } from '../home/config.ts'
 import type { Members } from '../members/members.ts'
-import type { Found, Records } from '../records/types.ts'
+import type { Found, Listed, Records } from '../records/types.ts'
 
 export interface MachinesDeps {
   members: Pick<Members, 'self' | 'standing' | 'members' | 'onChange'>
@@ -79,11 +79,9 @@ export class Machines implements Worker {
     const { members } = this.#deps
     if (members.standing !== 'member') return { next: 'later', delayMs: times.machineNamesMostMs }
     await this.#store()
-    const isStorage = (peer: PeerId): boolean => this.#deps.ledger?.roleOf(peer) === 'storage'
-    const vault = members.members().some(({ peer }) => isStorage(peer)) ? this.#deps.vault?.()?.records : undefined
-    const own = isStorage(members.self) ? vault : this.#deps.records
+    const { own, vault } = this.#records()
     if (own) await this.#tell(own, signal)
-    for (const records of new Set([own, vault])) if (records) await this.#read(records, signal)
+    await this.refresh(signal)
     if (vault) this.#stopWatchingVault ??= vault.watch(machinePrefix, (found) => this.#take(found))
     await this.#store()
     // A machine that has just come tells its name in a moment; one of an older release never does.
@@ -91,6 +89,27 @@ export class Machines implements Worker {
     this.#looksInVain = isComplete ? 0 : this.#looksInVain + 1
     const wait = { firstMs: times.machineNamesFirstMs, mostMs: times.machineNamesMostMs }
     return { next: 'later', delayMs: isComplete ? wait.mostMs : backOffMs(this.#looksInVain, wait) }
+  }
+
+  /** Reads the names from all members. Returns those that did not answer. */
+  async refresh(signal?: AbortSignal): Promise<PeerId[]> {
+    const unreached: PeerId[] = []
+    for (const records of new Set(Object.values(this.#records())))
+      for (let after: string | undefined = ''; records && after !== undefined; ) {
+        const page: Listed = await records.list(machinePrefix, { signal, after })
+        for (const found of page.entries) this.#take(found)
+        unreached.push(...page.unreached)
+        after = page.next
+      }
+    return unreached
+  }
+
+  /** `own`: where this machine writes its name. */
+  #records(): Record<'own' | 'vault', MachinesDeps['records'] | undefined> {
+    const { members, ledger, records } = this.#deps
+    const isStorage = (peer: PeerId): boolean => ledger?.roleOf(peer) === 'storage'
+    const vault = members.members().some(({ peer }) => isStorage(peer)) ? this.#deps.vault?.()?.records : undefined
+    return { own: isStorage(members.self) ? vault : records, vault }
   }
 
   [Symbol.dispose](): void {
@@ -125,15 +144,6 @@ export class Machines implements Worker {
       if (found.siblings.length === 1 && nameIn(found)?.[1] === name) continue
       await records.put(key, Buffer.from(name), { signal, context: found.context })
     }
-  }
-
-  async #read(records: MachinesDeps['records'], signal: AbortSignal): Promise<void> {
-    let after: string | undefined
-    do {
-      const page = await records.list(machinePrefix, { signal, ...(after !== undefined && { after }) })
-      for (const found of page.entries) this.#take(found)
-      after = page.next
-    } while (after !== undefined)
   }
 
   #take(found: Pick<Found, 'key' | 'siblings'>): void {

@@ -60,6 +60,7 @@ import { Uploads } from './served/uploads.ts'
 import { checkup, connectionsOf, wholeStatus } from './status.ts'
 import { Thumbnails, type ThumbnailsDeps } from './thumbnails/thumbnails.ts'
 import { peerTrash } from './trash.ts'
+import { waitForWork } from './wait/wait.ts'
 
 export class LocalPeer implements Peer {
   readonly #deps: OnlineDeps
@@ -319,6 +320,13 @@ export class LocalPeer implements Peer {
     yield* this.#operations.stream(options, (signal) => checkup(this.#deps, this.#config, this.#online, { signal }))
     yield await this.#operations.run(options, (signal) => this.thumbnails.check({ signal }))
   }
+
+  readonly wait: Peer['wait'] = (options = {}) =>
+    this.#operations.run(options, (signal) => {
+      const parts = { needOnline: () => this.#needOnline(), needFolders: () => this.#needFolders() }
+      const deps = { ...this.#deps, ...parts, pinning: this.#pinning, isInvited: this.#config.bootstrap.length > 0 }
+      return waitForWork(deps, { ...options, signal })
+    })
 
   readonly events: Peer['events'] = ({ since, ...options } = {}) =>
     this.#operations.stream(options, (signal) => this.#live.watch({ since, signal }))

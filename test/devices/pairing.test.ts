@@ -8,15 +8,15 @@ import { createServer } from 'node:net'
 import { buffer, text } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { selfSigned } from '../../src/http/devices/self-signed.ts'
-import { Machines } from '../node/access/machines.ts'
 import { cidOf } from '../node/files/content.ts'
+import { Cluster } from '../twins/cluster.ts'
 import { until } from '../twins/until.ts'
 import { answerTo, content, onLoopback, Phone } from './phone.ts'
 
 const keysOf = ({ peer }) => Array.fromAsync(peer.keys.list())
 
 test('a code works once, and makes a key only when it is used', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const nas = await machines.start('nas', onLoopback)
   assert.equal(nas.peer.devices.status(), 'does not listen')
   assert.equal(existsSync(nas.at('home/devices.pem')), false)
@@ -41,7 +41,7 @@ test('a code works once, and makes a key only when it is used', async () => {
 })
 
 test('a request needs the cookie and the pass, the right host and the right origin', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const nas = await machines.start('nas', { ...onLoopback })
   await nas.peer.folders.create('photos')
   await nas.peer.folders.put('photos', 'a.txt', content('a'))
@@ -76,7 +76,7 @@ test('a request needs the cookie and the pass, the right host and the right orig
 })
 
 test('a device survives a restart, and the listener returns only while there is one', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const nas = await machines.start('nas', onLoopback)
   const restart = () => nas.stop().then(() => nas.start())
   const { url } = await nas.peer.ui({ pair: true })
@@ -103,7 +103,7 @@ test('a device survives a restart, and the listener returns only while there is 
 })
 
 test('revoking on another machine ends an upload, a download and the events, and adds no file', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const nas = await machines.start('nas', onLoopback)
   await nas.peer.folders.create('photos')
   await nas.peer.folders.put('photos', 'film', content(randomBytes(24 << 20)))
@@ -131,7 +131,7 @@ test('revoking on another machine ends an upload, a download and the events, and
 })
 
 test('a configured certificate is used, with its names', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const nas = machines.create('nas', onLoopback)
   const make = () => selfSigned({ hosts: ['localhost', 'nas.example'], serial: randomBytes(16), nowMs: Date.now() })
   const [cert, key] = [nas.write('cert.pem', make()), nas.write('key.pem', make())]

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import type { ClientRequest, IncomingMessage } from 'node:http'
 import { request } from 'node:https'
 import { buffer } from 'node:stream/consumers'
-import type { Machine } from '../pool/cluster.ts'
+import type { Machine } from '../twins/cluster.ts'
 
 export const onLoopback = { devices: '127.0.0.1:0' }
 

@@ -11,11 +11,11 @@ import { describeError } from '../../src/home/errors.ts'
 import { legacyRoutes } from '../../src/http/legacy.ts'
 import { folderRules } from '../../src/operations/devices/allowlist.ts'
 import { deviceError } from '../../src/operations/devices/errors.ts'
-import { Machines } from '../node/access/machines.ts'
+import { Cluster } from '../twins/cluster.ts'
 import { until } from '../twins/until.ts'
 import { content, onLoopback, Phone } from './phone.ts'
 
-const machines = new Machines()
+const machines = new Cluster()
 after(() => machines[Symbol.asyncDispose]())
 const nas = await machines.start('nas', onLoopback)
 const { peer } = nas

@@ -74,11 +74,9 @@ function slowRecords(author = 'A'): Records {
 function emptyPool() {
   const nothing = async () => {}
   const handle = { [Symbol.dispose]() {} }
-  const set = { ...handle, load: nothing, refresh: nothing, states: async () => [] }
-  const worker = { name: 'groups', status: () => '', step: async () => ({ next: 'later', delayMs: 1_000 }) }
+  const set = { records: new Map(), missing: new Map(), follow() {}, refresh: nothing, states: async () => [] }
   return {
-    open: () => set,
-    replicate: () => ({ ...set, worker, isActive: false }),
+    open: () => ({ ...handle, ...set, deps: { store } }),
     gate: () => handle,
     upgrades: { pending: () => ['B'], isOutdated: () => true },
     ...{ remove: nothing, restore: nothing, resign: nothing, forget: nothing },

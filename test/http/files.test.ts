@@ -6,7 +6,7 @@ import { after, test } from 'node:test'
 import { systemClock } from '../../src/base/clock.ts'
 import { openApiServer } from '../../src/http/server.ts'
 import { Sessions } from '../../src/http/sessions.ts'
-import { bytesOf, clusterOf, eventually, MiB } from '../pool/cluster.ts'
+import { bytesOf, clusterOf, eventually, MiB } from '../twins/cluster.ts'
 
 const cluster = await clusterOf([{ copies: 1 }, { copies: 1 }])
 const [here, there] = cluster

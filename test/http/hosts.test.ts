@@ -13,7 +13,7 @@ import { entranceOf } from '../../src/http/hosts.ts'
 import { openApiServer } from '../../src/http/server.ts'
 import { Sessions } from '../../src/http/sessions.ts'
 import { freePort } from '../net/hosts.ts'
-import { clusterOf } from '../pool/cluster.ts'
+import { clusterOf } from '../twins/cluster.ts'
 
 const settings = { 'page.origins': ['https://nas.test', 'http://nas.test:8080'], 'links.url': 'https://files.test' }
 

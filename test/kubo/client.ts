@@ -1,6 +1,6 @@
 // The API listener of a real peer, and plain requests to Kubo's RPC and the Pinning Service API on it.
 import { openApiServer } from '../../src/http/server.ts'
-import { eventually } from '../pool/cluster.ts'
+import { eventually } from '../twins/cluster.ts'
 
 export const token = 'the-token-of-the-api'
 export const multipartType = 'multipart/form-data; boundary=frontier'

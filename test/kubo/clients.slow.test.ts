@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { after, test } from 'node:test'
 import { promisify } from 'node:util'
-import { bytesOf, clusterOf, eventually } from '../pool/cluster.ts'
+import { bytesOf, clusterOf, eventually } from '../twins/cluster.ts'
 import { serve, token } from './client.ts'
 
 const noLibrary =

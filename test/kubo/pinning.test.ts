@@ -5,7 +5,7 @@ import { createServer } from 'node:net'
 import { after, test } from 'node:test'
 import { CID } from 'multiformats/cid'
 import { requestLimits } from '../../src/operations/rpc/limits.ts'
-import { bytesOf, clusterOf, eventually, Machine } from '../pool/cluster.ts'
+import { bytesOf, clusterOf, eventually, Machine } from '../twins/cluster.ts'
 import { serve } from './client.ts'
 
 const cluster = await clusterOf([{ copies: 2 }, { copies: 2 }])

@@ -7,7 +7,7 @@ import { finished } from 'node:stream/promises'
 import { after, test } from 'node:test'
 import { gunzipSync } from 'node:zlib'
 import { unpackTar } from 'modern-tar'
-import { bytesOf, clusterOf, eventually } from '../pool/cluster.ts'
+import { bytesOf, clusterOf, eventually } from '../twins/cluster.ts'
 import { clientOf, multipart, multipartType, serve, token } from './client.ts'
 import { tree, treeCids, wide, wideCids } from './vectors.ts'
 

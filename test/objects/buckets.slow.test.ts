@@ -2,9 +2,8 @@
 import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { after, before, describe, test } from 'node:test'
-import { Machines } from '../node/access/machines.ts'
-import { bytesOf, clusterOf, eventually, MiB } from '../pool/cluster.ts'
 import { has, leaksIn } from '../private/readers.ts'
+import { bytesOf, Cluster, clusterOf, eventually, MiB } from '../twins/cluster.ts'
 import { client, grant } from './buckets.ts'
 
 describe('a bucket on three members', () => {
@@ -126,7 +125,7 @@ test('a full cluster refuses an object and stores nothing of it, and still delet
 })
 
 test('a private bucket counts storage machines, and shows nothing to those who stage it', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const anna = await machines.start('anna', { copies: 4 })
   const ben = await machines.invite(anna, 'ben', { role: 'member' }, { copies: 4 })
   const store = await machines.invite(anna, 'store', { role: 'storage' }, { copies: 4 })

@@ -9,12 +9,11 @@ import test from 'node:test'
 import { systemClock } from '../../src/base/clock.ts'
 import { silentLog } from '../../src/base/log.ts'
 import { FailedLogins, openExposed } from '../../src/http/exposed.ts'
-import { Machines } from '../node/access/machines.ts'
-import { eventually } from '../pool/cluster.ts'
 import { refusal } from '../private/readers.ts'
+import { Cluster, eventually } from '../twins/cluster.ts'
 
 test('a key works at every member, within its limits and those of its maker', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const anna = await machines.start('anna')
   const ben = await machines.invite(anna, 'ben', { role: 'member' })
   for (const name of ['films', 'letters']) await anna.peer.folders.create(name)

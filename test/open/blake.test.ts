@@ -10,7 +10,7 @@ import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { Block, digestOf, impliedBytes } from '../../src/core/block.ts'
 import { wasmHashers } from '../../src/core/crypto/blake-wasm.ts'
-import { clusterOf } from '../pool/cluster.ts'
+import { clusterOf } from '../twins/cluster.ts'
 import { Program } from '../twins/program.ts'
 
 const files = { 'large.txt': 'potluck\n'.repeat(4200), 'small.txt': 'hello\n', empty: '' }

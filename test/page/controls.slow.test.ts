@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
-import { Machines } from '../node/access/machines.ts'
+import { Cluster } from '../twins/cluster.ts'
 import { until } from '../twins/until.ts'
 import { noBrowser, phone, Viewer } from './browser.ts'
 import { driverOf } from './driver.ts'
@@ -13,7 +13,7 @@ for (const [size, options] of Object.entries({ phone, desktop: { colorScheme: 'd
     skip: noBrowser,
   }, async () => {
     await using viewer = await Viewer.open()
-    await using machines = new Machines()
+    await using machines = new Cluster()
     const { peer } = viewer
     const at = (path: string) => join(viewer.directory, 'diary', path)
     for (const path of ['2025/may/a.txt', '2025/june/b.txt', '2026/c.txt']) {

@@ -8,8 +8,7 @@ import { systemRandom } from '../../src/base/random.ts'
 import { Home } from '../../src/home/home.ts'
 import { peerService } from '../../src/operations/autostart/autostart.ts'
 import { Operations } from '../../src/operations/operations.ts'
-import { Machines } from '../node/access/machines.ts'
-import { proven } from '../pool/cluster.ts'
+import { Cluster, proven } from '../twins/cluster.ts'
 import { until } from '../twins/until.ts'
 import { noBrowser, phone, Viewer } from './browser.ts'
 import { driverOf } from './driver.ts'
@@ -97,7 +96,7 @@ test('on a desktop: create a cluster, share a private folder, start at login', {
 test('on a phone: bad invites are explained, a good one joins, and part of a folder arrives', {
   skip: noBrowser,
 }, async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const attic = await machines.start('attic')
   for (const path of ['2025/a.jpg', '2026/b.jpg']) attic.write(`photos/${path}`, path)
   await attic.peer.folders.share(attic.at('photos'))
@@ -151,7 +150,7 @@ test('on a phone: bad invites are explained, a good one joins, and part of a fol
 })
 
 test('a private folder is recovered from its key, and the rest of the guide skipped', { skip: noBrowser }, async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const lost = await machines.start('lost')
   const friend = await machines.invite(lost, 'friend', { role: 'storage' })
   lost.write('diary/today.txt', 'dear diary')
@@ -185,7 +184,7 @@ test('a private folder is recovered from its key, and the rest of the guide skip
 })
 
 test('a storage machine needs no folder', { skip: noBrowser }, async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const { line } = await (await machines.start('attic')).peer.invite({ role: 'storage' })
   await using machine = await newMachine({ hasSystemd: false })
   const { page } = await machine.viewer.look()

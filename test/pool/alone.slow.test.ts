@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
-import { bytesOf, clusterOf, eventually, MiB, proven, sees } from './cluster.ts'
+import { bytesOf, clusterOf, eventually, MiB, proven, sees } from '../twins/cluster.ts'
 
 test('a member that restarts alone knows its folders, its own copy and the names of the others', async () => {
   const small = { capacity: 32 * MiB, copies: 1 }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
-import { bytesOf, clusterOf, digest, eventually, MiB, proven, says, sees } from './cluster.ts'
+import { bytesOf, clusterOf, digest, eventually, MiB, proven, says, sees } from '../twins/cluster.ts'
 
 test('a machine with the folder open gets back an earlier version whose blocks it has lost', async () => {
   await using machines = await clusterOf([{}, {}])

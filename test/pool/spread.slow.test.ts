@@ -1,7 +1,7 @@
 // Pins that are larger than every member, with real peers.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { bytesOf, clusterOf, digest, eventually, MiB, sees } from './cluster.ts'
+import { bytesOf, clusterOf, digest, eventually, MiB, sees } from '../twins/cluster.ts'
 
 const small = { capacity: 40 * MiB, 'repair.grace': 1_000 }
 

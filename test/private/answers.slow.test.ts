@@ -1,12 +1,11 @@
 // What real peers tell a user about private folders and lost access.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
-import { Machines } from '../node/access/machines.ts'
-import { eventually, proven, says } from '../pool/cluster.ts'
+import { Cluster, eventually, proven, says } from '../twins/cluster.ts'
 import { has, open, refusal } from './readers.ts'
 
 describe('answers about private folders', () => {
-  const machines = new Machines()
+  const machines = new Cluster()
   const listedOn = (machine, name) =>
     Array.fromAsync(machine.peer.folders.list()).then((all) => all.filter((one) => one.name === name))
   let [anna, ben] = []

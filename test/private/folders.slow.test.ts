@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { after, before, describe, test } from 'node:test'
-import { bytesOf, clusterOf, eventually, MiB, proven } from '../pool/cluster.ts'
+import { bytesOf, clusterOf, eventually, MiB, proven } from '../twins/cluster.ts'
 import { formsOf, has, leaksIn, open, refusal } from './readers.ts'
 
 describe('a private folder', () => {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { CID } from 'multiformats/cid'
-import { eventually } from '../pool/cluster.ts'
+import { eventually } from '../twins/cluster.ts'
 
 export const refusal =
   (code, pattern = /./) =>

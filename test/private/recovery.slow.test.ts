@@ -2,11 +2,10 @@
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { after, before, describe, test } from 'node:test'
-import { Machines } from '../node/access/machines.ts'
-import { bytesOf, MiB, proven } from '../pool/cluster.ts'
+import { bytesOf, Cluster, MiB, proven } from '../twins/cluster.ts'
 
 describe('a recovery', () => {
-  const machines = new Machines()
+  const machines = new Cluster()
   const names = Array.from({ length: 200 }, (_, at) => `note-${at}.txt`)
   const photo = bytesOf(2 * MiB, 1)
   let [holder, fresh, key, from] = []

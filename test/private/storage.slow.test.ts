@@ -4,13 +4,12 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { relative } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { lineLog } from '../../src/base/log.ts'
-import { Machines, meet } from '../node/access/machines.ts'
-import { bytesOf, digest, eventually, MiB, proven } from '../pool/cluster.ts'
+import { bytesOf, Cluster, digest, eventually, MiB, meet, proven } from '../twins/cluster.ts'
 import { formsOf, has, leaksIn, open, refusal } from './readers.ts'
 
 describe('storage machines', () => {
   const photo = bytesOf(3 * MiB, 1)
-  const machines = new Machines()
+  const machines = new Cluster()
   const logged = []
   // As many copies as there will be machines, so that any one of them has everything.
   const settings = { 'repair.grace': 1_000, copies: 5 }

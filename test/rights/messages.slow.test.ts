@@ -22,8 +22,7 @@ import { encodeSet, signWrites } from '../../src/records/encoding.ts'
 import * as records from '../../src/records/messages.ts'
 import { emptySet } from '../../src/records/version.ts'
 import { openStore } from '../../src/store/open.ts'
-import { Machines } from '../node/access/machines.ts'
-import { bytesOf, eventually, MiB, proven } from '../pool/cluster.ts'
+import { bytesOf, Cluster, eventually, MiB, proven } from '../twins/cluster.ts'
 
 const scope = new Scope()
 const ports = { clock: systemClock, random: systemRandom, log: silentLog }
@@ -42,7 +41,7 @@ async function bare(machine) {
 }
 
 before(async () => {
-  const machines = scope.use(new Machines())
+  const machines = scope.use(new Cluster())
   const all = { target: await machines.start('target') }
   for (const role of roles) all[role] = await machines.invite(all.target, role, { role })
   plain = CID.parse(String((await all.target.peer.add(all.target.write('plain', 'readable content'))).cid))

@@ -4,8 +4,7 @@ import assert from 'node:assert/strict'
 import { rmSync, writeFileSync } from 'node:fs'
 import test from 'node:test'
 import type { RiskReport } from '../../src/api/risk.ts'
-import { Machines, memberAt } from '../node/access/machines.ts'
-import { bytesOf, clusterOf, eventually, type Machine, MiB, proven } from '../pool/cluster.ts'
+import { bytesOf, Cluster, clusterOf, eventually, type Machine, MiB, memberAt, proven } from '../twins/cluster.ts'
 
 const itemsOf = ({ findings }: RiskReport, kind: string, severity: string): string[] =>
   findings.filter((one) => one.kind === kind && one.severity === severity).flatMap(({ items }) => items)
@@ -99,7 +98,7 @@ test('with one copy of each pin and name, exactly those on the dead machine are 
 })
 
 test('a storage machine saves a private folder, by its key alone, and no plain one', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const laptop = await machines.start('laptop')
   const friend = await machines.invite(laptop, 'friend', { role: 'storage' })
   const secret = bytesOf(2 * MiB, 3)
@@ -125,7 +124,7 @@ test('a storage machine saves a private folder, by its key alone, and no plain o
 })
 
 test('a reader or an admin that is offline is not counted on', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const laptop = await machines.start('laptop')
   const tablet = await machines.invite(laptop, 'tablet', { role: 'admin' })
   await machines.invite(laptop, 'attic', { role: 'member' })

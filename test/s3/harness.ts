@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { request } from 'node:http'
 import { signedHeaders } from '../../src/bench/s3-client.ts'
 import { openS3 } from '../../src/s3/server.ts'
-import { clusterOf } from '../pool/cluster.ts'
+import { clusterOf } from '../twins/cluster.ts'
 
 export class Client {
   constructor(endpoint) {

@@ -7,7 +7,7 @@ import { systemClock } from '../../src/base/clock.ts'
 import { systemRandom } from '../../src/base/random.ts'
 import { Uploads, uploadLimits } from '../../src/operations/served/uploads.ts'
 import { openS3 } from '../../src/s3/server.ts'
-import { bytesOf, eventually, MiB } from '../pool/cluster.ts'
+import { bytesOf, eventually, MiB } from '../twins/cluster.ts'
 import { Client, completion, servedCluster } from './harness.ts'
 
 const machines = await servedCluster([{}])

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { after, test } from 'node:test'
-import { bytesOf, MiB } from '../pool/cluster.ts'
+import { bytesOf, MiB } from '../twins/cluster.ts'
 import { servedCluster } from './harness.ts'
 import { sdk, sdkClient, skipSdk } from './sdk/load.ts'
 

@@ -3,7 +3,7 @@
 import { sleep, systemClock } from '../../src/base/clock.ts'
 
 const pollMs = 5
-const deadlineMs = 100_000
+export const deadlineMs = 100_000
 
 /** Resolves once `holds` is true, which is looked at every so often. */
 export async function until(

@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { mkdir, open, rm, stat } from 'node:fs/promises'
 import { test } from 'node:test'
-import { bytesOf, clusterOf, eventually, MiB } from '../pool/cluster.ts'
+import { bytesOf, clusterOf, eventually, MiB } from '../twins/cluster.ts'
 import { propertiesIn, run, serve, without } from './served.ts'
 
 const put = (machine, folder, file, bytes) =>

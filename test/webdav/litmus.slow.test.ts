@@ -1,7 +1,7 @@
 // The public WebDAV conformance suite.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { clusterOf } from '../pool/cluster.ts'
+import { clusterOf } from '../twins/cluster.ts'
 import { run, serve, without } from './served.ts'
 
 test('litmus passes', { skip: without('litmus') }, async (t) => {

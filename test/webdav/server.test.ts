@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { after, test } from 'node:test'
 import { ExchangeError } from '../../src/exchange/errors.ts'
-import { bytesOf, clusterOf, eventually, MiB } from '../pool/cluster.ts'
+import { bytesOf, clusterOf, eventually, MiB } from '../twins/cluster.ts'
 import { answerOf, basic, propertiesIn, serve } from './served.ts'
 
 const cluster = await clusterOf([{ capacity: 64 * MiB }])

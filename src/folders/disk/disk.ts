@@ -193,6 +193,12 @@ export class Disk implements FolderDisk {
     return this.#isWriting || this.#writing.underWay > 0 || this.#deps.state.done !== this.#deps.state.root
   }
 
+  get #hasWrites(): boolean {
+    const { done, root } = this.#deps.state
+    if (this.#mode === 'send' || root === '') return false
+    return done !== root || this.#leftOut.areNew || this.#writing.isBusy || this.#writing.isTrying
+  }
+
   status(): DiskStatus {
     const { reports, localChanges, volumes } = this.#deps
     const missing = this.#writing.missing
@@ -202,6 +208,7 @@ export class Disk implements FolderDisk {
       state: this.#paused === undefined ? state : 'paused',
       why: this.#paused,
       failure: this.#failure,
+      isWriting: this.#hasWrites,
       missing: missing.files === 0 && altered.files > 0 ? { ...altered, why: alteredReason } : missing,
       extraBytes: this.#asides.bytes,
       referencedBytes: this.#memory.leanBytes,

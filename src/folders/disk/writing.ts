@@ -81,6 +81,11 @@ export class Writing implements AsyncDisposable {
     return files + others > this.#postponed.size
   }
 
+  /** True while a write is running, or one that failed has been told to try again. */
+  get isTrying(): boolean {
+    return this.#underWay.size > 0 || this.#postponed.values().some(({ untilMs }) => untilMs === 0)
+  }
+
   get underWay(): number {
     return this.#underWay.size
   }

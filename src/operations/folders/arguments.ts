@@ -18,7 +18,7 @@ export function withFolderArguments(methods: PeerFolders, needFolders: () => All
     wrapped[key] = (typed, ...rest) => {
       if (typeof typed !== 'string') return method(typed, ...rest)
       const open = openFolders(needFolders)
-      const name = (isAbsolute(typed) && open.find(({ path }) => path === resolve(typed))?.name) || folderName(typed)
+      const name = typedFolderName(typed, needFolders)
       const root = open.find((folder) => folder.name === name)?.path
       // Not for put, delete, move and purge, where a wrong reading of the path would change another file.
       if (['files', 'versions', 'settle'].includes(key)) rest[0] = relativeFile(rest[0], root)
@@ -28,6 +28,11 @@ export function withFolderArguments(methods: PeerFolders, needFolders: () => All
     }
   }
   return wrapped as unknown as PeerFolders
+}
+
+export function typedFolderName(typed: string, needFolders: () => AllFolders): string {
+  const open = isAbsolute(typed) && openFolders(needFolders).find(({ path }) => path === resolve(typed))
+  return open ? open.name : folderName(typed)
 }
 
 function openFolders(needFolders: () => AllFolders): { name: string; path: string | undefined }[] {

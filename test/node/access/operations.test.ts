@@ -5,8 +5,7 @@ import test from 'node:test'
 import { named } from '../../../src/api/operation.ts'
 import { operations } from '../../../src/api/operations.ts'
 import { roles } from '../../../src/core/rights.ts'
-import type { Machine } from '../../pool/cluster.ts'
-import { Machines, offline } from './machines.ts'
+import { Cluster, type Machine, offline } from '../../twins/cluster.ts'
 
 /** `listed`: as `members`, but a storage machine answers with an empty list. */
 type Allowed = 'admins' | 'members' | 'listed' | 'all'
@@ -181,7 +180,7 @@ test('every operation has a row', () => {
 
 for (const role of roles)
   test(`every operation as ${role}`, async () => {
-    await using machines = new Machines()
+    await using machines = new Cluster()
     const founder = await machines.start('founder')
     const { cid } = await founder.peer.add(content('for everybody'))
     const machine = await machines.invite(founder, role, { role })
@@ -195,7 +194,7 @@ for (const role of roles)
   })
 
 test('a storage machine serves no DHT and no gateway, and takes no content while its peer is stopped', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const founder = await machines.start('founder')
   const { cid } = await founder.peer.add(content('for members'))
   const storage = await machines.invite(founder, 'storage', { role: 'storage' })

@@ -3,13 +3,12 @@ import assert from 'node:assert/strict'
 import { mkdirSync, rmdirSync } from 'node:fs'
 import { dirname } from 'node:path'
 import test from 'node:test'
-import { eventually, proven } from '../../pool/cluster.ts'
-import { Machines, meet, memberAt, secretsAt } from './machines.ts'
+import { Cluster, eventually, meet, memberAt, proven, secretsAt } from '../../twins/cluster.ts'
 
 const refusal = (message: RegExp) => ({ code: 'ROLE_REFUSED', message })
 
 test('a change to or from storage replaces the key, and leaves tickets open', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const ann = await machines.start('ann')
   const ben = await machines.invite(ann, 'ben', { role: 'member' })
   const { line } = await ann.peer.invite({ role: 'storage' })
@@ -31,7 +30,7 @@ test('a change to or from storage replaces the key, and leaves tickets open', as
 })
 
 test('a rotation that could not be stored is made at the next start', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const ann = await machines.start('ann')
   const ben = await machines.invite(ann, 'ben', { role: 'member' })
   const blocker = ann.at('home/cluster.key.new')
@@ -46,7 +45,7 @@ test('a rotation that could not be stored is made at the next start', async () =
 })
 
 test('nobody is restricted, and no ticket is issued, while the first rotation fails', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const ann = await machines.start('ann')
   const ben = await machines.invite(ann, 'ben')
   mkdirSync(ann.at('home/cluster.key.new'))
@@ -57,7 +56,7 @@ test('nobody is restricted, and no ticket is issued, while the first rotation fa
 })
 
 test('the last admin stays, and so does the only holder of a pin', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const ann = await machines.start('ann')
   await assert.rejects(ann.peer.role('ann', 'member'), refusal(/last admin/))
   assert.equal((await secretsAt(ann)).generation, 0)
@@ -80,7 +79,7 @@ test('the last admin stays, and so does the only holder of a pin', async () => {
 })
 
 test('the only reader of a private folder cannot leave, join another cluster, become storage or be forgotten', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const [ann, other] = [await machines.start('ann'), await machines.start('other')]
   await other.peer.folders.share(dirname(other.write('diary/a', 'a')), { private: true })
   await assert.rejects(other.peer.join((await ann.peer.invite()).line), { code: 'IN_CLUSTER' })
@@ -97,7 +96,7 @@ test('the only reader of a private folder cannot leave, join another cluster, be
 })
 
 test('a machine that has left has no role, and can come back with another', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const ann = await machines.start('ann')
   const ben = await machines.invite(ann, 'ben', { role: 'storage' })
   await ann.peer.folders.share(dirname(ann.write('diary/a', 'a')), { private: true })
@@ -110,7 +109,7 @@ test('a machine that has left has no role, and can come back with another', asyn
 })
 
 test('of two admins who demote each other while apart one stays, and an overruled machine says so', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const ann = await machines.start('ann')
   const ben = await machines.invite(ann, 'ben', { role: 'admin' })
   await ben.stop()

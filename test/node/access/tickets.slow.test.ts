@@ -8,8 +8,7 @@ import { roles } from '../../../src/core/rights.ts'
 import { decodeInvite, encodeTicket } from '../../../src/net/secrets/invite.ts'
 import { keysOf } from '../../../src/net/secrets/secrets.ts'
 import { decideRedemption } from '../../../src/node/access/ticket-rules.ts'
-import { eventually } from '../../pool/cluster.ts'
-import { Machines, meet, memberAt, offline, secretsAt } from './machines.ts'
+import { Cluster, eventually, meet, memberAt, offline, secretsAt } from '../../twins/cluster.ts'
 
 const refusal = (message: RegExp) => ({ code: 'INVITE_REFUSED', message })
 
@@ -46,7 +45,7 @@ test('a ticket line survives pasting, and has the network key only for a relay',
 })
 
 test('the first ticket replaces the secret, and a storage machine never gets one', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const ann = await machines.start('ann')
   const ben = await machines.invite(ann, 'ben')
   const old = await ann.peer.invite()
@@ -87,7 +86,7 @@ test('the first ticket replaces the secret, and a storage machine never gets one
 })
 
 test('expired, reused, ended, unknown and unreachable tickets are refused, and change nothing', async (context) => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const [ann, ben, cleo] = await Promise.all(['ann', 'ben', 'cleo'].map((name) => machines.start(name)))
   const before = await secretsAt(cleo)
   const once = (await ann.peer.invite({ role: 'member', once: true })).line
@@ -114,7 +113,7 @@ test('expired, reused, ended, unknown and unreachable tickets are refused, and c
 })
 
 test('a forgotten machine comes back as a new one, and one with content cannot become storage', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const ann = await machines.start('ann')
   const ben = await machines.invite(ann, 'ben', { role: 'member' })
   await ben.peer.names.set('note', 'mine')
@@ -139,7 +138,7 @@ test('a forgotten machine comes back as a new one, and one with content cannot b
 })
 
 test('a ticket is redeemed through a hub when its issuer cannot be dialed', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const [ann, hub] = [await machines.start('ann'), await machines.start('hub', { hub: true })]
   await hub.peer.join((await ann.peer.invite({ hub: true })).line)
   const bootstrap = hub.peer.identity().addresses

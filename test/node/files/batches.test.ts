@@ -3,14 +3,14 @@
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import { SharedState } from '../../../src/folders/state.ts'
+import { Cluster } from '../../twins/cluster.ts'
 import { until } from '../../twins/until.ts'
-import { Machines } from '../access/machines.ts'
 import { cidOf, namesIn, streamOf, upload } from './content.ts'
 
 const codes = ({ failed }) => failed.map(({ file, code }) => `${file} ${code}`)
 
 test('1,000 files are added, moved, deleted and restored in one change each, and listed in pages', async (t) => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const { folders } = (await machines.start('nas')).peer
   await folders.create('f')
   await folders.put('f', 'first', streamOf('x'))
@@ -39,7 +39,7 @@ test('1,000 files are added, moved, deleted and restored in one change each, and
 })
 
 test('a batch overwrites nothing and reports each path that fails', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const { folders } = (await machines.start('nas')).peer
   await folders.create('f')
   for (const file of ['a', 'b', 'x/a', 'y/a', 'y/old', 'y/z/c']) await folders.put('f', file, streamOf(file))
@@ -69,7 +69,7 @@ test('a batch overwrites nothing and reports each path that fails', async () => 
 })
 
 test('undelete undoes one deletion at a time, and counts the files that stay deleted', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const { folders } = (await machines.start('nas')).peer
   await folders.create('f')
   for (const file of ['a', 'b', 'c', 'd']) await folders.put('f', `trip/${file}`, streamOf(file))
@@ -87,7 +87,7 @@ test('undelete undoes one deletion at a time, and counts the files that stay del
 })
 
 test('names that differ only in case or Unicode form are one name, except for put', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const { folders } = (await machines.start('nas')).peer
   await folders.create('f')
   const [composed, decomposed] = ['caf\u00e9', 'cafe\u0301']

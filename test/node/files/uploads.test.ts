@@ -6,12 +6,12 @@ import test from 'node:test'
 import { systemClock } from '../../../src/base/clock.ts'
 import { uploadFile } from '../../../src/cli/upload.ts'
 import { uploadLimits } from '../../../src/operations/served/uploads.ts'
+import { Cluster } from '../../twins/cluster.ts'
 import { until } from '../../twins/until.ts'
-import { Machines } from '../access/machines.ts'
 import { cidOf, MiB, namesIn, noise, streamOf, upload } from './content.ts'
 
 test('an upload survives a broken stream, a restart and a collection, and has the CID of a shared file', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const machine = await machines.start('nas')
   const video = noise(10 * MiB + 5)
   mkdirSync(machine.at('photos/disk'), { recursive: true })
@@ -43,7 +43,7 @@ test('an upload survives a broken stream, a restart and a collection, and has th
 })
 
 test('content decides what is skipped, and a claimed CID gives nothing from elsewhere', async () => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const { peer } = await machines.start('nas')
   const { folders } = peer
   await folders.create('other')
@@ -75,7 +75,7 @@ test('content decides what is skipped, and a claimed CID gives nothing from else
 })
 
 test('a full disk and a paused or one-way folder refuse an upload; what has arrived is kept for a day', async (t) => {
-  await using machines = new Machines()
+  await using machines = new Cluster()
   const machine = await machines.start('nas')
   const { folders, served } = machine.peer
   mkdirSync(machine.at('photos'))
@@ -113,7 +113,7 @@ test('a full disk and a paused or one-way folder refuse an upload; what has arri
 
 for (const isPrivate of [false, true])
   test(`an upload is skipped only while its content can be read${isPrivate ? ', in a private folder' : ''}`, async () => {
-    await using machines = new Machines()
+    await using machines = new Cluster()
     const holder = await machines.start('holder', { copies: 1 })
     const other = await machines.invite(holder, 'other', {}, { copies: 1 })
     const photo = noise(2 * MiB + 1)

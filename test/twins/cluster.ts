@@ -1,11 +1,18 @@
-// Real peers in one process that form a cluster on loopback, for tests of groups from end to end.
+// The harness for tests of clusters: real peers in this process, on loopback. `settle` is built on `wait`; polling is for what
+// `wait` does not promise.
 import { createHash } from 'node:crypto'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { seededRandom } from '../../src/base/random.ts'
+import { Home } from '../../src/home/home.ts'
 import { createPeer } from '../../src/index.ts'
-import { until } from '../twins/until.ts'
+import { decodeSecrets } from '../../src/net/secrets/secrets.ts'
+import { openPeer } from '../../src/operations/open.ts'
+import { deadlineMs, until } from './until.ts'
+
+const roundsMax = 10
 
 export const MiB = 1024 * 1024
 export const eventually = (what, holds) => until(what, holds, { everyMs: 100 })
@@ -77,24 +84,83 @@ export class Machine {
   }
 }
 
-export async function clusterOf(settings) {
-  const directory = mkdtempSync(join(tmpdir(), 'potluck-pool-'))
-  const machines = settings.map((one, at) => new Machine(join(directory, `m${at}`), { name: `m${at}`, ...one }))
-  const close = async () => {
-    await Promise.all(machines.map((machine) => machine.stop()))
-    rmSync(directory, { recursive: true, force: true })
+/** The machines of one test, which end with it. */
+export class Cluster extends Array {
+  static [Symbol.species] = Array
+  directory = mkdtempSync(join(tmpdir(), 'potluck-cluster-'))
+
+  /** Not started yet. */
+  create(name, settings = {}) {
+    this.push(new Machine(join(this.directory, name), { name, ...settings }))
+    return this.at(-1)
   }
+
+  async start(name, settings = {}) {
+    const machine = this.create(name, settings)
+    await machine.start()
+    return machine
+  }
+
+  /** Starts a machine that joins by the admin's invite, and waits until both list each other by name. */
+  async invite(admin, name, options = {}, settings = {}) {
+    const machine = await this.start(name, settings)
+    await machine.peer.join((await admin.peer.invite(options)).line)
+    await meet(admin, machine)
+    await knowsNames(admin, [machine])
+    if (options.role !== 'storage') await knowsNames(machine, [admin])
+    return machine
+  }
+
+  async [Symbol.asyncDispose]() {
+    await Promise.all(this.map((machine) => machine.stop()))
+    rmSync(this.directory, { recursive: true, force: true })
+  }
+}
+
+/** One machine for each of the settings, all members of one cluster. */
+export async function clusterOf(settings) {
+  const cluster = new Cluster()
+  for (const [at, one] of settings.entries()) cluster.create(`m${at}`, one)
   try {
-    await Promise.all(machines.map((machine) => machine.start()))
-    const { line } = await machines[0].peer.invite()
-    for (const machine of machines.slice(1)) await machine.peer.join(line)
-    for (const machine of machines) await sees(machine, machines.length)
-    for (const machine of machines) await knowsNames(machine, machines)
+    await Promise.all(cluster.map((machine) => machine.start()))
+    const { line } = await cluster[0].peer.invite()
+    for (const machine of cluster.slice(1)) await machine.peer.join(line)
+    await settle(cluster)
   } catch (error) {
-    await close()
+    await cluster[Symbol.asyncDispose]()
     throw error
   }
-  return Object.assign(machines, { [Symbol.asyncDispose]: close })
+  return cluster
+}
+
+/**
+ * Resolves when the running machines have finished their work, and each knows that of the others. Takes machines or peers.
+ * `despite`: kinds of reasons that the test expects, such as `away`. A test that a change travels by itself must not use this.
+ */
+export async function settle(machines, { folder, despite = [] } = {}) {
+  const peers = machines.map((one) => ('wait' in one ? one : one.peer)).filter(Boolean)
+  const wait = (peer) =>
+    peer.wait({ folder, timeoutMs: deadlineMs }).catch((error) => {
+      const { reasons } = error.shown ?? error
+      if (!reasons?.every(({ kind }) => despite.includes(kind))) throw error
+      return reasons.map(({ kind }) => kind)
+    })
+  // One machine's round may bring work to another, so only a round that changes nothing is the last.
+  for (let round = 0, before = []; round < roundsMax; round++) {
+    const results = await Promise.all(peers.map(wait))
+    if (isDeepStrictEqual(results, before)) return results
+    before = results
+  }
+  throw new Error(`the machines still change after ${roundsMax} rounds`)
+}
+
+export async function memberAt(machine, id) {
+  return (await Array.fromAsync(machine.peer.members())).find(({ peerId }) => peerId === id)
+}
+
+export async function meet(a, b) {
+  const sees = async (one, other) => typeof (await memberAt(one, other.id))?.used === 'number'
+  await eventually('two machines have met', async () => (await sees(a, b)) && (await sees(b, a)))
 }
 
 /** A name arrives after its machine has become a member. */
@@ -138,4 +204,13 @@ export async function proven(machine, name, copies, files) {
     throw new Error(`${error.message}: ${JSON.stringify(last)}`)
   })
   return last
+}
+
+export async function secretsAt(machine) {
+  return decodeSecrets(await new Home(machine.at('home')).readSecret('cluster.key'))
+}
+
+/** The home of a stopped machine, as a command without a running peer opens it. */
+export function offline(machine) {
+  return openPeer({ home: new Home(machine.at('home')), online: false, doing: 'test' })
 }

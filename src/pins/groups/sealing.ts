@@ -1,16 +1,9 @@
 // What the groups of a private folder need of its readers. A manifest lists sealed blocks, each with a label from which a reader
 // can tell the plaintext that it stands for. Types only; src/folders/private implements them.
 import type { CID } from 'multiformats/cid'
-import type { Abortable } from '../base/abort.ts'
-import type { BlockStore, Losses } from '../core/ports.ts'
-
-/** A block as a manifest lists it. */
-export interface Entry {
-  readonly cid: CID
-  readonly sizeBytes: number
-  /** Of a sealed block: tells a reader which plaintext it stands for. */
-  readonly label?: Uint8Array
-}
+import type { Abortable } from '../../base/abort.ts'
+import type { BlockStore, Losses } from '../../core/ports.ts'
+import type { Entry } from './manifest.ts'
 
 export interface Sealing {
   /** They have the folder's plaintext by its CIDs, and sealed blocks by theirs. */
@@ -25,6 +18,6 @@ export interface Sealing {
   namesOf(blocks: readonly CID[], options: Abortable): Promise<CID[][]>
   sealBytes(plain: Uint8Array): Promise<Uint8Array>
   openBytes(sealed: Uint8Array): Uint8Array | undefined
-  /** See `StoredSet.stateOf`. */
+  /** See `LiveSet.stateOf`. */
   stateOf(subject: CID, earlier: readonly CID[], options: Abortable): Promise<CID>
 }

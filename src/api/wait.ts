@@ -1,0 +1,56 @@
+// The signal that a peer has finished its work, and the reasons why it has not. Reasons are typed data;
+// src/operations/wait/text.ts turns them into sentences.
+import type { PeerId } from '../core/peer.ts'
+import { type OptionsOf, operation } from './operation.ts'
+import { count, list, nullable, object, optional, quantity, type TypeOf, text, word } from './schema.ts'
+
+export const waitReason = object({
+  kind: word(
+    [
+      ...['joining', 'asking', 'unreached', 'excluded', 'failed'],
+      ...['paused', 'directory', 'revoked', 'foreign', 'arriving', 'merging', 'unmerged'],
+      ...['scanning', 'changing', 'unshareable', 'localChanges', 'writing', 'unwritten', 'full', 'deselecting'],
+      ...['copying', 'holding', 'away', 'room', 'failing', 'untracked', 'lost'],
+    ] as const,
+    'docs/COMMANDS.md describes each',
+  ),
+  folder: optional(text()),
+  pin: optional(text('CID')),
+  peers: optional(list(text<PeerId>(), 'the machines that are waited for')),
+  files: optional(count()),
+  bytes: optional(count()),
+  paths: optional(list(text(), 'the first of the files')),
+  copies: optional(count('proven copies on machines that are here')),
+  wanted: optional(count('requested copies')),
+  why: optional(text('an error message')),
+})
+export type WaitReason = TypeOf<typeof waitReason>
+
+const settledFolder = object({
+  name: text(),
+  cid: nullable(text(), 'of its content; null while it is empty'),
+  files: count(),
+  copies: count('proven copies of the least-replicated block'),
+})
+export type SettledFolder = TypeOf<typeof settledFolder>
+
+const settled = object({
+  folders: list(settledFolder),
+  pins: count('pins that were checked'),
+})
+export type Settled = TypeOf<typeof settled>
+
+/** Throws UNSETTLED, which has `reasons`, and FOLDER_UNKNOWN. */
+export const wait = operation({
+  path: 'wait',
+  summary: 'Wait until local changes are shared, known changes are written and all possible copies are proven',
+  allows: 'write',
+  options: {
+    folder: optional(text('only this folder; default: all open folders and all pins')),
+    timeoutMs: optional(
+      quantity('duration', 'fail with the reasons after this time; default: wait while work goes on'),
+    ),
+  },
+  result: settled,
+})
+export type WaitOptions = OptionsOf<typeof wait>

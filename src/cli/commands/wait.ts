@@ -1,0 +1,27 @@
+// `potluck wait`: returns when the running peer has finished its work, for scripts that go on to switch off, unplug or read
+// elsewhere. The peer applies `--timeout` itself, so that it can answer with the reasons.
+import { resolve } from 'node:path'
+import { define, type Register } from '../define.ts'
+import { count } from './folder-versions.ts'
+
+export const registerWait: Register = (parent) =>
+  define(parent, {
+    name: 'wait',
+    args: '[folder]',
+    summary:
+      'wait until local changes are shared, known changes are written and all possible copies are proven; otherwise exit with code 4 and the reason',
+    examples: ['potluck wait', 'potluck wait photos --timeout 10m', 'potluck wait && potluck stop'],
+    async action(context, [typed]) {
+      const { output, signal } = context
+      const timeoutMs = context.delegateTimeout()
+      await using peer = await context.runningPeer()
+      const folder = typed !== undefined && /^\.\.?(\/|$)/.test(typed) ? resolve(typed) : typed
+      const settled = await peer.wait({ folder, timeoutMs, signal, onProgress: output.progress })
+      const lines = settled.folders.map(
+        ({ name, files, copies }) =>
+          `${name}: ${count(files, 'file')}${files + copies > 0 ? `, ${copies} proven ${copies === 1 ? 'copy' : 'copies'}` : ''}`,
+      )
+      if (settled.pins > 0) lines.push(`${count(settled.pins, 'pin')} with all possible copies`)
+      await output.result(settled, ['done', ...lines].join('\n  '))
+    },
+  })

@@ -1,0 +1,103 @@
+// The work of one folder, in the order in which `wait` needs it: merge the heads of the others, scan the directory, write the
+// result, prove its copies and publish it. The first two are barriers, which run once; the rest is observed until it is done.
+import type { SettledFolder, WaitReason } from '../../api/wait.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import type { Membership } from '../../core/ports.ts'
+import type { AllFolders } from '../../folders/all-folders.ts'
+import type { OpenFolder } from '../../folders/open-folder.ts'
+import type { DiskStatus } from '../../folders/types.ts'
+import { replicationReasons } from './decide.ts'
+import { waitLimits } from './limits.ts'
+
+export class FolderWork {
+  readonly folder: OpenFolder
+  /** Set by a check that found no reason. */
+  settled: SettledFolder | undefined
+  readonly #folders: Pick<AllFolders, 'requireCurrent'>
+  readonly #membership: Membership
+  #isMerged = false
+  #isScanned = false
+
+  /** `membership`: the members that can hold this folder. */
+  constructor(folder: OpenFolder, folders: Pick<AllFolders, 'requireCurrent'>, membership: Membership) {
+    this.folder = folder
+    this.#folders = folders
+    this.#membership = membership
+  }
+
+  /** `onStep` gets the reason for a step that may take long. */
+  async check(signal: AbortSignal, onStep: (reason: WaitReason) => void): Promise<WaitReason[]> {
+    const { folder } = this
+    const { name, isPaused, isView } = folder.options
+    if (folder.access === 'none') return [{ kind: 'revoked' }]
+    if (isPaused) return [{ kind: 'paused' }]
+    const merging = this.#isMerged ? [] : await this.#merge(signal, onStep)
+    if (!isView && !folder.isKnown) return [{ kind: 'foreign' }]
+    if (!isView && !folder.arrival.isComplete) return merging.length > 0 ? merging : [{ kind: 'arriving' }]
+    const scanning = this.#isScanned ? [] : await this.#scan(signal, onStep)
+    const { root } = folder.state
+    const { top } = folder.state.state
+    const onDisk = scanning.length > 0 ? scanning : diskReasons(folder.disk.status())
+    if (onDisk.some(({ kind }) => kind === 'writing' || kind === 'scanning')) return [...merging, ...onDisk]
+    const replication = await folder.replication.status({ signal })
+    const reasons = [...merging, ...onDisk, ...replicationReasons(replication, { hasHolder: this.#hasHolder })]
+    if (!isView) await folder.publishNow(signal)
+    if (reasons.length > 0) return reasons
+    // The disk and the copies must have been checked for the same state.
+    if (folder.state.root !== root) return [{ kind: 'merging' }]
+    this.settled = { name, cid: top?.picture.toString() ?? null, files: top?.files ?? 0, copies: replication.copies }
+    return []
+  }
+
+  async #merge(signal: AbortSignal, onStep: (reason: WaitReason) => void): Promise<WaitReason[]> {
+    onStep({ kind: 'merging' })
+    await this.#folders.requireCurrent(this.folder, signal)
+    const { unreached, unmerged } = await this.folder.mergeHeads(signal)
+    this.#isMerged = unreached.length + unmerged.length === 0
+    // Merged ignore rules may uncover local files.
+    if (this.#isMerged) this.#isScanned = false
+    if (unreached.length > 0) return [{ kind: 'unreached', peers: unreached }]
+    return unmerged.length > 0 ? [{ kind: 'unmerged', peers: unmerged }] : []
+  }
+
+  async #scan(signal: AbortSignal, onStep: (reason: WaitReason) => void): Promise<WaitReason[]> {
+    const { disk } = this.folder
+    onStep({ kind: 'scanning' })
+    try {
+      await disk.scan({ signal })
+    } catch (error) {
+      if (codeOf(error) !== 'FOLDER_PAUSED') throw error
+      return [{ kind: 'directory', why: sentenceOf(error) }]
+    }
+    this.#isScanned = !disk.status().pending
+    return this.#isScanned ? [] : [{ kind: 'changing' }]
+  }
+
+  /** A lean or partial directory is no copy, and its machine is not asked to hold one. */
+  get #hasHolder(): boolean {
+    const { others, state, self } = this.folder
+    const machines = [...others, { peer: self, keeps: state.roots.keeps }]
+    const keepsOf = new Map(machines.map(({ peer, keeps }) => [peer, keeps]))
+    return this.#membership.view().members.some(({ peer, capacity }) => capacity > 0 && keepsOf.get(peer) !== 'files')
+  }
+}
+
+/** Pure. */
+export function diskReasons(disk: DiskStatus): WaitReason[] {
+  const { missing, problems, localChanges = [], deselecting } = disk
+  const { files, bytes, cause, why } = missing
+  if (disk.state === 'paused') return [{ kind: 'directory', why: disk.why }]
+  if (disk.failure !== undefined) return [{ kind: 'failed', why: disk.failure }]
+  if (disk.state === 'scanning') return [{ kind: 'scanning' }]
+  if (disk.isWriting) return [{ kind: 'writing', files, bytes }]
+  const named = (all: readonly { path: string }[]): Pick<WaitReason, 'files' | 'paths'> => ({
+    files: all.length,
+    paths: all.slice(0, waitLimits.pathsNamed).map(({ path }) => path),
+  })
+  const reasons: WaitReason[] = []
+  if (cause) reasons.push({ kind: cause === 'full' ? 'full' : 'unwritten', files, bytes, why })
+  if (problems[0]) reasons.push({ kind: 'unshareable', ...named(problems), why: problems[0].why })
+  if (localChanges.length > 0) reasons.push({ kind: 'localChanges', ...named(localChanges) })
+  if (deselecting) reasons.push({ kind: 'deselecting', files: deselecting.files, bytes: deselecting.bytes })
+  return reasons
+}

@@ -1,0 +1,68 @@
+// The work on replicas outside the open folders: the cluster's pins, and what this machine holds for others.
+// The pins are listed once; after that only the unfinished ones are checked.
+import { CID } from 'multiformats/cid'
+import type { WaitReason } from '../../api/wait.ts'
+import type { Pins } from '../../pins/types.ts'
+import { listPins, type PinningDeps } from '../pins.ts'
+import { obstacleOf, pinReasons } from './decide.ts'
+import { waitLimits } from './limits.ts'
+
+export class PinWork {
+  count = 0
+  readonly #pinning: PinningDeps
+  readonly #pins: Pins
+  /** By CID, the reasons of the last check; those checked longest ago come first. */
+  #unfinished: Map<string, WaitReason[]> | undefined
+
+  constructor(pinning: PinningDeps, pins: Pins) {
+    this.#pinning = pinning
+    this.#pins = pins
+  }
+
+  async check(signal: AbortSignal): Promise<WaitReason[]> {
+    if (this.#unfinished) await this.#checkSome(this.#unfinished, signal)
+    else this.#unfinished = await this.#list(signal)
+    return [...this.#unfinished.values()].flat()
+  }
+
+  async #list(signal: AbortSignal): Promise<Map<string, WaitReason[]>> {
+    const unfinished = new Map<string, WaitReason[]>()
+    this.count = 0
+    for await (const info of listPins(this.#pinning, { signal })) {
+      this.count++
+      const reasons = pinReasons(info)
+      if (reasons.length > 0) unfinished.set(info.cid, reasons)
+    }
+    return unfinished
+  }
+
+  /** Goes on while pins turn out to be finished. */
+  async #checkSome(unfinished: Map<string, WaitReason[]>, signal: AbortSignal): Promise<void> {
+    const checkOne = async ([text, before]: [string, WaitReason[]]): Promise<void> => {
+      const cid = CID.parse(text)
+      const info = await this.#pins.status(cid, { signal })
+      const reasons = info ? pinReasons(info) : (await this.#pins.isRemoved(cid, { signal })) ? [] : before
+      unfinished.delete(text)
+      if (reasons.length > 0) unfinished.set(text, reasons)
+    }
+    for (let size = Number.POSITIVE_INFINITY; unfinished.size < size; ) {
+      size = unfinished.size
+      await Promise.all(unfinished.entries().take(waitLimits.pinsAtOnce).toArray().map(checkOne))
+    }
+  }
+}
+
+/** What only the totals show: replicas that this machine is fetching, and blocked folders other than `except`. */
+export async function holdingReasons(
+  pins: Pins,
+  except: readonly string[],
+  signal: AbortSignal,
+): Promise<WaitReason[]> {
+  const { reasons } = await pins.waiting({ except, signal })
+  const { reservedBytes } = pins.summary()
+  const blocked = reasons.filter(({ cause }) => cause !== 'members')
+  return [
+    ...(reservedBytes > 0 ? [{ kind: 'holding' as const, bytes: reservedBytes }] : []),
+    ...blocked.map(({ cause, why }) => ({ kind: obstacleOf(cause), why })),
+  ]
+}
