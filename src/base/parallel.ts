@@ -19,3 +19,9 @@ export async function eachOf<T>(
   )
   await Promise.all(lanes)
 }
+
+export function chunksOf<T>(items: readonly T[], length: number): T[][] {
+  return Array.from({ length: Math.ceil(items.length / length) }, (_, at) =>
+    items.slice(at * length, (at + 1) * length),
+  )
+}

@@ -192,3 +192,8 @@ export function sha256Text(content: Uint8Array | string, encoding: 'binary' | 'h
 function hashed(name: string, bytes: Uint8Array): Uint8Array {
   return bytesOfText(hash(name, bytes, 'binary'))
 }
+
+/** A map key that is the same for all CIDs of the same bytes. */
+export function keyOfBlock({ multihash }: CID): string {
+  return textOf(multihash.bytes)
+}

@@ -550,6 +550,8 @@ export const limits = {
   /** Pins without a reachable copy whose lost files `status` looks for. */
   pinsNamedDown: 8,
   reasonsListed: 5,
+  /** Lost files that a status names. */
+  lostPathsNamed: 100,
   /** Members, in ring order, that are considered first as holders of a pin: nearly always they are enough, and all 500 cost time. */
   pinCandidatesFirst: 16,
   /** Records of pins being written, or compared with what is here, at a time. */

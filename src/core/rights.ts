@@ -28,14 +28,55 @@ export const equalRights: Rights = {
   onChange: () => () => {},
 }
 
-/** Throws ROLE_REFUSED. `action` completes "only an admin can …". */
-export function requireAdmin(rights: Pick<Rights, 'roleOf'>, peer: PeerId, action: string): void {
+export interface Permission {
+  /** The lowest role that may do it. */
+  least: 'admin' | 'member'
+  /** Completes "only an admin can …". */
+  text: string
+  /** An operation that is refused before it starts; with `option`, only if that is set. */
+  operation?: string
+  option?: string
+  /** Keys of records that receivers take only from such an author: any write, or only a removal. */
+  writes?: RegExp
+  removes?: RegExp
+}
+
+const table = {
+  invite: { least: 'admin', text: 'invite', operation: 'invite' },
+  forgetMachine: { least: 'admin', text: 'forget a machine', operation: 'forget' },
+  replaceSecret: { least: 'admin', text: 'replace the secret', operation: 'rotate' },
+  changeRoles: { least: 'admin', text: 'change roles', operation: 'role' },
+  acceptLoss: { least: 'admin', text: 'accept a loss', operation: 'recover', option: 'acceptLoss' },
+  removeOthersKey: { least: 'admin', text: "remove another machine's key" },
+  removeFolder: { least: 'admin', text: 'remove a folder', writes: /^folder-ended\//, removes: /^folder\// },
+  restoreFolder: { least: 'admin', text: 'restore a folder from the trash' },
+  purgeVersions: { least: 'admin', text: 'purge versions' },
+  shortenRetention: { least: 'admin', text: 'shorten how long a folder keeps its versions' },
+  skipTrash: { least: 'admin', text: 'remove a pin without the trash' },
+  readCustody: { least: 'admin', text: 'ask what a holder has in custody' },
+  releaseCustody: { least: 'admin', text: 'release what holders have in custody', writes: /^release\// },
+  writeRecords: { least: 'member', text: 'write names, pins and folders' },
+} satisfies Record<string, Permission>
+export type Action = keyof typeof table
+
+/** Who may do what. The operations' guard, the components and the receivers of records all go by it. */
+export const permissions: Readonly<Record<Action, Permission>> = table
+export const actions = Object.keys(table) as Action[]
+
+export function may(rights: Pick<Rights, 'roleOf'>, peer: PeerId, action: Action): boolean {
   const role = rights.roleOf(peer)
-  if (role === 'admin') return
+  return role === 'admin' || role === permissions[action].least
+}
+
+/** Throws ROLE_REFUSED. */
+export function requireRight(rights: Pick<Rights, 'roleOf'>, peer: PeerId, action: Action): void {
+  if (may(rights, peer, action)) return
+  const [role, { least, text }] = [rights.roleOf(peer), permissions[action]]
+  const who = least === 'admin' ? 'an admin' : 'an admin or a member'
   const has = role ? `has the role ${role}` : 'is not admitted'
   throw new CoreError(
     'ROLE_REFUSED',
-    `only an admin can ${action}, and this machine ${has}; 'potluck members' shows the admins`,
+    `only ${who} can ${text}, and this machine ${has}; 'potluck members' shows the admins`,
   )
 }
 

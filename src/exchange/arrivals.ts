@@ -1,7 +1,6 @@
 // Who waits for which block of a fetch, and whether anybody wants to have it in the store.
 import type { CID } from 'multiformats/cid'
-import type { Block } from '../core/block.ts'
-import { nameOf } from './wants.ts'
+import { type Block, keyOfBlock } from '../core/block.ts'
 
 export type Listener = (block: Block) => void
 
@@ -21,7 +20,7 @@ export class Arrivals {
   readonly #waiting = new Map<string, Waiting>()
 
   add(cid: CID, listener: Listener, { isKept = true, onLacking }: Awaiting): void {
-    const name = nameOf(cid)
+    const name = keyOfBlock(cid)
     const waiting = this.#waiting.get(name) ?? { impatient: [], listeners: [], isKept: false }
     waiting.listeners.push(listener)
     if (onLacking) waiting.impatient.push(onLacking)
@@ -30,15 +29,15 @@ export class Arrivals {
   }
 
   isKept(cid: CID): boolean {
-    return this.#waiting.get(nameOf(cid))?.isKept ?? false
+    return this.#waiting.get(keyOfBlock(cid))?.isKept ?? false
   }
 
   lacking(cid: CID): void {
-    for (const tell of this.#waiting.get(nameOf(cid))?.impatient.splice(0) ?? []) tell()
+    for (const tell of this.#waiting.get(keyOfBlock(cid))?.impatient.splice(0) ?? []) tell()
   }
 
   tell(block: Block): void {
-    const name = nameOf(block.cid)
+    const name = keyOfBlock(block.cid)
     const { listeners = [] } = this.#waiting.get(name) ?? {}
     this.#waiting.delete(name)
     for (const listener of listeners) listener(block)

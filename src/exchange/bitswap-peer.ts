@@ -6,6 +6,7 @@ import type { CID } from 'multiformats/cid'
 import { abortable, withDeadline } from '../base/abort.ts'
 import { type Clock, sleep } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
+import { keyOfBlock } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { PeerBudget, Share } from '../core/peer-budget.ts'
@@ -27,7 +28,6 @@ import { ExchangeError } from './errors.ts'
 import type { Held } from './held.ts'
 import type { Supplier, SupplierEvents } from './supplier.ts'
 import type { Throttle } from './throttle.ts'
-import { nameOf } from './wants.ts'
 
 export interface BitswapDeps {
   network: Network
@@ -117,7 +117,7 @@ export class BitswapPeer {
   want(supplier: BitswapSupplier, cids: CID[], type: 'block' | 'have'): void {
     this.#suppliers.add(supplier)
     for (const cid of cids) {
-      const name = nameOf(cid)
+      const name = keyOfBlock(cid)
       const waiting = this.#waiting.get(name) ?? { cid, suppliers: new Set() }
       waiting.suppliers.add(supplier)
       this.#waiting.set(name, waiting)
@@ -158,7 +158,7 @@ export class BitswapPeer {
     if ('want' in said) return this.#hearWant(said.want)
     if ('block' in said) return await this.#answered(said.block.cid, said.block.bytes)
     const { cid, have } = said.presence
-    const name = nameOf(cid)
+    const name = keyOfBlock(cid)
     if (have) for (const supplier of this.#waiting.get(name)?.suppliers ?? []) supplier.hearHave(cid)
     else if (this.#waiting.has(name)) {
       // It would remember the want, and send the block for nothing if it gets it later.
@@ -168,7 +168,7 @@ export class BitswapPeer {
   }
 
   #hearWant(want: WantEntry): void {
-    const name = nameOf(want.cid)
+    const name = keyOfBlock(want.cid)
     this.#forget(name)
     if (want.cancel) this.#answers.delete(name)
     else if (this.#deps.store.has(want.cid)) this.#answer(want)
@@ -179,7 +179,7 @@ export class BitswapPeer {
   }
 
   #answer({ cid, type }: WantEntry): void {
-    const name = nameOf(cid)
+    const name = keyOfBlock(cid)
     const inPlace = (this.#deps.store.sizeOf(cid) ?? 0) <= inlineAnswerBytes
     const tellsBlock = type === 'block' || inPlace || this.#answers.get(name)?.tells === 'block'
     this.#answers.set(name, { cid, tells: tellsBlock ? 'block' : 'have' })
@@ -194,7 +194,7 @@ export class BitswapPeer {
   }
 
   async #answered(cid: CID, bytes: Uint8Array | undefined): Promise<void> {
-    const name = nameOf(cid)
+    const name = keyOfBlock(cid)
     const waiting = this.#waiting.get(name)
     if (!waiting) {
       for (const supplier of this.#suppliers) supplier.hearNoise()

@@ -5,7 +5,7 @@
 // do not count. A supplier that may have only part of the content is asked for what locations.ts expects it to have.
 
 import type { CID } from 'multiformats/cid'
-import { textOf } from '../base/bytes.ts'
+import { keyOfBlock } from '../core/block.ts'
 import type { PeerId } from '../core/peer.ts'
 import { holders, type Locatable, Locations, type PeerSet } from './locations.ts'
 
@@ -57,7 +57,7 @@ export class Wants {
   }
 
   get(cid: CID): Want | undefined {
-    return this.#wants.get(nameOf(cid))
+    return this.#wants.get(keyOfBlock(cid))
   }
 
   /** How many a supplier has been asked for and not answered. */
@@ -89,7 +89,7 @@ export class Wants {
 
   /** False if it is wanted already; being urgent, it moves to the front all the same. */
   add(cid: CID, { urgent = false }: { urgent?: boolean } = {}): boolean {
-    const name = nameOf(cid)
+    const name = keyOfBlock(cid)
     const known = this.#wants.get(name)
     const want = known ?? this.#create(cid, urgent)
     this.#wants.set(name, want)
@@ -151,7 +151,7 @@ export class Wants {
 
   /** The block has come and is good: nobody need bring it any more. False if it was not wanted (any longer). */
   received(cid: CID): boolean {
-    const name = nameOf(cid)
+    const name = keyOfBlock(cid)
     const want = this.#wants.get(name)
     if (!want) return false
     this.#wants.delete(name)
@@ -276,9 +276,4 @@ export class Wants {
 
 function isWaiting({ askedOf }: Want): boolean {
   return askedOf.length === 0
-}
-
-/** The same for all CIDs of one block. */
-export function nameOf(cid: CID): string {
-  return textOf(cid.multihash.bytes)
 }

@@ -114,13 +114,6 @@ export class AllFolders implements AsyncDisposable {
     return this.#records.requireMajority(name, options)
   }
 
-  /** True if this machine reads a private folder that has not been removed. */
-  async hasPrivate(options: Abortable = {}): Promise<boolean> {
-    for (const folder of await this.private.current())
-      if (folder.access !== 'none' && (await isDefined(folder, options))) return true
-    return false
-  }
-
   /** Throws FOLDER_EXISTS and ROLE_REFUSED. */
   share(wish: ShareOptions): Promise<OpenFolder> {
     return this.#opening.run(async () => {

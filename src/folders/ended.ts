@@ -53,7 +53,7 @@ export class EndedFolders {
   async restore(ended: Ended, options: Abortable): Promise<void> {
     const { records, pins } = this.#deps
     const { name, ids, keepMs, states } = ended
-    this.#guard.requireAdmin('restore a folder from the trash')
+    this.#guard.requireRight('restoreFolder')
     const known = await records.get(name, options)
     if (known?.ids.some((id) => !ids.includes(id)))
       throw new FoldersError('FOLDER_EXISTS', `another folder is called '${name}' by now; it would have to end first`)

@@ -243,7 +243,7 @@ export class Folders implements AsyncDisposable {
 
   /** No machine keeps it in step any more; the files stay on all. Throws FOLDER_UNKNOWN and ROLE_REFUSED. */
   async end(name: string, { signal }: Abortable = {}): Promise<void> {
-    this.guard.requireAdmin('remove a folder')
+    this.guard.requireRight('removeFolder')
     const { records } = this.#deps
     const known = await records.get(name, { signal })
     if ((!known || known.isEnded) && !this.get(name)) throw unknownFolder(name)

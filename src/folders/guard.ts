@@ -4,7 +4,7 @@
 import type { Abortable } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Membership, Table } from '../core/ports.ts'
-import { equalRights, type Rights, requireAdmin } from '../core/rights.ts'
+import { type Action, equalRights, may, type Rights, requireRight } from '../core/rights.ts'
 import type { Pins } from '../pins/types.ts'
 import type { Definition, FolderRecords } from './records.ts'
 import { ReleaseIntent } from './release-intent.ts'
@@ -37,13 +37,13 @@ export class FolderGuard {
     return this.#rights.isRestricted
   }
 
-  get isAdmin(): boolean {
-    return this.#rights.roleOf(this.#deps.membership.self) === 'admin'
+  may(action: Action): boolean {
+    return may(this.#rights, this.#deps.membership.self, action)
   }
 
   /** Throws ROLE_REFUSED. */
-  requireAdmin(action: string): void {
-    requireAdmin(this.#rights, this.#deps.membership.self, action)
+  requireRight(action: Action): void {
+    requireRight(this.#rights, this.#deps.membership.self, action)
   }
 
   /** Call this before a folder's retention is changed. `open`: the folder, if it is open here. Throws ROLE_REFUSED. */
@@ -56,7 +56,7 @@ export class FolderGuard {
     const localMs = open?.retention.keepMs ?? initialMs
     const setting = chooseRetention(await records.retention(ids, { signal }), localMs, this.#rights)
     const isShorter = keepMs < (setting?.keepMs ?? localMs)
-    if (isShorter) this.requireAdmin('shorten how long a folder keeps its versions')
+    if (isShorter) this.requireRight('shortenRetention')
     for (const id of ids) await pins.history.statePeriod(id, keepMs, { signal })
     if (isShorter && open) await new ReleaseIntent(this.#deps, open.options.id).awaitExpiry(keepMs)
   }
@@ -71,7 +71,7 @@ export class FolderGuard {
     options: Abortable = {},
   ): Promise<boolean> {
     const { records, pins } = this.#deps
-    if (found?.isEnded && found.authors.some((peer) => this.#rights.roleOf(peer) === 'admin')) return true
+    if (found?.isEnded && found.authors.some((peer) => may(this.#rights, peer, 'removeFolder'))) return true
     const isReleased = await pins.history.isFolderReleased(id, options)
     // The second is for a folder that was removed before the cluster had roles.
     if (isReleased || (await records.ended(options)).some(({ ids }) => ids.includes(id))) return true

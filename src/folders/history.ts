@@ -38,7 +38,7 @@ export class FolderHistory {
   /** Removes all versions at and below a path; returns how many. Throws ROLE_REFUSED and FOLDER_PATH_UNKNOWN. */
   async purge(name: string, names: readonly string[], signal: AbortSignal): Promise<number> {
     const { guard } = this.#folders
-    guard.requireAdmin('purge versions')
+    guard.requireRight('purgeVersions')
     return await this.#folders.write(name, signal, async ({ state, options }) => {
       await changesIn(state.nodes, state.state.top, { most: 1, names })
       const purged = await state.purge(names, { signal })
@@ -50,7 +50,7 @@ export class FolderHistory {
   /** What the holders saw of a folder at a time. Undefined unless this is an admin, and some holder has a snapshot. */
   async evidence(folder: OpenFolder, atMs: number, options: Abortable = {}): Promise<Evidence | undefined> {
     const { guard } = this.#folders
-    if (!guard.hasRoles || !guard.isAdmin) return undefined
+    if (!guard.hasRoles || !guard.may('readCustody')) return undefined
     const found: Found[] = []
     for (const id of folder.ids) {
       const { bySource, manifests } = await this.#deps.pins.history.snapshots(id, atMs, options)

@@ -11,7 +11,7 @@ import type { Turns } from '../base/turns.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import type { Fetcher, Membership, Table, TableOperation } from '../core/ports.ts'
-import { equalRights, type Rights } from '../core/rights.ts'
+import { equalRights, may, type Rights } from '../core/rights.ts'
 import { count, flag, message, row, type TypeOf, text } from '../core/shapes.ts'
 import { times } from '../core/times.ts'
 import { isReplicated, isSubject } from '../pins/safety/summary.ts'
@@ -21,7 +21,7 @@ import { invalid } from './errors.ts'
 import { includes } from './map/join.ts'
 import type { FolderRecords } from './records.ts'
 import { releaseIntentKeys } from './release-intent.ts'
-import { compactionKey } from './replication/upkeep.ts'
+import { compactionKey } from './replication/hooks.ts'
 import { readState, type StateDeps } from './state.ts'
 import { dropState, keptState } from './state-roots.ts'
 
@@ -108,7 +108,7 @@ export class LeftFolders implements Worker {
     const ended = hasEnded ? (await records.ended(options)).find(({ ids }) => ids.includes(id)) : undefined
     if (ended && clock.nowMs() - ended.atMs < times.trashMs) return
     const { rights = equalRights, membership } = this.#deps
-    if (ended && rights.roleOf(membership.self) === 'admin') await records.forgetEnded(ended, options)
+    if (ended && may(rights, membership.self, 'removeFolder')) await records.forgetEnded(ended, options)
     if (!hasEnded && !(await this.#isElsewhere(id, name, options))) return
     await this.#turns.run(async () => {
       // Opened again meanwhile.

@@ -7,8 +7,8 @@ import type { StepResult, Worker } from '../base/worker.ts'
 import { type Block, codecs } from '../core/block.ts'
 import type { Losses } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import { walkBlocks } from '../core/walk.ts'
 import { linksOf } from '../files/unixfs/links.ts'
-import { walkBlocks } from '../pins/groups/walk.ts'
 import type { OpenFolder, OpenFolderDeps } from './open-folder.ts'
 
 export interface MapRepairDeps extends Pick<OpenFolderDeps, 'records' | 'membership' | 'pins' | 'clock'> {

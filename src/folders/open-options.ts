@@ -1,7 +1,7 @@
 // The options with which a folder is open on this machine, and the checks between them. Pure.
 import { join, resolve } from 'node:path'
+import type { Keeps } from '../pins/folder-set.ts'
 import { FoldersError } from './errors.ts'
-import type { Keeps } from './records.ts'
 import type { DiskOptions } from './types.ts'
 
 /** They never change on an open folder: it is closed, and opened with the new ones. */

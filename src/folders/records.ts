@@ -8,14 +8,12 @@ import type { PeerId } from '../core/peer.ts'
 import { cid, count, flag, list, map, maybe, message, sentence, type TypeOf, text, word } from '../core/shapes.ts'
 import { times } from '../core/times.ts'
 import { lastDateMs } from '../core/units.ts'
-import { prefixOfSet } from '../pins/groups/record.ts'
+import type { Keeps } from '../pins/folder-set.ts'
+import { prefixOfSet } from '../pins/group-keys.ts'
 import { pinOf } from '../pins/pin.ts'
 import { requireName } from '../records/names.ts'
 import type { Found, Records } from '../records/types.ts'
 import { invalid } from './errors.ts'
-
-/** `all`: every version, in its store. `files`: a lean or partial directory. `nothing`: it has no directory. */
-export type Keeps = 'all' | 'files' | 'nothing'
 
 const definition = map('folder', {
   /** Random: a folder that is ended and shared anew under its name is another. */

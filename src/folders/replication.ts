@@ -1,7 +1,6 @@
 // Replication of one folder: the workers that put its blocks into groups, and what is proven about their copies.
 // It is the only part of an open folder that talks to the pins. replication/legacy.ts serves members of release e252ece.
 
-import type { CID } from 'multiformats/cid'
 import type { Replication } from '../api/pins.ts'
 import { type Abortable, abortable } from '../base/abort.ts'
 import { sleep } from '../base/clock.ts'
@@ -9,29 +8,24 @@ import { sentenceOf } from '../base/errors.ts'
 import { Scope } from '../base/scope.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
 import { times } from '../core/times.ts'
-import { groupLimits } from '../pins/groups/limits.ts'
-import type { LiveSet } from '../pins/groups/live-set.ts'
-import { copiesOf } from '../pins/pin.ts'
-import { type GroupState, holdersOf, isReplicated, isSubject, summarize } from '../pins/safety/summary.ts'
+import type { FolderSet } from '../pins/folder-set.ts'
+import { isReplicated } from '../pins/safety/summary.ts'
 import { FoldersError } from './errors.ts'
 import { includes } from './map/join.ts'
 import type { State } from './map/types.ts'
 import type { Head } from './records.ts'
-import { Grouping } from './replication/grouping.ts'
+import { hooksOf } from './replication/hooks.ts'
 import { Copying, completeState, hasWholeCopies, legacyStatus } from './replication/legacy.ts'
-import { LostFileFinder } from './replication/lost-files.ts'
-import type { ReplicatedFolder, ReplicationDeps } from './replication/types.ts'
+import type { OwningFolder, ReplicationDeps } from './replication/types.ts'
 import { readState } from './state.ts'
 import { VersionExpiry } from './version-expiry.ts'
 
 export class FolderReplication implements AsyncDisposable {
   /** They must not run while the folder is paused. */
   readonly workers: readonly Worker[]
+  readonly set: FolderSet
   readonly #deps: ReplicationDeps
-  readonly #folder: ReplicatedFolder
-  readonly #set: LiveSet
-  readonly #grouping: Grouping
-  readonly #lostFiles: LostFileFinder
+  readonly #folder: OwningFolder
   readonly #scope = new Scope()
   /** Monotonic time since when holding has waited for the disk. */
   #yieldingSinceMs: number | undefined
@@ -41,47 +35,38 @@ export class FolderReplication implements AsyncDisposable {
   /** Many set-aside files ask in a row. */
   #lastProof: { key: string; atMs: number; isProven: Promise<boolean> } | undefined
 
-  constructor(folder: ReplicatedFolder, deps: ReplicationDeps) {
+  constructor(folder: OwningFolder, deps: ReplicationDeps) {
     const { pool } = deps.pins
     const { id, isView } = folder.options
     this.#deps = deps
     this.#folder = folder
-    this.#set = this.#scope.use(pool.open(id))
-    this.#isMigrating = folder.state.roots.whole !== undefined && !this.#set.isSealed
-    this.#grouping = new Grouping(folder, deps, this.#set)
-    this.#scope.defer(this.#set.deps.store.onLost(() => this.#grouping.noteLoss()))
-    this.#lostFiles = new LostFileFinder(folder.state, this.#set)
+    this.set = this.#scope.use(pool.replicate(folder, hooksOf(folder, deps)))
+    this.#isMigrating = folder.state.roots.whole !== undefined && !this.set.isSealed
     if (!isView && folder.access !== 'none')
-      this.#scope.use(pool.gate(id, (signal, sizeBytes) => this.#mayFetch(signal, sizeBytes)))
-    folder.state.mayUpgrade = () => this.#set.isSealed || pool.upgrades.pending().length === 0
+      this.#scope.use(pool.gate(id, (signal, isLarge) => this.#mayFetch(signal, isLarge)))
+    folder.state.mayUpgrade = () => this.set.isSealed || pool.upgrades.pending().length === 0
     const expiry = folder.access === 'write' ? [new VersionExpiry(folder, deps)] : []
-    this.workers = [this.#grouping, ...expiry, ...(this.#set.isSealed ? [] : [this.#legacyWorker()])]
-  }
-
-  get set(): LiveSet {
-    return this.#set
+    this.workers = [this.set.worker, ...expiry, ...(this.set.isSealed ? [] : [this.#legacyWorker()])]
   }
 
   /** What this machine tells the others about its copy. */
   head(): Pick<Head, 'isWhole' | 'keeps' | 'grouped'> {
     const { isWhole, keeps } = this.#folder.state.roots
-    return { isWhole: isWhole && this.#countsWhole, keeps, ...(this.#set.isSealed && { grouped: this.#set.covered }) }
+    return { isWhole: isWhole && this.#countsWhole, keeps, ...(this.set.isSealed && { grouped: this.set.covered }) }
   }
 
   /** Calls back when a state of a private folder has been grouped. */
   onGrouped(listener: () => void): void {
-    if (this.#set.isSealed) this.#scope.defer(this.#grouping.covered.add(listener))
+    if (this.set.isSealed) this.#scope.defer(this.set.onCovered(listener))
   }
 
   /** Other machines can fetch the state of a private folder only from its groups. */
   async untilFetchable(signal: AbortSignal): Promise<void> {
     const { cid } = this.#folder.state
-    if (!this.#set.isSealed || !cid || this.#set.covered?.equals(cid)) return
+    if (!this.set.isSealed || !cid || this.set.covered?.equals(cid)) return
     const { promise, resolve } = Promise.withResolvers<void>()
     using _listening = {
-      [Symbol.dispose]: this.#grouping.covered.add(
-        () => void (this.#set.covered?.equals(this.#folder.state.cid) && resolve()),
-      ),
+      [Symbol.dispose]: this.set.onCovered(() => void (this.set.covered?.equals(this.#folder.state.cid) && resolve())),
     }
     await abortable(promise, signal)
   }
@@ -90,34 +75,26 @@ export class FolderReplication implements AsyncDisposable {
   async isSafe(state: State): Promise<boolean> {
     const { store, clock } = this.#deps
     if (this.#isLegacy && (await hasWholeCopies(this.#folder, this.#deps, state))) return true
-    const { covered } = this.#set
+    const { covered } = this.set
     const checked = covered && (await readState(store, covered).catch(() => undefined))
     if (!checked || !includes(checked, state)) return false
     const [key, atMs] = [covered.toString(), clock.monotonicMs()]
     if (this.#lastProof?.key !== key || atMs - this.#lastProof.atMs >= times.folderEchoMs)
-      this.#lastProof = { key, atMs, isProven: this.#isProvenElsewhere().catch(() => false) }
+      this.#lastProof = { key, atMs, isProven: this.set.isProvenElsewhere().catch(() => false) }
     return await this.#lastProof.isProven
   }
 
   async status(options: Abortable = {}): Promise<Replication> {
-    const { state, ids, options: opened } = this.#folder
     const wanted = this.#deps.copies()
-    if (!state.cid) {
+    if (!this.#folder.state.cid) {
       const none = { wanted, copies: 0, copiesWithAway: 0, holders: [], groups: 0 }
       const isEmpty = this.#folder.others.every(({ root }) => !root)
       return isEmpty ? { ...none, state: 'safe' } : { ...none, state: 'unknown', why: 'its state has not arrived here' }
     }
-    for (const id of ids) this.#set.follow(id)
-    if (!this.#grouping.isLoaded) await this.#set.refresh(options)
+    await this.set.load(options)
     const legacy = this.#countsWhole ? await legacyStatus(this.#folder, this.#deps, options) : undefined
-    if (legacy && !this.#grouping.isActive) return legacy
-    const { cid } = state
-    const wasCovered = this.#set.covered?.equals(cid) === true
-    const states = await this.#set.states(options)
-    const isWorking = !opened.isView && !opened.isPaused
-    const isCovered =
-      (wasCovered && !this.#set.mayHaveShrunk) || (!isWorking && (await this.#isSubject(states, cid, options)))
-    const grouped = await this.#statusOf(states, isCovered ? cid : undefined, options)
+    if (legacy && !this.set.isActive) return legacy
+    const grouped = await this.set.status(options)
     return legacy && !grouped.lost && legacy.copiesWithAway > grouped.copiesWithAway ? legacy : grouped
   }
 
@@ -125,47 +102,12 @@ export class FolderReplication implements AsyncDisposable {
     return this.#scope.close()
   }
 
-  async #isSubject(states: readonly GroupState[], root: CID, options: Abortable): Promise<boolean> {
-    const [names = [root]] = (await this.#set.deps.sealing?.namesOf([root], options)) ?? []
-    return names.some((name) => isSubject(states, name))
-  }
-
-  async #statusOf(states: readonly GroupState[], covered: CID | undefined, options: Abortable): Promise<Replication> {
-    const summary = summarize(states, this.#deps.copies())
-    const { lost, isOutdated } = await this.#lostFiles.find(states, options)
-    const unproven = { ...summary, copies: 0, copiesWithAway: 0, holders: [], ...(lost && { lost }) }
-    if (lost?.files) return { ...unproven, state: 'unavailable' }
-    // The losses must be those of the same state.
-    if (covered && !isOutdated && (!lost || covered === this.#folder.state.cid))
-      return { ...summary, ...(lost && { lost }) }
-    const why = this.#folder.options.isPaused
-      ? 'it is paused here, and its last changes have no copies'
-      : this.#grouping.failure
-    if (why !== undefined) return { ...unproven, state: 'waiting', why, cause: 'failing' }
-    return { ...unproven, state: summary.state === 'safe' ? 'copying' : summary.state }
-  }
-
-  async #isProvenElsewhere(): Promise<boolean> {
-    const { self } = this.#deps.membership
-    const { readable } = this.#set.deps
-    const isHolder = this.#folder.state.roots.keeps === 'all'
-    const states = (await this.#set.states({})).filter(({ pin }) => pin?.group.blocks !== 0)
-    const isHeld = (state: GroupState): boolean => {
-      const needed = Math.min(state.pin ? copiesOf(state.pin) : 0, state.report?.possible ?? 0) - Number(isHolder)
-      return holdersOf(state).filter((peer) => peer !== self).length >= Math.max(1, needed)
-    }
-    const hasOnlyCopy = this.#set.ungrouped().some((cid) => readable.has(cid))
-    return (
-      states.length > 0 && states.every(isHeld) && this.#grouping.isLoaded && !this.#set.mayHaveShrunk && !hasOnlyCopy
-    )
-  }
-
   /** The files that people wait for go first. They are most of what is missing, and are not fetched twice. */
-  async #mayFetch(signal: AbortSignal, sizeBytes = 0): Promise<void> {
+  async #mayFetch(signal: AbortSignal, isLarge = false): Promise<void> {
     const { clock } = this.#deps
     const { disk, options } = this.#folder
     if (options.isPaused) throw new FoldersError('FOLDER_PAUSED', `the folder '${options.name}' is paused there`)
-    while (disk.isFetching || (sizeBytes >= groupLimits.collectBytes && this.#awaitsFirstFiles)) {
+    while (disk.isFetching || (isLarge && this.#awaitsFirstFiles)) {
       this.#yieldingSinceMs ??= clock.monotonicMs()
       if (clock.monotonicMs() - this.#yieldingSinceMs >= times.folderDiskFirstMs) return
       await sleep(clock, times.folderDiskLookMs, signal)
@@ -176,7 +118,7 @@ export class FolderReplication implements AsyncDisposable {
   /** The groups of a private folder come before its state. Fetched first, they would be stored encrypted and then once more. */
   get #awaitsFirstFiles(): boolean {
     const { state, options } = this.#folder
-    if (!this.#set.isSealed || options.path === undefined || this.#hadFiles) return false
+    if (!this.set.isSealed || options.path === undefined || this.#hadFiles) return false
     this.#hadFiles =
       Boolean(state.state.top?.files) && (state.done === state.root || this.#folder.disk.isFetching === true)
     return !this.#hadFiles
@@ -185,8 +127,8 @@ export class FolderReplication implements AsyncDisposable {
   /** A member that has only just joined is not known to be upgraded, but changes nothing until it is known not to be. */
   get #isLegacy(): boolean {
     const { upgrades } = this.#deps.pins.pool
-    const isNeeded = !this.#grouping.isActive || upgrades.pending().some((peer) => upgrades.isOutdated(peer))
-    return isNeeded && this.#folder.state.roots.keeps === 'all' && !this.#set.isSealed
+    const isNeeded = !this.set.isActive || upgrades.pending().some((peer) => upgrades.isOutdated(peer))
+    return isNeeded && this.#folder.state.roots.keeps === 'all' && !this.set.isSealed
   }
 
   get #countsWhole(): boolean {
@@ -194,7 +136,7 @@ export class FolderReplication implements AsyncDisposable {
   }
 
   async #isMigrated(signal: AbortSignal): Promise<boolean> {
-    const states = this.#set.covered ? await this.#set.states({ signal }) : []
+    const states = this.set.covered ? await this.set.states({ signal }) : []
     return states.length > 0 && states.every(isReplicated)
   }
 

@@ -4,7 +4,7 @@
 import type { Abortable } from '../base/abort.ts'
 import { Turns } from '../base/turns.ts'
 import type { Table } from '../core/ports.ts'
-import { equalRights, type Rights } from '../core/rights.ts'
+import { equalRights, may, type Rights } from '../core/rights.ts'
 import { times } from '../core/times.ts'
 import type { AuthoredRetention } from './records.ts'
 import { type FolderRecords, type Head, type RetentionSetting, retentionSettings } from './records.ts'
@@ -25,7 +25,7 @@ export function chooseRetention(
   rights: Pick<Rights, 'isRestricted' | 'roleOf'>,
 ): RetentionSetting | undefined {
   const counts = ({ author, keepMs }: AuthoredRetention): boolean =>
-    !rights.isRestricted || keepMs >= presentMs || rights.roleOf(author) === 'admin'
+    !rights.isRestricted || keepMs >= presentMs || may(rights, author, 'shortenRetention')
   return settings.filter(counts).sort((a, b) => b.keepMs - a.keepMs)[0]
 }
 

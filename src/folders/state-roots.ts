@@ -3,8 +3,8 @@
 import type { CID } from 'multiformats/cid'
 import { Block, codecs } from '../core/block.ts'
 import { encodeCbor } from '../core/cbor.ts'
+import type { Keeps } from '../pins/folder-set.ts'
 import type { GcRoots } from '../store/gc-roots.ts'
-import type { Keeps } from './records.ts'
 
 type Roots = Pick<GcRoots, 'keep' | 'kept' | 'names'>
 

@@ -3,6 +3,7 @@
 
 import type { Clock } from '../base/clock.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
+import { may } from '../core/rights.ts'
 import { times } from '../core/times.ts'
 import type { Head } from './records.ts'
 import { ReleaseIntent } from './release-intent.ts'
@@ -70,8 +71,8 @@ export class VersionExpiry implements Worker {
   /** A member's clock must not decide while an admin has the folder open. */
   get #isLeftToAdmin(): boolean {
     const { rights, membership } = this.#deps
-    if (!rights?.isRestricted || rights.roleOf(membership.self) === 'admin') return false
-    return this.#folder.others.some(({ peer }) => rights.roleOf(peer) === 'admin')
+    if (!rights?.isRestricted || may(rights, membership.self, 'purgeVersions')) return false
+    return this.#folder.others.some(({ peer }) => may(rights, peer, 'purgeVersions'))
   }
 
   /** Undefined if no versions are due for deletion. */

@@ -107,7 +107,7 @@ export interface Online extends AsyncDisposable {
 
 /** Wires everything above the ports, and starts it. The result takes over the scope. */
 export async function assembleOnline(deps: OnlinePorts, config: Config, scope: Scope): Promise<Online> {
-  const { home, host, store, clock, random, log } = deps
+  const { home, host, store, clock, log } = deps
   const hubs = openHubs(deps, config)
   const collecting = new Collecting({ store, space: () => home.space(), clock, log }, config)
   const space = { diskFreeBytes: async () => (await home.space()).freeBytes, onLetGo: () => collecting.soon() }
@@ -137,7 +137,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   if (folders) scope.use(folders)
   const shared = { ...deps, ...space, components, settings: () => inForce }
   const { objects, loops: objectLoops = [] } = folders ? await openObjects({ ...shared, folders }, scope) : {}
-  scope.defer(offerRecovery(host, components, random))
+  scope.defer(offerRecovery(host, components))
   const table = store.table(clusterTables.members)
   scope.defer(host.onOwnCopy((place) => components.members.meetCopy(place)))
   const { workers, ...secrets } = await openClusterSecrets({ ...deps, components, table }, config, scope)

@@ -22,17 +22,12 @@ export function recoveryIdentityOf(key: RecoveryKey): PeerId {
 }
 
 /** Returns the way to stop. */
-export function offerRecovery(
-  { door }: Pick<Host, 'door'>,
-  { ledger, sealed, exchange, openVault }: Components,
-  random: Random,
-): () => void {
+export function offerRecovery({ door }: Pick<Host, 'door'>, { ledger, openVault }: Components): () => void {
   let close: (() => void) | undefined
   const update = (): void => {
     if (close || !ledger.state.folders.values().some(({ recovery }) => recovery.size > 0)) return
     close = door.handle(recoveryService, async (channel, accept) => {
-      const deps = { ...(await openVault()), ledger, readable: sealed.readable, fetcher: exchange, random }
-      await serveRecovery(deps, channel, accept)
+      await serveRecovery({ ...(await openVault()), ledger }, channel, accept)
     })
   }
   update()

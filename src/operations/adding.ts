@@ -9,7 +9,6 @@ import type { Progress } from '../core/progress.ts'
 import type { Config } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Home } from '../home/home.ts'
-import { groupLimits } from '../pins/groups/limits.ts'
 import type { Pins } from '../pins/types.ts'
 import type { Store } from '../store/open.ts'
 import { addContent } from './content.ts'
@@ -80,13 +79,12 @@ async function stream(deps: AddingDeps, pins: Pins, source: Source, options: Opt
   const { pinning, home, config } = deps
   const { copies = config.copies, signal } = options
   const roomBytes = Math.min((await home.space()).freeBytes, config.capacity || Number.POSITIVE_INFINITY)
-  const groupBytes = Math.max(groupLimits.bytesMin, roomBytes / groupLimits.partsOfFreeSpace)
   let totalBytes = 0
   const onProgress = (progress: Progress): void => {
     if (progress.unit === 'bytes') totalBytes = progress.total ?? totalBytes
     options.onProgress?.(progress)
   }
-  const builder = pins.pool.builder({ copies, offload: true, setBytes: () => totalBytes, groupBytes, signal })
+  const builder = pins.pool.builder({ copies, offload: true, setBytes: () => totalBytes, roomBytes, signal })
   const writer = new OffloadingWriter({ ...deps, builder })
   try {
     const { cid, dagBytes, added } = await addContent({ writer: () => writer }, writer.lease, source, {

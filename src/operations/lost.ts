@@ -3,6 +3,7 @@
 import { CID } from 'multiformats/cid'
 import type { LostFiles, PinInfo } from '../api/pins.ts'
 import type { Abortable } from '../base/abort.ts'
+import { limits } from '../core/limits.ts'
 import type { BlockReader } from '../core/ports.ts'
 import { incompleteFiles } from '../files/read/incomplete.ts'
 import { listDirectory } from '../files/read/list.ts'
@@ -10,7 +11,6 @@ import { resolvePath } from '../files/read/resolve.ts'
 import type { Components } from '../node/assemble.ts'
 import type { Online } from '../node/online.ts'
 import { PinsError } from '../pins/errors.ts'
-import { groupLimits } from '../pins/groups/limits.ts'
 import type { Shortage } from '../pins/ports.ts'
 
 type Named = LostFiles & { name: string }
@@ -36,7 +36,7 @@ export async function lostFilesOfPin(
   const paths: string[] = []
   const note = (path: string): void => {
     options.signal?.throwIfAborted()
-    if (lost.files++ < groupLimits.pathsNamed) paths.push(path)
+    if (lost.files++ < limits.lostPathsNamed) paths.push(path)
   }
   async function* filesIn(directory: CID, above: string): AsyncGenerator<{ cid: CID; path: string }> {
     try {

@@ -8,14 +8,14 @@ import { Turns } from '../base/turns.ts'
 import { type Block, codecs, impliedBytes } from '../core/block.ts'
 import type { BlockStore, BlockWriter, Lease } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import { kindOf } from '../core/walk.ts'
 import { linksOf } from '../files/unixfs/links.ts'
-import type { SetBuilder } from '../pins/groups/set-builder.ts'
-import { kindOf } from '../pins/groups/walk.ts'
+import type { Pool } from '../pins/pool.ts'
 import { isMoving } from '../pins/safety/summary.ts'
 
 export interface OffloadingDeps {
   store: BlockStore
-  builder: SetBuilder
+  builder: ReturnType<Pool['builder']>
   /** Deletes the blocks that nothing keeps. */
   collect: () => Promise<unknown>
   clock: Clock

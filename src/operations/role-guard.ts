@@ -4,7 +4,7 @@
 import { type Gives, named } from '../api/operation.ts'
 import { operations } from '../api/operations.ts'
 import { CoreError } from '../core/block.ts'
-import { requireAdmin } from '../core/rights.ts'
+import { actions, permissions, requireRight } from '../core/rights.ts'
 import type { Home } from '../home/home.ts'
 import { secretsIn } from '../node/join.ts'
 import type { Online } from '../node/online.ts'
@@ -19,15 +19,6 @@ const storageOperations = new Set([
 
 /** Status displays ask for these lists, which are empty on a storage machine. */
 const emptyOnStorage = new Set(['folders.list', 'folders.status', 'links.list', 'overview.activity'])
-
-/** Completes "only an admin can …". */
-const adminActions: Record<string, (options?: { acceptLoss?: boolean }) => string | undefined> = {
-  invite: () => 'invite',
-  forget: () => 'forget a machine',
-  rotate: () => 'replace the secret',
-  role: () => 'change roles',
-  recover: (options) => (options?.acceptLoss ? 'accept a loss' : undefined),
-}
 
 interface GuardDeps {
   home: Home
@@ -48,19 +39,23 @@ export function guardOperations(peer: { reading: Reading }, deps: GuardDeps): vo
 
 function guard(owner: object, path: readonly string[], gives: Gives, { home, online }: GuardDeps): void {
   const [name, key] = [path.join('.'), path.at(-1)!]
-  if (storageOperations.has(name)) return
+  const restricted = actions.filter((action) => permissions[action].operation === name)
+  if (storageOperations.has(name) && restricted.length === 0) return
   const method = (Reflect.get(owner, key) as Method).bind(owner)
   const call = (isStorage: boolean, given: never[]): unknown => {
     const { ledger, members } = online()?.components ?? {}
-    const action = adminActions[name]?.(given[0])
-    if (action && ledger && members?.standing === 'member') requireAdmin(ledger, members.self, action)
-    if (!isStorage) return method(...given)
+    for (const action of restricted) {
+      const { option } = permissions[action]
+      const applies = option === undefined || given[0]?.[option]
+      if (applies && ledger && members?.standing === 'member') requireRight(ledger, members.self, action)
+    }
+    if (!isStorage || storageOperations.has(name)) return method(...given)
     if (emptyOnStorage.has(name)) return []
     throw storageRefusal()
   }
   const guarded = (...given: never[]): unknown => {
     const running = online()
-    if (running && !isStorageMachine(running) && !adminActions[name]) return method(...given)
+    if (running && !isStorageMachine(running) && restricted.length === 0) return method(...given)
     const answer = async (): Promise<unknown> =>
       call(running ? isStorageMachine(running) : await hasStorageKey(home), given)
     return gives === 'one' ? answer() : streamOf(answer)

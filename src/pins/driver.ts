@@ -25,8 +25,7 @@ import {
   noteRevision,
 } from './driven-pin.ts'
 import { hasExpiredWish, mayBeRemoved } from './expiry.ts'
-import { isGroupKey } from './groups/record.ts'
-import { type Upgrades, upgradeText } from './groups/upgrades.ts'
+import { isGroupKey } from './group-keys.ts'
 import type { HolderProgress } from './messages.ts'
 import type { Peers } from './peers.ts'
 import { copiesOf, encodePin, firstEndOf, isTrash, type Pin, pinOf } from './pin.ts'
@@ -36,6 +35,7 @@ import type { Presence } from './presence.ts'
 import { addTo, carryOut, type Outcome, type Round, releaseAll } from './round.ts'
 import { planFor, possibleHolders, provenHolders } from './situation.ts'
 import { afterEnds } from './trash.ts'
+import { type Upgrades, upgradeText } from './upgrades.ts'
 
 export interface DriverDeps {
   membership: Membership

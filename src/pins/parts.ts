@@ -13,23 +13,23 @@ import { History } from './custody/history.ts'
 import { CustodySweeper } from './custody/sweeper.ts'
 import { DriverWorker } from './driver.ts'
 import { tellDriver } from './driver-report.ts'
+import { groupPrefix } from './group-keys.ts'
 import { Groups } from './groups/groups.ts'
 import { LocalGroups } from './groups/local-groups.ts'
 import { PinSets } from './groups/pin-sets.ts'
-import { Pool } from './groups/pool.ts'
-import { groupPrefix } from './groups/record.ts'
-import { Upgrades } from './groups/upgrades.ts'
 import type { HeldPin } from './held-pin.ts'
 import { HolderWorker } from './holder.ts'
 import { Holdings } from './holdings.ts'
 import { OwnCopies } from './own-copies.ts'
 import { Peers } from './peers.ts'
 import { pinPrefix } from './pin.ts'
+import { Pool } from './pool.ts'
 import type { PinsDeps, PinsSettings } from './ports.ts'
 import { Presence } from './presence.ts'
 import { ReconcileWorker } from './reconcile.ts'
 import { Room } from './room.ts'
 import { act, answerCalls, type ServeDeps } from './serve.ts'
+import { Upgrades } from './upgrades.ts'
 
 const protocol = '/potluck/replicas/1.0.0'
 
@@ -90,8 +90,8 @@ export async function openParts(
   const reconciler: ReconcileWorker = new ReconcileWorker({ ...common, driver, holder, register, isSetProven })
   const serving: ServeDeps = { ...common, driver, holder, reconciler, pinSets }
   calls = scope.use(await deps.openCalls({ protocol, answer: answerCalls(serving) }))
-  const pool = new Pool({ ...common, groups, local, holder, pinSets, trashMs })
   const history = new History({ ...common, groups, trashMs })
+  const pool = new Pool({ ...common, groups, local, named, holder, pinSets, history, trashMs })
   const ownCopies = new OwnCopies(common)
   scope.defer(store.onLost(() => ownCopies.noteLoss()))
   const workers = [

@@ -9,7 +9,8 @@ import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import { count, flag, list, maybe, message, peerId, row, type Shape, type TypeOf, text } from '../core/shapes.ts'
 import { PinsError } from './errors.ts'
-import { compareRevisions, type Group, group, groupSet, isGroupKey, laterSet, mergeGroups } from './groups/record.ts'
+import { isGroupKey } from './group-keys.ts'
+import { compareRevisions, type Group, group, groupSet, laterSet, mergeGroups } from './groups/record.ts'
 import type { PinRecord, Series } from './ports.ts'
 
 /** A pin is read again and again, and the same members and contents are in very many. */

@@ -5,8 +5,9 @@ import type { RingMember } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import { ringOf, viewOf } from '../placement/ring.ts'
 import { chooseHolders } from './choose.ts'
+import { setOfKey } from './group-keys.ts'
 import { spreadOrder, walkOfGroup } from './groups/placement.ts'
-import { type Group, setOfKey } from './groups/record.ts'
+import type { Group } from './groups/record.ts'
 import type { Change, Preview } from './ports.ts'
 
 /** A pin, as far as it matters here. */

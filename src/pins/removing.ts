@@ -4,7 +4,7 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import type { Membership } from '../core/ports.ts'
-import { type Rights, requireAdmin } from '../core/rights.ts'
+import { type Rights, requireRight } from '../core/rights.ts'
 import type { ClusterTime } from './cluster-time.ts'
 import type { History } from './custody/history.ts'
 import { PinsError } from './errors.ts'
@@ -35,7 +35,7 @@ export async function unpin(
   { signal, isFinal = false, isAutomatic = false, tag }: UnpinOptions,
 ): Promise<boolean> {
   const { records, time, reconciler, holdings, options, history } = deps
-  if (isFinal && !isAutomatic) requireAdmin(deps.rights, deps.membership.self, 'remove a pin without the trash')
+  if (isFinal && !isAutomatic) requireRight(deps.rights, deps.membership.self, 'skipTrash')
   const releases = history.mayRelease && !isAutomatic
   const key = pinKey(cid)
   const { record, pin } = await recordOf(deps, cid, { signal })

@@ -5,15 +5,14 @@ import type { Clock } from '../base/clock.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { AnswerCall, BlockReader, BlockStore, Membership } from '../core/ports.ts'
-import type { Rights } from '../core/rights.ts'
+import { type Rights, requireRight } from '../core/rights.ts'
 import { answerAudit } from './audit.ts'
-import { custodyOf, requireAdminSender, snapshotsAt } from './custody/answers.ts'
+import { custodyOf, snapshotsAt } from './custody/answers.ts'
 import type { Custody } from './custody/custody.ts'
 import type { DriverWorker } from './driver.ts'
 import { reportOn } from './driver-report.ts'
 import { PinsError } from './errors.ts'
 import type { PinSets } from './groups/pin-sets.ts'
-import { poolLevel } from './groups/upgrades.ts'
 import type { HolderWorker } from './holder.ts'
 import { type Answer, answers, type Request, requests } from './messages.ts'
 import { pinKey } from './pin.ts'
@@ -21,6 +20,7 @@ import type { Presence } from './presence.ts'
 import type { ReconcileWorker } from './reconcile.ts'
 import type { Room } from './room.ts'
 import { waitingHere } from './shortage.ts'
+import { poolLevel } from './upgrades.ts'
 
 /** About what one place takes in a message. */
 const bytesOfPlace = 256
@@ -96,10 +96,10 @@ export async function act(deps: ServeDeps, request: Request, from: PeerId): Prom
         present: Uint8Array.from(request.blocks, (cid) => Number(deps.readable.has(cid))),
       }
     case 'snapshots':
-      requireAdminSender(deps.rights, from)
+      requireRight(deps.rights, from, 'readCustody')
       return { ...head(), kind: 'snapshots', ...snapshotsAt(deps.custody, request) }
     case 'custody':
-      requireAdminSender(deps.rights, from)
+      requireRight(deps.rights, from, 'readCustody')
       return { ...head(), kind: 'custody', ...custodyOf(deps.custody, request.key) }
     case 'waiting':
       return { ...head(), kind: 'waiting', ...waitingHere(deps, request.except) }

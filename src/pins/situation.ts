@@ -7,10 +7,10 @@ import type { Membership } from '../core/ports.ts'
 import { ringOf } from '../placement/ring.ts'
 import { type DrivenPin, isConfirmed, isUnfit } from './driven-pin.ts'
 import { spreadOrder, walkOfGroup } from './groups/placement.ts'
-import type { Upgrades } from './groups/upgrades.ts'
 import { copiesOf, offloadersOf, type Pin, placeOf } from './pin.ts'
 import { type Plan, planOnRing, planPin, type Standing } from './plan.ts'
 import type { Presence } from './presence.ts'
+import type { Upgrades } from './upgrades.ts'
 
 export interface SituationDeps {
   membership: Membership

@@ -8,9 +8,9 @@ import type { Worker } from '../base/worker.ts'
 import type { PeerId, PeerInfo } from '../core/peer.ts'
 import type { Reporting } from '../core/progress.ts'
 import type { History } from './custody/history.ts'
-import type { Losses as LostBlocks } from './groups/availability.ts'
-import type { Pool } from './groups/pool.ts'
+import type { Losses as LostBlocks } from './folder-set.ts'
 import type { SetBuilder } from './groups/set-builder.ts'
+import type { Pool } from './pool.ts'
 
 import type { Change, PinsSettings, PinsSummary, Preview, Series, Shortage } from './ports.ts'
 

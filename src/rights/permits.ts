@@ -1,6 +1,7 @@
 // Which role may write which record. Every machine that receives a record applies this. Pure. A write counts by the role that its
 // author had when it signed, since records are passed on long afterwards.
 import type { PeerId } from '../core/peer.ts'
+import { type Action, actions, permissions } from '../core/rights.ts'
 
 interface Write {
   key: string
@@ -19,25 +20,32 @@ interface Roles {
 /** Keys that name the only machine that may write them. */
 const ownKeys = /^(?:folder-head\/[^/]+|machine|level)\/([^/]+)(?:\/full)?$/
 
-/** The rule for a key in both circles; undefined if any member of the circle may write it. */
-function ruleFor(roles: Roles, { key, value, author, atMs }: Write): boolean | undefined {
-  const owner = ownKeys.exec(key)?.[1]
-  if (owner !== undefined) return owner === author
-  const isFinal = key.startsWith('release/') || key.startsWith('folder-ended/') || (key.startsWith('folder/') && !value)
-  return isFinal ? roles.wasAdmin(author, atMs) : undefined
+function mayThen(roles: Roles, { author, atMs }: Write, action: Action): boolean {
+  return permissions[action].least === 'admin' ? roles.wasAdmin(author, atMs) : !roles.wasStorage(author, atMs)
+}
+
+/** The rule for a key in both circles. */
+function permitsKey(roles: Roles, write: Write): boolean {
+  const owner = ownKeys.exec(write.key)?.[1]
+  if (owner !== undefined) return owner === write.author
+  return actions.every((action) => {
+    const { writes, removes } = permissions[action]
+    const applies = writes?.test(write.key) || (!write.value && removes?.test(write.key))
+    return !applies || mayThen(roles, write, action)
+  })
 }
 
 /** For names, pins and plain folders. */
 export function permitsReadable(roles: Roles, write: Write): boolean {
-  return !roles.hasRoles || (!roles.wasStorage(write.author, write.atMs) && (ruleFor(roles, write) ?? true))
+  return !roles.hasRoles || (mayThen(roles, write, 'writeRecords') && permitsKey(roles, write))
 }
 
 /** For the vault. Readers also check that a folder's records come from its writers. */
 export function permitsSealed(roles: Roles, write: Write): boolean {
-  const { key, author, atMs } = write
+  const { key } = write
   if (/^(name|pin)\//.test(key)) return false
   if (!roles.hasRoles) return true
   // A storage machine drives groups, and has no other say in a folder.
-  if (roles.wasStorage(author, atMs) && !/^(group|machine|level)\//.test(key)) return false
-  return ruleFor(roles, write) ?? true
+  if (!mayThen(roles, write, 'writeRecords') && !/^(group|machine|level)\//.test(key)) return false
+  return permitsKey(roles, write)
 }

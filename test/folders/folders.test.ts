@@ -74,9 +74,11 @@ function slowRecords(author = 'A'): Records {
 function emptyPool() {
   const nothing = async () => {}
   const handle = { [Symbol.dispose]() {} }
-  const set = { records: new Map(), missing: new Map(), follow() {}, refresh: nothing, states: async () => [] }
+  const set = { ...handle, load: nothing, refresh: nothing, states: async () => [] }
+  const worker = { name: 'groups', status: () => '', step: async () => ({ next: 'later', delayMs: 1_000 }) }
   return {
-    open: () => ({ ...handle, ...set, deps: { store } }),
+    open: () => set,
+    replicate: () => ({ ...set, worker, isActive: false }),
     gate: () => handle,
     upgrades: { pending: () => ['B'], isOutdated: () => true },
     ...{ remove: nothing, restore: nothing, resign: nothing, forget: nothing },

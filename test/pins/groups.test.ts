@@ -5,10 +5,11 @@ import fc from 'fast-check'
 import { systemClock } from '../../src/base/clock.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { Block, codecs } from '../../src/core/block.ts'
+import { BlockIndex } from '../../src/core/block-index.ts'
 import { encodeCbor } from '../../src/core/cbor.ts'
+import { walkBlocks } from '../../src/core/walk.ts'
 import { linksOf } from '../../src/files/unixfs/links.ts'
 import { chooseHolders } from '../../src/pins/choose.ts'
-import { BlockIndex } from '../../src/pins/groups/block-index.ts'
 import { groupLimits } from '../../src/pins/groups/limits.ts'
 import {
   appendToManifest,
@@ -20,7 +21,6 @@ import {
   sampleManifest,
 } from '../../src/pins/groups/manifest.ts'
 import { groupBytesOf, initialPlaces, walkOfGroup } from '../../src/pins/groups/placement.ts'
-import { walkBlocks } from '../../src/pins/groups/walk.ts'
 import { decodePinOf, encodePin, mergePins } from '../../src/pins/pin.ts'
 import { isDown, summarize } from '../../src/pins/safety/summary.ts'
 import { viewOf } from '../../src/placement/ring.ts'

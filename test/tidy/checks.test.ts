@@ -50,6 +50,17 @@ test('floors: the folders of the design that are still to come have their places
   assert.equal(house.floors(files(across)).length, 3)
 })
 
+test('internals: an import of the groups from outside of pins is found, types too', () => {
+  const text = "import type { LiveSet } from '../pins/groups/live-set.ts'\nimport '../pins/pool.ts'"
+  const sources = files({ 'src/folders/a.ts': text, 'src/pins/a.ts': text, 'src/sim/a.ts': text, 'test/a.ts': text })
+  finds(house.internals(sources), /src\/folders\/a\.ts:1: src\/pins\/groups\/live-set\.ts/)
+})
+
+test('own role: a check that bypasses the table of rights is found', () => {
+  const text = "may(rights, self, 'invite')\nrights.roleOf(this.deps.self) !== 'admin'"
+  finds(house.ownRole(files({ 'src/folders/a.ts': text, 'test/a.ts': text })), /src\/folders\/a\.ts:2/)
+})
+
 test('fences: a package is found outside of its folder', () => {
   const wrong = {
     'src/routing/a.ts': "import { Libp2p } from 'libp2p'",

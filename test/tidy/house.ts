@@ -145,6 +145,29 @@ export function floors(sources: Source[]): Finding[] {
   })
 }
 
+export function ownRole(sources: Source[]): Finding[] {
+  return sources.flatMap((source) =>
+    Array.from(
+      folderOf(source.path) ? source.text.matchAll(/roleOf\([^()]*\bself\) [=!]== 'admin'/g) : [],
+      ({ index }) => `${source.path}:${lineOf(source, index)}: use may() or requireRight() of src/core/rights.ts`,
+    ),
+  )
+}
+
+/** The checkers of the simulations may read the stored formats. */
+export function internals(sources: Source[]): Finding[] {
+  return sources
+    .filter(({ path }) => path.startsWith('src/') && !/^src\/(pins|sim)\//.test(path))
+    .flatMap((source) =>
+      importsOf(source)
+        .filter(({ path }) => path?.startsWith('src/pins/groups/'))
+        .map(
+          ({ path, line }) =>
+            `${source.path}:${line}: ${path} is internal; use src/pins/pool.ts or src/pins/folder-set.ts`,
+        ),
+    )
+}
+
 /** Each package is imported where it belongs and nowhere else. */
 export function fences(sources: Source[]): Finding[] {
   return inSource(sources).flatMap((source) =>

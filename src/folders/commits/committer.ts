@@ -6,18 +6,20 @@ import { sleep } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { Turns } from '../../base/turns.ts'
 import { PinsError } from '../../pins/errors.ts'
+import type { Listed, Proven } from '../../pins/folder-set.ts'
 import { isPrivateId } from '../../rights/statement.ts'
 import type { Draft } from '../draft.ts'
+import { FoldersError } from '../errors.ts'
 import { hasSeen } from '../map/entries.ts'
 import type { Put } from '../map/put.ts'
 import type { State } from '../map/types.ts'
 import type { OpenFolder } from '../open-folder.ts'
+import { readState } from '../state.ts'
 import { commitLimits, commitTimes } from './limits.ts'
 import { OrderedView, type OrderedViewDeps, unavailable } from './ordered-view.ts'
 import { type Commit, manifestsIn, mayFollow, type Register, stagedId, withCommit, withoutSettled } from './register.ts'
 import { type Read, readRegister, writeRegister } from './register-record.ts'
-import { provenState, settledIn } from './settled.ts'
-import { blocksOf, type Listed, listBlocks, nodesSince, type StagersDeps, stageOnMajority } from './stagers.ts'
+import { nodesSince, type StagersDeps, stageOnMajority } from './stagers.ts'
 
 export interface CommitterDeps extends OrderedViewDeps, StagersDeps {
   copies: () => number
@@ -74,7 +76,7 @@ export class Committer {
       // No transfer is wasted on a change that would be refused now.
       await this.view.sync(signal)
       await change.decide(this.#folder.state.state)
-      const blocks = await blocksOf(this.#folder.replication.set, [content.cid], { signal })
+      const blocks = await this.#folder.replication.set.blocksOf([content.cid], { signal })
       manifests = (await this.#stage(blocks, content.sizeBytes, signal)).manifests
     }
     const done = Promise.withResolvers<State>()
@@ -91,11 +93,10 @@ export class Committer {
   async settle(signal: AbortSignal): Promise<boolean> {
     const register = this.#running && this.#last ? this.#last : (await this.view.sync(signal)).register
     this.#last ??= register
-    const { set } = this.#folder.replication
     const listed = new Set(register.writers.flatMap((one) => one.staged.map((staged) => stagedId(one, staged))))
     for (const id of this.#settled.difference(listed)) this.#settled.delete(id)
     if (listed.size === 0) return this.#running !== undefined
-    for (const id of await settledIn(set, register, this.#majority().wanted, { signal })) this.#settled.add(id)
+    for (const id of await this.#settledIn(register, signal)) this.#settled.add(id)
     // The next commit takes them off.
     if (this.#running || this.#settled.size === 0) return true
     await this.#turns.run(async () => {
@@ -189,7 +190,7 @@ export class Committer {
     const small = changes.flatMap(({ change, manifests }) => (change.content && !manifests ? [change.content] : []))
     const contents = small.map(({ cid }) => cid)
     const blocks = [
-      ...(await blocksOf(replication.set, contents, { signal })),
+      ...(await replication.set.blocksOf(contents, { signal })),
       ...(await nodesSince(state.nodes, draft.state.top, (await this.#durableState(signal))?.top)),
       draft.cid,
     ]
@@ -241,17 +242,40 @@ export class Committer {
   async #stage(blocks: readonly CID[], contentBytes: number, signal: AbortSignal): Promise<Listed> {
     const { set } = this.#folder.replication
     using _lease = this.#folder.store.lease('staging')
-    const listed = await listBlocks(set, blocks, { random: this.#deps.random, signal })
-    const holders = new Set(set.records.values().flatMap(({ holders }) => holders))
-    const wanted = { count: this.#majority().staging, sizeBytes: listed.sizeBytes, holders, signal }
+    const inlineMax = { bytes: commitLimits.pushedBytesMax, blocks: commitLimits.pushedBlocksMax / 2 }
+    const listed = await set.list(blocks, inlineMax, { signal })
+    if (!listed) throw new FoldersError('FOLDER_PAUSED', 'some blocks of this write cannot be read')
+    const wanted = { count: this.#majority().staging, sizeBytes: listed.sizeBytes, holders: set.holders(), signal }
     await stageOnMajority(this.#deps, { ...listed, id: this.view.id, contentBytes }, wanted)
     return listed
   }
 
   async #durableState(signal: AbortSignal): Promise<State | undefined> {
     if (this.#durable) return this.#durable
-    const proven = await provenState(this.#folder.replication.set, this.#majority().wanted, { signal })
-    return proven?.weak.every(({ pin }) => pin?.group.kind === 'data') ? proven.state : undefined
+    const proven = await this.#proven(signal)
+    return proven?.hasMap ? proven.state : undefined
+  }
+
+  /** The covered state, and what a majority has proven of it. */
+  async #proven(signal: AbortSignal): Promise<(Proven & { state: State }) | undefined> {
+    const { store, replication } = this.#folder
+    const { covered } = replication.set
+    const { wanted } = this.#majority()
+    const state = covered && (await readState(store, covered, { signal }).catch(() => undefined))
+    const proven = state && (await replication.set.provenBy(wanted, { signal }))
+    return proven && { ...proven, state }
+  }
+
+  /** The IDs of the staged manifests that the groups have made redundant. */
+  async #settledIn({ writers }: Register, signal: AbortSignal): Promise<string[]> {
+    const proven = await this.#proven(signal)
+    const settled: string[] = []
+    for (const position of writers)
+      for (const staged of position.staged) {
+        if (!proven || !hasSeen(proven.state.vector, { writer: position.writer, count: staged.count })) break
+        if (await proven.replaces(staged.manifest)) settled.push(stagedId(position, staged))
+      }
+    return settled
   }
 
   /** Storage machines count towards the majority of a private folder, and stage nothing. */

@@ -84,7 +84,7 @@ export class OrderedView {
     const isStaged = position.staged.length > 0
     if (!isStaged) await this.#folder.mergeHeads(signal)
     if (this.#hasSeen(position)) return
-    const probed = isStaged && !set.isSealed ? undefined : await set.deps.groups.probe([position.state], { signal })
+    const probed = isStaged && !set.isSealed ? undefined : await set.probe([position.state], { signal })
     if (!probed?.absent.length) {
       await state.join(await set.stateOf(position.state, manifestsIn(register), { signal }), { signal })
       return

@@ -1,18 +1,12 @@
-// Has the blocks of a commit staged on a majority: lists them in manifests, and asks members until enough have them on disk.
+// Has the blocks of a commit staged on a majority: finds the new nodes of its map, and asks members until enough have them on disk.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
-import type { Block } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Calls, Membership } from '../../core/ports.ts'
 import { PinsError } from '../../pins/errors.ts'
-import { groupLimits } from '../../pins/groups/limits.ts'
-import type { LiveSet } from '../../pins/groups/live-set.ts'
-import { buildManifest, chunksOf, type Entry, entryOf, noContents } from '../../pins/groups/manifest.ts'
-import { walkBlocks } from '../../pins/groups/walk.ts'
-import { FoldersError } from '../errors.ts'
 import { below, type Nodes } from '../map/nodes.ts'
 import type { Directory } from '../map/types.ts'
 import { commitLimits, commitTimes } from './limits.ts'
@@ -28,13 +22,6 @@ export interface StagersDeps {
   isUploadLimited: () => boolean
   clock: Clock
   random: Random
-}
-
-/** Every block of some files. They must be here. */
-export async function blocksOf(set: LiveSet, contents: readonly CID[], options: Abortable): Promise<CID[]> {
-  const blocks: CID[] = []
-  for (const root of contents) await walkBlocks(set.deps, root, (cid) => void blocks.push(cid), options)
-  return blocks
 }
 
 /** The nodes of a map that an earlier one lacks. A merge builds the UnixFS directories itself. */
@@ -61,42 +48,6 @@ export async function nodesSince(
   }
   if (now) await visit(now.names, before?.names, '', before?.names)
   return found
-}
-
-export interface Listed extends Pick<StageRequest, 'manifests' | 'blocks'> {
-  /** The name under which other machines know the last block. */
-  last: CID
-  sizeBytes: number
-}
-
-/** Stores manifests of blocks that are here. Needs a lease. */
-export async function listBlocks(
-  { deps, isSealed }: LiveSet,
-  blocks: readonly CID[],
-  { random, signal }: Abortable & { random: Random },
-): Promise<Listed> {
-  const { store, readable, sealing } = deps
-  const plain = blocks.map((cid) => entryOf(cid, readable.sizeOf(cid) ?? 0))
-  const entries = (await sealing?.seal(plain, { signal })) ?? plain
-  if (entries.length < plain.length) throw new FoldersError('FOLDER_PAUSED', 'some blocks of this write cannot be read')
-  // Equal content that is written twice must not be released with its first commit.
-  const basis = random.bytes(8)
-  const built = chunksOf(entries, groupLimits.blocksMax).map((live) =>
-    buildManifest({ ...noContents, live }, basis, isSealed),
-  )
-  using lease = store.lease('manifest')
-  await using writer = store.writer(lease)
-  const nodes = built.flatMap(({ blocks }) => blocks)
-  for (const block of nodes) await writer.put(block, { signal })
-  const sizeBytes = entries.reduce((sum, entry) => sum + entry.sizeBytes, 0)
-  const isSmall = sizeBytes <= commitLimits.pushedBytesMax && entries.length <= commitLimits.pushedBlocksMax / 2
-  const read = async ({ cid }: Entry): Promise<Pick<Block, 'cid' | 'bytes'>> => ({
-    cid,
-    bytes: await readable.unverified(cid),
-  })
-  const [pushed] = await Promise.all([isSmall ? Promise.all(entries.map(read)) : undefined, writer.flush({ signal })])
-  const last = isSealed ? entries.at(-1)!.cid : blocks.at(-1)!
-  return { manifests: built.map(({ root }) => root), blocks: pushed ? [...pushed, ...nodes] : [], last, sizeBytes }
 }
 
 interface Wanted extends Abortable {

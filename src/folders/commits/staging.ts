@@ -6,13 +6,13 @@ import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
-import { Block } from '../../core/block.ts'
+import { Block, keyOfBlock } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { BlockStore, Fetcher, Lease, Membership } from '../../core/ports.ts'
 import { bytes, cid, count, flag, list, maybe, message, row, sentence, type TypeOf, text } from '../../core/shapes.ts'
 import { formatSize } from '../../core/units.ts'
-import { keyOfBlock, readManifest } from '../../pins/groups/manifest.ts'
+import { hasAllListed } from '../../pins/pool.ts'
 import type { GcRoots } from '../../store/gc-roots.ts'
 import { FoldersError } from '../errors.ts'
 import { commitLimits, commitTimes } from './limits.ts'
@@ -133,9 +133,7 @@ export class Staging implements Worker, Disposable {
     const given = new Map(blocks.map(({ cid, bytes }) => [keyOfBlock(cid), Block.verify(cid, bytes)]))
     for (const block of given.values()) await writer.put(block, options)
     await writer.flush(options)
-    const reader = { get: async (cid: CID) => given.get(keyOfBlock(cid)) ?? Promise.reject(new Error('not given')) }
-    const contents = await readManifest(reader, manifests[0]!).catch(() => undefined)
-    return manifests.length === 1 && contents?.live.every(({ cid }) => given.has(keyOfBlock(cid))) === true
+    return manifests.length === 1 && (await hasAllListed(manifests[0]!, given))
   }
 
   /** Keeps blocks that are here, whether or not there is room for them. */

@@ -6,18 +6,19 @@ import type { Abortable } from '../../base/abort.ts'
 import { free } from '../../base/bytes.ts'
 import { eachOf } from '../../base/parallel.ts'
 import { Block, codecs, sha256, sha256Code } from '../../core/block.ts'
-import type { BlockWriter, Fetcher } from '../../core/ports.ts'
+import type { BlockWriter, Fetcher, Table } from '../../core/ports.ts'
 import { plainCid, sealedCid, sealingBytes } from '../../core/sealed.ts'
-import type { Entry } from '../../pins/groups/manifest.ts'
-import type { Sealing } from '../../pins/groups/sealing.ts'
+import type { Pool } from '../../pins/pool.ts'
+import type { Entry, Sealing } from '../../pins/sealing.ts'
 import type { FolderKeys } from '../../rights/keys.ts'
 import type { Aliases } from '../../store/aliases.ts'
 import { invalid } from '../errors.ts'
 import type { HiddenStore } from './hidden-store.ts'
 import { privateLimits } from './limits.ts'
-import { SealedIndex, type SealedIndexDeps } from './sealed-index.ts'
 
-export interface FolderSealingDeps extends Pick<SealedIndexDeps, 'groups' | 'table' | 'random' | 'log'> {
+export interface FolderSealingDeps {
+  pool: Pool
+  table: Table
   store: HiddenStore
   aliases: Aliases
   keys: Pick<FolderKeys, 'current' | 'keyFor' | 'open'>
@@ -26,7 +27,7 @@ export interface FolderSealingDeps extends Pick<SealedIndexDeps, 'groups' | 'tab
 
 export class FolderSealing implements Sealing, Disposable {
   readonly store: HiddenStore
-  readonly index: SealedIndex
+  readonly index: ReturnType<Pool['sealedIndex']>
   readonly #deps: FolderSealingDeps
   readonly #id: string
 
@@ -34,7 +35,7 @@ export class FolderSealing implements Sealing, Disposable {
     this.#deps = deps
     this.#id = id
     this.store = deps.store
-    this.index = new SealedIndex({ ...deps, plainOf: (entry) => this.plainOf(entry) }, id)
+    this.index = deps.pool.sealedIndex(id, { ...deps, plainOf: (entry) => this.plainOf(entry) })
   }
 
   [Symbol.dispose](): void {
@@ -106,9 +107,9 @@ export class FolderSealing implements Sealing, Disposable {
   }
 
   async stateOf(subject: CID, earlier: readonly CID[], options: Abortable): Promise<CID> {
-    const { fetcher, groups } = this.#deps
-    await using session = fetcher.session(subject, undefined, { ...options, hints: groups.reachable(groups.here()) })
-    const { absent } = await groups.probe([subject, ...earlier], options)
+    const { fetcher, pool } = this.#deps
+    await using session = fetcher.session(subject, undefined, { ...options, hints: pool.groups.reachable() })
+    const { absent } = await pool.groups.probe([subject, ...earlier], options)
     for (const root of earlier)
       if (!absent.includes(root))
         await this.index.addManifest(session, root, options).catch(() => options.signal?.throwIfAborted())

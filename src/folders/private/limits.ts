@@ -3,8 +3,6 @@
 const hourMs = 3_600_000
 
 export const privateLimits = {
-  /** Sealed names of one block. Honest writers make at most one for each key. */
-  namesMax: 64,
   /** Blocks that are read at a time to be encrypted or decrypted: enough to hide the disk. */
   blocksAtOnce: 8,
   /** How often names and aliases of deleted blocks are removed. It reads all of them. */

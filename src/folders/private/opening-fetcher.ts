@@ -2,9 +2,8 @@
 // index, asked for by its sealed name, verified, decrypted, verified again and stored under its hidden name.
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable } from '../../base/abort.ts'
-import { textOf } from '../../base/bytes.ts'
 import { eachOf } from '../../base/parallel.ts'
-import { type Block, CoreError, requireKnownHash } from '../../core/block.ts'
+import { type Block, CoreError, keyOfBlock, requireKnownHash } from '../../core/block.ts'
 import type {
   BlockStore,
   BlockWriter,
@@ -25,7 +24,7 @@ import { fetchDags } from '../../exchange/fetch-dags.ts'
 import type { Session } from '../../exchange/fetch-session.ts'
 import { blockFromHere } from '../../exchange/local.ts'
 import { Tally } from '../../exchange/tally.ts'
-import type { Groups } from '../../pins/groups/groups.ts'
+import type { Pool } from '../../pins/pool.ts'
 import type { FolderSealing } from './folder-sealing.ts'
 import { privateLimits } from './limits.ts'
 
@@ -34,7 +33,7 @@ interface FetcherDeps {
   sealing: FolderSealing
   /** Has the ciphertext that this machine stores as a holder. */
   held: BlockStore
-  groups: Groups
+  groups: Pool['groups']
   linksOf: LinksOf
 }
 
@@ -56,8 +55,6 @@ interface Wanted {
   others: CID[]
   fail: ((error: unknown) => void)[]
 }
-
-const nameOf = ({ multihash }: CID): string => textOf(multihash.bytes)
 
 class OpeningSession implements FetchSession {
   readonly #deps: FetcherDeps
@@ -87,7 +84,7 @@ class OpeningSession implements FetchSession {
       put: (block) => this.#take(block),
       flush: () => this.#writer.flush(),
     }
-    const hints = options.hints?.length ? options.hints : groups.reachable(groups.here())
+    const hints = options.hints?.length ? options.hints : groups.reachable()
     this.#inner = exchange.sessionInto(opening, sealedCid(new Uint8Array(32)), { ...options, hints })
   }
 
@@ -146,10 +143,10 @@ class OpeningSession implements FetchSession {
 
   #want(cid: CID, listener: Listener, how: Awaiting, fail: (error: unknown) => void): void {
     this.#arrivals.add(cid, listener, how)
-    const known = this.#wanted.get(nameOf(cid))
+    const known = this.#wanted.get(keyOfBlock(cid))
     if (known) return void known.fail.push(fail)
     const wanted = { cid, others: [], fail: [fail] }
-    this.#wanted.set(nameOf(cid), wanted)
+    this.#wanted.set(keyOfBlock(cid), wanted)
     this.#unnamed.push(wanted)
     this.#naming ??= this.#nameAll()
   }
@@ -196,13 +193,13 @@ class OpeningSession implements FetchSession {
   #ask(wanted: Wanted, errorOf: (cid: CID) => Error): void {
     const name = wanted.others.shift()
     if (!name) return void this.#giveUp(wanted, errorOf(wanted.cid))
-    this.#awaited.set(nameOf(name), [...(this.#awaited.get(nameOf(name)) ?? []), wanted])
+    this.#awaited.set(keyOfBlock(name), [...(this.#awaited.get(keyOfBlock(name)) ?? []), wanted])
     this.#inner.want(name, () => {}, { onLacking: () => this.#arrivals.lacking(wanted.cid) })
   }
 
   async #take(sealed: Block): Promise<void> {
-    const all = this.#awaited.get(nameOf(sealed.cid)) ?? []
-    this.#awaited.delete(nameOf(sealed.cid))
+    const all = this.#awaited.get(keyOfBlock(sealed.cid)) ?? []
+    this.#awaited.delete(keyOfBlock(sealed.cid))
     for (const wanted of all) if (!(await this.#deliver(wanted, sealed))) this.#ask(wanted, undecryptable)
   }
 
@@ -211,14 +208,14 @@ class OpeningSession implements FetchSession {
     if (!block) return false
     using _held = { [Symbol.dispose]: () => block.memory?.letGo() }
     if (this.#arrivals.isKept(cid)) await this.#writer.put(block)
-    this.#wanted.delete(nameOf(cid))
+    this.#wanted.delete(keyOfBlock(cid))
     this.#arrivals.tell(block)
     return true
   }
 
   #giveUp(wanted: Wanted, error: unknown): void {
-    if (this.#wanted.get(nameOf(wanted.cid)) !== wanted) return
-    this.#wanted.delete(nameOf(wanted.cid))
+    if (this.#wanted.get(keyOfBlock(wanted.cid)) !== wanted) return
+    this.#wanted.delete(keyOfBlock(wanted.cid))
     this.#arrivals.lacking(wanted.cid)
     for (const fail of wanted.fail) fail(error)
   }

@@ -73,8 +73,8 @@ export class PrivateFolder implements Space, AsyncDisposable {
     this.#deps = deps
     this.#table = table
     this.store = new HiddenStore(store, deps.sealed, table.get(secretRow)!)
-    const { groups } = pins.pool
-    const parts = { ...deps, store: this.store, aliases: store.aliases, groups, fetcher: exchange }
+    const { pool } = pins
+    const parts = { ...deps, store: this.store, aliases: store.aliases, pool, groups: pool.groups, fetcher: exchange }
     this.sealing = this.#scope.use(new FolderSealing({ ...parts, table: prefixed(table, 'names/') }, id))
     this.fetcher = new OpeningFetcher({ ...parts, sealing: this.sealing, held: store })
     this.records = new PrivateRecords(

@@ -1,32 +1,20 @@
 // Sends a private folder's ciphertext to a visitor that has proven one of its recovery keys. It needs no key itself, so a storage
 // machine can do it alone. Blocks that it lacks are fetched from other members, if any are left.
-import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { varintBytes } from '../../base/frames.ts'
-import type { Random } from '../../base/random.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { BlockStore, Channel, Fetcher } from '../../core/ports.ts'
-import { BlockIndex } from '../../pins/groups/block-index.ts'
-import { chunksOf, readManifest } from '../../pins/groups/manifest.ts'
-import { prefixOfSet } from '../../pins/groups/record.ts'
-import type { NamedRoots } from '../../pins/ports.ts'
+import type { Channel } from '../../core/ports.ts'
 import type { Pins } from '../../pins/types.ts'
 import type { Found, Records } from '../../records/types.ts'
 import type { Ledger } from '../../rights/ledger.ts'
 import { isAuthorIn } from '../../rights/state.ts'
 import { folderIdOf } from '../../rights/statement.ts'
-import { privateLimits } from './limits.ts'
 import { type RecoveryFrame, recoveryFrames } from './recovery-stream.ts'
 
 export interface RecoveryServerDeps {
   ledger: Ledger
   records: Records
   pins: Pins
-  /** Those of the vault. */
-  roots: NamedRoots
-  readable: BlockStore
-  fetcher: Fetcher
-  random: Random
 }
 
 type Send = (frame: RecoveryFrame) => Promise<void>
@@ -54,7 +42,8 @@ export async function serveRecovery(deps: RecoveryServerDeps, channel: Channel, 
     if (own) await send({ kind: 'envelope', sealed: own.sealed })
   }
   await sendRecords(deps, id, send, options)
-  await send({ kind: 'end', absent: await sendBlocks(deps, id, send, options) })
+  const sendBlock = (sealed: Uint8Array, isLast: boolean): Promise<void> => send({ kind: 'block', sealed, isLast })
+  await send({ kind: 'end', absent: await deps.pins.pool.readAll(id, sendBlock, options) })
 }
 
 async function sendRecords({ records, ledger }: RecoveryServerDeps, id: string, send: Send, options: Abortable) {
@@ -71,43 +60,4 @@ async function sendRecords({ records, ledger }: RecoveryServerDeps, id: string, 
     for (const sealed of valuesOf(await records.get(`folder-head/${id}/${peer}`, options), peer))
       await send({ kind: 'head', head: { peer, sealed } })
   }
-}
-
-/** Returns the number of blocks that no member could give. */
-async function sendBlocks(deps: RecoveryServerDeps, id: string, send: Send, options: Abortable): Promise<number> {
-  const { pins, roots, readable, fetcher, random } = deps
-  const { groups } = pins.pool
-  // A record may name a newer manifest than any survivor has, so those that are held here count too.
-  const recorded = Array.from((await groups.list(id, options)).values(), ({ cid }) => cid)
-  const held = roots.names(prefixOfSet(id)).map((name) => String(roots.kept(name)))
-  const sent = new BlockIndex(random)
-  let absentCount = 0
-  for (const root of Array.from(new Set([...recorded, ...held]), (text) => CID.parse(text))) {
-    await using session = fetcher.session(root, undefined, { ...options, hints: groups.reachable(groups.here()) })
-    // Reading comes first, because it reveals a corrupt block. The session would wait for one that no member has.
-    const get = (cid: CID) =>
-      readable.get(cid).catch(async (error: unknown) => {
-        if ((await groups.probe([cid], options)).absent.length > 0) throw error
-        return await session.get(cid, options)
-      })
-    const contents = await readManifest({ get }, root, options).catch(() => void options.signal?.throwIfAborted())
-    const last = contents?.live.at(-1)?.cid
-    const all = [...(contents?.live ?? []), ...(contents?.retired ?? [])].map(({ cid }) => cid)
-    const blocks = all.filter((cid) => !sent.has(cid) || cid === last)
-    const absent = new Set((await groups.probe(blocks, options)).absent)
-    for (const some of chunksOf(
-      blocks.filter((cid) => !absent.has(cid)),
-      privateLimits.blocksAtOnce,
-    )) {
-      const fetched = await Promise.all(some.map((cid) => get(cid).catch(() => void absent.add(cid))))
-      options.signal?.throwIfAborted()
-      for (const [at, block] of fetched.entries()) {
-        if (!block) continue
-        sent.set(block.cid)
-        await send({ kind: 'block', sealed: block.bytes, isLast: some[at] === last })
-      }
-    }
-    absentCount += absent.size
-  }
-  return absentCount
 }

@@ -4,6 +4,7 @@
 import type { Log } from '../../base/log.ts'
 import type { Table } from '../../core/ports.ts'
 import type { Rights } from '../../core/rights.ts'
+import type { ReplicatedFolder } from '../../pins/folder-set.ts'
 import type { Pins } from '../../pins/types.ts'
 import type { OpenFolderOptions } from '../open-options.ts'
 import type { Head } from '../records.ts'
@@ -12,17 +13,12 @@ import type { SharedState } from '../state.ts'
 import type { FolderDisk } from '../types.ts'
 import type { KeepingDeps } from './legacy.ts'
 
-export interface ReplicatedFolder {
+export interface OwningFolder extends ReplicatedFolder {
   readonly state: SharedState
   readonly disk: Pick<FolderDisk, 'isFetching'>
   readonly options: OpenFolderOptions
-  /** What this machine may do with the folder. */
-  readonly access: 'write' | 'read' | 'none'
   readonly others: readonly Head[]
-  readonly ids: readonly string[]
-  readonly isKnown: boolean | undefined
   readonly retention: Pick<Retention, 'enforcedMs'>
-  refresh(signal: AbortSignal): Promise<void>
 }
 
 export interface ReplicationDeps extends KeepingDeps {

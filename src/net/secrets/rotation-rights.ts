@@ -1,7 +1,7 @@
 // Who may make, get and take a rotation. Pure. Without roles the rotation's own list of members decides. With roles the
 // ledger does, so that a machine which was admitted during a rotation is not left out.
 import type { PeerId } from '../../core/peer.ts'
-import type { Rights } from '../../core/rights.ts'
+import { may, type Rights } from '../../core/rights.ts'
 import type { Rotation } from './secrets.ts'
 
 type Roles = Pick<Rights, 'hasRoles' | 'roleOf'>
@@ -17,7 +17,7 @@ export function formFor(roles: Roles, rotation: Rotation, peer: PeerId): 'secret
 
 /** Why `self` must not adopt a rotation; undefined if it may. */
 export function refusalOf(roles: Roles, rotation: Rotation, self: PeerId): string | undefined {
-  if (roles.roleOf(rotation.by) !== 'admin') return `${rotation.by}, who made this secret, is not an admin`
+  if (!may(roles, rotation.by, 'replaceSecret')) return `${rotation.by}, who made this secret, is not an admin`
   const form = rotation.secretHash ? 'storage' : 'secret'
   return formFor(roles, rotation, self) === form ? undefined : 'this secret is not meant for this peer'
 }
@@ -28,7 +28,7 @@ export function refusalOf(roles: Roles, rotation: Rotation, self: PeerId): strin
  */
 export function needsReplacing(roles: Roles, rotation: Rotation | undefined, isAwaited: boolean): boolean {
   if (!roles.hasRoles) return false
-  if (!rotation?.roles || (isAwaited && roles.roleOf(rotation.by) !== 'admin')) return true
+  if (!rotation?.roles || (isAwaited && !may(roles, rotation.by, 'replaceSecret'))) return true
   const isPromoted = (peer: PeerId): boolean => (roles.roleOf(peer) ?? 'storage') !== 'storage'
   return rotation.members.some((peer) => roles.roleOf(peer) === 'storage') || rotation.roles.storage.some(isPromoted)
 }

@@ -17,7 +17,7 @@ import { openCalls } from '../../core/calls/calls.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Calls, Membership, Network, Signer } from '../../core/ports.ts'
-import { equalRights, type Rights, requireAdmin } from '../../core/rights.ts'
+import { equalRights, may, type Rights, requireRight } from '../../core/rights.ts'
 import { bytes, count, exactBytes, flag, map, maybe, message } from '../../core/shapes.ts'
 import { times } from '../../core/times.ts'
 import { NetError } from '../errors.ts'
@@ -143,7 +143,7 @@ export class Rotations implements Worker, AsyncDisposable {
   async step(signal: AbortSignal): Promise<StepResult> {
     const request = this.#toRepeat ?? (this.#isRepairDue() ? { exclude: [], keepsTickets: true } : undefined)
     this.#toRepeat = undefined
-    if (request && this.#ledger.roleOf(this.#deps.network.self) === 'admin') await this.rotate(request, { signal })
+    if (request && may(this.#ledger, this.#deps.network.self, 'replaceSecret')) await this.rotate(request, { signal })
     const waiting = this.#waiting()
     const { membership, network } = this.#deps
     const proven = waiting.filter((peer) => membership.proven(peer))
@@ -174,7 +174,7 @@ export class Rotations implements Worker, AsyncDisposable {
     const others = this.#ledger.admitted().filter((peer) => peer !== membership.self)
     const isMismatch =
       held?.current.kind === 'member' &&
-      this.#ledger.roleOf(membership.self) === 'admin' &&
+      may(this.#ledger, membership.self, 'replaceSecret') &&
       (needsReplacing(this.#ledger, rotationOf(held), this.#waiting().length > 0) ||
         this.#refused.values().some((generation) => generation >= held.generation))
     const nowMs = clock.monotonicMs()
@@ -186,7 +186,7 @@ export class Rotations implements Worker, AsyncDisposable {
   async #begin({ exclude, keepsTickets }: RotateRequest): Promise<Rotation> {
     const { membership, random, clock, signer } = this.#deps
     const [held, ledger] = [this.#held(), this.#ledger]
-    requireAdmin(ledger, membership.self, 'replace the secret')
+    requireRight(ledger, membership.self, 'replaceSecret')
     if (held?.current.kind !== 'member')
       throw new NetError('NOT_A_MEMBER', 'only a member of a private cluster can replace its secret')
     if (exclude.includes(membership.self))

@@ -5,7 +5,7 @@ import { Turns } from '../../base/turns.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Table } from '../../core/ports.ts'
-import { type Role, requireAdmin } from '../../core/rights.ts'
+import { may, type Role, requireRight } from '../../core/rights.ts'
 import { times } from '../../core/times.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Members } from '../../members/members.ts'
@@ -86,12 +86,12 @@ export class RoleChanges implements Worker, AsyncDisposable {
   }
 
   get #isAdmin(): boolean {
-    return this.#deps.ledger.roleOf(this.#deps.members.self) === 'admin'
+    return may(this.#deps.ledger, this.#deps.members.self, 'changeRoles')
   }
 
   async #enable(options: Abortable): Promise<Rotated | undefined> {
     const { ledger, members, secrets, requireUpgraded } = this.#deps
-    requireAdmin(ledger, members.self, 'change roles')
+    requireRight(ledger, members.self, 'changeRoles')
     if (!ledger.hasRoles) {
       const held = secrets()
       // As after the loss of its catalog. A second founding would claim that everybody is an admin.

@@ -4,7 +4,7 @@ import { CoreError } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Role } from '../../core/rights.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
-import { groupPrefix } from '../../pins/groups/record.ts'
+import { groupPrefix } from '../../pins/group-keys.ts'
 import { type Pin, pinOf, pinPrefix } from '../../pins/pin.ts'
 import type { Components } from '../assemble.ts'
 

@@ -10,7 +10,7 @@ import { Turns } from '../../base/turns.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Channel, Table } from '../../core/ports.ts'
-import type { Role } from '../../core/rights.ts'
+import { may, type Role } from '../../core/rights.ts'
 import { times } from '../../core/times.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Members } from '../../members/members.ts'
@@ -122,7 +122,7 @@ export class TicketIssuer implements AsyncDisposable {
     const { ledger, members, roles, log } = this.#deps
     const [ticket, state] = [this.#store.get(token), this.#state]
     if (!ticket) return refused('unknown')
-    if (ledger.roleOf(members.self) !== 'admin') return refused('no admin')
+    if (!may(ledger, members.self, 'invite')) return refused('no admin')
     const decide = () =>
       decideRedemption(
         ticket,

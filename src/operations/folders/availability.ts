@@ -38,10 +38,10 @@ export class Availability {
 
 /** A machine that should have all content must have it itself, and an upload repairs that. No leaf is fetched. */
 async function isReadable({ state, store, replication }: OpenFolder, root: CID, signal: AbortSignal): Promise<boolean> {
-  const { groups, readable } = replication.set.deps
+  const { set } = replication
   const isHolder = state.roots.keeps === 'all'
   const hasAll = async (blocks: CID[]): Promise<boolean> =>
-    isHolder ? blocks.every((cid) => store.has(cid)) : (await groups.probe(blocks, { signal })).absent.length === 0
+    isHolder ? blocks.every((cid) => store.has(cid)) : (await set.probe(blocks, { signal })).absent.length === 0
   if (!(await hasAll([root]))) return false
   const leaves =
     root.code === codecs.raw
@@ -52,6 +52,6 @@ async function isReadable({ state, store, replication }: OpenFolder, root: CID, 
         )
   // That the user's file has changed or gone is noticed only when it is read.
   const referenced = leaves.find((cid) => store.isReference?.(cid))
-  if (referenced) await readable.get(referenced, { signal })
+  if (referenced) await set.readable.get(referenced, { signal })
   return root.code === codecs.raw || (await hasAll(leaves))
 }

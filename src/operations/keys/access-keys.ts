@@ -11,7 +11,7 @@ import { Turns } from '../../base/turns.ts'
 import { CoreError, sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { requireAdmin } from '../../core/rights.ts'
+import { requireRight } from '../../core/rights.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import { FoldersError } from '../../folders/errors.ts'
 import { isMachineName } from '../../home/config.ts'
@@ -135,7 +135,7 @@ export class AccessKeys implements PeerKeys {
       if (!known) throw new NodeError('KEY_UNKNOWN', `there is no key '${name}'; 'potluck key ls' shows all`)
       if (found.length > 1)
         throw invalid(`several keys are called '${name}'; give one of the IDs ${found.map(({ id }) => id).join(', ')}`)
-      if (known.maker !== members.self) requireAdmin(ledger, members.self, "remove another machine's key")
+      if (known.maker !== members.self) requireRight(ledger, members.self, 'removeOthersKey')
       await records.remove(keyPrefix + known.id, { signal })
       this.#cache().delete(known.id)
       this.onChange(known.id)

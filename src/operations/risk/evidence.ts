@@ -2,8 +2,8 @@
 // decide.ts says what it means.
 import type { Abortable } from '../../base/abort.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Groups } from '../../pins/groups/groups.ts'
 import { isGroup, isWanted, type Pin, pinOf } from '../../pins/pin.ts'
+import type { Pool } from '../../pins/pool.ts'
 import type { GroupState } from '../../pins/safety/summary.ts'
 import type { Found, RecordCopy, Records } from '../../records/types.ts'
 import { type Exposure, exposureOfCopies, levels, type Scenario } from './decide.ts'
@@ -39,7 +39,7 @@ export function wantedPin(record: Found): Pin | undefined {
 
 /** The drivers' reports on groups or whole pins, by key. */
 export function statesOf(
-  groups: Groups,
+  groups: Pool['groups'],
   known: Iterable<readonly [key: string, pin: Pin | undefined]>,
   options: Abortable,
 ): Promise<GroupState[]> {

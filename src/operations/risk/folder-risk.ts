@@ -10,10 +10,8 @@ import { codecs, impliedBytes } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { Seen } from '../../files/read/dag.ts'
 import { linksOf } from '../../files/unixfs/links.ts'
-import type { Nodes } from '../../folders/map/nodes.ts'
-import type { Directory } from '../../folders/map/types.ts'
+import { versionsIn } from '../../folders/map/contents.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
-import { BlockIndex } from '../../pins/groups/block-index.ts'
 import type { GroupState } from '../../pins/safety/summary.ts'
 import { distinct, type Exposure, findingOf, type Level, levelOfWrite, levels, Tally, worstOf } from './decide.ts'
 import { type Check, exposureOfState } from './evidence.ts'
@@ -57,20 +55,15 @@ export async function diskRisk({ disk, options }: OpenFolder, { clock, signal }:
 }
 
 export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promise<RiskFinding[]> {
-  const { set } = folder.replication
   // Before the groups are read, which then include at least this state.
   const { cid, state } = folder.state
-  const wasCovered = set.covered?.equals(cid) === true
-  for (const id of folder.ids) set.follow(id)
-  await set.refresh(check)
+  const { states, isComplete } = await folder.replication.set.survey(check)
   const involved = folder.options.isView ? [] : [check.self]
-  const states = await set.states(check)
   const groups = states.map((one): Judged => ({ ...one, ...exposureOfState(one, check, { involved }) }))
   const all = worstOf(groups)
   if (!cid) return all.level === levels.proven ? [] : [findingOf('changes', 'unknown', { obstacles: all.obstacles })]
   if (groups.length === 0 && check.hasOutdatedMembers)
     return [findingOf('unchecked', 'unknown', { why: 'update potluck on all machines first' })]
-  const isComplete = wasCovered && !set.mayHaveShrunk && !groups.some(({ pin }) => pin?.group.missing)
   if (isComplete && all.level === levels.proven) return []
 
   const levelOf = await blockLevels(folder, groups, check)
@@ -80,7 +73,7 @@ export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promi
   const obstacles = distinct([...all.obstacles, ...leanMachines(folder, check)])
   const lastSeenMs = lastSeenOf(folder, all.obstacles, check)
   const [files, versions] = [new Tally('files'), new Tally('versions')]
-  for await (const entry of entriesIn(folder.state.nodes, state.top, '', check)) {
+  for await (const entry of versionsIn(folder.state.nodes, state.top, new Breaks(check.clock), check)) {
     const ofBlocks = floor === levels.loss ? floor : await levelOfContent(folder, entry.cid, levelOf, check)
     const level = levelOfWrite(Math.max(floor, ofBlocks) as Level, { atMs: entry.atMs, lastSeenMs })
     ;(entry.isCurrent ? files : versions).add({ level, obstacles: [] }, entry.path, entry.sizeBytes)
@@ -93,26 +86,15 @@ export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promi
 
 /** A block is as safe as the safest group that lists it. */
 async function blockLevels(folder: OpenFolder, groups: Judged[], check: Check): Promise<(cid: CID) => Level> {
-  const { deps } = folder.replication.set
-  const [listed, heldSealed] = [new BlockIndex(deps.random), new BlockIndex(deps.random)]
-  let areAllRead = true
-  for (const { pin, level } of groups.toSorted((a, b) => b.level - a.level)) {
-    const contents = pin && (await deps.groups.contents(pin, { signal: check.signal }))
-    areAllRead &&= typeof contents === 'object'
-    for (const entry of typeof contents === 'object' ? contents.live : []) {
-      const plain = deps.sealing?.plainOf(entry)
-      listed.set(plain ?? entry.cid, level)
-      if (plain && level !== levels.proven && deps.readable.has(entry.cid)) heldSealed.set(plain)
-    }
-  }
+  const listed = await folder.replication.set.levels(groups, check)
   const isSelf = check.target === check.self
-  const ungrouped = isSelf && areAllRead ? levels.loss : levels.unknown
+  const ungrouped = isSelf && listed.isComplete ? levels.loss : levels.unknown
   return (cid) => {
     if (impliedBytes(cid)) return levels.proven
-    const level = (listed.get(cid) as Level | undefined) ?? ungrouped
+    const level = (listed.levelOf(cid) as Level | undefined) ?? ungrouped
     if (level === levels.proven || !isSelf) return level
     // A block that is not here is not lost with this machine.
-    return deps.readable.has(cid) || heldSealed.has(cid) ? level : levels.proven
+    return listed.isHere(cid) ? level : levels.proven
   }
 }
 
@@ -122,36 +104,18 @@ async function levelOfContent(
   levelOf: (cid: CID) => Level,
   { signal }: Check,
 ): Promise<Level> {
-  const { groups } = replication.set.deps
   const [waiting, seen] = [[root], new Seen()]
   let worst: number = levels.proven
   for (let cid = waiting.pop(); cid && worst < levels.loss; cid = waiting.pop()) {
     worst = Math.max(worst, levelOf(cid))
     if (cid.code === codecs.raw || !seen.add(cid)) continue
     // A fetch would wait for a node that no member has.
-    const isAbsent = !impliedBytes(cid) && (await groups.probe([cid], { signal })).absent.length > 0
+    const isAbsent = !impliedBytes(cid) && (await replication.set.probe([cid], { signal })).absent.length > 0
     const block = isAbsent ? undefined : await state.reader.get(cid, { signal }).catch(() => signal.throwIfAborted())
     if (block) waiting.push(...linksOf(block))
     else worst = Math.max(worst, levels.unknown)
   }
   return worst as Level
-}
-
-async function* entriesIn(
-  nodes: Nodes,
-  directory: Directory | undefined,
-  above: string,
-  check: FolderCheck,
-  breaks = new Breaks(check.clock),
-): AsyncGenerator<{ cid: CID; path: string; sizeBytes: number; atMs: number; isCurrent: boolean }> {
-  for await (const rows of nodes.groups(directory?.names))
-    for (const [name, { live, past, below }] of rows) {
-      await breaks.due(check)
-      for (const [at, { item, atMs }] of [...live, ...past].entries())
-        if (item.type !== 'folder')
-          yield { cid: item.cid, path: above + name, sizeBytes: item.sizeBytes, atMs, isCurrent: at < live.length }
-      if (below) yield* entriesIn(nodes, below, `${above}${name}/`, check, breaks)
-    }
 }
 
 function leanMachines({ others, self, state }: OpenFolder, { target }: Check): Obstacle[] {

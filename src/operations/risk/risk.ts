@@ -11,7 +11,7 @@ import { readersOf } from '../../folders/private/access.ts'
 import type { Components } from '../../node/assemble.ts'
 import { memberNamed, requireMember } from '../../node/membership.ts'
 import type { Online } from '../../node/online.ts'
-import { groupPrefix, isOfPin, keysOfSet, setOfKey } from '../../pins/groups/record.ts'
+import { groupPrefix, isOfPin, keysOfSet, setOfKey } from '../../pins/group-keys.ts'
 import { type Pin, pinKey, pinPrefix } from '../../pins/pin.ts'
 import {
   absentHeirs,

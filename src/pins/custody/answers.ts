@@ -1,15 +1,8 @@
 // What a holder tells an admin about its custody and its snapshots.
-// Other roles are refused.
-import type { PeerId } from '../../core/peer.ts'
-import { type Rights, requireAdmin } from '../../core/rights.ts'
+// serve.ts refuses other roles.
 import type { Custody } from './custody.ts'
 import type { Snapshot } from './formats.ts'
 import { custodyLimits, custodyTimes } from './limits.ts'
-
-/** Throws ROLE_REFUSED. */
-export function requireAdminSender(rights: Rights, from: PeerId): void {
-  requireAdmin(rights, from, 'ask what a holder has in custody')
-}
 
 /** The earliest manifests come first, so that later rewrites cannot crowd them out. */
 export function snapshotsAt(

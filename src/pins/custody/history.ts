@@ -6,10 +6,10 @@ import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { eachOf } from '../../base/parallel.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Rights, Role } from '../../core/rights.ts'
+import { may, type Rights, type Role } from '../../core/rights.ts'
+import { isOfPin } from '../group-keys.ts'
 import type { Groups } from '../groups/groups.ts'
 import { groupLimits } from '../groups/limits.ts'
-import { isOfPin } from '../groups/record.ts'
 import type { Answer, Request } from '../messages.ts'
 import type { Peers } from '../peers.ts'
 import { type GroupPin, type Pin, pinKey } from '../pin.ts'
@@ -62,7 +62,7 @@ export class History {
   /** True on an admin of a cluster that has roles. */
   get mayRelease(): boolean {
     const { rights, self } = this.#deps
-    return rights.hasRoles && rights.roleOf(self) === 'admin'
+    return rights.hasRoles && may(rights, self, 'releaseCustody')
   }
 
   /** An admin's user has chosen a folder's retention period. From any other machine it is only a claim. */

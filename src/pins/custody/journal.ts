@@ -1,7 +1,7 @@
 // The snapshots of a holder: which state of a folder each of its groups named at which time, by this machine's clock.
 // It also records when the machine was out of touch, because it cannot vouch for those times.
 import type { Table, TableOperation } from '../../core/ports.ts'
-import { prefixOfSet } from '../groups/record.ts'
+import { prefixOfSet } from '../group-keys.ts'
 import { durations, type Rank, rowsBelow, type Snapshot, type Span, spans } from './formats.ts'
 import { custodyTimes } from './limits.ts'
 import { compareRanks, spansBoundary } from './rules.ts'

@@ -2,9 +2,10 @@
 // Pure. All times are by the holder's own clock, except those in a release.
 import { CID } from 'multiformats/cid'
 import type { PeerId } from '../../core/peer.ts'
-import type { Rights } from '../../core/rights.ts'
+import { may, type Rights } from '../../core/rights.ts'
 import type { Message } from '../../core/shapes.ts'
-import { isOfPin, stagedWishId } from '../groups/record.ts'
+import { isOfPin } from '../group-keys.ts'
+import { stagedWishId } from '../groups/record.ts'
 import { copiesOf, isRemoved, type Pin, pinKey } from '../pin.ts'
 import type { PinRecord } from '../ports.ts'
 import { lowestRank, type Observed, type Period, type Rank, type Release } from './formats.ts'
@@ -88,7 +89,7 @@ export function spansBoundary(sinceMs: number, untilMs: number, nowMs: number): 
 /** The values of a record that can be decoded. With `rights`, only those that a present admin wrote. */
 export function valuesOf<T>({ siblings }: PinRecord, format: Message<T>, rights?: Pick<Rights, 'roleOf'>): T[] {
   return siblings.flatMap(({ value, author }) => {
-    if (!value || (rights && (!author || rights.roleOf(author) !== 'admin'))) return []
+    if (!value || (rights && (!author || !may(rights, author, 'releaseCustody')))) return []
     try {
       return [format.decode(value)]
     } catch {

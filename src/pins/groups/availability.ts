@@ -3,19 +3,13 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Random } from '../../base/random.ts'
+import { BlockIndex } from '../../core/block-index.ts'
 import type { PeerId } from '../../core/peer.ts'
+import type { Losses } from '../folder-set.ts'
 import { type GroupState, isDown } from '../safety/summary.ts'
-import { BlockIndex } from './block-index.ts'
 import type { Groups } from './groups.ts'
 import type { Contents } from './manifest.ts'
 import { sortedPeers } from './record.ts'
-
-export interface Losses {
-  /** Those of the blocks that cannot be had. */
-  absent(blocks: readonly CID[]): Promise<CID[]>
-  /** Members that are away and may have them. */
-  away: PeerId[]
-}
 
 /** Undefined if every block can be had. */
 export async function lossesOf(

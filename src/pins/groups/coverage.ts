@@ -2,13 +2,13 @@
 // Other machines only check that, and adopt the blocks if the author has not done it after a while. A block that no machine
 // has is listed as missing, so that the state still counts as examined and the loss is on record.
 import type { CID } from 'multiformats/cid'
+import { BlockIndex } from '../../core/block-index.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { BlockIndex } from './block-index.ts'
+import { type Kind, walkBlocks } from '../../core/walk.ts'
+import type { Entry } from '../sealing.ts'
 import { groupLimits } from './limits.ts'
 import type { Append, LiveSet } from './live-set.ts'
-import { type Entry, entryOf } from './manifest.ts'
-import type { Kind } from './record.ts'
-import { walkBlocks } from './walk.ts'
+import { entryOf } from './manifest.ts'
 
 export interface Cover extends Omit<Append, 'kind' | 'subject'> {
   /** `check` appends nothing. `author` appends what is here. `adopt` also fetches the rest, or declares it missing. */

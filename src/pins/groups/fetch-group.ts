@@ -2,15 +2,17 @@
 // or read; after a loss the manifest is also compared with the catalog, without reading any block.
 import type { CID } from 'multiformats/cid'
 import { linkedController } from '../../base/abort.ts'
+import { keyOfBlock } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { FetchSession, Lease } from '../../core/ports.ts'
 import { formatSize } from '../../core/units.ts'
 import { PinsError } from '../errors.ts'
 import { type FetchDeps, moreThanSaid, reserve } from '../fetch-whole.ts'
+import { isOfPin } from '../group-keys.ts'
 import type { HeldPin } from '../held-pin.ts'
 import type { Reservation } from '../room.ts'
-import { bytesOf, compareManifests, type Entry, keyOfBlock, readManifest } from './manifest.ts'
-import { isOfPin } from './record.ts'
+import type { Entry } from '../sealing.ts'
+import { bytesOf, compareManifests, readManifest } from './manifest.ts'
 
 interface Work {
   /** Not verified here yet. */

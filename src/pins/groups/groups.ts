@@ -5,7 +5,7 @@ import { equals } from 'uint8arrays/equals'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
-import { eachOf } from '../../base/parallel.ts'
+import { chunksOf, eachOf } from '../../base/parallel.ts'
 import type { Block } from '../../core/block.ts'
 import { isSealed } from '../../core/block.ts'
 import type { RingMember } from '../../core/member.ts'
@@ -13,14 +13,16 @@ import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { BlockReader, BlockStore, Fetcher, Lease, Membership } from '../../core/ports.ts'
 import { askDrivers, type ReportDeps } from '../driver-report.ts'
 import { PinsError } from '../errors.ts'
+import type { Probed } from '../folder-set.ts'
+import { prefixOfSet } from '../group-keys.ts'
 import { decodePinOf, encodePin, type GroupPin, isGroup, mergePins, type Pin, pinOf } from '../pin.ts'
 import type { PinRecord, PinRecords, PinsSettings } from '../ports.ts'
 import type { GroupState } from '../safety/summary.ts'
+import type { Sealing } from '../sealing.ts'
 import { groupLimits, groupTimes } from './limits.ts'
-import { type Contents, chunksOf, readManifest } from './manifest.ts'
+import { type Contents, readManifest } from './manifest.ts'
 import { groupBytesOf, initialPlaces } from './placement.ts'
-import { compareRevisions, type Placement, prefixOfSet } from './record.ts'
-import type { Sealing } from './sealing.ts'
+import { compareRevisions, type Placement } from './record.ts'
 
 export interface GroupsDeps extends ReportDeps {
   membership: Membership
@@ -33,15 +35,6 @@ export interface GroupsDeps extends ReportDeps {
   /** Has this peer compare its copies of these groups with their records now. */
   release: (keys: string[]) => void
   sealing?: Sealing
-}
-
-export interface Probed {
-  /** Blocks that no member which answered has. */
-  absent: CID[]
-  /** False if a member that is here did not answer. */
-  isComplete: boolean
-  /** Those members. */
-  silent: PeerId[]
 }
 
 export class Groups {
@@ -240,8 +233,8 @@ export class Groups {
     return initialPlaces(members, content)
   }
 
-  /** Those of these members that are here, other than this peer. */
-  reachable(peers: Iterable<PeerId>): PeerInfo[] {
+  /** Those of these members that are here, other than this peer. Default: of all members. */
+  reachable(peers: Iterable<PeerId> = this.#deps.membership.members().map(({ peer }) => peer)): PeerInfo[] {
     const { membership, presence } = this.#deps
     return [...new Set(peers)].flatMap((peer) => {
       const member = membership.member(peer)
@@ -253,7 +246,7 @@ export class Groups {
 
   /** All members that are here, other than this peer. */
   here(): PeerId[] {
-    return this.reachable(this.#deps.membership.members().map(({ peer }) => peer)).map(({ peer }) => peer)
+    return this.reachable().map(({ peer }) => peer)
   }
 
   /** True for a member that is away, and whose copies are not being replaced yet. */

@@ -15,6 +15,8 @@ export const groupLimits = {
   fanOut: 32,
   /** Pages that are fetched at a time. */
   pagesAtOnce: 32,
+  /** Blocks that a recovery reads at a time: enough to hide the disk. */
+  blocksReadAtOnce: 8,
   /** Copies of the metadata of spread content: without it no file can be found, whoever still has its data. */
   indexCopies: 8,
   /** Up to this many members, whole pins are placed as groups are. It costs a hash per member, and helps less with more. */
@@ -23,10 +25,10 @@ export const groupLimits = {
   blocksProbed: 4_096,
   /** Ungrouped blocks that are looked for and fetched together. */
   blocksAdopted: 256,
-  /** Lost files that a status names. */
-  pathsNamed: 100,
   /** Groups of one pin: a petabyte. */
   groupsMax: 1_048_576,
+  /** Sealed names of one block. Honest writers make at most one for each key. */
+  namesMax: 64,
   idCharactersMax: 96,
   basisBytesMax: MiB,
   /** Records that are written at a time. */

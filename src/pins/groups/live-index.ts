@@ -3,10 +3,10 @@
 
 import type { CID } from 'multiformats/cid'
 import type { Random } from '../../base/random.ts'
+import { BlockIndex } from '../../core/block-index.ts'
 import { keyIdIn } from '../../core/sealed.ts'
-import { BlockIndex } from './block-index.ts'
-import type { Contents, Entry } from './manifest.ts'
-import type { Sealing } from './sealing.ts'
+import type { Entry, Sealing } from '../sealing.ts'
+import type { Contents } from './manifest.ts'
 
 /** The block was live once, and is not any more. */
 const unlisted = 0

@@ -6,10 +6,15 @@ import type { Abortable } from '../../base/abort.ts'
 import { Breaks } from '../../base/breaks.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
+import { keyOfBlock } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Lease, Losses, Table } from '../../core/ports.ts'
+import type { Kind, WalkDeps } from '../../core/walk.ts'
+import type { StoredSet } from '../folder-set.ts'
+import { prefixOfSet } from '../group-keys.ts'
 import { type GroupPin, isWanted, mergePins } from '../pin.ts'
 import type { GroupState } from '../safety/summary.ts'
+import type { Entry, Sealing } from '../sealing.ts'
 import { groupLimits } from './limits.ts'
 import { LiveIndex, openBasis } from './live-index.ts'
 import {
@@ -21,14 +26,10 @@ import {
   type Contents,
   compareManifests,
   type Difference,
-  type Entry,
-  keyOfBlock,
   readManifest,
 } from './manifest.ts'
-import { compareRevisions, type Kind, type Placement, prefixOfSet } from './record.ts'
-import type { Sealing } from './sealing.ts'
+import { compareRevisions, type Placement } from './record.ts'
 import type { SetBuilderDeps } from './set-builder.ts'
-import type { WalkDeps } from './walk.ts'
 
 export interface LiveSetDeps extends SetBuilderDeps, Omit<WalkDeps, 'readable'> {
   readable: SetBuilderDeps['store']
@@ -55,7 +56,7 @@ const wishId = 'folder'
 
 export const coveredRow = (id: string): string => `covered/${id}`
 
-export class LiveSet implements Disposable {
+export class LiveSet implements StoredSet {
   readonly deps: LiveSetDeps
   /** The newest known record of each group that has not ended. */
   readonly records = new Map<string, GroupPin>()
@@ -90,7 +91,6 @@ export class LiveSet implements Disposable {
     for (const stop of this.#stops.values()) stop()
   }
 
-  /** The last state whose blocks were all found in groups. */
   get covered(): CID | undefined {
     const bytes = this.deps.table.get(coveredRow(this.#id))
     return bytes && CID.decode(new Uint8Array(bytes))
@@ -126,7 +126,6 @@ export class LiveSet implements Disposable {
     if (isNews && (known || !isEnded)) this.onChange()
   }
 
-  /** Reads all records again, since a notification can be lost. */
   async refresh(options: Abortable): Promise<void> {
     for (const id of this.#stops.keys())
       for (const [key, pin] of await this.deps.groups.list(id, options)) this.note(key, pin)
@@ -180,7 +179,6 @@ export class LiveSet implements Disposable {
     return local && (await readManifest(this.deps.store, CID.parse(local.pin.cid), options))
   }
 
-  /** True for the groups of a private folder. */
   get isSealed(): boolean {
     return this.deps.sealing !== undefined
   }
@@ -190,7 +188,6 @@ export class LiveSet implements Disposable {
     return openBasis(this.deps, await basisOf(this.deps.store, manifest, options))
   }
 
-  /** The state that a group's subject names. `earlier`: manifests that may list its blocks, besides the current ones. */
   async stateOf(subject: CID, earlier: readonly CID[], options: Abortable): Promise<CID> {
     return (await this.deps.sealing?.stateOf(subject, earlier, options)) ?? subject
   }

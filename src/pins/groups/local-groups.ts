@@ -13,13 +13,13 @@ import type { BlockStore, Table } from '../../core/ports.ts'
 import { bytes, flag, message, row } from '../../core/shapes.ts'
 import type { Copy, Custody } from '../custody/custody.ts'
 import { PinsError } from '../errors.ts'
+import { isOfPin } from '../group-keys.ts'
 import { decodePinOf, encodePin, type GroupPin, isWanted } from '../pin.ts'
 import type { NamedRoots } from '../ports.ts'
 import { type GroupState, isReplicated } from '../safety/summary.ts'
 import type { Groups } from './groups.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import { readManifest } from './manifest.ts'
-import { isOfPin } from './record.ts'
 
 export interface LocalGroup {
   pin: GroupPin
@@ -40,10 +40,13 @@ export interface LocalGroupsDeps {
 
 /** Of the row, and of the named root. */
 const prefix = 'manifest/'
-const allRows = { from: prefix, to: 'manifest0' }
-const rows = message(row('group', { pin: bytes('pin', limits.recordValueBytesMax), isMine: flag, isPending: flag }), {
-  refuse: (what) => new PinsError('PIN_INVALID', `the disk gave ${what} for a group`),
-})
+export const localRange = { from: prefix, to: 'manifest0' }
+export const localRows = message(
+  row('group', { pin: bytes('pin', limits.recordValueBytesMax), isMine: flag, isPending: flag }),
+  {
+    refuse: (what) => new PinsError('PIN_INVALID', `the disk gave ${what} for a group`),
+  },
+)
 
 export class LocalGroups implements Worker {
   readonly name = 'waiting for proofs of new groups'
@@ -63,9 +66,9 @@ export class LocalGroups implements Worker {
 
   static async open(deps: LocalGroupsDeps): Promise<LocalGroups> {
     const local = new LocalGroups(deps)
-    for (const [name, value] of [...deps.table.range(allRows)]) {
+    for (const [name, value] of [...deps.table.range(localRange)]) {
       const key = name.slice(prefix.length)
-      const { pin, ...flags } = rows.decode(value)
+      const { pin, ...flags } = localRows.decode(value)
       const group = { ...flags, pin: decodePinOf(key, pin) as GroupPin }
       local.#remember(key, group)
       if (deps.named.kept(name)?.toString() !== group.pin.cid) await local.#write(key, group)
@@ -215,7 +218,7 @@ export class LocalGroups implements Worker {
   async #write(key: string, { pin, isMine, isPending }: LocalGroup): Promise<void> {
     const { table, named } = this.#deps
     await Promise.all([
-      table.write([{ put: prefix + key, value: rows.encode({ pin: encodePin(pin), isMine, isPending }) }]),
+      table.write([{ put: prefix + key, value: localRows.encode({ pin: encodePin(pin), isMine, isPending }) }]),
       named.keep(prefix + key, CID.parse(pin.cid), { metadataOnly: !isPending }),
     ])
   }
@@ -229,13 +232,4 @@ export class LocalGroups implements Worker {
 
 function copyOf(key: string, { pin }: LocalGroup): Copy {
   return { key, pin, root: CID.parse(pin.cid), isHeld: false }
-}
-
-/** For a home that is a copy: its original may have appended to the same groups, so this one starts new ones. */
-export async function disownGroups(table: Table): Promise<void> {
-  const disowned = Array.from(table.range(allRows), ([put, value]) => ({
-    put,
-    value: rows.encode({ ...rows.decode(value), isMine: false }),
-  }))
-  await table.write(disowned)
 }

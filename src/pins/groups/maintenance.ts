@@ -6,13 +6,15 @@
 // appends what it still needs. Only a later call releases them.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
+import { keyOfBlock } from '../../core/block.ts'
+import { BlockIndex } from '../../core/block-index.ts'
+import { walkBlocks } from '../../core/walk.ts'
 import type { GroupPin } from '../pin.ts'
-import { type GroupState, holdersOf } from '../safety/summary.ts'
-import { BlockIndex } from './block-index.ts'
+import { type GroupState, holdersOf, isReplicated } from '../safety/summary.ts'
+import type { Entry } from '../sealing.ts'
 import { openBasis, plainEntries } from './live-index.ts'
 import type { LiveSet } from './live-set.ts'
-import { type Entry, keyOfBlock, noContents } from './manifest.ts'
-import { walkBlocks } from './walk.ts'
+import { noContents } from './manifest.ts'
 
 /** True if holders have tried in vain, and nobody who might have the rest is away. Pure. */
 export function isStuck(state: GroupState): boolean {
@@ -121,4 +123,29 @@ export async function releaseRetired(set: LiveSet, keys: Iterable<string>, { sig
     const contents = await currentContents(set, key, { signal })
     if (pin && contents?.retired.length) await set.rewrite(key, { ...contents, retired: [] }, { of: pin, signal })
   }
+}
+
+/**
+ * Precedes releasing the roots that keep a machine's own writes. Groups that list their blocks and lack copies become pending, and
+ * so keep those blocks until others have proven them. The state with these writes must be covered, and the set current.
+ */
+export async function keepUnproven(set: LiveSet, written: Iterable<CID>, options: Abortable): Promise<void> {
+  const { local, groups, store } = set.deps
+  const others = [...set.records].filter(([key, pin]) => !local.get(key)?.isPending && pin.group.blocks > 0)
+  const states = await groups.states(new Map(others), options)
+  const weak = new Set(
+    states.flatMap((state) =>
+      isReplicated(state) && state.pin?.cid === local.get(state.key)?.pin.cid ? [] : [state.key],
+    ),
+  )
+  const reliedOn = new Set<string>()
+  const visit = (cid: CID): undefined => {
+    const key = set.groupOf(cid)
+    if (key !== undefined && weak.has(key) && store.has(cid)) reliedOn.add(key)
+  }
+  if (weak.size > 0) for (const root of written) await walkBlocks(set.deps, root, visit, options)
+  // A block that is listed as missing is in nobody's proof.
+  for (const [key, entries] of set.missing)
+    if (entries.some(({ cid }) => !set.groupOf(cid) && store.has(cid))) reliedOn.add(key)
+  for (const key of reliedOn) await local.markPending(key)
 }

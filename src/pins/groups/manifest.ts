@@ -3,22 +3,16 @@
 // are compared without reading what they share. docs/FORMATS.md describes the format.
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
-import { textOf } from '../../base/bytes.ts'
+import { chunksOf } from '../../base/parallel.ts'
 import type { Random } from '../../base/random.ts'
-import { Block, codecs, isSealed, sha256 } from '../../core/block.ts'
+import { Block, codecs, isSealed, keyOfBlock, sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockReader } from '../../core/ports.ts'
 import { labelBytes, sealedCid } from '../../core/sealed.ts'
 import { bytes, cid, count, exactBytes, flat, list, map, message, type Shape, type TypeOf } from '../../core/shapes.ts'
 import { PinsError } from '../errors.ts'
+import type { Entry } from '../sealing.ts'
 import { groupLimits } from './limits.ts'
-
-export interface Entry {
-  readonly cid: CID
-  readonly sizeBytes: number
-  /** Of a sealed block: tells a reader which plaintext it stands for. */
-  readonly label?: Uint8Array
-}
 
 /**
  * Holders must have the `live` blocks. They keep the others if they have them, but neither fetch nor prove them: `retired`
@@ -89,10 +83,6 @@ export function entryOf(block: CID, sizeBytes: number): Entry {
   }
 }
 
-export function keyOfBlock({ multihash }: CID): string {
-  return textOf(multihash.bytes)
-}
-
 export function bytesOf(entries: readonly Entry[]): number {
   return entries.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
 }
@@ -143,12 +133,6 @@ function store(encoded: Uint8Array, { blocks, isSealed }: Nodes): CID {
     : Block.of(codecs.dagCbor, encoded)
   blocks.push(block)
   return block.cid
-}
-
-export function chunksOf<T>(items: readonly T[], length: number): T[][] {
-  return Array.from({ length: Math.ceil(items.length / length) }, (_, at) =>
-    items.slice(at * length, (at + 1) * length),
-  )
 }
 
 export interface Difference {

@@ -8,8 +8,10 @@ import type { StepResult, Worker } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
+import { hasAllBlocks, type WalkDeps, walkBlocks } from '../../core/walk.ts'
 import type { DriverWorker } from '../driver.ts'
 import { PinsError } from '../errors.ts'
+import { keysOfSet, setOfKey } from '../group-keys.ts'
 import type { Holdings } from '../holdings.ts'
 import {
   copiesOf,
@@ -28,12 +30,11 @@ import type { PinRecords, PinsDeps } from '../ports.ts'
 import type { Presence } from '../presence.ts'
 import { allProve, type ProofDeps, pickOf } from '../proof.ts'
 import { type GroupState, holdersOf, isReplicated, isUntracked } from '../safety/summary.ts'
+import type { Upgrades } from '../upgrades.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import { isStuck } from './maintenance.ts'
-import { type GroupSet, keysOfSet, setOfKey, stagedWishId } from './record.ts'
+import { type GroupSet, stagedWishId } from './record.ts'
 import { SetBuilder, type SetBuilderDeps, type SetOptions } from './set-builder.ts'
-import type { Upgrades } from './upgrades.ts'
-import { hasAllBlocks, type WalkDeps, walkBlocks } from './walk.ts'
 
 export interface PinSetsDeps extends Omit<SetBuilderDeps, 'store'>, Omit<ProofDeps, 'store' | 'membership'>, WalkDeps {
   store: SetBuilderDeps['store']

@@ -5,8 +5,9 @@ import { sha256Text } from '../../core/block.ts'
 import type { RingMember, View } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { type Candidate, chooseHolders } from '../choose.ts'
+import type { GroupPin } from '../pin.ts'
 import { groupLimits } from './limits.ts'
-import { type Group, type Placement, sortedPeers } from './record.ts'
+import { changePlacement, type Group, type Placement, sortedPeers } from './record.ts'
 
 export interface GroupWalk {
   /** Everybody who may hold the group, preferred holders first. */
@@ -117,4 +118,20 @@ export function groupBytesOf({ members }: View): number {
   const median = capacities[Math.floor((capacities.length - 1) / 2)] ?? Number.POSITIVE_INFINITY
   const { bytesMin, bytesMax, partsOfMember } = groupLimits
   return Math.max(bytesMin, Math.min(bytesMax, Math.floor(median / partsOfMember)))
+}
+
+/** How a machine takes part in holding a folder. */
+export type Role = 'preferred' | 'excluded' | 'ordinary'
+
+/** The same object if nothing changes. */
+export function withPlacement(pin: GroupPin, changes: Partial<Placement>): GroupPin {
+  const placement = changePlacement(pin.group.placement, changes)
+  return placement === pin.group.placement ? pin : { ...pin, group: { ...pin.group, placement } }
+}
+
+/** Each machine sets only its own role, so that none needs to know all the others. */
+export function roleChange(placement: Placement, peer: PeerId, role: Role): Pick<Placement, 'preferred' | 'excluded'> {
+  const listed = (name: 'preferred' | 'excluded'): PeerId[] =>
+    sortedPeers([...placement[name].filter((other) => other !== peer), ...(role === name ? [peer] : [])])
+  return { preferred: listed('preferred'), excluded: listed('excluded') }
 }

@@ -3,6 +3,7 @@
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { count, list, maybe, peerId, row, type TypeOf, text, word } from '../../core/shapes.ts'
+import type { Kind } from '../../core/walk.ts'
 import { groupLimits } from './limits.ts'
 
 const members = list('list of members', peerId, limits.membersMax)
@@ -35,9 +36,6 @@ export const groupSet = row('set', {
 })
 export type GroupSet = TypeOf<typeof groupSet>
 
-/** `index` groups list the blocks that have links, `data` groups the leaves. */
-export type Kind = 'data' | 'index'
-
 export const group = row('group', {
   kind: word<Kind>('kind of group', ['data', 'index']),
   /** Number of appends. Only the machine that created the group appends to it. */
@@ -58,22 +56,8 @@ export const group = row('group', {
 })
 export type Group = TypeOf<typeof group>
 
-export const groupPrefix = 'group/'
-/** Sets of folders are named by the folder's ID, which has no dot. */
-export const pinSetPrefix = 'pin.'
-
 /** The wish that keeps the groups of an add until its pin is written. */
 export const stagedWishId = 'staged'
-
-export const prefixOfSet = (set: string): string => `${groupPrefix}${set}/`
-export const isGroupKey = (key: string): boolean => key.startsWith(groupPrefix)
-export const setOfKey = (key: string): string => key.slice(groupPrefix.length, key.lastIndexOf('/'))
-
-export const isOfPin = (key: string): boolean => key.startsWith(groupPrefix + pinSetPrefix)
-
-export function keysOfSet({ id, groups }: Pick<GroupSet, 'id' | 'groups'>): string[] {
-  return Array.from({ length: groups }, (_, at) => prefixOfSet(id) + at)
-}
 
 export function laterSet(a: GroupSet | undefined, b: GroupSet | undefined): GroupSet | undefined {
   if (!a || !b) return a ?? b

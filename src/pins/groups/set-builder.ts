@@ -3,26 +3,21 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Random } from '../../base/random.ts'
+import { BlockIndex } from '../../core/block-index.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { BlockStore } from '../../core/ports.ts'
+import type { Kind } from '../../core/walk.ts'
 import type { ClusterTime } from '../cluster-time.ts'
 import { PinsError } from '../errors.ts'
+import { keysOfSet, pinSetPrefix, prefixOfSet } from '../group-keys.ts'
 import { type GroupPin, mergePins, type Wish, withoutWishes } from '../pin.ts'
 import { type GroupState, isReplicated } from '../safety/summary.ts'
-import { BlockIndex } from './block-index.ts'
+import type { Entry } from '../sealing.ts'
 import type { Groups } from './groups.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import type { LocalGroups } from './local-groups.ts'
-import { buildManifest, bytesOf, type Entry, entryOf, noContents } from './manifest.ts'
-import {
-  type GroupSet,
-  type Kind,
-  keysOfSet,
-  type Placement,
-  pinSetPrefix,
-  prefixOfSet,
-  stagedWishId,
-} from './record.ts'
+import { buildManifest, bytesOf, entryOf, noContents } from './manifest.ts'
+import { type GroupSet, type Placement, stagedWishId } from './record.ts'
 
 export interface SetBuilderDeps {
   groups: Groups
@@ -42,8 +37,8 @@ export interface SetOptions extends Abortable {
   setBytes: () => number
   /** Members that have the content already. They keep it, so that nothing has to move. */
   holders?: readonly PeerId[]
-  /** Default: what suits the cluster. */
-  groupBytes?: number
+  /** The local space for groups that are on their way. Default: unlimited. */
+  roomBytes?: number
 }
 
 export class SetBuilder {
@@ -66,7 +61,8 @@ export class SetBuilder {
     this.#deps = deps
     this.#options = options
     this.#id = pinSetPrefix + Buffer.from(deps.random.bytes(12)).toString('base64url')
-    this.#groupBytes = Math.min(deps.groups.bytesMax, options.groupBytes ?? Number.POSITIVE_INFINITY)
+    const partBytes = (options.roomBytes ?? Number.POSITIVE_INFINITY) / groupLimits.partsOfFreeSpace
+    this.#groupBytes = Math.min(deps.groups.bytesMax, Math.max(groupLimits.bytesMin, partBytes))
     this.#listed = new BlockIndex(deps.random)
     this.#renewedAtMs = deps.time.nowMs()
   }

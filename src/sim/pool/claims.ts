@@ -1,8 +1,8 @@
 // Asks for the status of the folder or of a pin and compares the copies that it claims with the disks. A claim that holds
 // becomes a promise: its blocks may disappear only if faults destroy that many copies.
 import type { CID } from 'multiformats/cid'
+import { keyOfBlock } from '../../core/block.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
-import { keyOfBlock } from '../../pins/groups/manifest.ts'
 import { type Finding, seconds } from '../history.ts'
 import type { Judged } from '../judged.ts'
 import type { Dag } from '../pins/program.ts'

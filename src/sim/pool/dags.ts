@@ -1,12 +1,11 @@
 // Reads DAGs and folder states straight from the simulated disks, without any call to a peer.
 // A node that was seen once is remembered, so that what it links to is still known after all its copies are gone.
 import type { CID } from 'multiformats/cid'
-import { Block, codecs, impliedBytes } from '../../core/block.ts'
+import { Block, codecs, impliedBytes, keyOfBlock } from '../../core/block.ts'
 import { linksOf } from '../../files/unixfs/links.ts'
 import { decodeState } from '../../folders/map/encoding.ts'
 import { Nodes } from '../../folders/map/nodes.ts'
 import type { Directory, Dot, State } from '../../folders/map/types.ts'
-import { keyOfBlock } from '../../pins/groups/manifest.ts'
 
 /** A file or an earlier version in a state of the folder. */
 export interface FileEntry {

@@ -1,11 +1,10 @@
 // Judges a healed cluster by its disks: nothing is lost without cause, what exists has its copies, the status names exactly
 // what is gone, removed content has left, and nobody holds more than its capacity. No damage is excused here.
 import type { CID } from 'multiformats/cid'
-import { codecs } from '../../core/block.ts'
+import { codecs, keyOfBlock } from '../../core/block.ts'
 import { machineOf } from '../../folders/map/entries.ts'
 import { includes } from '../../folders/map/join.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
-import { keyOfBlock } from '../../pins/groups/manifest.ts'
 import type { Finding } from '../history.ts'
 import { Judged } from '../judged.ts'
 import { ownerOf, type PinInfo, type Replication } from './claims.ts'

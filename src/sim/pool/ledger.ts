@@ -1,8 +1,8 @@
 // The true copies of each block, and every copy that a fault has destroyed. A copy is a block in a member's store that is
 // durable and matches its hash. Bytes that are only in a user's file are never a copy.
 import type { CID } from 'multiformats/cid'
+import { keyOfBlock } from '../../core/block.ts'
 import { times } from '../../core/times.ts'
-import { keyOfBlock } from '../../pins/groups/manifest.ts'
 import type { BlockDisk } from '../block-disk.ts'
 import type { Cluster } from '../cluster.ts'
 import type { Faults } from '../faults.ts'

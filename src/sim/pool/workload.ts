@@ -1,7 +1,6 @@
 // Users of pins and of one folder. They write, rename, delete and purge, often with content that the folder has had before,
 // so that deduplication races with compaction. They pin, offload, unpin and restore, and keep asking for the status.
-import { Block, codecs } from '../../core/block.ts'
-import { keyOfBlock } from '../../pins/groups/manifest.ts'
+import { Block, codecs, keyOfBlock } from '../../core/block.ts'
 import { ContentMaker, leafMostBytes } from '../pins/content.ts'
 import type { Dag } from '../pins/program.ts'
 import { fork, pick } from '../random.ts'

@@ -1,9 +1,8 @@
 // What the simulated disks hold of the private folder, as somebody sees it who has every machine's keys.
 // A block that was seen once is remembered, so garbage collection hides nothing.
 import type { CID } from 'multiformats/cid'
-import { isSealed } from '../../core/block.ts'
+import { isSealed, keyOfBlock } from '../../core/block.ts'
 import { type FolderKey, keyIdIn, plainCid, reveal, secretIn } from '../../core/sealed.ts'
-import { keyOfBlock } from '../../pins/groups/manifest.ts'
 import { KeyRing } from '../../rights/keys.ts'
 import type { Statement } from '../../rights/statement.ts'
 import { simulatedEnvelopes } from '../proofs.ts'

@@ -1,26 +1,23 @@
 // The occasional work on a folder's groups: bringing back missing blocks, freeing groups that are stuck, compacting them,
-// and ending the pins of an earlier release. It decides when each is due and safe; src/pins/groups/maintenance.ts does it.
+// and ending the pins of an earlier release. It decides when each is due and safe; maintenance.ts does it.
 
 import { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../base/errors.ts'
 import type { PeerId } from '../../core/peer.ts'
+import type { Membership } from '../../core/ports.ts'
 import { count, flag, message, row, type TypeOf } from '../../core/shapes.ts'
 import { times } from '../../core/times.ts'
-import { groupLimits, groupTimes } from '../../pins/groups/limits.ts'
-import type { LiveSet } from '../../pins/groups/live-set.ts'
-import { declareMissing, isSettled, isStuck, releaseRetired, retireUnused } from '../../pins/groups/maintenance.ts'
-import { setOfKey } from '../../pins/groups/record.ts'
-import { type GroupPin, isTrash } from '../../pins/pin.ts'
-import { isReplicated } from '../../pins/safety/summary.ts'
-import { invalid } from '../errors.ts'
-import { contentsSince } from '../map/contents.ts'
-import { decodeState } from '../map/encoding.ts'
-import { includes } from '../map/join.ts'
-import type { State } from '../map/types.ts'
-import { ReleaseIntent } from '../release-intent.ts'
-import { readState } from '../state.ts'
-import { releaseStatePins } from './legacy.ts'
-import type { ReplicatedFolder, ReplicationDeps } from './types.ts'
+import type { History } from '../custody/history.ts'
+import { PinsError } from '../errors.ts'
+import type { FolderHooks, OpaqueState, ReplicatedFolder } from '../folder-set.ts'
+import { setOfKey } from '../group-keys.ts'
+import { type GroupPin, isTrash } from '../pin.ts'
+import type { Presence } from '../presence.ts'
+import { isReplicated } from '../safety/summary.ts'
+import type { Upgrades } from '../upgrades.ts'
+import { groupLimits, groupTimes } from './limits.ts'
+import type { LiveSet, LiveSetDeps } from './live-set.ts'
+import { declareMissing, isSettled, isStuck, releaseRetired, retireUnused } from './maintenance.ts'
 
 const compaction = row('compaction', {
   /** Content has left the state since the last one; `isOwn`: by a change that was made here. */
@@ -32,12 +29,21 @@ const compaction = row('compaction', {
   atMs: count('time'),
 })
 type Compaction = TypeOf<typeof compaction>
-const rows = message(compaction, { refuse: invalid })
-export const compactionKey = (id: string): string => `compaction/${id}`
+const rows = message(compaction, {
+  refuse: (what) => new PinsError('PIN_INVALID', `the disk gave ${what} for a compaction`),
+})
+
+export interface UpkeepDeps extends LiveSetDeps {
+  hooks: FolderHooks
+  membership: Membership
+  presence: Presence
+  upgrades: Upgrades
+  history: History
+}
 
 export class Upkeep {
   readonly #folder: ReplicatedFolder
-  readonly #deps: ReplicationDeps
+  readonly #deps: UpkeepDeps
   readonly #set: LiveSet
   /** Monotonic times at which each kind of work is due. */
   readonly #dueMs = { recover: 0, probe: 0, inspect: 0, compact: 0, legacy: 0 }
@@ -51,30 +57,18 @@ export class Upkeep {
   /** The number of appends to all groups when this process last compacted. */
   #compactedAppends: number | undefined
   #legacyHolders: Promise<PeerId[]> | undefined
-  readonly #intent: ReleaseIntent
   /** The time of the last purge that a compaction has followed. */
   #compactedPurgeMs: number | undefined
   #attemptedPurgeMs: number | undefined
 
-  constructor(folder: ReplicatedFolder, deps: ReplicationDeps, set: LiveSet) {
+  constructor(folder: ReplicatedFolder, deps: UpkeepDeps, set: LiveSet) {
     this.#folder = folder
     this.#deps = deps
     this.#set = set
-    this.#intent = new ReleaseIntent(deps, folder.options.id)
   }
 
   /** A new state is covered. Compaction is due if it lacks content that the one before had. */
-  async covered({
-    before,
-    state,
-    isOwn,
-    signal,
-  }: {
-    before: CID | undefined
-    state: State
-    isOwn: boolean
-    signal: AbortSignal
-  }): Promise<void> {
+  async covered(state: OpaqueState, before: CID | undefined, isOwn: boolean, signal: AbortSignal): Promise<void> {
     const last = this.#last()
     if (last.isOwn || (last.isDue && !isOwn && this.#skippedPasses === 0)) return
     if (!before) {
@@ -83,19 +77,14 @@ export class Upkeep {
       else if (isOwn) await this.#save({ ...last, isDue: true, isOwn })
       return
     }
-    const hasDropped = async (): Promise<boolean> => {
-      const { top } = await readState(this.#deps.store, before, { signal })
-      for await (const _ of contentsSince(this.#folder.state.nodes, state.top, top)) return true
-      return false
-    }
-    if (!(await hasDropped().catch(() => true))) return
+    if (!(await this.#deps.hooks.hasDropped(state, before, { signal }).catch(() => true))) return
     this.#retryAtMs = 0
     await this.#save({ ...last, isDue: true, isOwn })
   }
 
   /** True if a missing block has turned up. The whole state is then checked again. */
   async recover(signal: AbortSignal): Promise<boolean> {
-    const { readable, groups } = this.#set.deps
+    const { readable, groups } = this.#deps
     const nowMs = this.#deps.clock.monotonicMs()
     if (nowMs < this.#dueMs.recover || this.#set.missing.size === 0) return false
     const { here = [], elsewhere = [] } = Object.groupBy(this.#set.ungrouped(), (cid) =>
@@ -117,13 +106,7 @@ export class Upkeep {
 
   /** Members that hold states of the folder as whole pins. Its first groups go to them, so that nothing has to move. */
   legacyHolders(signal: AbortSignal): Promise<PeerId[]> {
-    const { records, pins } = this.#deps
-    const find = async (): Promise<PeerId[]> => {
-      const last = (await records.pinned(this.#folder.options.id, { signal })).slice(-2)
-      const statuses = await Promise.all(last.map((root) => pins.status(CID.parse(root), { signal })))
-      return statuses.flatMap((status) => status?.holders ?? [])
-    }
-    this.#legacyHolders ??= find().catch(() => [])
+    this.#legacyHolders ??= this.#deps.hooks.legacy.holders({ signal }).catch(() => [])
     return this.#legacyHolders
   }
 
@@ -135,7 +118,7 @@ export class Upkeep {
       await this.#inspect(isKeeper, signal)
     }
     // Read together with the state, which must be at least as new as the purge.
-    const purgeMs = this.#intent.dueMs
+    const purgeMs = this.#deps.hooks.purge.dueMs
     const { cid } = this.#folder.state
     if (!cid || !this.#set.covered?.equals(cid) || !this.#set.isCurrent) return groupTimes.maintainMs
     if (isKeeper && nowMs >= this.#dueMs.legacy) await this.#endLegacy(signal)
@@ -159,18 +142,15 @@ export class Upkeep {
     if (purgeMs !== this.#compactedPurgeMs || groups.some(([, { group }]) => group.retired > 0)) return
     for (const id of this.#folder.ids) {
       const current = new Map(groups.filter(([key]) => setOfKey(key) === id))
-      await this.#deps.pins.history.releaseEarlier(id, current, { signal })
+      await this.#deps.history.releaseEarlier(id, current, { signal })
     }
-    await this.#intent.fulfil(purgeMs)
+    await this.#deps.hooks.purge.fulfil(purgeMs)
   }
 
   async #inspect(isKeeper: boolean, signal: AbortSignal): Promise<void> {
-    const { groups, local } = this.#set.deps
-    const { records, pins } = this.#deps
-    const { name, id } = this.#folder.options
+    const { groups, local, hooks } = this.#deps
     // The folder was removed and restored while this machine appended.
-    if ([...this.#set.records.values()].some(isTrash) && (await records.lacksId(name, id, { signal })) === false)
-      for (const id of this.#folder.ids) await pins.pool.restore(id, { signal })
+    if ([...this.#set.records.values()].some(isTrash)) await hooks.restore({ signal })
     if (isKeeper) await this.#joinSubjects(signal)
     const unproven = [...this.#set.records].filter(
       ([key, { proven }]) => !proven?.length && (isKeeper || local.get(key)?.isMine),
@@ -195,8 +175,8 @@ export class Upkeep {
       const subject = CID.parse(group.subject)
       try {
         if (!basis) continue
-        if (!isBasisOf(state.state, basis)) {
-          if ((await this.#set.deps.groups.probe([subject], { signal })).absent.length > 0) continue
+        if (!this.#deps.hooks.includes(state.state, basis)) {
+          if ((await this.#deps.groups.probe([subject], { signal })).absent.length > 0) continue
           await state.join(subject, { signal })
         }
         this.#joined.set(key, cid)
@@ -209,25 +189,24 @@ export class Upkeep {
 
   /** True if the state for which a group was appended to will never arrive. */
   #isAbandoned({ label }: GroupPin): boolean {
-    const { pins, clock } = this.#deps
-    const awayMs = label ? pins.awayMs(label.by) : 0
+    const { presence, clock } = this.#deps
+    const awayMs = label ? presence.awayMs(label.by) : 0
     const isOld = clock.nowMs() - (label?.atMs ?? 0) > times.folderAwayMs
     return isOld && (awayMs === 0 || awayMs === Number.POSITIVE_INFINITY)
   }
 
   async #endLegacy(signal: AbortSignal): Promise<void> {
-    const { pins, records, clock } = this.#deps
-    const { state, ids } = this.#folder
+    const { upgrades, hooks, clock } = this.#deps
+    const { state } = this.#folder
     this.#dueMs.legacy = clock.monotonicMs() + groupTimes.adoptMs
-    if (pins.pool.upgrades.pending().length > 0) return
-    const pinned = await Promise.all(ids.map((id) => records.pinned(id, { signal })))
-    if (pinned.flat().length === 0) this.#dueMs.legacy += groupTimes.alignMs
+    if (upgrades.pending().length > 0) return
+    if (!(await hooks.legacy.hasPins({ signal }))) this.#dueMs.legacy += groupTimes.alignMs
     else if (
       (await this.#set.states({ signal })).every(isReplicated) &&
       this.#set.ungrouped().length === 0 &&
       this.#set.covered?.equals(state.cid)
     )
-      for (const id of ids) await releaseStatePins(this.#folder, this.#deps, id, { signal })
+      await hooks.legacy.release({ signal })
   }
 
   #isCompactionDue(isKeeper: boolean): boolean {
@@ -265,7 +244,7 @@ export class Upkeep {
     const mayDeduplicate = (await this.#set.states({ signal })).every(isReplicated)
     let isSkipped = false
     const isIncluded = (basis: Uint8Array, pin: GroupPin): boolean => {
-      const result = isBasisOf(state, basis) || this.#isAbandoned(pin)
+      const result = this.#deps.hooks.includes(state, basis) || this.#isAbandoned(pin)
       isSkipped ||= !result
       return result
     }
@@ -309,17 +288,17 @@ export class Upkeep {
    * then. So the rewritten groups must be with their holders first, and the records read afterwards must hold no news.
    */
   async #hasHeardWriters(signal: AbortSignal): Promise<boolean> {
-    const { pins, clock } = this.#deps
+    const { presence, clock } = this.#deps
     const { others, state } = this.#folder
     // A machine that keeps no content of its own may be cut off together with some holders.
-    const isAwaited = (peer: PeerId): boolean => pins.awayMs(peer) > 0 && pins.awayMs(peer) < times.folderAwayMs
+    const isAwaited = (peer: PeerId): boolean => presence.awayMs(peer) > 0 && presence.awayMs(peer) < times.folderAwayMs
     if (others.some(({ peer, keeps = 'all' }) => keeps !== 'all' && isAwaited(peer))) return false
     if (!isSettled(await this.#set.states({ signal }))) return false
     await this.#set.refresh({ signal })
     for (const { cid, label, group } of this.#set.records.values()) {
       if (group.kind !== 'index' || clock.nowMs() - (label?.atMs ?? 0) > times.folderAwayMs) continue
       const basis = await this.#set.basisOf(CID.parse(cid), { signal }).catch(() => undefined)
-      if (!basis || !isBasisOf(state.state, basis)) return false
+      if (!basis || !this.#deps.hooks.includes(state.state, basis)) return false
     }
     return this.#set.isCurrent && this.#set.covered?.equals(state.cid) === true
   }
@@ -335,20 +314,13 @@ export class Upkeep {
   }
 
   #last(): Compaction {
-    const bytes = this.#deps.table.get(compactionKey(this.#folder.options.id))
+    const { table, key } = this.#deps.hooks.compaction
+    const bytes = table.get(key)
     return bytes ? rows.decode(bytes) : { isDue: false, isOwn: false, indexBytes: 0, blocks: 0, atMs: 0 }
   }
 
   async #save(next: Compaction): Promise<void> {
-    await this.#deps.table.write([{ put: compactionKey(this.#folder.options.id), value: rows.encode(next) }])
-  }
-}
-
-/** True if the state has seen all that the basis had. An empty basis belongs to a manifest that was lost. */
-function isBasisOf(state: State, basis: Uint8Array): boolean {
-  try {
-    return basis.length === 0 || includes(state, decodeState(basis))
-  } catch {
-    return false
+    const { table, key } = this.#deps.hooks.compaction
+    await table.write([{ put: key, value: rows.encode(next) }])
   }
 }

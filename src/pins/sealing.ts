@@ -1,9 +1,16 @@
 // What the groups of a private folder need of its readers. A manifest lists sealed blocks, each with a label from which a reader
 // can tell the plaintext that it stands for. Types only; src/folders/private implements them.
 import type { CID } from 'multiformats/cid'
-import type { Abortable } from '../../base/abort.ts'
-import type { BlockStore, Losses } from '../../core/ports.ts'
-import type { Entry } from './manifest.ts'
+import type { Abortable } from '../base/abort.ts'
+import type { BlockStore, Losses } from '../core/ports.ts'
+
+/** A block as a manifest lists it. */
+export interface Entry {
+  readonly cid: CID
+  readonly sizeBytes: number
+  /** Of a sealed block: tells a reader which plaintext it stands for. */
+  readonly label?: Uint8Array
+}
 
 export interface Sealing {
   /** They have the folder's plaintext by its CIDs, and sealed blocks by theirs. */
@@ -18,6 +25,6 @@ export interface Sealing {
   namesOf(blocks: readonly CID[], options: Abortable): Promise<CID[][]>
   sealBytes(plain: Uint8Array): Promise<Uint8Array>
   openBytes(sealed: Uint8Array): Uint8Array | undefined
-  /** See `LiveSet.stateOf`. */
+  /** See `StoredSet.stateOf`. */
   stateOf(subject: CID, earlier: readonly CID[], options: Abortable): Promise<CID>
 }

@@ -6,20 +6,16 @@ import { Listeners } from '../../base/listeners.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import type { RingMember } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { type Cover, coverState } from '../../pins/groups/coverage.ts'
-import { groupLimits, groupTimes } from '../../pins/groups/limits.ts'
-import type { LiveSet } from '../../pins/groups/live-set.ts'
-import { declareMissing } from '../../pins/groups/maintenance.ts'
-import type { Entry } from '../../pins/groups/manifest.ts'
-import { type Role, roleChange, withPlacement } from '../../pins/groups/pool.ts'
-import { type Placement, sortedPeers } from '../../pins/groups/record.ts'
-import type { GroupPin } from '../../pins/pin.ts'
-import { encodeState } from '../map/encoding.ts'
-import type { State } from '../map/types.ts'
-import type { Keeps } from '../records.ts'
-import { releaseOwnWrites } from './own-writes.ts'
-import type { ReplicatedFolder, ReplicationDeps } from './types.ts'
-import { Upkeep } from './upkeep.ts'
+import type { Keeps, OpaqueState, ReplicatedFolder } from '../folder-set.ts'
+import type { GroupPin } from '../pin.ts'
+import type { Entry } from '../sealing.ts'
+import { type Cover, coverState } from './coverage.ts'
+import { groupLimits, groupTimes } from './limits.ts'
+import type { LiveSet } from './live-set.ts'
+import { declareMissing, keepUnproven } from './maintenance.ts'
+import { type Role, roleChange, withPlacement } from './placement.ts'
+import { type Placement, sortedPeers } from './record.ts'
+import { Upkeep, type UpkeepDeps } from './upkeep.ts'
 
 const roles: Record<Keeps, Role> = { all: 'preferred', files: 'excluded', nothing: 'ordinary' }
 
@@ -28,7 +24,7 @@ export class Grouping implements Worker {
   /** Told when a state has been found completely in groups. */
   readonly covered: Listeners<void>
   readonly #folder: ReplicatedFolder
-  readonly #deps: ReplicationDeps
+  readonly #deps: UpkeepDeps
   readonly #set: LiveSet
   readonly #upkeep: Upkeep
   /** The value of `state.authored` when the state was last covered. */
@@ -50,7 +46,7 @@ export class Grouping implements Worker {
   /** Why the last step failed. */
   failure: string | undefined
 
-  constructor(folder: ReplicatedFolder, deps: ReplicationDeps, set: LiveSet) {
+  constructor(folder: ReplicatedFolder, deps: UpkeepDeps, set: LiveSet) {
     this.name = `groups of folder ${folder.options.name}`
     this.#folder = folder
     this.#deps = deps
@@ -65,10 +61,9 @@ export class Grouping implements Worker {
     }
   }
 
-  /** False while members of an earlier release could not drive or hold the first groups. */
   get isActive(): boolean {
     if (this.#set.isSealed) return true
-    const isUpgraded = this.#deps.pins.pool.upgrades.pending().length === 0
+    const isUpgraded = this.#deps.upgrades.pending().length === 0
     return (isUpgraded && !this.#isDeferred) || this.#set.records.size > 0 || this.#folder.state.roots.keeps !== 'all'
   }
 
@@ -128,25 +123,27 @@ export class Grouping implements Worker {
     const written = state.roots.written().size > 0 ? await state.between(async () => state.roots.written()) : new Map()
     const coverMs = await this.#cover({ isAuthor: written.size > 0 && !this.#hasCovered, isRecovering }, signal)
     this.#hasCovered ||= coverMs === undefined
-    if (coverMs === undefined && written.size > 0 && this.#set.isCurrent)
-      await releaseOwnWrites({ roots: state.roots, set: this.#set }, written, { signal })
+    if (coverMs === undefined && written.size > 0 && this.#set.isCurrent) {
+      await keepUnproven(this.#set, written.values(), { signal })
+      await state.roots.release([...written.keys()])
+    }
     const upkeepMs = await this.#upkeep.step({ isKeeper: this.#rank() === 0, signal })
     return Math.min(coverMs ?? upkeepMs, upkeepMs, this.#set.isCurrent ? upkeepMs : groupTimes.adoptMs)
   }
 
   /** A holder that is away could not prove the first groups, and a spare member would fetch the whole folder in its place. */
   async #awaitsHolder(signal: AbortSignal): Promise<boolean> {
-    const { membership, pins } = this.#deps
+    const { membership, upgrades, groups } = this.#deps
     const { others, state } = this.#folder
     if (this.#set.records.size > 0 || !state.roots.whole || this.#set.isSealed) return false
-    if (pins.pool.upgrades.pending().length > 0) return true
+    if (upgrades.pending().length > 0) return true
     const having = [
       ...others.flatMap(({ peer, isWhole }) => (isWhole ? [peer] : [])),
       ...(await this.#upkeep.legacyHolders(signal)),
     ]
     const isSpare = ({ peer, capacity }: RingMember): boolean =>
       capacity > 0 && peer !== membership.self && !having.includes(peer)
-    return having.some((peer) => pins.pool.groups.isAwaited(peer)) && membership.view().members.some(isSpare)
+    return having.some((peer) => groups.isAwaited(peer)) && membership.view().members.some(isSpare)
   }
 
   async #refresh(signal: AbortSignal): Promise<void> {
@@ -190,7 +187,7 @@ export class Grouping implements Worker {
       this.#uncovered = undefined
       this.#authored = authored
       this.covered.tell()
-      await this.#upkeep.covered({ before, state, isOwn, signal })
+      await this.#upkeep.covered(state, before, isOwn, signal)
       return undefined
     }
     if (this.#folder.access !== 'write') return groupTimes.adoptMs
@@ -201,13 +198,13 @@ export class Grouping implements Worker {
     return Math.max(groupTimes.appendEveryMs, waitMs)
   }
 
-  #coverOf(cid: CID, state: State, role: Cover['role'], signal: AbortSignal): Cover {
+  #coverOf(cid: CID, state: OpaqueState, role: Cover['role'], signal: AbortSignal): Cover {
     const { options, others, state: shared } = this.#folder
     return {
       role,
       signal,
       label: options.name,
-      basis: encodeState({ ...state, top: undefined }),
+      basis: this.#deps.hooks.basisOf(state),
       sources: others.map(({ peer }) => peer),
       fetch: (blocks) => shared.bringAll(blocks, { linksOf: () => [], signal }),
       isLatest: () => shared.cid === cid,
@@ -220,33 +217,33 @@ export class Grouping implements Worker {
 
   async #placement(holding: ReadonlySet<PeerId>, signal: AbortSignal): Promise<Placement> {
     const { options, others, state } = this.#folder
-    const { membership, pins, copies } = this.#deps
+    const { membership, groups, hooks } = this.#deps
     const machines = [{ peer: membership.self, keeps: state.roots.keeps }, ...others]
     const withRole = (role: Role): PeerId[] =>
       sortedPeers(machines.flatMap(({ peer, keeps = 'all' }) => (roles[keeps] === role ? [peer] : [])))
     const [preferred, excluded] = [withRole('preferred'), withRole('excluded')]
     const setBytes = state.state.top?.bytes ?? 0
     const having = new Set(holding.size > 0 ? holding : await this.#upkeep.legacyHolders(signal))
-    const content = { setBytes, copies: Math.max(0, copies() - preferred.length), holding: having }
-    const places = await pins.pool.groups.places({ ...content, except: [...preferred, ...excluded] }, { signal })
-    return { stamp: 0, series: options.id, setBytes, ...places, preferred, excluded, copies: copies() }
+    const content = { setBytes, copies: Math.max(0, hooks.copies() - preferred.length), holding: having }
+    const places = await groups.places({ ...content, except: [...preferred, ...excluded] }, { signal })
+    return { stamp: 0, series: options.id, setBytes, ...places, preferred, excluded, copies: hooks.copies() }
   }
 
   /** Each machine sets its own role. The first also sets the number of copies, and the size that decides about metadata. */
   async #align(signal: AbortSignal): Promise<void> {
-    const { membership, pins, copies } = this.#deps
+    const { membership, groups, hooks } = this.#deps
     const { roots, state } = this.#folder.state
     const isKeeper = this.#rank() === 0 && this.#folder.access === 'write'
     const setBytes = state.top?.bytes ?? 0
     const change = (pin: GroupPin): GroupPin => {
       const { kind, placement } = pin.group
-      const hasGrown = kind === 'index' && setBytes > 1.25 * placement.setBytes + pins.pool.groups.bytesMax
+      const hasGrown = kind === 'index' && setBytes > 1.25 * placement.setBytes + groups.bytesMax
       const role = roleChange(placement, membership.self, roles[roots.keeps])
-      return withPlacement(pin, { ...role, ...(isKeeper && { copies: copies(), ...(hasGrown && { setBytes }) }) })
+      return withPlacement(pin, { ...role, ...(isKeeper && { copies: hooks.copies(), ...(hasGrown && { setBytes }) }) })
     }
     for (const [key, known] of [...this.#set.records]) {
       if (change(known) === known) continue
-      const pin = await pins.pool.groups.update(key, (now) => change((now as GroupPin | undefined) ?? known), {
+      const pin = await groups.update(key, (now) => change((now as GroupPin | undefined) ?? known), {
         signal,
       })
       if (pin) this.#set.note(key, pin as GroupPin)
@@ -255,7 +252,7 @@ export class Grouping implements Worker {
 
   /** An edit destroys the bytes of a lean file. If no holder has fetched them by then, all would wait for them in vain. */
   async #dropDestroyed(signal: AbortSignal): Promise<void> {
-    const { local, readable } = this.#set.deps
+    const { local, readable } = this.#deps
     const { gone = [], here = [] } = Object.groupBy(
       this.#recent.filter(({ key }) => local.get(key)?.isPending),
       ({ entry }) => (readable.has(entry.cid) ? 'here' : 'gone'),
@@ -267,11 +264,11 @@ export class Grouping implements Worker {
 
   /** This machine's place among those that are here and work on the folder; machines with all of it come first. */
   #rank(): number {
-    const { membership, pins } = this.#deps
+    const { membership, presence } = this.#deps
     const order = (peer: PeerId, keeps: Keeps = 'all'): string => `${Number(keeps !== 'all')} ${peer}`
     const own = order(membership.self, this.#folder.state.roots.keeps)
     const working = this.#folder.others.filter(
-      ({ peer, keeps, trouble, grouped }) => keeps && !trouble && grouped !== null && pins.awayMs(peer) === 0,
+      ({ peer, keeps, trouble, grouped }) => keeps && !trouble && grouped !== null && presence.awayMs(peer) === 0,
     )
     return working.filter(({ peer, keeps }) => order(peer, keeps) < own).length
   }

@@ -1,17 +1,17 @@
 // Which members run a release that knows groups. A member that is here says so when asked; for one that is away, the
 // record that it wrote at its first start does. A member of which neither is known counts as not upgraded.
-import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
-import { backOffMs } from '../../base/backoff.ts'
-import type { Clock } from '../../base/clock.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
-import type { Member } from '../../core/member.ts'
-import type { PeerId } from '../../core/peer.ts'
-import type { Membership, Table } from '../../core/ports.ts'
-import { PinsError } from '../errors.ts'
-import type { Peers } from '../peers.ts'
-import type { PinRecords } from '../ports.ts'
-import type { Presence } from '../presence.ts'
-import { groupTimes } from './limits.ts'
+import { type Abortable, abortable, withDeadline } from '../base/abort.ts'
+import { backOffMs } from '../base/backoff.ts'
+import type { Clock } from '../base/clock.ts'
+import type { StepResult, Worker } from '../base/worker.ts'
+import type { Member } from '../core/member.ts'
+import type { PeerId } from '../core/peer.ts'
+import type { Membership, Table } from '../core/ports.ts'
+import { PinsError } from './errors.ts'
+import { groupTimes } from './groups/limits.ts'
+import type { Peers } from './peers.ts'
+import type { PinRecords } from './ports.ts'
+import type { Presence } from './presence.ts'
 
 /** What a release understands; later releases raise it. */
 const levels = { groups: 1, roles: 2 }

@@ -5,18 +5,21 @@ import type { Abortable } from '../../base/abort.ts'
 import { sameBytes } from '../../base/bytes.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
+import { chunksOf } from '../../base/parallel.ts'
 import type { Random } from '../../base/random.ts'
 import { Turns } from '../../base/turns.ts'
+import { BlockIndex } from '../../core/block-index.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockReader, BlockStore, Table, TableOperation } from '../../core/ports.ts'
 import { plainCid, sealedCid } from '../../core/sealed.ts'
-import { BlockIndex } from '../../pins/groups/block-index.ts'
-import type { Groups } from '../../pins/groups/groups.ts'
-import { chunksOf, compareManifests, type Entry, readManifest } from '../../pins/groups/manifest.ts'
-import { compareRevisions, prefixOfSet } from '../../pins/groups/record.ts'
-import type { GroupPin } from '../../pins/pin.ts'
-import type { NamedRoots } from '../../pins/ports.ts'
-import { privateLimits } from './limits.ts'
+import { prefixOfSet } from '../group-keys.ts'
+import type { GroupPin } from '../pin.ts'
+import type { NamedRoots } from '../ports.ts'
+import type { Entry } from '../sealing.ts'
+import type { Groups } from './groups.ts'
+import { groupLimits } from './limits.ts'
+import { compareManifests, readManifest } from './manifest.ts'
+import { compareRevisions } from './record.ts'
 
 export interface SealedIndexDeps {
   groups: Groups
@@ -159,7 +162,7 @@ export class SealedIndex implements Disposable {
 function isNewName(known: Uint8Array, digest: Uint8Array): boolean {
   for (let at = 0; at < known.byteLength; at += digestBytes)
     if (sameBytes(known.subarray(at, at + digestBytes), digest)) return false
-  return digest.byteLength === digestBytes && known.byteLength < privateLimits.namesMax * digestBytes
+  return digest.byteLength === digestBytes && known.byteLength < groupLimits.namesMax * digestBytes
 }
 
 function rowOf({ multihash }: CID): string {

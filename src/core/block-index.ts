@@ -1,7 +1,7 @@
 // Maps blocks to small numbers in 14 to 28 bytes each, so that the blocks of millions of files fit into memory. It keeps a
 // 64-bit fingerprint of each hash, seeded per index so that nobody can prepare two blocks that collide.
 import type { CID } from 'multiformats/cid'
-import type { Random } from '../../base/random.ts'
+import type { Random } from '../base/random.ts'
 
 const slotsFirst = 256
 const loadMax = 0.85

@@ -1,14 +1,16 @@
 // Finds the blocks of a DAG that an earlier DAG does not have, reading only the nodes in which the two differ.
 // It tolerates nodes that cannot be read, and reports them.
 import type { CID } from 'multiformats/cid'
-import type { Abortable } from '../../base/abort.ts'
-import { Breaks } from '../../base/breaks.ts'
-import type { Clock } from '../../base/clock.ts'
-import type { Random } from '../../base/random.ts'
-import { type Block, codecs, impliedBytes } from '../../core/block.ts'
-import type { BlockStore, LinksOf } from '../../core/ports.ts'
+import type { Abortable } from '../base/abort.ts'
+import { Breaks } from '../base/breaks.ts'
+import type { Clock } from '../base/clock.ts'
+import type { Random } from '../base/random.ts'
+import { type Block, codecs, impliedBytes } from './block.ts'
 import { BlockIndex } from './block-index.ts'
-import type { Kind } from './record.ts'
+import type { BlockStore, LinksOf } from './ports.ts'
+
+/** `index`: a block that has links. `data`: a leaf. */
+export type Kind = 'data' | 'index'
 
 export interface WalkDeps {
   readable: Pick<BlockStore, 'has' | 'get'>

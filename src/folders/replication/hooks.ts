@@ -1,0 +1,56 @@
+// Answers the questions of replication that need a folder's map or records.
+// src/pins/folder-set.ts documents them.
+import { CID } from 'multiformats/cid'
+import type { FolderHooks } from '../../pins/folder-set.ts'
+import { contentsSince } from '../map/contents.ts'
+import { decodeState, encodeState } from '../map/encoding.ts'
+import { includes } from '../map/join.ts'
+import type { State } from '../map/types.ts'
+import { ReleaseIntent } from '../release-intent.ts'
+import { readState } from '../state.ts'
+import { releaseStatePins } from './legacy.ts'
+import { searchLostFiles } from './lost-files.ts'
+import type { OwningFolder, ReplicationDeps } from './types.ts'
+
+export const compactionKey = (id: string): string => `compaction/${id}`
+
+export function hooksOf(folder: OwningFolder, deps: ReplicationDeps): FolderHooks {
+  const { table, store, records, pins, copies, clock } = deps
+  const { id } = folder.options
+  return {
+    compaction: { table, key: compactionKey(id) },
+    purge: new ReleaseIntent(deps, id),
+    legacy: {
+      async holders(options) {
+        const last = (await records.pinned(id, options)).slice(-2)
+        const statuses = await Promise.all(last.map((root) => pins.status(CID.parse(root), options)))
+        return statuses.flatMap((status) => status?.holders ?? [])
+      },
+      hasPins: async (options) =>
+        (await Promise.all(folder.ids.map((id) => records.pinned(id, options)))).flat().length > 0,
+      async release(options) {
+        for (const id of folder.ids) await releaseStatePins(folder, deps, id, options)
+      },
+    },
+    copies,
+    basisOf: (state: State) => encodeState({ ...state, top: undefined }),
+    includes(state: State, basis) {
+      try {
+        // An empty basis belongs to a manifest that was lost.
+        return basis.length === 0 || includes(state, decodeState(basis))
+      } catch {
+        return false
+      }
+    },
+    async hasDropped(state: State, before, options) {
+      const { top } = await readState(store, before, options)
+      for await (const _ of contentsSince(folder.state.nodes, state.top, top)) return true
+      return false
+    },
+    async restore(options) {
+      if ((await records.lacksId(folder.options.name, id, options)) === false)
+        for (const id of folder.ids) await pins.pool.restore(id, options)
+    },
+    lostFiles: (losses, options) => searchLostFiles({ state: folder.state, clock }, losses, options),
+  }
+}

@@ -1,0 +1,181 @@
+// Implements `FolderSet`, which documents the methods: what a folder's groups prove about its copies, writes and blocks.
+// grouping.ts is the worker that changes the groups.
+
+import type { CID } from 'multiformats/cid'
+import type { Replication } from '../../api/pins.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { chunksOf } from '../../base/parallel.ts'
+import { keyOfBlock } from '../../core/block.ts'
+import { BlockIndex } from '../../core/block-index.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { walkBlocks } from '../../core/walk.ts'
+import type { BlockLevels, FolderHooks, FolderSet, Listed, Probed, Proven, ReplicatedFolder } from '../folder-set.ts'
+import { copiesOf } from '../pin.ts'
+import { type GroupState, holdersOf, isDown, isSubject, summarize } from '../safety/summary.ts'
+import { Grouping } from './grouping.ts'
+import { groupLimits } from './limits.ts'
+import { LiveSet } from './live-set.ts'
+import { LostFileFinder } from './lost-files.ts'
+import { buildManifest, bytesOf, entryOf, noContents } from './manifest.ts'
+import type { UpkeepDeps } from './upkeep.ts'
+
+export class FolderGroups extends LiveSet implements FolderSet {
+  readonly worker: Grouping
+  readonly readable: FolderSet['readable']
+  readonly #folder: ReplicatedFolder
+  readonly #hooks: FolderHooks
+  readonly #lostFiles: LostFileFinder
+  readonly #stopListening: () => void
+
+  constructor(folder: ReplicatedFolder, deps: UpkeepDeps) {
+    super(deps, folder.options.id)
+    this.readable = deps.readable
+    this.#folder = folder
+    this.#hooks = deps.hooks
+    this.worker = new Grouping(folder, deps, this)
+    this.#lostFiles = new LostFileFinder(folder, deps.hooks, this)
+    this.#stopListening = deps.store.onLost(() => this.worker.noteLoss())
+  }
+
+  override [Symbol.dispose](): void {
+    this.#stopListening()
+    super[Symbol.dispose]()
+  }
+
+  get isActive(): boolean {
+    return this.worker.isActive
+  }
+
+  onCovered(listener: () => void): () => void {
+    return this.worker.covered.add(listener)
+  }
+
+  async load(options: Abortable): Promise<void> {
+    for (const id of this.#folder.ids) this.follow(id)
+    if (!this.worker.isLoaded) await this.refresh(options)
+  }
+
+  async status(options: Abortable): Promise<Replication> {
+    const { state, options: opened } = this.#folder
+    const { cid } = state
+    const wasCovered = this.covered?.equals(cid) === true
+    const states = await this.states(options)
+    const isWorking = !opened.isView && !opened.isPaused
+    const isCovered =
+      (wasCovered && !this.mayHaveShrunk) || (!isWorking && cid && (await this.#isSubject(states, cid, options)))
+    const summary = summarize(states, this.#hooks.copies())
+    const { lost, isOutdated } = await this.#lostFiles.find(states, options)
+    const unproven = { ...summary, copies: 0, copiesWithAway: 0, holders: [], ...(lost && { lost }) }
+    if (lost?.files) return { ...unproven, state: 'unavailable' }
+    // The losses must be those of the same state.
+    if (isCovered && !isOutdated && (!lost || cid === state.cid)) return { ...summary, ...(lost && { lost }) }
+    const why = this.#folder.options.isPaused
+      ? 'it is paused here, and its last changes have no copies'
+      : this.worker.failure
+    if (why !== undefined) return { ...unproven, state: 'waiting', why, cause: 'failing' }
+    return { ...unproven, state: summary.state === 'safe' ? 'copying' : summary.state }
+  }
+
+  async #isSubject(states: readonly GroupState[], root: CID, options: Abortable): Promise<boolean> {
+    const [names = [root]] = (await this.deps.sealing?.namesOf([root], options)) ?? []
+    return names.some((name) => isSubject(states, name))
+  }
+
+  async isProvenElsewhere(): Promise<boolean> {
+    const { self, readable } = this.deps
+    const isHolder = this.#folder.state.roots.keeps === 'all'
+    const states = (await this.states({})).filter(({ pin }) => pin?.group.blocks !== 0)
+    const isHeld = (state: GroupState): boolean => {
+      const needed = Math.min(state.pin ? copiesOf(state.pin) : 0, state.report?.possible ?? 0) - Number(isHolder)
+      return holdersOf(state).filter((peer) => peer !== self).length >= Math.max(1, needed)
+    }
+    const hasOnlyCopy = this.ungrouped().some((cid) => readable.has(cid))
+    return states.length > 0 && states.every(isHeld) && this.worker.isLoaded && !this.mayHaveShrunk && !hasOnlyCopy
+  }
+
+  async survey(options: Abortable): ReturnType<FolderSet['survey']> {
+    const wasCovered = this.covered?.equals(this.#folder.state.cid) === true
+    for (const id of this.#folder.ids) this.follow(id)
+    await this.refresh(options)
+    const states = await this.states(options)
+    return { states, isComplete: wasCovered && !this.mayHaveShrunk && !states.some(({ pin }) => pin?.group.missing) }
+  }
+
+  async levels(all: readonly (GroupState & { level: number })[], { signal }: Abortable): Promise<BlockLevels> {
+    const { groups, sealing, readable, random } = this.deps
+    const [listed, heldSealed] = [new BlockIndex(random), new BlockIndex(random)]
+    let isComplete = true
+    for (const { pin, level } of all.toSorted((a, b) => b.level - a.level)) {
+      const contents = pin && (await groups.contents(pin, { signal }))
+      isComplete &&= typeof contents === 'object'
+      for (const entry of typeof contents === 'object' ? contents.live : []) {
+        const plain = sealing?.plainOf(entry)
+        listed.set(plain ?? entry.cid, level)
+        if (plain && level > 0 && readable.has(entry.cid)) heldSealed.set(plain)
+      }
+    }
+    return { levelOf: (cid) => listed.get(cid), isHere: (cid) => readable.has(cid) || heldSealed.has(cid), isComplete }
+  }
+
+  probe(blocks: readonly CID[], options: Abortable): Promise<Probed> {
+    return this.deps.groups.probe(blocks, options)
+  }
+
+  async blocksOf(contents: readonly CID[], options: Abortable): Promise<CID[]> {
+    const blocks: CID[] = []
+    for (const root of contents) await walkBlocks(this.deps, root, (cid) => void blocks.push(cid), options)
+    return blocks
+  }
+
+  async list(
+    blocks: readonly CID[],
+    inlineMax: { bytes: number; blocks: number },
+    options: Abortable,
+  ): Promise<Listed | undefined> {
+    const { store, readable, sealing, random } = this.deps
+    const plain = blocks.map((cid) => entryOf(cid, readable.sizeOf(cid) ?? 0))
+    const entries = (await sealing?.seal(plain, options)) ?? plain
+    if (entries.length < plain.length) return undefined
+    // Equal content that is written twice must not be released with its first commit.
+    const basis = random.bytes(8)
+    const built = chunksOf(entries, groupLimits.blocksMax).map((live) =>
+      buildManifest({ ...noContents, live }, basis, this.isSealed),
+    )
+    using lease = store.lease('manifest')
+    await using writer = store.writer(lease)
+    const nodes = built.flatMap(({ blocks }) => blocks)
+    for (const block of nodes) await writer.put(block, options)
+    const sizeBytes = bytesOf(entries)
+    const isSmall = sizeBytes <= inlineMax.bytes && entries.length <= inlineMax.blocks
+    const reading =
+      isSmall && Promise.all(entries.map(async ({ cid }) => ({ cid, bytes: await readable.unverified(cid) })))
+    const [pushed] = await Promise.all([reading, writer.flush(options)])
+    const last = this.isSealed ? entries.at(-1)!.cid : blocks.at(-1)!
+    return { manifests: built.map(({ root }) => root), blocks: pushed ? [...pushed, ...nodes] : [], last, sizeBytes }
+  }
+
+  holders(): Set<PeerId> {
+    return new Set(this.records.values().flatMap(({ holders }) => holders))
+  }
+
+  async provenBy(count: number, options: Abortable): Promise<Proven | undefined> {
+    const { groups, sealing } = this.deps
+    if (!this.isCurrent) return undefined
+    const unproven = [...this.records].filter(([, { group, proven = [] }]) => group.blocks > 0 && proven.length < count)
+    const weak = (await groups.states(new Map(unproven), options)).filter((one) => holdersOf(one).length < count)
+    const { covered } = this
+    if (!covered) return undefined
+    const weakIndex = weak.filter(({ pin }) => pin?.group.kind !== 'data')
+    // Waiting does not help a group that no machine has. The root is in no group while the index is being built again.
+    const isReady = weakIndex.every((one) => one.report && isDown(one)) && this.groupOf(covered) !== undefined
+    const [keys, missing] = [new Set(weak.map(({ key }) => key)), new Set(this.ungrouped().map(keyOfBlock))]
+    const replaces = async (manifest: CID): Promise<boolean> => {
+      if (!isReady || keys.size + missing.size === 0) return isReady
+      const contents = await groups.contents({ cid: manifest.toString(), holders: groups.here() }, options)
+      if (typeof contents !== 'object') return false
+      const blocks = contents.live.flatMap((entry) => (sealing ? (sealing.plainOf(entry) ?? []) : entry.cid))
+      return blocks.every((cid) => !keys.has(this.groupOf(cid) ?? '') && !missing.has(keyOfBlock(cid)))
+    }
+    return { hasMap: weakIndex.length === 0, replaces }
+  }
+}

@@ -1,0 +1,175 @@
+// The entry to the groups for code outside src/pins, which may import nothing from groups/.
+// folder-set.ts describes what a folder gets from here.
+
+import { CID } from 'multiformats/cid'
+import type { Abortable } from '../base/abort.ts'
+import { chunksOf } from '../base/parallel.ts'
+import { type Block, keyOfBlock } from '../core/block.ts'
+import { BlockIndex } from '../core/block-index.ts'
+import type { Fetcher, Table } from '../core/ports.ts'
+import type { FolderHooks, FolderSet, ReplicatedFolder, StoredSet } from './folder-set.ts'
+import { prefixOfSet } from './group-keys.ts'
+import { FolderGroups } from './groups/folder-groups.ts'
+import type { Groups } from './groups/groups.ts'
+import { groupLimits } from './groups/limits.ts'
+import { coveredRow, LiveSet } from './groups/live-set.ts'
+import { localRange, localRows } from './groups/local-groups.ts'
+import { readManifest } from './groups/manifest.ts'
+import type { PinSets } from './groups/pin-sets.ts'
+import { roleChange, withPlacement } from './groups/placement.ts'
+import { SealedIndex, type SealedIndexDeps } from './groups/sealed-index.ts'
+import type { SetBuilder, SetOptions } from './groups/set-builder.ts'
+import type { UpkeepDeps } from './groups/upkeep.ts'
+import type { HolderWorker } from './holder.ts'
+import { type GroupPin, isTrash, isWanted, type Pin } from './pin.ts'
+import type { NamedRoots } from './ports.ts'
+import type { Sealing } from './sealing.ts'
+import { removed, restored } from './trash.ts'
+import type { Upgrades } from './upgrades.ts'
+
+export interface PoolDeps extends Omit<UpkeepDeps, 'hooks'> {
+  named: NamedRoots
+  fetcher: Fetcher
+  holder: HolderWorker
+  pinSets: PinSets
+  trashMs: number
+}
+
+export class Pool {
+  /** Which members have a block or a copy, and which are here. */
+  readonly groups: Pick<Groups, 'probe' | 'states' | 'reachable' | 'isAway'>
+  readonly upgrades: Upgrades
+  readonly #deps: PoolDeps
+
+  constructor(deps: PoolDeps) {
+    this.#deps = deps
+    this.groups = deps.groups
+    this.upgrades = deps.upgrades
+  }
+
+  /** The pool as the readers of one private folder use it. */
+  sealed(sealing: Sealing): Pool {
+    const { store } = sealing
+    return new Pool({
+      ...this.#deps,
+      sealing,
+      store,
+      readable: store.readable,
+      groups: this.#deps.groups.sealed(sealing),
+    })
+  }
+
+  open(set: string): StoredSet {
+    return new LiveSet(this.#deps, set)
+  }
+
+  replicate(folder: ReplicatedFolder, hooks: FolderHooks): FolderSet {
+    return new FolderGroups(folder, { ...this.#deps, hooks })
+  }
+
+  sealedIndex(set: string, folder: Pick<SealedIndexDeps, 'store' | 'table' | 'plainOf'>): SealedIndex {
+    return new SealedIndex(
+      { ...folder, groups: this.#deps.groups, random: this.#deps.random, log: this.#deps.log },
+      set,
+    )
+  }
+
+  builder(options: SetOptions): SetBuilder {
+    return this.#deps.pinSets.builder(options)
+  }
+
+  /** This machine fetches a group of the set only after `gate` has resolved. */
+  gate(set: string, gate: (signal: AbortSignal, isLarge: boolean) => Promise<void>): Disposable {
+    return this.#deps.holder.gate(set, (signal, sizeBytes) => gate(signal, sizeBytes >= groupLimits.collectBytes))
+  }
+
+  /** Moves the groups of a folder to the trash. */
+  async remove(set: string, options: Abortable): Promise<void> {
+    const { time, trashMs } = this.#deps
+    await this.#change(set, (pin) => (isWanted(pin) ? removed(pin, time.nowMs(), trashMs) : pin), options)
+  }
+
+  async restore(set: string, options: Abortable): Promise<void> {
+    await this.#change(set, (pin) => (isTrash(pin) ? restored(pin, this.#deps.time.nowMs()) : pin), options)
+  }
+
+  /** This machine has closed the folder, and is a member like any other for it. */
+  async resign(set: string, options: Abortable): Promise<void> {
+    await this.#change(
+      set,
+      (pin) => withPlacement(pin, roleChange(pin.group.placement, this.#deps.self, 'ordinary')),
+      options,
+    )
+  }
+
+  /** Drops the manifests of a folder, and what was kept with them. */
+  async forget(set: string): Promise<void> {
+    const { local, table } = this.#deps
+    await table.write([{ delete: coveredRow(set) }])
+    for (const key of local.keys(prefixOfSet(set))) await local.drop(key)
+  }
+
+  /** Passes on every block of a set that some member can give, and returns the number of the others. `isLast`: in its group. */
+  async readAll(
+    id: string,
+    take: (bytes: Uint8Array, isLast: boolean) => Promise<void>,
+    options: Abortable,
+  ): Promise<number> {
+    const { groups, named, readable, fetcher, random } = this.#deps
+    // A record may name a newer manifest than any survivor has, so those that are held here count too.
+    const recorded = Array.from((await groups.list(id, options)).values(), ({ cid }) => cid)
+    const held = named.names(prefixOfSet(id)).map((name) => String(named.kept(name)))
+    const sent = new BlockIndex(random)
+    let absentCount = 0
+    for (const root of Array.from(new Set([...recorded, ...held]), (text) => CID.parse(text))) {
+      await using session = fetcher.session(root, undefined, { ...options, hints: groups.reachable() })
+      // Reading comes first, because it reveals a corrupt block. The session would wait for one that no member has.
+      const get = (cid: CID) =>
+        readable.get(cid).catch(async (error: unknown) => {
+          if ((await groups.probe([cid], options)).absent.length > 0) throw error
+          return await session.get(cid, options)
+        })
+      const contents = await readManifest({ get }, root, options).catch(() => void options.signal?.throwIfAborted())
+      const last = contents?.live.at(-1)?.cid
+      const all = [...(contents?.live ?? []), ...(contents?.retired ?? [])].map(({ cid }) => cid)
+      const blocks = all.filter((cid) => !sent.has(cid) || cid === last)
+      const absent = new Set((await groups.probe(blocks, options)).absent)
+      for (const some of chunksOf(
+        blocks.filter((cid) => !absent.has(cid)),
+        groupLimits.blocksReadAtOnce,
+      )) {
+        const fetched = await Promise.all(some.map((cid) => get(cid).catch(() => void absent.add(cid))))
+        options.signal?.throwIfAborted()
+        for (const [at, block] of fetched.entries()) {
+          if (!block) continue
+          sent.set(block.cid)
+          await take(block.bytes, some[at] === last)
+        }
+      }
+      absentCount += absent.size
+    }
+    return absentCount
+  }
+
+  async #change(set: string, change: (pin: GroupPin) => Pin, options: Abortable): Promise<void> {
+    const all = await this.#deps.groups.list(set, options)
+    const keys = [...all].flatMap(([key, pin]) => (pin.wishes.length === 0 || change(pin) === pin ? [] : [key]))
+    await this.#deps.groups.updateAll(keys, change, options)
+  }
+}
+
+/** True if these blocks, by `keyOfBlock`, are a manifest and all that it lists. */
+export async function hasAllListed(manifest: CID, blocks: ReadonlyMap<string, Block>): Promise<boolean> {
+  const reader = { get: async (cid: CID) => blocks.get(keyOfBlock(cid)) ?? Promise.reject(new Error('not given')) }
+  const contents = await readManifest(reader, manifest).catch(() => undefined)
+  return contents?.live.every(({ cid }) => blocks.has(keyOfBlock(cid))) === true
+}
+
+/** For a home that is a copy: its original may have appended to the same groups, so this one starts new ones. */
+export async function disownGroups(table: Table): Promise<void> {
+  const disowned = Array.from(table.range(localRange), ([put, value]) => ({
+    put,
+    value: localRows.encode({ ...localRows.decode(value), isMine: false }),
+  }))
+  await table.write(disowned)
+}
