@@ -62,6 +62,7 @@ function slowRecords(author = 'A'): Records {
     put,
     remove: (key: string) => put(key),
     list: async (prefix: string) => ({
+      unreached: [],
       entries: Array.from(values.keys(), foundOf).filter(
         ({ key, siblings }) => key.startsWith(prefix) && siblings.some(({ value }) => value),
       ),
