@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { eachOf } from '../../src/base/parallel.ts'
 import { ok } from '../compat/peers.ts'
-import { lacksRelease, openRelease } from '../twins/last-release.ts'
+import { installRelease, lacksRelease } from '../twins/last-release.ts'
 import { Program } from '../twins/program.ts'
 import { until } from '../twins/until.ts'
 
@@ -111,7 +111,7 @@ test('after two of six members are replaced, a quorum read gives the value or is
 test('beside an earlier release strict writes warn and policies wait for the upgrade', {
   skip: (await lacksRelease('e252ece')) ?? false,
 }, async () => {
-  await using release = await openRelease('e252ece')
+  await using release = await installRelease('e252ece')
   await using old = await Program.open(release.launch)
   await using program = await Program.open()
   let [a, b] = await old.cluster(['a', 'b'])

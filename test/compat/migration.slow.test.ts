@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import type { PinInfo } from '../../src/api/pins.ts'
-import { lacksRelease, openRelease } from '../twins/last-release.ts'
+import { installRelease, lacksRelease } from '../twins/last-release.ts'
 import { Program } from '../twins/program.ts'
 import { eventually, exchangeEdits, Machine, MiB, randomText, shareFolder } from './old-cluster.ts'
 import { ok, readTree, writeTree } from './peers.ts'
@@ -25,7 +25,7 @@ describe(`migrating a cluster of ${commit}`, { skip: (await lacksRelease(commit)
   const closing = new AsyncDisposableStack()
   after(() => closing.disposeAsync())
   before(async () => {
-    old = closing.use(await Program.open(closing.use(await openRelease(commit)).launch))
+    old = closing.use(await Program.open(closing.use(await installRelease(commit)).launch))
     present = closing.use(await Program.open())
     await fillCluster()
   })

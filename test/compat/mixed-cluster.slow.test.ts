@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { writeFile } from 'node:fs/promises'
 import { after, before, describe, test } from 'node:test'
-import { lacksRelease, openRelease, releases } from '../twins/last-release.ts'
+import { installRelease, lacksRelease, releases } from '../twins/last-release.ts'
 import { Program, type Ran, type RunningPeer } from '../twins/program.ts'
 import { until } from '../twins/until.ts'
 
@@ -32,7 +32,7 @@ for (const commit of releases)
     let [anna, ben, carl]: RunningPeer[] = []
 
     before(async () => {
-      const release = closing.use(await openRelease(commit))
+      const release = closing.use(await installRelease(commit))
       old = closing.use(await Program.open(release.launch))
       present = closing.use(await Program.open())
       anna = await old.start('anna')

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { lacksRelease, openRelease, releases } from '../twins/last-release.ts'
+import { installRelease, lacksRelease, releases } from '../twins/last-release.ts'
 import { Program } from '../twins/program.ts'
 import { until } from '../twins/until.ts'
 import { hasContents, hasFolders, ok, untilSynced, writeTree } from './peers.ts'
@@ -14,7 +14,7 @@ for (const commit of releases.filter(hasFolders))
     test(`a folder shared by ${sharer} syncs both ways with ${commit}`, {
       skip: (await lacksRelease(commit)) ?? false,
     }, async () => {
-      await using release = await openRelease(commit)
+      await using release = await installRelease(commit)
       await using first = await Program.open(sharer === commit ? release.launch : undefined)
       await using second = await Program.open(sharer === commit ? undefined : release.launch)
       const anna = await first.start('anna')

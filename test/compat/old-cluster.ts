@@ -1,4 +1,4 @@
-// A cluster of release e252ece with a large folder and a large pin, whose machines are upgraded one at a time.
+// A cluster of an earlier release, whose machines are upgraded one at a time.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
@@ -44,8 +44,8 @@ export class Machine {
     this.docs = `${this.home}-docs`
   }
 
-  async join(inviter: Machine | undefined, capacity: number): Promise<void> {
-    if (inviter) await ok(this, 'join', (await inviter.api.invite()).line)
+  async join(inviter: Machine | undefined, capacity: number, ...inviteFlags: string[]): Promise<void> {
+    if (inviter) await ok(this, 'join', String((await ok(inviter, 'invite', ...inviteFlags)).line))
     await ok(this, 'config', 'name', this.name)
     this.peer = await this.program.start(this.home, '--capacity', `${capacity}`)
   }

@@ -6,11 +6,12 @@ import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { after, before, describe, test } from 'node:test'
+import manifest from '../../package.json' with { type: 'json' }
 import type { RiskReport } from '../../src/api/risk.ts'
 import { freePort } from '../../src/bench/others/program.ts'
 import { Phone } from '../devices/phone.ts'
 import { halves } from '../thumbnails/pictures.ts'
-import { lacksRelease, openRelease, releases } from '../twins/last-release.ts'
+import { installRelease, lacksRelease, releases } from '../twins/last-release.ts'
 import { Program, type RunningPeer } from '../twins/program.ts'
 import { until } from '../twins/until.ts'
 import { hasContents, hasFolders, ok, readTree, untilSynced, writeTree } from './peers.ts'
@@ -69,8 +70,9 @@ async function fillFolderAndTrash(old: Program, anna: RunningPeer, carl: Running
 const listings = ['pin ls', 'name ls', 'name history album', 'ls album --recursive', 'config repair.grace']
 const folderListings = ['folder ls', 'folder versions docs', 'folder status docs', 'pin ls --removed', 'link ls']
 const pipedListings = ['pin ls', 'name ls', 'name get album', 'ls album', 'folder ls', 'folder versions docs']
-/** Fields that depend on who is online, not on what is stored. */
-const transient = /^(acks|wanted|held|holders|places|state|why|note|behind|bytesToGo|bytesPerSecond|extra)$/
+/** Fields that depend on the time or on who is online, not on what is stored. */
+const transient =
+  /^(acks|wanted|held|holders|places|state|why|cause|note|behind|replication|bytesToGo|bytesPerSecond|extra|lastScan|lastRehash)$/
 
 async function snapshot(program: Program, home: string, withFolders: boolean): Promise<Record<string, unknown[]>> {
   const shown: Record<string, unknown[]> = {}
@@ -97,7 +99,7 @@ for (const commit of releases)
     const upgrade = { withFolders } as Upgrade
     after(() => closing.disposeAsync())
     before(async () => {
-      upgrade.old = closing.use(await Program.open(closing.use(await openRelease(commit)).launch))
+      upgrade.old = closing.use(await Program.open(closing.use(await installRelease(commit)).launch))
       upgrade.present = closing.use(await Program.open())
       Object.assign(upgrade, await fill(upgrade.old, withFolders))
     })
@@ -212,7 +214,7 @@ async function checkPhone({ present, anna }: Upgrade) {
 
 async function checkOldCommands({ old, anna }: Upgrade) {
   const client = { run: (...args: string[]) => old.run(anna.home, args, Buffer.from('from stdin')) }
-  assert.notEqual((await ok(client, 'status')).version, '0.1.0')
+  assert.equal((await ok(client, 'status')).version, manifest.version)
   const cid = String((await ok(client, 'add', '-', '--copies', '1')).cid)
   assert.equal((await client.run('cat', cid)).stdout, 'from stdin')
   await ok(client, 'export', cid, '-o', old.path('export.car'))

@@ -1,14 +1,15 @@
 // Earlier releases, to be run beside the present program. Their source comes
 // out of the git history; it runs with the packages that are installed here.
 import { execFile } from 'node:child_process'
-import { mkdir, mkdtemp, rm, symlink } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 
 /** The commits of all supported releases, oldest first. */
-export const releases = ['8c92cc0', 'e252ece']
+export const releases = ['8c92cc0', 'e252ece', '1de55c6']
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const run = promisify(execFile)
@@ -39,7 +40,7 @@ export async function openRelease(commit: string): Promise<AsyncDisposable & { s
   const directory = await mkdtemp(join(tmpdir(), 'potluck-release-'))
   const archive = join(directory, 'source.tar')
   const source = join(directory, 'source')
-  await git('archive', `--output=${archive}`, commit, 'src', 'package.json', 'tsconfig.json')
+  await git('archive', `--output=${archive}`, commit, '--', ':!test', ':!docs')
   await mkdir(source)
   await run('tar', ['-xf', archive, '-C', source])
   await symlink(join(root, 'node_modules'), join(source, 'node_modules'))
@@ -48,4 +49,18 @@ export async function openRelease(commit: string): Promise<AsyncDisposable & { s
     launch: join(source, 'src/cli/launch.js'),
     [Symbol.asyncDispose]: () => rm(directory, { recursive: true, force: true, maxRetries: 3 }),
   }
+}
+
+/** Like `openRelease`, but bundled as `npm install` does. That pays off from the second start. */
+export async function installRelease(commit: string): ReturnType<typeof openRelease> {
+  await using closing = new AsyncDisposableStack()
+  const { source } = closing.use(await openRelease(commit))
+  // The first release has no bundler.
+  if (existsSync(join(source, 'tools/bundle.js'))) await run(process.execPath, ['tools/bundle.js'], { cwd: source })
+  // A compile cache holds one bundle, so releases that shared it would evict each other at every start.
+  const launch = join(source, 'launch.js')
+  const cache = `process.env.NODE_COMPILE_CACHE = ${JSON.stringify(join(source, 'compiled'))}`
+  await writeFile(launch, `${cache}\nawait import('./src/cli/launch.js')\n`)
+  const installed = closing.move()
+  return { source, launch, [Symbol.asyncDispose]: () => installed.disposeAsync() }
 }

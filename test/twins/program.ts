@@ -26,6 +26,7 @@ export interface RunningPeer {
   /** Where a hub answers over HTTP. */
   routing: string | null
   gateway: string | null
+  s3?: string
   /** All that it has written there, once it has ended. */
   stderr: Promise<string>
   process: ChildProcess
