@@ -2,6 +2,7 @@
 // that is refused, members that die and come back, one that leaves and one that is forgotten. The two sides of a conflict
 // are made by running them one after the other.
 import assert from 'node:assert/strict'
+import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { Program, type RunningPeer } from '../twins/program.ts'
 import { until } from '../twins/until.ts'
@@ -39,7 +40,7 @@ test('members shows everybody, with zone, capacity and share', async () => {
 })
 
 test('a name that is set on one is read on all, and stands for content', async () => {
-  const added = await anna().run('add', new URL('../../LICENSE', import.meta.url).pathname)
+  const added = await anna().run('add', join(import.meta.dirname, '../../LICENSE'))
   const cid = String(added.lines[0]?.cid)
   const set = await anna().run('name', 'set', 'team/handbook', cid, '-w', 'all')
   assert.deepEqual([set.code, set.lines[0]?.acks, set.lines[0]?.wanted], [0, 3, 3])
@@ -59,7 +60,7 @@ test('a name that is set on one is read on all, and stands for content', async (
 })
 
 test('a name that is given while adding stands for content in every command', async () => {
-  const added = await anna().run('add', new URL('../../LICENSE', import.meta.url).pathname, '--name', 'team/licence')
+  const added = await anna().run('add', join(import.meta.dirname, '../../LICENSE'), '--name', 'team/licence')
   assert.equal(added.code, 0, added.stderr)
   const [{ cid, name } = {}] = added.lines
   assert.deepEqual([(await get(ben(), 'team/licence')).value, name], [cid, 'team/licence'])
@@ -73,7 +74,7 @@ test('a name that is given while adding stands for content in every command', as
   assert.equal(refused.code, 1)
   assert.match(refused.stderr, /STILL_NAMED.*'potluck name rm team\/\w+' first, or --force/)
   assert.equal((await ben().run('pin', 'rm', 'LICENSE', '--force')).code, 0)
-  const next = await anna().run('add', new URL('../../README.md', import.meta.url).pathname, '--name', 'team/licence')
+  const next = await anna().run('add', join(import.meta.dirname, '../../README.md'), '--name', 'team/licence')
   assert.match(next.stderr, new RegExp(`team/licence showed ${cid} before, which stays`))
 })
 

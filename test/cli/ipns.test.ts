@@ -1,13 +1,14 @@
 // IPNS as a user runs it: publish on one machine, resolve and read on another, again after a restart, and what goes wrong.
 import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { Program } from '../twins/program.ts'
 import { until } from '../twins/until.ts'
 
 const program = await Program.open()
 after(() => program[Symbol.asyncDispose]())
-const license = new URL('../../LICENSE', import.meta.url).pathname
+const license = join(import.meta.dirname, '../../LICENSE')
 
 test('a name is published on one peer, and is a REF on the other', async () => {
   let [anna, ben] = await program.cluster(['anna', 'ben'])

@@ -2,33 +2,20 @@
 // working tree and uses the Node.js that runs npm, which may be too old for potluck. Needs git and the npm registry.
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
-import {
-  chmod,
-  chown,
-  cp,
-  lstat,
-  mkdir,
-  mkdtemp,
-  readdir,
-  readFile,
-  realpath,
-  rename,
-  rm,
-  writeFile,
-} from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { chmod, cp, lstat, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { delimiter, dirname, join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import manifest from '../../package.json' with { type: 'json' }
 import { trackedPaths } from '../tidy/source.ts'
+import { giveToUser, ordinaryUser, reachableDirectory } from '../twins/ordinary-user.ts'
 import { checkFiles, mainJob, run, startPeer, writeFiles } from './main-job.ts'
 
 const maxPackages = 299
 const maxMegabytes = 150
 
 const root = join(import.meta.dirname, '../..')
-const top = await realpath(await mkdtemp(join(tmpdir(), 'potluck-install-')))
+const top = await reachableDirectory('potluck-install-')
 const origin = join(top, 'origin')
 const tarball = join(top, `potluck-${manifest.version}.tgz`)
 const isWindows = process.platform === 'win32'
@@ -156,9 +143,8 @@ test('the executable installs a service whose command works after the cache is c
   for (const name of ['systemctl', 'loginctl'])
     await writeFile(join(home, name), '#!/bin/sh\necho running\n', { mode: 0o755 })
   // As root, the unit would be written to /etc.
-  const user = process.getuid() === 0 ? { uid: 65534, gid: 65534 } : undefined
-  if (user) await Promise.all([chmod(top, 0o755), chown(home, user.uid, user.gid)])
-  const options = { ...user, cwd: home, env: { HOME: home, PATH: home } }
+  await Promise.all([giveToUser(home), chmod(executable, 0o755)])
+  const options = { ...ordinaryUser, cwd: home, env: { HOME: home, PATH: home } }
 
   const { file } = JSON.parse(await run(executable, ['--json', 'service', 'install'], options))
   const [, line] = /^ExecStart=(.*)$/m.exec(await readFile(file, 'utf8'))

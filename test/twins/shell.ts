@@ -2,15 +2,16 @@
 // loopback. What would change the machine that the test runs on (services, containers, a browser) is played.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { chmod, chown, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { chmod, mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
+import { shellWord } from '../../src/base/shell-word.ts'
+import { giveToUser, installForUser, ordinaryUser, reachableDirectory } from './ordinary-user.ts'
 
 const launch = fileURLToPath(new URL('../../src/cli/launch.js', import.meta.url))
 
-const nobody = 65_534
+const starter = (command: string[]) => `#!/bin/sh\nexec ${command.map(shellWord).join(' ')} "$@"\n`
 
 /** `docker exec NAME COMMAND` runs the command; everything else that docker does is believed. */
 const docker = `#!/bin/sh
@@ -38,8 +39,8 @@ export class Shell implements AsyncDisposable {
   }
 
   static async open(): Promise<Shell> {
-    const shell = new Shell(await mkdtemp(join(tmpdir(), 'potluck-shell-')))
-    await shell.#program('potluck', `#!/bin/sh\nexec '${process.execPath}' '${launch}' "$@"\n`)
+    const shell = new Shell(await reachableDirectory('potluck-shell-'))
+    await shell.#program('potluck', starter([process.execPath, launch]))
     await shell.#program('docker', docker)
     await shell.#program('systemctl', '#!/bin/sh\necho running\n')
     for (const name of ['loginctl', 'xdg-open', 'open']) await shell.#program(name, '#!/bin/sh\n')
@@ -68,11 +69,11 @@ export class Shell implements AsyncDisposable {
       await mkdir(dirname(join(this.home(name), path)), { recursive: true })
       await writeFile(join(this.home(name), path), content)
     }
-    if (!ordinary || process.getuid?.() !== 0) return
+    if (!ordinary || !ordinaryUser) return
+    if (this.#ordinary.size === 0)
+      await this.#program('potluck', starter(await installForUser(join(this.folder, 'program'))), 'program')
     this.#ordinary.add(name)
-    await chmod(this.folder, 0o755)
-    for (const path of ['', ...(await readdir(this.home(name), { recursive: true }))])
-      await chown(join(this.home(name), path), nobody, nobody)
+    await giveToUser(this.home(name))
   }
 
   /** Types a line and waits until it has ended. */
@@ -120,18 +121,23 @@ export class Shell implements AsyncDisposable {
     const { POTLUCK_HOME: _, ...env } = process.env
     const own = { HOME: this.home(machine), PATH: `${join(this.folder, 'bin')}:${env.PATH}` }
     const options = { cwd: this.home(machine), env: { ...env, ...own } }
-    const user = this.#ordinary.has(machine) ? { uid: nobody, gid: nobody } : {}
+    const readable = {
+      PATH: `${join(this.folder, 'program')}:${own.PATH}`,
+      TMPDIR: join(own.HOME, 'tmp'),
+      NODE_COMPILE_CACHE: join(own.HOME, 'tmp/compiled'),
+    }
+    const user = this.#ordinary.has(machine) ? { ...ordinaryUser, env: { ...options.env, ...readable } } : {}
     const child = spawn('/bin/sh', ['-c', line], { ...options, ...user, stdio: ['ignore', 'pipe', 'pipe'] })
     this.#running.add(child)
     child.on('exit', () => this.#running.delete(child))
     return child
   }
 
-  async #program(name: string, text: string): Promise<void> {
-    const path = join(this.folder, 'bin', name)
+  async #program(name: string, text: string, directory = 'bin'): Promise<void> {
+    const path = join(this.folder, directory, name)
     await mkdir(dirname(path), { recursive: true })
     await writeFile(path, text)
-    await chmod(path, 0o755)
+    for (const each of [dirname(path), path]) await chmod(each, 0o755)
   }
 }
 

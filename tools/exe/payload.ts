@@ -16,7 +16,7 @@ export function payloadFiles(): Map<string, Uint8Array> {
   const files = new Map<string, Uint8Array>()
   for (const path of find([...ownFiles, ...patterns]).filter(fitsThisNode))
     files.set(path, readFileSync(join(root, path)))
-  for (const path of workerScripts()) files.set(path, bundled(path))
+  for (const path of workerScripts()) files.set(path.replace(/^src(.*)\.ts$/, 'dist$1.js'), bundled(path))
   return files
 }
 
@@ -61,9 +61,7 @@ function withDependencies(names: string[], importer: string, found: Set<string>)
 
 /** Worker threads are started by path, so the main bundle does not contain them. */
 function workerScripts(): string[] {
-  return find(['dist/**/*.js']).filter(
-    (path) => !path.startsWith('dist/bundle/') && /\bparentPort\b/.test(readFileSync(join(root, path), 'utf8')),
-  )
+  return find(['src/**/*.ts']).filter((path) => /\bparentPort\b/.test(readFileSync(join(root, path), 'utf8')))
 }
 
 function bundled(path: string): Uint8Array {
