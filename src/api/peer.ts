@@ -77,6 +77,7 @@ const checked = object({
   message: text('result of the check'),
   mend: optional(text('suggested fix, if the check failed')),
   copying: optional(flag('the check will pass once replication in progress completes')),
+  unknown: optional(flag('the evidence is incomplete, so nothing is claimed')),
 })
 export type CheckResult = TypeOf<typeof checked>
 

@@ -189,6 +189,7 @@ class World {
       remove: async () => {},
       list: async () => ({ entries: [], unreached: [] }),
       follow: () => () => {},
+      isInformed: () => true,
       watch: () => () => {},
     }
   }

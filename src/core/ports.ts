@@ -127,6 +127,8 @@ export interface BlockStore extends BlockReader {
 
 /** Tells when a block has gone that was here: it rotted, its file is lost, or the user's own file has changed. */
 export interface Losses {
+  /** True from the loss of a block until a garbage collection finds that no root needs it. */
+  readonly hasLosses: boolean
   /** The returned function stops that. */
   onLost(listener: (cid: CID) => void): () => void
 }

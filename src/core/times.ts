@@ -285,8 +285,12 @@ export const times = {
   roomRetryMs: 5_000,
   /** A member that says it is full has this long to find out that much of a pin is there already. */
   roomLookMs: 5_000,
+  /** A wait for copies stops counting on failing holders when no byte has moved for so long: by then they have tried three times. */
+  waitFailingMs: 120_000,
   /** The queue of pins to fetch is sorted this often at most: there may be very many. */
   holdQueueMs: 1_000,
+  /** How often the free space is read while copies wait for a full disk. */
+  fullDiskLookMs: 3_000,
   /** How often a holder looks for work, though work wakes it. */
   holdPollMs: 60_000,
   /** How often a driver asks about pins with missing or superfluous copies; doubled while nothing changes. */

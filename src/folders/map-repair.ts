@@ -12,7 +12,7 @@ import { linksOf } from '../files/unixfs/links.ts'
 import type { OpenFolder, OpenFolderDeps } from './open-folder.ts'
 
 export interface MapRepairDeps extends Pick<OpenFolderDeps, 'records' | 'membership' | 'pins' | 'clock'> {
-  store: OpenFolderDeps['store'] & Losses & { readonly hasLosses: boolean }
+  store: OpenFolderDeps['store'] & Losses
   random: Random
 }
 

@@ -28,7 +28,11 @@ export function metricsOf(status: Status, { cpuSeconds, memoryBytes }: ProcessUs
   return [
     { name: 'potluck_info', help: 'running version', samples: [[1, { version: status.version }]] },
     one('potluck_uptime_seconds', status.uptimeSeconds, 'time since the peer started'),
-    one('potluck_safe', status.safety?.ok, '1 if all stored content has its replicas; members only'),
+    one(
+      'potluck_safe',
+      status.safety?.ok && !status.safety.unknown,
+      '1 if all stored content has its replicas or is getting them; members only',
+    ),
     one(
       'potluck_pins_waiting',
       waiting?.pins,

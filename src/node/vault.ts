@@ -156,6 +156,9 @@ function storeOf({ store, sealed }: VaultDeps): Pick<PinsDeps, 'store' | 'readab
       onLost: (listener) => store.onLost(listener),
       countHeld: (begin) => store.countHeld(begin),
       heldSizeOf: (cid) => store.heldSizeOf(blocks.sourceOf(cid)?.hidden ?? cid),
+      get hasLosses() {
+        return store.hasLosses
+      },
       get heldBytes() {
         return store.heldBytes
       },

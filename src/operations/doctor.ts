@@ -14,7 +14,7 @@ import type { Members } from '../members/members.ts'
 import type { Reach } from '../net/reach/verdict.ts'
 import type { HubState } from '../routing/hub-index.ts'
 import type { DiskSpace } from '../store/disk-space.ts'
-import { ill, type SafetyFacts, safetyOf, well } from './safety.ts'
+import { ill, lostCatalog, type SafetyFacts, safetyOf, well } from './safety.ts'
 
 /** What a running peer knows beyond its disk. */
 export interface OnlineFacts extends SafetyFacts {
@@ -49,13 +49,15 @@ export interface Facts {
   disk: DiskSpace
   storeBytes: number
   capacity: number
+  hasLostCatalog?: boolean
   online: OnlineFacts | undefined
 }
 
 /** All checks in the order in which somebody would look. */
 export function diagnose(facts: Facts): CheckResult[] {
   const { online } = facts
-  const local = [diskCheck(facts), capacityCheck(facts)]
+  const catalog = facts.hasLostCatalog ? [ill('catalog', lostCatalog.what, lostCatalog.mend)] : []
+  const local = [diskCheck(facts), capacityCheck(facts), ...catalog]
   if (!online) return [notRunning(facts), ...local]
   return [
     reachCheck(online),

@@ -195,13 +195,14 @@ export class LocalPeer implements Peer {
   readonly pinList: Peer['pinList'] = (options) => this.#trash.pinList(options)
 
   gc(options: LongOptions = {}): Promise<Collected> {
-    return this.#operations.run(options, (signal) => this.#collect({ ...options, signal }))
+    return this.#operations.run(options, (signal) => this.#collect({ ...options, signal, isOrdered: true }))
   }
 
   verify(options: LongOptions = {}): Promise<Verified> {
     return this.#operations.run(options, async (signal) => {
       const { blocks, bytes, problems } = await this.#deps.store.verify({ signal, onProgress: options.onProgress })
-      if (problems.length > 0) this.#online?.components.pins.mend()
+      const components = problems.length > 0 ? this.#online?.components : undefined
+      await Promise.all([components?.pins.mend(), components?.vault()?.pins.mend()])
       return { blocks, bytes, problems: problems.map(({ cid, problem }) => ({ cid: cid.toString(), problem })) }
     })
   }
@@ -382,7 +383,7 @@ export class LocalPeer implements Peer {
     return { store, clock, components: this.#online?.components, copies: this.#config.copies }
   }
 
-  async #collect(options: LongOptions): Promise<Collected> {
+  async #collect(options: LongOptions & { isOrdered?: boolean }): Promise<Collected> {
     const { environment, store } = this.#deps
     const { blocks, bytes, kept, incomplete } = await environment.withReserve(() => store.gc(options))
     await this.thumbnails.prune()

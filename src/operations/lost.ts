@@ -19,7 +19,7 @@ type Named = LostFiles & { name: string }
 export async function lostFilesOfPin(
   { pins, exchange }: Pick<Components, 'pins' | 'exchange'>,
   { cid: text, label = text }: Pick<PinInfo, 'cid' | 'label'>,
-  options: Abortable,
+  options: Abortable & { isStalled?: boolean },
 ): Promise<LostFiles | undefined> {
   const root = CID.parse(text)
   const losses = await pins.losses(root, options)

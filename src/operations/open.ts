@@ -1,6 +1,7 @@
 // Opens a peer on this machine: takes the lock of its home, reads what the user set, opens the store and, for an online
 // peer, the network. This is where the real ports come from.
 
+import { existsSync } from 'node:fs'
 import type { Abortable } from '../base/abort.ts'
 import { systemClock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
@@ -46,8 +47,10 @@ export async function openPeer({
   await home.make()
   const deps = { home, clock: systemClock, random: systemRandom, log, linksOf, hubPort: { port: undefined } }
   scope.defer(await withReserve(home, () => lockHome(deps, { doing, waitMs: lockWaitMs, signal })))
+  // Keys alone may have been put into a new home by hand.
+  const wasUsed = existsSync(home.at('identity.key')) && ['blocks', 'reserve'].some((name) => existsSync(home.at(name)))
   await makeReserve(deps)
-  const store = scope.use(await withReserve(home, () => openStore(deps, { directory: home.path })))
+  const store = scope.use(await withReserve(home, () => openStore(deps, { directory: home.path, wasUsed })))
   scope.defer(home.guard(() => store.requireHome()))
   await finishChange({ home, store })
   const settings = await readSettings(home)

@@ -22,10 +22,13 @@ import { requireMember } from '../node/membership.ts'
 import { rootsOf } from '../node/roots.ts'
 import { PinsError } from '../pins/errors.ts'
 import type { Roots } from '../pins/ports.ts'
-import type { PinOptions, Pins } from '../pins/types.ts'
+
+import type { PinOptions, Pins, WaitOptions } from '../pins/types.ts'
 import { upgradeText } from '../pins/upgrades.ts'
+
 import type { Store } from '../store/open.ts'
 import { lostFilesOfPin } from './lost.ts'
+import { lostText } from './safety.ts'
 
 export interface PinningDeps {
   store: Pick<Store, 'get' | 'has' | 'sizeOf' | 'pins'>
@@ -144,9 +147,16 @@ export async function waitForCopies(
   const onProgress = tell && ((progress: Progress) => tell({ ...progress, note: noted(cid, progress) }))
   const count = Math.max(wish.wait ?? 0, wish.offload ? (wish.copies ?? usualCopies(pinning)) : 0)
   if (!pins || count === 0) return undefined
+  const onStalled = async (info: PinInfo): Promise<void> => {
+    const lost = await lostFilesOfPin(pinning.components!, info, { isStalled: true, signal })
+    // A machine that is away may bring the blocks back.
+    if (lost?.away.length !== 0) return
+    throw new PinsError('COPIES_UNAVAILABLE', `no copy of ${cid} can be made: ${lostText(lost)}; add it again`)
+  }
+  const options = { signal, onProgress, onStalled }
   const status = wish.offload
-    ? await handOver(pinning, pins, { cid, count, signal, onProgress })
-    : await pins.wait(cid, count, { signal, onProgress })
+    ? await handOver(pinning, pins, { ...options, cid, count })
+    : await pins.wait(cid, count, options)
   return { ...status, ...noteOf(pinning, wish, status) }
 }
 
@@ -155,8 +165,9 @@ export async function waitForCopies(
 async function handOver(
   pinning: PinningDeps,
   pins: Pins,
-  { cid, count, signal, onProgress }: LongOptions & { cid: CID; count: number },
+  { cid, count, ...options }: WaitOptions & { cid: CID; count: number },
 ): Promise<PinInfo> {
+  const { signal } = options
   try {
     for (;;) {
       const possible = holdersPossible(pinning, pinning.components?.members.self)
@@ -164,7 +175,7 @@ async function handOver(
         throw new PinsError('COPIES_UNAVAILABLE', `${count} others shall hold it, and there are ${possible}`, {
           retryable: true,
         })
-      const status = await pins.wait(cid, count, { signal, onProgress })
+      const status = await pins.wait(cid, count, options)
       if (heldByOthers(pinning, status) >= count && (await pins.letGo(cid, { signal }))) return status
       await sleep(pinning.clock, times.pinWaitMs, signal)
     }

@@ -3,7 +3,9 @@
 
 import type { CheckResult } from '../api/peer.ts'
 import type { LostFiles, Replication } from '../api/pins.ts'
+import type { Trouble } from '../core/member.ts'
 import type { DiskStatus } from '../folders/types.ts'
+import type { Doubt } from '../pins/messages.ts'
 import type { PinsSummary, Shortage } from '../pins/ports.ts'
 
 export interface SafetyFacts {
@@ -18,6 +20,9 @@ export interface SafetyFacts {
   /** Folders with a directory here to which this machine no longer has access. */
   revoked?: readonly string[]
   isStorage?: boolean
+  /** This machine was invited, and has not reached any other yet. */
+  hasMetNobody?: boolean
+  hasLostCatalog?: boolean
   /** Machines that can keep copies, this one included. */
   machines: number
 }
@@ -62,7 +67,27 @@ export function lostText({ files, paths }: Pick<LostFiles, 'files' | 'paths'>): 
   return `${files === 1 ? '1 file' : `${files} files`} cannot be read from any machine that is here: ${named.join(', ')}${more}`
 }
 
+export const lostCatalog: Trouble = {
+  what: 'this machine has lost its catalog, and with it its open folders and all versions and pins that no other machine has',
+  mend: "restore the home from a backup, or share and add everything again; then 'potluck gc' deletes the rescued blocks that are left and ends this warning",
+}
+
+const doubts: Record<Doubt, string> = {
+  records: 'the machines are still exchanging their lists of folders and pins',
+  damage: 'a machine has found damaged blocks, and is checking which copies they affect',
+  silence: 'a machine does not answer, so its copies cannot be checked',
+}
+
 export function safetyOf(facts: SafetyFacts): CheckResult {
+  if (facts.hasMetNobody) {
+    const message = 'this machine has not reached its cluster yet, and knows nothing about the copies there'
+    return {
+      ...ill('copies', message, "start another machine of the cluster; 'potluck doctor' says what is in the way"),
+      unknown: true,
+    }
+  }
+  // Other members know what they keep, so their evidence decides.
+  if (facts.hasLostCatalog && facts.machines < 2) return ill('copies', lostCatalog.what, lostCatalog.mend)
   const [lost] = [
     ...facts.folders.flatMap(({ name, lost }) => (lost ? [{ ...lost, name }] : [])),
     ...(facts.lost ?? []),
@@ -86,12 +111,12 @@ export function safetyOf(facts: SafetyFacts): CheckResult {
     if (disk?.localChanges?.length) return `local changes in ${name} have no copies`
     return disk?.pending ? `the latest changes in ${name} have no copies yet` : []
   })
-  if (check.ok && facts.waiting?.isPartial)
-    return ill(
-      'copies',
-      'so many machines are away that the copies of some pins and folders cannot be checked',
-      "'potluck members' shows which",
-    )
+  const { isPartial, doubt } = facts.waiting ?? {}
+  if (check.ok && isPartial) {
+    const message = 'so many machines are away that the copies of some pins and folders cannot be checked'
+    return { ...ill('copies', message, "'potluck members' shows which"), unknown: true }
+  }
+  if (check.ok && doubt) return { ...well('copies', doubts[doubt]), copying: true, unknown: true }
   const revoked = (facts.revoked ?? []).map(
     (name) => `changes to ${name} stay on this disk, since this machine has lost its access`,
   )
@@ -102,7 +127,7 @@ export function safetyOf(facts: SafetyFacts): CheckResult {
 }
 
 function safetyOfShared(facts: SafetyFacts): CheckResult {
-  const { folders, machines, waiting, replicas } = facts
+  const { folders, machines } = facts
   const check = copiesCheck(facts)
   const [first] = folders
   if (first === undefined) return check
@@ -148,7 +173,7 @@ function safetyOfShared(facts: SafetyFacts): CheckResult {
   const copying = named('copying')
   if (copying) return { ...check, copying: true, message: `${copying} being copied to other machines` }
   if (exposed) return { ...check, copying: true, message: `${exposed} until another one is back` }
-  if (replicas && replicas.underReplicated > 0 && waiting?.pins === 0) return { ...check, copying: true }
+  if (check.copying) return check
   // An empty folder has no blocks to copy.
   const least = Math.min(...folders.map(({ copies }) => copies || machines))
   return { ...check, message: `${which} safe on ${least} ${least === 1 ? 'machine' : 'machines'}` }
@@ -156,7 +181,6 @@ function safetyOfShared(facts: SafetyFacts): CheckResult {
 
 function copiesCheck({ replicas, waiting, isStorage }: SafetyFacts): CheckResult {
   if (!replicas || !waiting) return well('copies', 'this machine keeps nothing for a cluster')
-  const { driven, underReplicated } = replicas
   if (waiting.pins > 0) {
     const explained = waiting.reasons.reduce((sum, { pins }) => sum + pins, 0)
     const copies = waiting.reasons.map(({ cause, copies = 0, pins }) => ({
@@ -175,17 +199,15 @@ function copiesCheck({ replicas, waiting, isStorage }: SafetyFacts): CheckResult
         `${counted(alone)} on one machine alone, and lost if its disk fails`,
         "'potluck invite' lets another machine join, which gets a copy by itself",
       )
-    const isAwaited = waiting.reasons.some(({ cause }) => cause === 'away')
-    return well(
-      'copies',
-      isAwaited
-        ? 'all that is kept is on two machines or more, counting those that are away for now'
-        : 'all that is kept is on every machine there is; more copies follow when more join',
-    )
   }
-  if (underReplicated > 0)
-    return well('copies', `${counted(underReplicated)} being copied, of ${driven} that this peer looks after`)
-  return well('copies', 'all that is kept has its copies')
+  if (waiting.isCopying) return { ...well('copies', 'some pins or folders are being copied'), copying: true }
+  if (waiting.pins === 0) return well('copies', 'all that is kept has its copies')
+  return well(
+    'copies',
+    waiting.reasons.some(({ cause }) => cause === 'away')
+      ? 'all that is kept is on two machines or more, counting those that are away for now'
+      : 'all that is kept is on every machine there is; more copies follow when more join',
+  )
 }
 
 const counted = (pins: number) => (pins === 1 ? '1 pin is' : `${pins} pins are`)

@@ -18,7 +18,7 @@ import { certificateCheck } from './certificate-check.ts'
 import { diagnose, membersCheck, type OnlineFacts, outdatedSecret } from './doctor.ts'
 import { lostContent } from './lost.ts'
 import type { PageLinks } from './page-links.ts'
-import { copiesOfFolder, type FolderCopies, type SafetyFacts, safetyOf } from './safety.ts'
+import { copiesOfFolder, type FolderCopies, lostCatalog, type SafetyFacts, safetyOf } from './safety.ts'
 
 interface OwnFacts extends Pick<OnlineDeps, 'store' | 'home' | 'clock'> {
   online: Online | undefined
@@ -33,7 +33,7 @@ export async function wholeStatus(own: OwnFacts, options: Abortable): Promise<St
   if (!online) return offline
   return {
     ...offline,
-    ...(await statusOf(online, { uptimeMs: clock.monotonicMs() - own.startedMs }, options)),
+    ...(await statusOf(online, { store, uptimeMs: clock.monotonicMs() - own.startedMs }, options)),
     network: own.config.network,
     gateway: page.gateway,
     ...page.protocols,
@@ -42,7 +42,7 @@ export async function wholeStatus(own: OwnFacts, options: Abortable): Promise<St
 
 async function statusOf(
   { host, components, machines, loops, folders }: Online,
-  { uptimeMs }: { uptimeMs: number },
+  { store, uptimeMs }: Pick<OwnFacts, 'store'> & { uptimeMs: number },
   options: Abortable,
 ): Promise<Omit<Status, 'version' | 'home' | 'store'>> {
   const { bytesSent, bytesReceived } = components.exchange.status()
@@ -50,8 +50,10 @@ async function statusOf(
   const members = components.members.members().filter(({ state }) => state !== 'left')
   const connected = host.network.connected()
   const ownTrouble = components.members.trouble
-  const safety = await safetyFacts({ components, folders }, options)
-  const { replicas, waiting } = safety
+  const safety = await safetyFacts({ components, folders }, store, options)
+  const { replicas } = safety
+  const { isCopying: _, doubt: __, ...waiting } = safety.waiting ?? { pins: 0, reasons: [], unreached: [] }
+  const verdict = cutOff(components, host.status().refusing) ?? (replicas && safetyOf(safety))
   const lost = [
     ...safety.folders.flatMap(({ name, lost }) => (lost ? [{ name, ...lost }] : [])),
     ...(safety.lost ?? []),
@@ -60,7 +62,7 @@ async function statusOf(
     running: true,
     peerId: host.network.self,
     name: machines.names.get(host.network.self),
-    safety: cutOff(components, host.status().refusing) ?? (replicas && safetyOf(safety)),
+    safety: verdict,
     addresses: host.network.addresses(),
     reachability: host.reach(),
     connections: connected.length,
@@ -75,6 +77,7 @@ async function statusOf(
         ),
       ),
       ...unreadableFolders({ components, folders }),
+      ...(store.hasLostCatalog && verdict?.message !== lostCatalog.what ? [sentenceOfTrouble(lostCatalog)] : []),
     ],
     members: members.length,
     membersAlive: members.filter(({ liveness }) => liveness === 'alive').length,
@@ -101,6 +104,7 @@ function unreadableFolders({ components, folders }: Pick<Online, 'components' | 
 /** What is known of the copies of everything, and of folders that are open here. */
 async function safetyFacts(
   { components, folders }: Pick<Online, 'components' | 'folders'>,
+  { hasLostCatalog }: OwnFacts['store'],
   options: Abortable,
 ): Promise<SafetyFacts> {
   const { members, pins } = components
@@ -146,7 +150,9 @@ async function safetyFacts(
   replicas.pins += sealed?.pins ?? 0
   replicas.reservedBytes += sealed?.reservedBytes ?? 0
   const copies = await Promise.all(open.map(copiesOf))
-  return { replicas, waiting, lost, revoked, isStorage, folders: copies, machines: ableIn(everybody) }
+  const hasMetNobody = members.members().length < 2 && components.records.status().hasMetNobody
+  const machine = { isStorage, hasMetNobody, hasLostCatalog }
+  return { ...machine, replicas, waiting, lost, revoked, folders: copies, machines: ableIn(everybody) }
 }
 
 function jointShortage(all: readonly Shortage[]): Omit<Shortage, 'down'> {
@@ -155,6 +161,8 @@ function jointShortage(all: readonly Shortage[]): Omit<Shortage, 'down'> {
     reasons: all.flatMap(({ reasons }) => reasons),
     unreached: [...new Set(all.flatMap(({ unreached }) => unreached))],
     ...(all.some(({ isPartial }) => isPartial) && { isPartial: true }),
+    isCopying: all.some(({ isCopying }) => isCopying),
+    doubt: all.find(({ doubt }) => doubt)?.doubt,
   }
 }
 
@@ -185,18 +193,19 @@ export async function* checkup(
     disk,
     storeBytes,
     capacity: config.capacity,
-    online: online && (await factsOf(online, options)),
+    hasLostCatalog: store.hasLostCatalog,
+    online: online && (await factsOf(online, store, options)),
   })
   const certificate = await certificateCheck(config, clock.nowMs())
   if (certificate) yield certificate
 }
 
-async function factsOf(all: Online, options: Abortable): Promise<OnlineFacts> {
+async function factsOf(all: Online, store: OwnFacts['store'], options: Abortable): Promise<OnlineFacts> {
   const { host, components, loops, rotten, hubs } = all
   const { unreached, refusing, clocksAheadMs, connections } = host.status()
   const { members } = components
   return {
-    ...(await safetyFacts(all, options)),
+    ...(await safetyFacts(all, store, options)),
     reach: host.reach(),
     clocksAheadMs,
     members: members.members(),

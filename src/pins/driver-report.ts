@@ -4,6 +4,7 @@
 import type { Abortable } from '../base/abort.ts'
 import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
+import { chunksOf } from '../base/parallel.ts'
 import { partitionOf } from '../core/keyspace.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
@@ -11,8 +12,7 @@ import { times } from '../core/times.ts'
 import { formatSize, formatTime } from '../core/units.ts'
 import type { DrivenPin } from './driven-pin.ts'
 import type { DriverWorker } from './driver.ts'
-import { type HeldPin, progressOf } from './held-pin.ts'
-import type { Cause, DriverReport, ReportedHolder } from './messages.ts'
+import type { Cause, DriverReport, ReportedHolder, Told } from './messages.ts'
 import type { Peers } from './peers.ts'
 import { copiesOf, encodePin, type Pin } from './pin.ts'
 import type { Plan } from './plan.ts'
@@ -72,19 +72,27 @@ export async function askDrivers(
   return told
 }
 
-/** Tells the driver of a pin how far this peer is. Should it fail, the driver hears of it when it asks the next time. */
-export async function tellDriver(
+/** Tells the drivers of pins how far this peer is. One that is not reached hears of it when it asks the next time. */
+export async function tellDrivers(
   { peers, log }: Pick<ReportDeps, 'peers' | 'log'>,
   driver: DriverWorker,
-  held: HeldPin,
+  all: readonly Told[],
 ): Promise<void> {
-  const peer = driver.driverOf(partitionOf(held.key), held.key)
-  if (peer === undefined) return
-  try {
-    await peers.ask(peer, { kind: 'report', progress: [{ key: held.key, ...progressOf(held) }] }, 'noted')
-  } catch (error) {
-    log.debug(`${peer} was not told of ${held.cid}: ${sentenceOf(error)}`)
+  const tell = async ([peer, some]: [PeerId | undefined, Told[]]): Promise<void> => {
+    try {
+      if (peer)
+        for (const progress of chunksOf(some, limits.pinsPerMessage))
+          await peers.ask(peer, { kind: 'report', progress }, 'noted')
+    } catch (error) {
+      log.debug(`${peer} was not told of ${some.length} copies: ${sentenceOf(error)}`)
+    }
   }
+  await Promise.all(
+    Array.from(
+      Map.groupBy(all, ({ key }) => driver.driverOf(partitionOf(key), key)),
+      tell,
+    ),
+  )
 }
 
 /** What this peer knows of a pin as its driver; undefined if it does not drive it. */

@@ -32,6 +32,8 @@ export interface FetchDeps extends Pick<ProofDeps, 'linksOf' | 'random'> {
   drop: (held: HeldPin) => Promise<void>
   /** A block turned out to be missing here. */
   onIncomplete: () => Promise<void>
+  /** The disk has less free space than this. */
+  onDiskFull: (needBytes: number) => void
 }
 
 export async function fetchWhole(deps: FetchDeps, held: HeldPin, signal: AbortSignal): Promise<void> {

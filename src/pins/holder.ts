@@ -14,6 +14,7 @@ import type { BlockStore, Fetcher, HeldBytes, Membership } from '../core/ports.t
 import { times } from '../core/times.ts'
 import { formatSize } from '../core/units.ts'
 import type { Custody, Move } from './custody/custody.ts'
+import { DiskWatch } from './disk-watch.ts'
 import { fetchWhole, noRoom, sourcesOf } from './fetch-whole.ts'
 import { isOfPin, setOfKey } from './group-keys.ts'
 import { fetchGroup } from './groups/fetch-group.ts'
@@ -22,7 +23,8 @@ import type { HeldPin } from './held-pin.ts'
 import { progressOf } from './held-pin.ts'
 import { HoldQueue } from './hold-queue.ts'
 import type { Holdings } from './holdings.ts'
-import type { HolderProgress, HoldRequest } from './messages.ts'
+import { LossCheck } from './loss-check.ts'
+import type { HolderProgress, HoldRequest, Told } from './messages.ts'
 import { decodePinOf, isTrash, type Pin } from './pin.ts'
 import type { PinRecords, PinsDeps } from './ports.ts'
 import type { ProofDeps } from './proof.ts'
@@ -39,8 +41,8 @@ export interface HolderDeps extends Pick<ProofDeps, 'linksOf' | 'random'> {
   custody: Pick<Custody, 'isActive'>
   clock: Clock
   log: Log
-  /** Tells the driver of a pin how far this peer is. */
-  report: (held: HeldPin) => void
+  /** Tells the drivers of these pins how far this peer is. It never rejects. */
+  tell: (progress: readonly Told[]) => Promise<void>
 }
 
 /** Resolves when the groups of a set may be fetched. What it throws is reported as the reason why they are not. */
@@ -48,6 +50,8 @@ export type Gate = (signal: AbortSignal, sizeBytes: number) => Promise<void>
 
 export class HolderWorker implements Worker {
   readonly name = 'holding copies'
+  readonly losses: LossCheck
+  readonly diskWatch: DiskWatch
   readonly #deps: HolderDeps
   /** Being fetched, with the way to stop that. */
   readonly #fetching = new Map<HeldPin, AbortController>()
@@ -71,6 +75,8 @@ export class HolderWorker implements Worker {
     this.#deps = deps
     const seesPeer = (peer: PeerId) => (deps.membership.member(peer)?.liveness ?? 'dead') !== 'dead'
     this.queue = new HoldQueue({ places: concurrency, seesPeer })
+    this.losses = new LossCheck(deps, (broken) => this.#withdraw(broken))
+    this.diskWatch = new DiskWatch(deps.room, (keys) => this.#retry(keys))
   }
 
   onWork(wake: () => void): void {
@@ -92,6 +98,7 @@ export class HolderWorker implements Worker {
     try {
       return await this.#takeOn(holding)
     } catch (error) {
+      if (codeOf(error) === 'STORE_FULL') this.diskWatch.add(holding.key, 0)
       // Of this pin alone: what is said of others in the same message stands.
       return {
         state: codeOf(error) === 'STORE_FULL' ? 'full' : 'failing',
@@ -133,14 +140,35 @@ export class HolderWorker implements Worker {
     Object.assign(held, { others, from, askedAtMs: clock.monotonicMs() })
     // It may be asked to several times before it has been audited anew.
     if (again && clock.monotonicMs() - held.readAtMs > times.rereadLeastMs) {
-      await this.#setIncomplete(held)
+      await this.#setIncomplete([held])
       holdings.unverify(held)
     } else if (again && pin.group) this.recheck(held)
     // The running fetch may be waiting for a block that the group no longer needs.
     if (pin.group && pin.group.rewrites > rewrites)
       this.#fetching.get(held)?.abort(new Error('the group was rewritten'))
     if (!held.isHeld) this.wake()
-    return progressOf(held)
+    return this.#progressOf(held)
+  }
+
+  /** While a loss is being checked no copy is claimed. The driver asks again. */
+  #progressOf(held: HeldPin): HolderProgress {
+    const progress = progressOf(held)
+    return progress.state === 'held' && this.losses.isRunning ? { ...progress, state: 'fetching' } : progress
+  }
+
+  #report(some: readonly HeldPin[]): Promise<void> {
+    return this.#deps.tell(some.map((held) => ({ key: held.key, ...this.#progressOf(held) })))
+  }
+
+  /** The disk has space again. A driver would not ask for minutes, so it is told that the copies are on their way. */
+  async #retry(keys: readonly string[]): Promise<void> {
+    const { holdings, room, tell } = this.#deps
+    room.changes++
+    const open = keys.filter((key) => !holdings.get(key)?.isHeld)
+    for (const held of open.flatMap((key) => holdings.get(key) ?? []))
+      Object.assign(held, { retryAtMs: 0, failures: 0, isFull: false, why: undefined })
+    this.wake()
+    await tell(open.map((key) => ({ key, state: 'fetching', doneBytes: 0, why: undefined, root: undefined })))
   }
 
   /** Applies until it is disposed of. Running fetches of the set start again. */
@@ -186,15 +214,25 @@ export class HolderWorker implements Worker {
     this.wake()
   }
 
-  /** Something of it is missing here: it is not held, and nobody is told that it is, until every byte has been read again. */
-  async #setIncomplete(held: HeldPin): Promise<void> {
-    if (!held.isHeld) return
-    const { holdings, report, log } = this.#deps
-    await holdings
-      .incomplete(held)
-      .catch((error: unknown) => log.debug(`${held.key} was not noted: ${sentenceOf(error)}`))
-    report(held)
+  /** Something of them is missing here: they are not held, and nobody is told that they are, until every byte has been read again. */
+  async #setIncomplete(some: readonly HeldPin[]): Promise<void> {
+    const { holdings, log } = this.#deps
+    const claimed = some.filter(({ isHeld }) => isHeld)
+    if (claimed.length === 0) return
+    await Promise.all(claimed.map((held) => holdings.incomplete(held))).catch((error: unknown) =>
+      log.debug(`broken copies were not noted: ${sentenceOf(error)}`),
+    )
     this.wake()
+    await this.#report(claimed)
+  }
+
+  #withdraw(broken: readonly HeldPin[]): Promise<void> {
+    for (const held of broken) {
+      this.recheck(held)
+      // A fetch that began before the loss would count the lost block as present.
+      if (held.pin.group) this.#fetching.get(held)?.abort(new Error('a block was lost'))
+    }
+    return this.#setIncomplete(broken)
   }
 
   /** A member that has the content has found that something of it is missing here. */
@@ -202,7 +240,7 @@ export class HolderWorker implements Worker {
     const held = this.#deps.holdings.get(key)
     if (!held) return
     Object.assign(held, { auditor, retryAtMs: 0 })
-    void this.#setIncomplete(held)
+    void this.#setIncomplete([held])
   }
 
   /** Lets go of a pin, and of what was fetched of it. */
@@ -233,7 +271,7 @@ export class HolderWorker implements Worker {
     this.#isClosed = true
     this.#cancelRecheck?.()
     for (const stop of this.#fetching.values()) stop.abort(new Error('this peer stops'))
-    await Promise.all(this.#running)
+    await Promise.all([...this.#running, this.losses[Symbol.asyncDispose]()])
   }
 
   #putInOrder(nowMs: number): void {
@@ -278,7 +316,9 @@ export class HolderWorker implements Worker {
       ...this.#deps,
       hints: () => sourcesOf(this.#deps.membership, held),
       drop: (other: HeldPin) => this.drop(other),
-      onIncomplete: () => this.#setIncomplete(held),
+      report: () => void this.#report([held]),
+      onIncomplete: () => this.#setIncomplete([held]),
+      onDiskFull: (needBytes: number) => this.diskWatch.add(held.key, needBytes),
     }
     if (!held.pin.group) return await fetchWhole(deps, held, signal)
     held.retryAtMs = this.#firstFetchAtMs(held)
@@ -298,9 +338,9 @@ export class HolderWorker implements Worker {
 
   /** What came for it alone goes, and whoever asks for it again hears the same until something has changed. */
   async #giveUp(held: HeldPin, why: string): Promise<void> {
-    const { report, room, clock, log } = this.#deps
+    const { room, clock, log } = this.#deps
     Object.assign(held, { why, isFull: true, retryAtMs: clock.monotonicMs() + times.holdRetryMostMs })
-    report(held)
+    void this.#report([held])
     // What came to look at goes too.
     room.collect()
     await this.drop(held).catch((error: unknown) => log.debug(`${held.cid} was not let go: ${sentenceOf(error)}`))
@@ -309,12 +349,13 @@ export class HolderWorker implements Worker {
 
   async #failed(held: HeldPin, error: unknown, signal: AbortSignal): Promise<void> {
     if (signal.aborted) return
-    const { clock, log, holdings, report, room } = this.#deps
+    const { clock, log, holdings, room } = this.#deps
     // An earlier revision, or the surviving part of a damaged copy, may exist nowhere else.
     if (codeOf(error) === 'NO_ROOM' && !(held.pin.group && held.wasHeld) && !holdings.hasPartial(held))
       return await this.#giveUp(held, sentenceOf(error))
     held.why = sentenceOf(error)
     held.isFull = codeOf(error) === 'STORE_FULL' || codeOf(error) === 'NO_ROOM'
+    if (codeOf(error) === 'STORE_FULL') this.diskWatch.add(held.key, 0)
     log.debug(`${held.cid} is not held yet: ${held.why}`)
     const isTooLarge = codeOf(error) === 'PIN_INVALID'
     // Or it would come bit by bit.
@@ -324,7 +365,7 @@ export class HolderWorker implements Worker {
     const delayMs = times.holdRetryFirstMs * 2 ** Math.min(held.failures++, limits.holdFailuresCounted)
     held.retryAtMs = clock.monotonicMs() + Math.min(delayMs, times.holdRetryMostMs)
     await holdings.incomplete(held).catch(() => {})
-    report(held)
+    void this.#report([held])
   }
 }
 

@@ -72,6 +72,7 @@ const progress = {
 }
 const progressOfPin = trimmed(row('progress', progress), 3)
 export type HolderProgress = TypeOf<typeof progressOfPin>
+export type Told = HolderProgress & { key: string }
 
 /** A driver asks a member to hold a pin. */
 const holdRequest = row('pin', {
@@ -98,6 +99,10 @@ export type ReportedHolder = TypeOf<typeof holder>
 /** Why a pin has too few copies. `members`: every member that can hold it does. `away`: it waits for members that are away. */
 const cause = word('cause', ['members', 'away', 'room', 'failing'])
 export type Cause = TypeOf<typeof cause>
+
+/** `records`: they are still being exchanged. `damage`: a member is checking its copies after a loss. `silence`: one did not answer. */
+const doubt = word('doubt', ['records', 'damage', 'silence'])
+export type Doubt = TypeOf<typeof doubt>
 
 const driverReport = row('status', {
   pin,
@@ -168,6 +173,9 @@ const answer = rows('answer', 'kind', {
     ...head,
     reasons: list('list of reasons', reason, limits.reasonsListed),
     pins: count('number of pins'),
+    // Earlier releases do not send the rest.
+    isCopying: flag,
+    doubt: maybe(doubt),
   },
   /** One byte for each block: 1 if it is there. */
   has: { ...head, present: bytes('list of answers', groupLimits.blocksProbed) },

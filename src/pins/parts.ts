@@ -12,12 +12,13 @@ import { Custody } from './custody/custody.ts'
 import { History } from './custody/history.ts'
 import { CustodySweeper } from './custody/sweeper.ts'
 import { DriverWorker } from './driver.ts'
-import { tellDriver } from './driver-report.ts'
+
+import { tellDrivers } from './driver-report.ts'
 import { groupPrefix } from './group-keys.ts'
 import { Groups } from './groups/groups.ts'
 import { LocalGroups } from './groups/local-groups.ts'
 import { PinSets } from './groups/pin-sets.ts'
-import type { HeldPin } from './held-pin.ts'
+
 import { HolderWorker } from './holder.ts'
 import { Holdings } from './holdings.ts'
 import { OwnCopies } from './own-copies.ts'
@@ -81,8 +82,7 @@ export async function openParts(
   const upgrades = new Upgrades({ ...deps, presence, peers })
   const common = { ...deps, self, readable, onLetGo, time, presence, holdings, room, peers, upgrades, rights, custody }
   const driver: DriverWorker = new DriverWorker(common, options)
-  const report = (held: HeldPin): void => void tellDriver(common, driver, held)
-  const holder = new HolderWorker({ ...common, report }, options)
+  const holder = new HolderWorker({ ...common, tell: (told) => tellDrivers(common, driver, told) }, options)
   const groups = new Groups({ ...common, driver, release: (keys) => reconciler.release(keys) }, options)
   const local = await LocalGroups.open({ ...common, groups, named })
   const pinSets = new PinSets({ ...common, driver, groups, local })
@@ -97,6 +97,7 @@ export async function openParts(
   const workers = [
     driver,
     holder,
+    holder.diskWatch,
     reconciler,
     new AuditWorker({ ...common, driver }),
     upgrades,
@@ -114,7 +115,13 @@ function connect(parts: Parts, scope: Scope): void {
   const { membership, records, store, holdings, driver, holder, reconciler, upgrades, local, pinSets } = parts
   scope.defer(() => holder.close())
   if (holdings.isRechecking) holder.recheckAll()
-  scope.defer(store.onLost(() => holder.recheckAllSoon()))
+  const onLoss = (): void => {
+    holder.losses.noteLoss()
+    holder.recheckAllSoon()
+  }
+  // A command may have found damage while no peer was running.
+  if (store.hasLosses) onLoss()
+  scope.defer(store.onLost(onLoss))
   for (const prefix of [pinPrefix, groupPrefix])
     scope.defer(
       records.follow(prefix, (record) => {

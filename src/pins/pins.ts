@@ -10,7 +10,6 @@ import { Scope } from '../base/scope.ts'
 import type { Worker } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId, PeerInfo } from '../core/peer.ts'
-import type { Reporting } from '../core/progress.ts'
 import { times } from '../core/times.ts'
 import { addPin } from './adding.ts'
 import type { History } from './custody/history.ts'
@@ -32,7 +31,7 @@ import { restore, unpin } from './removing.ts'
 import type { GroupState } from './safety/summary.ts'
 import { waitingAnywhere } from './shortage.ts'
 import { infoOf } from './status.ts'
-import type { PinOptions, Pins, UnpinOptions } from './types.ts'
+import type { PinOptions, Pins, UnpinOptions, WaitOptions } from './types.ts'
 
 /** Opens this peer's part in keeping pins. Its workers run only when something runs them. */
 export async function openPins(deps: PinsDeps, options: PinsSettings): Promise<Pins> {
@@ -133,12 +132,16 @@ class OpenPins implements Pins {
     return { pin, states, info: infoOfSet(this.#parts, pin, states) }
   }
 
-  async losses(cid: CID, options: Abortable = {}): Promise<Losses | undefined> {
+  async losses(cid: CID, options: Abortable & { isStalled?: boolean } = {}): Promise<Losses | undefined> {
     const { groups } = this.#parts
     const { pin, info, states } = (await this.#look(cid, options)) ?? {}
+    if (!pin) return undefined
+    const sources = [pin, ...(states ?? []).flatMap(({ pin }) => pin ?? [])]
+    const peers = sources.flatMap(({ holders, wishes }) => [...holders, ...wishes.map(({ by }) => by)])
+    if (options.isStalled) return probedLosses(groups, peers, options)
     if (states) return await lossesOf(this.#parts, states, options)
-    if (!pin || info?.held !== 0 || (info.state === 'copying' && !pin.proven?.length)) return undefined
-    return probedLosses(groups, [...pin.holders, ...pin.wishes.map(({ by }) => by)], options)
+    if (info?.held !== 0 || (info.state === 'copying' && !pin.proven?.length)) return undefined
+    return probedLosses(groups, peers, options)
   }
 
   async outlook(cid: CID, { signal }: Abortable = {}): Promise<PinInfo | undefined> {
@@ -192,14 +195,16 @@ class OpenPins implements Pins {
     )
   }
 
-  async wait(cid: CID, count: number, { signal, onProgress }: Abortable & Reporting = {}): Promise<PinInfo> {
+  async wait(cid: CID, count: number, { signal, onProgress, onStalled }: WaitOptions = {}): Promise<PinInfo> {
     const { clock } = this.#parts
     let possibleAtMs = clock.monotonicMs()
+    let last = { done: -1, atMs: possibleAtMs, patienceMs: 0 }
     for (;;) {
       const looked = await this.#look(cid, { signal })
       if (!looked) throw new PinsError('NOT_KEPT', `${cid} is not pinned any more`)
       const { pin, info } = looked
-      const possible = this.#possible(looked)
+      const stalledMs = clock.monotonicMs() - last.atMs
+      const possible = this.#possible(looked, stalledMs >= times.waitFailingMs ? ['full', 'failing'] : ['full'])
       if (possible >= count) possibleAtMs = clock.monotonicMs()
       // Who seems to have no room may find that much of it is there already.
       else if (clock.monotonicMs() - possibleAtMs >= times.roomLookMs) throw tooFewMembers(info, { count, possible })
@@ -208,19 +213,29 @@ class OpenPins implements Pins {
       const total = pin.sizeBytes * count
       const most = info.places.map(({ bytes }) => bytes).sort((a, b) => b - a)
       const done = most.slice(0, pin.set ? most.length : count).reduce((sum, bytes) => sum + bytes, 0)
+      if (done > last.done) last = { done, atMs: clock.monotonicMs(), patienceMs: times.roomLookMs }
+      else if (held === 0 && stalledMs >= last.patienceMs) {
+        last.patienceMs *= 2
+        await onStalled?.(info)
+      }
       const note = `${held} of ${count} copies${why ? `; ${why}` : ''}`
       onProgress?.({ phase: 'copying', done: Math.min(done, total), total, unit: 'bytes', note })
       await sleep(clock, bytesPerSecond > 0 ? times.pinWaitMs : times.pinWaitMs / 2, signal)
     }
   }
 
-  /** Members that could hold it, as far as is known: large enough, not full, and wished for. */
-  #possible({ pin, info, states }: Looked): number {
+  /** Members that could hold it, as far as is known: large enough, wished for, and in none of the `unable` states. */
+  #possible({ pin, info, states }: Looked, unable: readonly string[]): number {
     const { driver } = this.#parts
+    const possibleFor = (pin: Pin, places: readonly { peer: PeerId; state: string }[]): number =>
+      driver.possibleFor(pin, new Set(places.flatMap(({ peer, state }) => (unable.includes(state) ? [peer] : []))))
     if (!states)
-      return driver.possibleFor(pin, fullOf(info.places.map(({ peerId, state }) => ({ peer: peerId, state }))))
+      return possibleFor(
+        pin,
+        info.places.map(({ peerId, state }) => ({ peer: peerId, state })),
+      )
     const possibleOf = ({ pin, report }: GroupState) =>
-      pin ? driver.possibleFor(pin, fullOf(report?.holders ?? [])) : limits.copiesMax
+      pin ? possibleFor(pin, report?.holders ?? []) : limits.copiesMax
     return states.reduce<number>((least, state) => Math.min(least, possibleOf(state)), limits.membersMax)
   }
 
@@ -266,8 +281,9 @@ class OpenPins implements Pins {
     return this.#parts.upgrades.require(feature, options)
   }
 
-  mend(): void {
+  mend(): Promise<void> {
     this.#parts.holder.recheckAll()
+    return this.#parts.holder.losses.finished()
   }
 
   bytesToHandOver(): number {
@@ -324,10 +340,6 @@ class OpenPins implements Pins {
       return infoOf(this.#parts, pin, undefined)
     }
   }
-}
-
-function fullOf(holders: readonly { peer: PeerId; state: string }[]): Set<PeerId> {
-  return new Set(holders.flatMap(({ peer, state }) => (state === 'full' ? [peer] : [])))
 }
 
 function tooFewMembers({ cid, why }: PinInfo, { count, possible }: { count: number; possible: number }): PinsError {

@@ -19,7 +19,7 @@ import type {
   Table,
 } from '../core/ports.ts'
 import type { Rights } from '../core/rights.ts'
-import type { Cause } from './messages.ts'
+import type { Cause, Doubt } from './messages.ts'
 
 /** A record as pins see it: the values that were written at the same time, and the version that they make. */
 export interface PinRecord {
@@ -52,6 +52,8 @@ export interface PinRecords {
   follow(prefix: string, listener: (record: PinRecord) => void): () => void
   /** Calls back with new versions below the prefix, whoever keeps them. Some may be missed. */
   watch(prefix: string, listener: (record: PinRecord) => void): () => void
+  /** False while records are on their way to or from this peer, so that some pins may have no driver. */
+  isInformed(): boolean
 }
 
 /** The roots that this peer's store must not collect. */
@@ -158,6 +160,10 @@ export interface Shortage {
   down?: { pins: string[]; folders: string[] }
   /** Members that did not say: there may be more. */
   unreached: PeerId[]
+  /** Some pins or folders lack copies that are being made. They are not among `pins`. */
+  isCopying?: boolean
+  /** Why the answer may be incomplete, although the members that it needs are here. */
+  doubt?: Doubt | undefined
 }
 
 export interface PinsSummary {

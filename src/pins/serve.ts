@@ -16,6 +16,7 @@ import type { PinSets } from './groups/pin-sets.ts'
 import type { HolderWorker } from './holder.ts'
 import { type Answer, answers, type Request, requests } from './messages.ts'
 import { pinKey } from './pin.ts'
+import type { PinRecords } from './ports.ts'
 import type { Presence } from './presence.ts'
 import type { ReconcileWorker } from './reconcile.ts'
 import type { Room } from './room.ts'
@@ -27,6 +28,7 @@ const bytesOfPlace = 256
 
 export interface ServeDeps {
   membership: Membership
+  records: Pick<PinRecords, 'isInformed'>
   store: BlockReader
   /** The store, and blocks that are only in the user's files. */
   readable: Pick<BlockStore, 'has'>
@@ -101,7 +103,9 @@ export async function act(deps: ServeDeps, request: Request, from: PeerId): Prom
     case 'custody':
       requireRight(deps.rights, from, 'readCustody')
       return { ...head(), kind: 'custody', ...custodyOf(deps.custody, request.key) }
-    case 'waiting':
-      return { ...head(), kind: 'waiting', ...waitingHere(deps, request.except) }
+    case 'waiting': {
+      const doubt = holder.losses.isRunning ? 'damage' : deps.records.isInformed() ? undefined : 'records'
+      return { ...head(), kind: 'waiting', ...waitingHere(deps, request.except), doubt }
+    }
   }
 }

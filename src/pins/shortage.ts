@@ -9,14 +9,17 @@ import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { askDrivers, type ReportDeps, reportOn } from './driver-report.ts'
+
 import { isOfPin, setOfKey } from './group-keys.ts'
 import type { Reason } from './messages.ts'
-import { decodePinOf } from './pin.ts'
+import { copiesOf, decodePinOf, isWanted } from './pin.ts'
 import type { Shortage } from './ports.ts'
-import { untrackedText } from './safety/summary.ts'
+import { hasPossibleCopies, untrackedText } from './safety/summary.ts'
+import type { Upgrades } from './upgrades.ts'
 
 export interface ShortageDeps extends ReportDeps {
   membership: Membership
+  upgrades: Pick<Upgrades, 'isOutdated'>
   clock: Clock
   list: () => AsyncIterable<PinInfo>
 }
@@ -25,24 +28,28 @@ export interface ShortageDeps extends ReportDeps {
 export function waitingHere(
   deps: Pick<ReportDeps, 'driver' | 'presence'> & { pinSets: { untracked: ReadonlySet<string> } },
   except: readonly string[] = [],
-): { pins: number; reasons: Reason[] } {
+): { pins: number; reasons: Reason[]; isCopying: boolean } {
   const found: Reason[] = []
   for (const key of deps.pinSets.untracked) {
     const set = deps.driver.get(key)?.pin.set
     if (set) found.push({ why: untrackedText, cause: 'failing', copies: 0, down: [key], pins: 0, sets: [set.id] })
   }
-  let looked = 0
+  // In a cluster with fewer members than `copies` every pin is short. Those must not use up the sample and hide the endangered ones.
+  const looked = { onAll: 0, others: 0 }
+  let isCopying = false
   for (const driven of deps.driver.driven()) {
     const { key, pin } = driven
-    if (pin.wishes.length === 0 || pin.group?.blocks === 0 || !deps.driver.isShort(driven)) continue
+    if (!isWanted(pin) || pin.group?.blocks === 0 || !deps.driver.isShort(driven)) continue
     if (pin.group && except.includes(setOfKey(key))) continue
-    if (looked++ >= limits.pinsSampledForReasons) break
+    const isOnAll = hasPossibleCopies(deps.driver.confirmed(driven), copiesOf(pin), deps.driver.possibleFor(pin))
+    if (looked[isOnAll ? 'onAll' : 'others']++ >= limits.pinsSampledForReasons) continue
     const { why, cause, copiesWithAway: copies, holders = [] } = reportOn(deps, key) ?? {}
+    isCopying ||= why === undefined && !isOnAll
     if (why === undefined) continue
     const down = holders.some(({ state }) => state === 'held') ? [] : [key]
     found.push({ why, cause, copies, down, pins: pin.group ? 0 : 1, sets: pin.group ? [setOfKey(key)] : [] })
   }
-  return { pins: found.reduce((sum, { pins }) => sum + pins, 0), reasons: combine(found) }
+  return { pins: found.reduce((sum, { pins }) => sum + pins, 0), reasons: combine(found), isCopying }
 }
 
 /** The same for the whole cluster: each member is asked for what it drives. */
@@ -54,16 +61,21 @@ export async function waitingAnywhere(
   const unreached: PeerId[] = []
   const found: Reason[] = []
   let pins = 0
+  const progress: Pick<Shortage, 'isCopying' | 'doubt'> = {}
   const ask = async (peer: PeerId): Promise<void> => {
     const question = (signal: AbortSignal) => peers.ask(peer, { kind: 'waiting', except }, 'waiting', { signal })
     try {
       const waiting = await withDeadline(clock, times.waitingAskedMs, 'asking for its pins', question, { signal })
       pins += waiting.pins
       found.push(...waiting.reasons)
+      if (waiting.isCopying) progress.isCopying = true
+      if (waiting.doubt) progress.doubt = waiting.doubt
     } catch (error) {
       signal?.throwIfAborted()
       log.debug(`${peer} did not say which of its pins wait: ${sentenceOf(error)}`)
       unreached.push(peer)
+      // The earliest release refuses the question.
+      if (!deps.upgrades.isOutdated(peer)) progress.doubt ??= 'silence'
     }
   }
   const there = membership.members().filter((member) => member.state !== 'left' && presence.isHere(member))
@@ -89,6 +101,7 @@ export async function waitingAnywhere(
     pins: pins + counted.size,
     reasons: distinct,
     unreached,
+    ...progress,
     ...(isPartial && { isPartial }),
     ...(down && { down }),
   }

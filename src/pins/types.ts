@@ -44,6 +44,11 @@ export interface UnpinOptions extends Abortable {
   tag?: string | undefined
 }
 
+export interface WaitOptions extends Abortable, Reporting {
+  /** Called at growing intervals while there is no complete copy and no byte moves. What it throws ends the wait. */
+  onStalled?: (info: PinInfo) => Promise<void>
+}
+
 export interface Pins extends AsyncDisposable {
   /**
    * Asks the cluster to keep a DAG, all of whose blocks are here and in a lease, and keeps it here until `letGo`. Durable
@@ -77,7 +82,7 @@ export interface Pins extends AsyncDisposable {
   /** All pins of the cluster, or all that is in its trash, in the order of their CIDs. Throws PINS_UNREACHED at the end if some may be missing. */
   list(options?: Abortable & { removed?: boolean | undefined }): AsyncIterable<PinInfo>
   /** Resolves when `count` members hold it. Throws COPIES_UNAVAILABLE when so many never can, NOT_KEPT when it is unpinned. */
-  wait(cid: CID, count: number, options?: Abortable & Reporting): Promise<PinInfo>
+  wait(cid: CID, count: number, options?: WaitOptions): Promise<PinInfo>
   /** What is called like this, or was before it was removed; the newest first, and some at most. */
   called(label: string, options?: Abortable): Promise<PinInfo[]>
   /** Members that are named as its holders, and those that pinned it; nobody if it is no pin. */
@@ -93,8 +98,8 @@ export interface Pins extends AsyncDisposable {
    * space. Earlier releases do not say that.
    */
   space(peer: PeerId, options?: Abortable): Promise<{ usedBytes: number; freeBytes: number | undefined }>
-  /** Which blocks of a pin no member that is here has; undefined if it has a copy of each, or is no pin. */
-  losses(cid: CID, options?: Abortable): Promise<LostBlocks | undefined>
+  /** Which blocks of a pin no member that is here has; undefined if it has a copy of each, or is no pin. `isStalled`: it is not merely new. */
+  losses(cid: CID, options?: Abortable & { isStalled?: boolean }): Promise<LostBlocks | undefined>
   /** Groups, for folders and for content that is added as a stream. */
   readonly pool: Pool
   /** What holders keep against writers that are not admins. */
@@ -103,8 +108,8 @@ export interface Pins extends AsyncDisposable {
   requireUpgraded(feature: string, options?: Abortable): Promise<void>
   /** Other settings from now on. */
   change(settings: Pick<PinsSettings, 'copies' | 'capacity' | 'graceMs' | 'concurrency'>): void
-  /** Content of this peer has rotted or gone: everything held is looked through, and what is missing is fetched again. */
-  mend(): void
+  /** Blocks of this peer have rotted or gone, and are fetched again. Resolves once the copies that they broke count no more. */
+  mend(): Promise<void>
   /** Bytes that this peer holds and that others, who shall hold them instead, have not confirmed yet. */
   bytesToHandOver(): number
   /** True when it holds nothing that others should and could: a member that leaves waits for this. */

@@ -82,7 +82,7 @@ type CatchUpDeps = CoverageDeps & { coverage: Coverage; peers: Peers; antiEntrop
 export class CatchUpWorker implements Worker {
   readonly name = 'catch-up'
   readonly #deps: CatchUpDeps
-  #progress = { ring: '', compared: new Set<PeerId>(), attempts: 0 }
+  #progress = { ring: '', compared: new Set<PeerId>(), heard: new Set<PeerId>(), attempts: 0 }
   wake: () => void = () => {}
 
   constructor(deps: CatchUpDeps) {
@@ -99,19 +99,38 @@ export class CatchUpWorker implements Worker {
       : 'waiting for partitions from other members'
   }
 
+  /** True once it has the records of every member that is here. Unlike full coverage, this does not wait for absent ones. */
+  get hasHeardAll(): boolean {
+    const { membership, rings, coverage } = this.#deps
+    const { ring, heard } = this.#progress
+    const isOpen = (peer: PeerId): boolean =>
+      membership.member(peer)?.liveness !== 'dead' && !(ring === this.#ring && heard.has(peer))
+    return coverage.isCurrent || !rings.stays || !this.#sources.some(isOpen)
+  }
+
+  get #ring(): string {
+    return `${this.#deps.membership.view().epoch} ${this.#deps.rings.copies}`
+  }
+
+  get #sources(): PeerId[] {
+    const { membership } = this.#deps
+    const stores = (membership.member(membership.self)?.capacity ?? 0) > 0
+    return stores ? holdersOf(membership).filter((peer) => peer !== membership.self) : []
+  }
+
   async step(signal: AbortSignal): Promise<StepResult> {
     const { membership, rings, layouts, coverage, peers, antiEntropy, log } = this.#deps
     if (coverage.isCurrent || layouts.hasMetNobody || !rings.stays)
       return { next: 'later', delayMs: strictTimes.retry.mostMs }
-    const ringNow = (): string => `${membership.view().epoch} ${rings.copies}`
-    if (this.#progress.ring !== ringNow())
-      this.#progress = { ring: ringNow(), compared: new Set([membership.self]), attempts: 0 }
-    const { ring, compared } = this.#progress
-    const stores = (membership.member(membership.self)?.capacity ?? 0) > 0
-    const sources = stores ? holdersOf(membership).filter((peer) => !compared.has(peer)) : []
+    if (this.#progress.ring !== this.#ring)
+      this.#progress = { ring: this.#ring, compared: new Set(), heard: new Set(), attempts: 0 }
+    const { ring, compared, heard } = this.#progress
+    const sources = this.#sources.filter((peer) => !compared.has(peer))
     for (const peer of sources) {
       if (membership.member(peer)?.liveness === 'dead') continue
       try {
+        if (!heard.has(peer)) await antiEntropy.compareWith(peer, signal)
+        heard.add(peer)
         if (!expect(await peers.ask(peer, { type: 'settled' }, { signal }), 'done').isDone) continue
         // A member with a lower `copies` setting compares only some of the partitions that this one owns.
         const theirs = expect(await peers.ask(peer, { type: 'hashes', ranges: [] }, { signal }), 'hashes').copies
@@ -121,7 +140,7 @@ export class CatchUpWorker implements Worker {
       } catch (error) {
         log.debug(`could not catch up with ${peer}: ${sentenceOf(error)}`)
       }
-      if (signal.aborted || ring !== ringNow()) return { next: 'now' }
+      if (signal.aborted || ring !== this.#ring) return { next: 'now' }
     }
     if (sources.every((peer) => compared.has(peer))) await coverage.markCurrent()
     return { next: 'later', delayMs: backOffMs(++this.#progress.attempts, strictTimes.retry) }

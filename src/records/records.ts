@@ -265,6 +265,14 @@ class OpenRecords implements Records {
     return replica.changing().every((key) => rings.isOwner(partitionOf(key)))
   }
 
+  isInformed(): boolean {
+    const { membership, replica, rings, handOff, catchUp } = this.#components
+    const away = membership.members().filter(({ state, liveness }) => state !== 'left' && liveness === 'dead')
+    const isHandingOver = away.length === 0 && rings.earlier.length > 0 && handOff.toHandOver().length > 0
+    const hasHints = replica.hints.owners().some((peer) => membership.member(peer)?.liveness === 'alive')
+    return catchUp.hasHeardAll && !isHandingOver && !hasHints
+  }
+
   change({ copies }: Parameters<Records['change']>[0]): void {
     const { rings, handOff, catchUp, layoutWorker } = this.#components
     rings.copies = copies
@@ -274,7 +282,7 @@ class OpenRecords implements Records {
   }
 
   status(): ReturnType<Records['status']> {
-    const { replica, rings, dots, handOff, layoutWorker } = this.#components
+    const { replica, rings, dots, handOff, layouts, layoutWorker } = this.#components
     return {
       store: dots.store,
       keys: replica.digests.records,
@@ -283,6 +291,7 @@ class OpenRecords implements Records {
       partitionsToHandOver: handOff.toHandOver().length,
       ringsUnsettled: rings.earlier.length,
       needsRecovery: layoutWorker.needsRecovery,
+      hasMetNobody: layouts.hasMetNobody,
     }
   }
 

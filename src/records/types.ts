@@ -186,6 +186,8 @@ export interface RecordsStatus {
   ringsUnsettled: number
   /** Strict operations are in use here, and cannot go on without a recovery. */
   needsRecovery: boolean
+  /** This peer was invited, and has not heard of any other member yet. */
+  hasMetNobody: boolean
 }
 
 export interface Records extends AsyncDisposable {
@@ -226,4 +228,6 @@ export interface Records extends AsyncDisposable {
   /** Hints, anti-entropy and hand-off. They run only when something runs them. */
   readonly workers: Worker[]
   status(): RecordsStatus
+  /** False while this peer may lack records that a member which is here has, or has some that such a member waits for. */
+  isInformed(): boolean
 }

@@ -10,21 +10,22 @@ import { limits } from '../core/limits.ts'
 import { type BlockFiles, type FileName, isClone, type Place } from './block-files.ts'
 import type { Catalog } from './catalog.ts'
 
-export async function adoptFiles({
-  catalog,
-  files,
-  log,
-}: {
-  catalog: Catalog
-  files: BlockFiles
-  log: Log
-}): Promise<void> {
+/** `isLost`: the catalog is known to be lost, even if no file shows it. */
+export async function adoptFiles(
+  { catalog, files, log }: { catalog: Catalog; files: BlockFiles; log: Log },
+  { isLost }: { isLost: boolean },
+): Promise<void> {
+  // The flag is stored with the first adopted block, so that a crash cannot leave blocks unprotected.
+  const wasRecovered = catalog.isRecovered
+  catalog.isRecovered = true
   let adopted = 0
   for await (const names of files.list()) {
     for (const name of names) if (await adopt(catalog, files, name)) adopted++
   }
-  if (adopted === 0) return
-  catalog.isRecovered = true
+  if (adopted === 0 && !isLost) {
+    catalog.isRecovered = wasRecovered
+    return
+  }
   await catalog.change(() => {})
   log.warn(
     `the catalog was empty: ${adopted} blocks were found again by their files; pins and small blocks are lost, add or fetch them again before 'potluck gc'`,

@@ -2,7 +2,7 @@
 // when the catalog says so, and the catalog says so only after its bytes are on the disk. Every change goes through
 // `change`, which runs alone in a transaction and resolves when the result is durable.
 
-import { mkdir } from 'node:fs/promises'
+import { mkdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { open } from 'lmdb'
 import { textOf } from '../base/bytes.ts'
@@ -14,6 +14,7 @@ import { limits } from '../core/limits.ts'
 import { headProblem } from './catalog-head.ts'
 import { Clones } from './clones.ts'
 import { commitFlusher } from './commit-flush.ts'
+import { withoutCommitTraces } from './commit-traces.ts'
 import { decodeEntry, type Entry, encodeEntry, ownBytesOf } from './entry.ts'
 import { catalogDamaged, StoreError, writeError } from './errors.ts'
 import { DiskHomeWatch, type HomeWatch, noHome } from './home-watch.ts'
@@ -94,7 +95,7 @@ export class Catalog implements AsyncDisposable {
   readonly #held = new Map<string, number>()
   /** Whether the current format version is known to be durable. */
   #isCurrent: boolean
-  /** True from the recovery of a lost catalog until the next collection. */
+  /** True from the loss of a catalog until the next collection that the user orders. */
   isRecovered: boolean
   /** Grows with every collection and every loss. */
   generation: number
@@ -136,6 +137,10 @@ export class Catalog implements AsyncDisposable {
     if (this.knowsHeld) return
     this.#heldSince = ++this.generation
     this.counts.heldBytes = 0
+  }
+
+  static async exists(directory: string): Promise<boolean> {
+    return Boolean((await stat(join(directory, 'catalog', 'data.mdb')).catch(() => undefined))?.size)
   }
 
   static async open(directory: string): Promise<Catalog> {
@@ -215,6 +220,7 @@ export class Catalog implements AsyncDisposable {
   }
 
   async #commit<T>(transaction: () => Promise<T>, onFailure?: () => void): Promise<T> {
+    using _quiet = withoutCommitTraces()
     let isCommitted = false
     try {
       const done = await asOne(transaction)

@@ -4,7 +4,7 @@
 //   - a block written or touched after the start has the new generation and stays;
 //   - a block under a lease that was open at the start has at least that lease's generation and stays, even if the lease ends
 //     meanwhile, because its pin may come too late for the marking;
-//   - any other block stays only if it is marked, or may be below a lost node.
+//   - any other block stays only if it is marked, may be below a lost node, or was rescued after the loss of the catalog.
 //
 // A block counts as held for the cluster if a held root reaches it, or a lease for held content protects it.
 
@@ -39,6 +39,11 @@ export interface CollectDeps extends MarkingDeps {
   count: HeldCount | undefined
 }
 
+export interface CollectOptions extends Abortable, Reporting {
+  /** The user has asked for it. Only then are blocks deleted whose roots were lost with a catalog. */
+  isOrdered?: boolean
+}
+
 /** What leases kept from a collection. */
 export interface Leased {
   /** Bytes that only a lease kept. */
@@ -62,10 +67,7 @@ export function jointCount(counters: Iterable<() => HeldCount>): HeldCount | und
 }
 
 /** Collects once. It can be stopped at any moment. */
-export async function collect(
-  deps: CollectDeps,
-  options: Abortable & Reporting,
-): Promise<Collected & { leased: Leased }> {
+export async function collect(deps: CollectDeps, options: CollectOptions): Promise<Collected & { leased: Leased }> {
   const { catalog, pins, count } = deps
   const collection = ++catalog.generation
   const threshold = Math.min(collection, deps.oldestLease() ?? collection)
@@ -75,10 +77,13 @@ export async function collect(
   const marking = new Marking(deps, seededHash(collection), options)
   const incomplete = await markRoots(deps, marking)
   await updateLosses(deps, marking, threshold)
+  // Rescued blocks are older than every generation.
+  if (catalog.isRecovered && !options.isOrdered) marking.protectedUpTo = Math.max(marking.protectedUpTo, 0)
   const sweep = new Sweep(deps, marking, threshold)
   await sweep.run(options)
-  if (count && !catalog.knowsHeld) {
-    catalog.knowsHeld = true
+  if ((count && !catalog.knowsHeld) || (catalog.isRecovered && options.isOrdered)) {
+    catalog.knowsHeld ||= count !== undefined
+    catalog.isRecovered &&= !options.isOrdered
     await catalog.change(() => {})
   }
   count?.done()

@@ -143,14 +143,13 @@ export function nextCollectionMs(last: LastCollection, usage: Usage, wantedMs: n
   const after = (leastMs: number) => (last.tookMs === undefined ? 0 : last.endedMs + Math.max(leastMs, 4 * last.tookMs))
   const { garbage, isUnderPressure } = usage
   const isWorthwhile =
-    (garbage.bytes !== undefined && garbage.bytes >= worthwhileBytes(usage)) ||
-    (isUnderPressure && garbage.pinsRemoved > last.garbage.pinsRemoved)
+    garbage.bytes >= worthwhileBytes(usage) || (isUnderPressure && garbage.pinsRemoved > last.garbage.pinsRemoved)
   // A small change of a root can release any amount, which the estimate does not include.
   const haveRootsChanged = garbage.rootsReplaced > last.garbage.rootsReplaced
   return Math.min(
     wantedMs === undefined ? never : Math.max(wantedMs, after(times.collectSoonMs)),
     isWorthwhile ? after(times.collectEveryMs) : never,
-    garbage.isCacheFull && garbage.bytes !== undefined
+    garbage.isCacheFull
       ? after(Math.max(times.collectEveryMs, (last.tookMs ?? 0) / storeLimits.cacheCollectingPart))
       : never,
     isUnderPressure && haveRootsChanged ? last.endedMs + times.collectMostMs : never,

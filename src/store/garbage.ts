@@ -5,8 +5,8 @@ import type { Leased } from './collect.ts'
 
 /** What a collection might free. */
 export interface Garbage {
-  /** An estimate that ignores removed roots; undefined after the recovery of a lost catalog. */
-  bytes: number | undefined
+  /** An estimate that ignores removed roots. */
+  bytes: number
   isCacheFull: boolean
   /** Pins removed since the store was opened. */
   pinsRemoved: number
@@ -22,9 +22,7 @@ export class GarbageEstimate {
     this.#catalog = catalog
   }
 
-  /** Undefined from the recovery of a lost catalog until the next collection: blocks without a root may be needed then. */
-  bytes(oldestLease: number | undefined): number | undefined {
-    if (this.#catalog.isRecovered) return undefined
+  bytes(oldestLease: number | undefined): number {
     const leased = this.#leased
     const isStillLeased = leased && oldestLease !== undefined && oldestLease < leased.collection
     return this.#catalog.counts.uncollectedBytes - (isStillLeased ? leased.bytes : 0)
@@ -38,7 +36,6 @@ export class GarbageEstimate {
     await catalog.change(() => {
       catalog.counts.uncollectedBytes += collected.leased.bytes - before.uncollectedBytes
       catalog.counts.cachedBytes -= before.cachedBytes
-      catalog.isRecovered = false
     })
     this.#leased = collected.leased
     return collected

@@ -29,7 +29,7 @@ import { Aliases } from './aliases.ts'
 import { type BlockFiles, cloneName, DiskFiles, makeBlocksFolder } from './block-files.ts'
 import { Cache } from './cache.ts'
 import { Catalog, type Listed } from './catalog.ts'
-import { type Collected, collect, jointCount } from './collect.ts'
+import { type Collected, type CollectOptions, collect, jointCount } from './collect.ts'
 import { type Entry, isSameCopy } from './entry.ts'
 import { notFound, referenceChanged, StoreError, writeError } from './errors.ts'
 import { type Garbage, GarbageEstimate } from './garbage.ts'
@@ -61,15 +61,22 @@ export interface StoreStats {
   pins: number
 }
 
-/** Opens the store below `directory`, making it if need be. Throws HOME_TOO_NEW, CATALOG_DAMAGED, STORE_FAILED. */
-export async function openStore(deps: StoreDeps, { directory }: { directory: string }): Promise<Store> {
+/**
+ * Opens the store below `directory`, making it if need be. `wasUsed`: it must have a catalog already. Throws HOME_TOO_NEW,
+ * CATALOG_DAMAGED, STORE_FAILED.
+ */
+export async function openStore(
+  deps: StoreDeps,
+  { directory, wasUsed = false }: { directory: string; wasUsed?: boolean },
+): Promise<Store> {
   await using scope = new Scope()
+  const isLost = wasUsed && !(await Catalog.exists(directory))
   await makeBlocksFolder(directory).catch((error) => {
     throw writeError(error, directory)
   })
   const catalog = scope.use(await Catalog.open(directory))
   const files = new DiskFiles({ ...deps, home: catalog.home }, directory)
-  if (catalog.counts.blocks === 0) await adoptFiles({ catalog, files, log: deps.log })
+  if (catalog.counts.blocks === 0) await adoptFiles({ catalog, files, log: deps.log }, { isLost })
   scope.move()
   return new Store(deps, catalog, files)
 }
@@ -176,9 +183,13 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     return this.#catalog.knowsHeld ? this.#catalog.counts.heldBytes : undefined
   }
 
-  /** True from the loss of a block until a garbage collection finds that no root needs it. */
   get hasLosses(): boolean {
     return this.#catalog.losses(undefined, 1).length > 0
+  }
+
+  /** True from the loss of the catalog until the next collection that the user orders. */
+  get hasLostCatalog(): boolean {
+    return this.#catalog.isRecovered
   }
 
   get lostBytes(): number {
@@ -218,7 +229,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   }
 
   /** Deletes what no pin and no lease needs, and what a crash left. One collection runs at a time; a second one waits. */
-  gc(options: Abortable & Reporting = {}): Promise<Collected> {
+  gc(options: CollectOptions = {}): Promise<Collected> {
     const deps = {
       catalog: this.#catalog,
       files: this.#files,

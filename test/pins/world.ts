@@ -273,6 +273,7 @@ export class World implements AsyncDisposable {
         measure: async (cid, { reader = store, signal } = {}) => (await measureDag(reader, cid, { signal })).dagBytes,
         openCalls: async ({ answer }) => this.#callsOf(peer.peer, answer),
         table,
+        diskFreeBytes: async () => (peer.isFull ? 0 : 1e12),
         onLetGo: () => {
           peer.letGo++
           if (isCollecting) return
@@ -398,6 +399,7 @@ export class SharedRecords {
         const page = entries.slice(0, 3)
         return { entries: page, next: entries.length > 3 ? page.at(-1)!.key : undefined, unreached: this.unreached }
       },
+      isInformed: () => true,
       watch: (prefix, listener) => {
         const follower = { prefix, listener }
         this.#followers.add(follower)

@@ -237,12 +237,6 @@ test('without pressure, collections scan at most twice what was written, and gar
   fc.assert(property, { seed: 1 })
 })
 
-test('after the recovery of a lost catalog, writing alone starts no collection', () => {
-  const garbage = { bytes: undefined, pinsRemoved: 0, rootsReplaced: 0 }
-  const usage = { ownBytes: 2 ** 40, capacity: 2 ** 40, isUnderPressure: true, garbage }
-  assert.equal(nextCollectionMs({ endedMs: 0, tookMs: undefined, garbage }, usage, undefined), Number.POSITIVE_INFINITY)
-})
-
 test('pressure: by what the store may have, by what the disk has left, or none', () => {
   const unbounded = Number.POSITIVE_INFINITY
   assert.equal(pressure(900, 1_000, roomy), undefined)

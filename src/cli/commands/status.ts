@@ -1,5 +1,5 @@
 // `potluck status`: this peer in one page, one pin, or what a change would move. Works without a running peer too, and then says that there is none.
-import type { Status } from '../../api/peer.ts'
+import type { CheckResult, Status } from '../../api/peer.ts'
 import { systemClock } from '../../base/clock.ts'
 import { formatSize, formatTime, givenSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -59,7 +59,7 @@ export function shortText(status: Status): string {
     replicas &&
     `keeps ${formatSize(replicas.heldBytes)} for others, of the ${givenSize(replicas.capacity)} that it gives`
   return [
-    ...(safety ? [`${safety.ok ? (safety.copying ? 'not yet safe' : 'safe') : 'NOT SAFE'}: ${safety.message}`] : []),
+    ...(safety ? [`${verdictWord(safety)}: ${safety.message}`] : []),
     ...(safety?.mend ? [`  ${safety.mend}`] : []),
     ...troubles,
     ...(members > 0 ? [machines] : []),
@@ -67,6 +67,11 @@ export function shortText(status: Status): string {
     ...(reachability ? [reachability.why] : []),
     "more: 'potluck doctor', 'potluck status --verbose'",
   ].join('\n')
+}
+
+function verdictWord({ ok, copying, unknown }: CheckResult): string {
+  if (!ok) return 'NOT SAFE'
+  return unknown ? 'not known yet' : copying ? 'not yet safe' : 'safe'
 }
 
 /** All there is to know. */

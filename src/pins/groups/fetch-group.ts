@@ -111,11 +111,11 @@ async function roomFor(
 ): Promise<Reservation | undefined> {
   const { store, room } = deps
   const diskBytes = absentBytes > 0 ? await room.diskFreeBytes() : 0
-  if (absentBytes > diskBytes)
-    throw new PinsError(
-      'NO_ROOM',
-      `it needs ${formatSize(absentBytes)} more here, and the disk has ${formatSize(diskBytes)} free`,
-    )
+  if (absentBytes > diskBytes) {
+    deps.onDiskFull(absentBytes)
+    const why = `it needs ${formatSize(absentBytes)} more here, and the disk has ${formatSize(diskBytes)} free`
+    throw new PinsError('NO_ROOM', why)
+  }
   const needBytes = bytesOf(added.filter(({ cid }) => store.heldSizeOf(cid) === 0))
   // What was here before comes back, however full it is here: others may have lost theirs too.
   const isRepair = held.wasHeld && !held.verified

@@ -22,7 +22,11 @@ export function holdersOf({ report }: GroupState): PeerId[] {
 /** True if it has at least one proven copy, and as many as are wanted and possible. */
 export function isReplicated(state: GroupState): boolean {
   const { pin, report } = state
-  return pin !== undefined && holdersOf(state).length >= Math.max(1, Math.min(copiesOf(pin), report?.possible ?? 0))
+  return pin !== undefined && hasPossibleCopies(holdersOf(state).length, copiesOf(pin), report?.possible ?? 0)
+}
+
+export function hasPossibleCopies(copies: number, wanted: number, possible: number): boolean {
+  return copies >= Math.max(1, Math.min(wanted, possible))
 }
 
 /** True if the machine that grouped this state of a folder found all of it in groups. */

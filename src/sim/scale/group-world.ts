@@ -103,6 +103,7 @@ export class GroupWorld {
       remove: async () => {},
       list: async () => ({ entries: [], unreached: [] }),
       follow: () => () => {},
+      isInformed: () => true,
       watch: () => () => {},
     }
     const time = new ClusterTime(clock)

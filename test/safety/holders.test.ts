@@ -1,0 +1,72 @@
+// What a holder claims after it has lost a block or run out of disk space. Virtual time.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { times } from '../../src/core/times.ts'
+import { World } from '../pins/world.ts'
+
+async function heldTwice() {
+  const world = await World.of(['a', 'b'], { copies: 2 })
+  const [dag, other] = [world.dag(), world.dag(4)]
+  for (const one of [dag, other]) {
+    await world.pin('a', one)
+    await world.run(world.peer('a').pins.wait(one.root, 2))
+  }
+  // Nobody can repair the copy at b.
+  for (const name of ['a', 'b']) world.rot(name, dag.blocks[0])
+  return { world, dag, other }
+}
+
+test('a copy stops counting as soon as its damage is found, and the others go on counting', async () => {
+  const { world, dag, other } = await heldTwice()
+  await using _world = world
+  const { store, pins } = world.peer('b')
+  const startMs = world.clock.monotonicMs()
+  await world.run(store.verify())
+  await world.run(pins.mend())
+  assert.ok(!(await world.status(dag, 'a')).holders.includes('b'))
+  assert.equal((await world.status(other, 'a')).held, 2)
+  assert.ok(world.clock.monotonicMs() - startMs < times.holdQueueMs)
+})
+
+test('damage that was found while no peer ran is not claimed after the start', async () => {
+  const { world, dag } = await heldTwice()
+  await using _world = world
+  await world.stop('b')
+  await world.run(world.peer('b').store.verify())
+  await world.restart('b')
+  for (let passedMs = 0; passedMs < 5_000; passedMs += 250) {
+    await world.clock.advance(250)
+    assert.ok(!(await world.status(dag, 'a')).holders.includes('b'))
+  }
+})
+
+test('a full disk that is freed takes its copies within seconds', async () => {
+  await using world = await World.of(['a', 'b'], { copies: 2 })
+  const dag = world.dag()
+  world.peer('b').isFull = true
+  await world.pin('a', dag)
+  await world.clock.advance(60_000)
+  assert.equal((await world.status(dag)).cause, 'room')
+  world.peer('b').isFull = false
+  await world.clock.advance(10_000)
+  assert.deepEqual((await world.status(dag)).holders.sort(), ['a', 'b'])
+})
+
+test('what is being copied anywhere is known to every member', async () => {
+  await using world = await World.of(['a', 'b', 'c'])
+  world.peer('c').lies = 'fetching'
+  let dag = world.dag()
+  for (let leaves = 4; world.walk(dag)[0] === 'c'; leaves++) dag = world.dag(leaves)
+  await world.pin('a', dag)
+  await world.clock.advance(10_000)
+  for (const name of ['a', 'b', 'c']) assert.equal((await world.run(world.peer(name).pins.waiting())).isCopying, true)
+  world.peer('c').lies = false
+  await world.run(world.peer('a').pins.wait(dag.root, 3))
+  assert.deepEqual(await world.run(world.peer('c').pins.waiting()), { pins: 0, reasons: [], unreached: [] })
+})
+
+test('a member that does not answer makes the answer doubtful', async () => {
+  await using world = await World.of(['a', 'b', 'c'])
+  world.away('c', 'suspect')
+  assert.equal((await world.run(world.peer('a').pins.waiting())).doubt, 'silence')
+})
