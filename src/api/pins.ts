@@ -28,6 +28,15 @@ export const lostFields = {
 const lostFiles = object(lostFields)
 export type LostFiles = TypeOf<typeof lostFiles>
 
+const tolerance = object({ machines: count(), disks: count(), zones: count() })
+export type Tolerance = TypeOf<typeof tolerance>
+const tolerates = optional(
+  object(
+    { now: tolerance, withAway: tolerance },
+    'how many machines, disks or zones may be lost together, by the copies that are here and counting those that are away; absent unless every block has a proven copy here',
+  ),
+)
+
 export const replication = object({
   state: word(
     ['safe', 'copying', 'waiting', 'unavailable', 'unknown'],
@@ -37,6 +46,7 @@ export const replication = object({
   copies: count('proven copies of the least-replicated block, on machines that are here'),
   copiesWithAway: count('the same, counting machines that proved their copy before they went away'),
   holders: list(text<PeerId>(), 'machines that are here and have proven every block'),
+  tolerates,
   groups: count('number of block groups'),
   why: optional(text()),
   cause: optional(cause),
@@ -52,6 +62,7 @@ export const pin = object({
   copies: count('requested replicas'),
   held: count('confirmed replicas of every block'),
   holders: list(text<PeerId>(), 'members that hold a complete replica or, if it is spread, a confirmed part of one'),
+  tolerates,
   open: optional(count('for a shared folder: machines that have it open and are not among the holders')),
   state: word(
     ['held', 'copying', 'waiting', 'incomplete'],

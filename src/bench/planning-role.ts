@@ -201,7 +201,8 @@ function recordOf(key: string, value?: Uint8Array): PinRecord {
 
 function answerTo(request: Request): Answer {
   const head = { nowMs: clock.nowMs(), usedBytes: 0 }
-  if (request.kind !== 'hold') return { ...head, kind: 'noted', level: undefined, freeBytes: undefined }
+  if (request.kind !== 'hold')
+    return { ...head, kind: 'noted', level: undefined, freeBytes: undefined, isDamaged: false }
   return {
     ...head,
     kind: 'progress',

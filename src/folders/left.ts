@@ -14,7 +14,7 @@ import type { Fetcher, Membership, Table, TableOperation } from '../core/ports.t
 import { equalRights, may, type Rights } from '../core/rights.ts'
 import { count, flag, message, row, type TypeOf, text } from '../core/shapes.ts'
 import { times } from '../core/times.ts'
-import { isReplicated, isSubject } from '../pins/safety/summary.ts'
+import { isSubject } from '../pins/safety/verdict.ts'
 import type { Pins } from '../pins/types.ts'
 import { closedIndex } from './disk/baseline.ts'
 import { invalid } from './errors.ts'
@@ -127,10 +127,9 @@ export class LeftFolders implements Worker {
     if (!kept) return true
     using set = pins.pool.open(id)
     await set.refresh(options)
-    const states = await set.states(options)
-    const isGrouped = states.length > 0 && states.every(isReplicated)
+    const isGrouped = await set.makesRedundant(options)
     if (isGrouped && set.covered?.equals(kept)) return true
-    const own = await readState(store, kept, options)
+    const [own, states] = [await readState(store, kept, options), await set.states(options)]
     const { ids = [id] } = (await records.get(name, options)) ?? {}
     const heads = (await Promise.all(ids.map((id) => records.heads(id, options)))).flat()
     for (const { peer, root, isWhole } of heads) {

@@ -9,7 +9,6 @@ import { Scope } from '../base/scope.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
 import { times } from '../core/times.ts'
 import type { FolderSet } from '../pins/folder-set.ts'
-import { isReplicated } from '../pins/safety/summary.ts'
 import { FoldersError } from './errors.ts'
 import { includes } from './map/join.ts'
 import type { State } from './map/types.ts'
@@ -135,11 +134,6 @@ export class FolderReplication implements AsyncDisposable {
     return this.#isLegacy || (this.#isMigrating && this.#folder.state.roots.keeps === 'all')
   }
 
-  async #isMigrated(signal: AbortSignal): Promise<boolean> {
-    const states = this.set.covered ? await this.set.states({ signal }) : []
-    return states.length > 0 && states.every(isReplicated)
-  }
-
   #legacyWorker(): Worker {
     const { state, options } = this.#folder
     const { clock } = this.#deps
@@ -148,7 +142,7 @@ export class FolderReplication implements AsyncDisposable {
     let failure: string | undefined
     const step = async (signal: AbortSignal): Promise<StepResult> => {
       if (this.#isLegacy) this.#isMigrating = true
-      else if (this.#isMigrating) this.#isMigrating = !(await this.#isMigrated(signal))
+      else if (this.#isMigrating) this.#isMigrating = !(this.set.covered && (await this.set.makesRedundant({ signal })))
       if (!this.#countsWhole) {
         // It would keep what is purged from now on.
         if (state.roots.whole) await state.between(() => state.roots.keepWhole(undefined))

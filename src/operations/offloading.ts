@@ -11,7 +11,7 @@ import { times } from '../core/times.ts'
 import { kindOf } from '../core/walk.ts'
 import { linksOf } from '../files/unixfs/links.ts'
 import type { Pool } from '../pins/pool.ts'
-import { isMoving } from '../pins/safety/summary.ts'
+import { isMoving } from '../pins/safety/verdict.ts'
 
 export interface OffloadingDeps {
   store: BlockStore

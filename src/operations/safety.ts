@@ -72,7 +72,7 @@ export const lostCatalog: Trouble = {
   mend: "restore the home from a backup, or share and add everything again; then 'potluck gc' deletes the rescued blocks that are left and ends this warning",
 }
 
-const doubts: Record<Doubt, string> = {
+export const doubts: Record<Doubt, string> = {
   records: 'the machines are still exchanging their lists of folders and pins',
   damage: 'a machine has found damaged blocks, and is checking which copies they affect',
   silence: 'a machine does not answer, so its copies cannot be checked',

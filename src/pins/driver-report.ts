@@ -17,7 +17,7 @@ import type { Peers } from './peers.ts'
 import { copiesOf, encodePin, type Pin } from './pin.ts'
 import type { Plan } from './plan.ts'
 import type { Presence } from './presence.ts'
-import { keptText } from './safety/summary.ts'
+import { keptText } from './safety/verdict.ts'
 
 export interface ReportDeps {
   driver: DriverWorker
@@ -113,7 +113,7 @@ export function reportOn(
     // An excluded member refuses as if it were full, but more room would not help.
     .filter(({ peer, state }) => state !== 'full' || !driven.pin.group?.placement.excluded.includes(peer))
   const rates = [...driven.answers.values()].map(({ bytesPerSecond }) => bytesPerSecond)
-  const copiesWithAway = countKept(driven, holders, { driver, presence })
+  const { copiesWithAway, absent } = keptBy(driven, holders, { driver, presence })
   const obstacle = whyNot(driven, plan, { holders, kept: copiesWithAway }, { driver, presence })
   return {
     pin,
@@ -125,6 +125,7 @@ export function reportOn(
     cause: obstacle?.cause,
     possible: driver.possibleFor(driven.pin),
     copiesWithAway,
+    absent,
   }
 }
 
@@ -135,6 +136,7 @@ const nothingKnown = {
   cause: undefined,
   possible: undefined,
   copiesWithAway: undefined,
+  absent: undefined,
 }
 
 function holderOf(
@@ -232,11 +234,11 @@ export function tooLarge(
 }
 
 /** Machines that have it, those included that sleep and had proven it; none while nobody is here who has. */
-function countKept(
+function keptBy(
   driven: DrivenPin,
   holders: ReportedHolder[],
   { driver, presence }: Pick<ReportDeps, 'driver' | 'presence'>,
-): number {
+): { copiesWithAway: number; absent: PeerId[] } {
   const held = holders.filter(({ state }) => state === 'held').length
   const open = driven.pin.series?.others.filter((peer) => presence.seesPeer(peer)) ?? []
   // A laptop with a folder is still a copy after a long weekend, although another member has one by then if it can.
@@ -246,7 +248,7 @@ function countKept(
   const asleep = holders.filter(({ peer, state }) => state === 'away' && isExpected(peer))
   const hadIt = asleep.filter(({ peer }) => driven.pin.proven?.includes(peer) || driver.confirms(driven, peer))
   const here = held + open.length
-  return here === 0 ? 0 : here + hadIt.length
+  return { copiesWithAway: here === 0 ? 0 : here + hadIt.length, absent: hadIt.map(({ peer }) => peer) }
 }
 
 const wantedText = (copies: number) => (copies === 1 ? '1 copy is wanted' : `${copies} copies are wanted`)

@@ -152,14 +152,8 @@ export class DriverWorker implements Worker {
   /** True if it has fewer copies than wanted, or something about it is still to be done. */
   isShort(driven: DrivenPin): boolean {
     if (driven.pin.set) return false
-    return (!isTrash(driven.pin) && this.confirmed(driven) < copiesOf(driven.pin)) || this.#unsettled.has(driven.key)
-  }
-
-  /** How many members that are here hold it. */
-  confirmed(driven: DrivenPin): number {
-    return [...driven.answers.keys()].filter(
-      (peer) => this.confirms(driven, peer) && this.#deps.presence.seesPeer(peer),
-    ).length
+    const held = [...driven.answers.keys()].filter((peer) => this.confirms(driven, peer)).length
+    return (!isTrash(driven.pin) && held < copiesOf(driven.pin)) || this.#unsettled.has(driven.key)
   }
 
   /** True for a member that holds it, as far as its word and its proofs are good. */

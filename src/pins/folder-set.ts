@@ -7,7 +7,8 @@ import type { Worker } from '../base/worker.ts'
 import type { Block } from '../core/block.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { BlockStore, DagOptions, Table } from '../core/ports.ts'
-import type { GroupState } from './safety/summary.ts'
+import type { Parts } from './safety/tolerance.ts'
+import type { GroupState } from './safety/verdict.ts'
 
 /** The groups of a folder that need not be open here. */
 export interface StoredSet extends Disposable {
@@ -17,6 +18,8 @@ export interface StoredSet extends Disposable {
   refresh(options: Abortable): Promise<void>
   /** Asks the drivers for the copies of each group. */
   states(options: Abortable): Promise<GroupState[]>
+  /** True if machines that answer now have proven all copies of every group, so that other copies of its blocks may go. */
+  makesRedundant(options: Abortable): Promise<boolean>
   /** The state that a group's subject names. `earlier`: manifests that may list its blocks, besides the current ones. */
   stateOf(subject: CID, earlier: readonly CID[], options: Abortable): Promise<CID>
 }
@@ -55,10 +58,12 @@ export interface FolderSet extends StoredSet {
     inlineMax: { bytes: number; blocks: number },
     options: Abortable,
   ): Promise<Listed | undefined>
+  /** The current state is about to become `next` by a commit. For each of its manifests, these machines have staged it. */
+  noteStaged(next: OpaqueState, stagers: Parts): void
   /** The members that hold some of the folder. */
   holders(): Set<PeerId>
   /** What at least `count` machines have proven of the covered state. Undefined while the groups are changing. */
-  provenBy(count: number, options: Abortable): Promise<Proven | undefined>
+  provenBy(count: number, covered: OpaqueState, options: Abortable): Promise<Proven | undefined>
 }
 
 export interface Probed {
@@ -104,9 +109,9 @@ export interface Proven {
 /** `all`: every version, in its store. `files`: a lean or partial directory. `nothing`: it has no directory. */
 export type Keeps = 'all' | 'files' | 'nothing'
 
-/** Opaque to replication, apart from its size. */
+/** Opaque to replication, apart from its size and the root of its map. */
 export interface OpaqueState {
-  readonly top?: { readonly bytes: number } | undefined
+  readonly top?: { readonly bytes: number; readonly names: CID } | undefined
 }
 
 /** The part of an open folder that replication uses. src/folders documents the members. */

@@ -25,7 +25,7 @@ import { HoldQueue } from './hold-queue.ts'
 import type { Holdings } from './holdings.ts'
 import { LossCheck } from './loss-check.ts'
 import type { HolderProgress, HoldRequest, Told } from './messages.ts'
-import { decodePinOf, isTrash, type Pin } from './pin.ts'
+import { decodePinOf, isTrash } from './pin.ts'
 import type { PinRecords, PinsDeps } from './ports.ts'
 import type { ProofDeps } from './proof.ts'
 import type { Room } from './room.ts'
@@ -367,13 +367,4 @@ export class HolderWorker implements Worker {
     await holdings.incomplete(held).catch(() => {})
     void this.#report([held])
   }
-}
-
-/**
- * True when a member may drop what it holds: pure. `pin` is what the records say now; undefined when they say nothing, and
- * then what is held may be all there is. `isEnough`: its driver says that as many as shall hold it do.
- */
-export function mayDrop(self: PeerId, pin: Pin | undefined, isEnough: boolean): boolean {
-  if (!pin) return false
-  return pin.wishes.length === 0 || (isEnough && !pin.holders.includes(self))
 }

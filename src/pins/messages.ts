@@ -117,6 +117,8 @@ const driverReport = row('status', {
   possible: maybe(count('number of members')),
   /** Proven copies, including those on members that are away and not replaced yet. */
   copiesWithAway: maybe(count('number of copies')),
+  /** The members that it counts although they are away. */
+  absent: maybe(list('list of members', peerId, limits.membersMax)),
 })
 /** What a driver knows of a pin. */
 export type DriverReport = TypeOf<typeof driverReport>
@@ -196,6 +198,8 @@ const answer = rows('answer', 'kind', {
     level: maybe(count('level')),
     /** The smaller of the unused capacity and the free disk space. */
     freeBytes: maybe(size),
+    /** It has lost a block, and does not know yet which copies that breaks. */
+    isDamaged: flag,
   },
 })
 export type Answer = TypeOf<typeof answer>

@@ -28,7 +28,7 @@ import { decodePinOf, isTrash, isWanted, mergePins, type Pin, pinKey, pinOf, pin
 import type { Pool } from './pool.ts'
 import type { Change, PinsDeps, PinsSettings, PinsSummary, Preview, Shortage } from './ports.ts'
 import { restore, unpin } from './removing.ts'
-import type { GroupState } from './safety/summary.ts'
+import type { GroupState } from './safety/verdict.ts'
 import { waitingAnywhere } from './shortage.ts'
 import { infoOf } from './status.ts'
 import type { PinOptions, Pins, UnpinOptions, WaitOptions } from './types.ts'

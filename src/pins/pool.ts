@@ -37,7 +37,7 @@ export interface PoolDeps extends Omit<UpkeepDeps, 'hooks'> {
 
 export class Pool {
   /** Which members have a block or a copy, and which are here. */
-  readonly groups: Pick<Groups, 'probe' | 'states' | 'reachable' | 'isAway'>
+  readonly groups: Pick<Groups, 'probe' | 'states' | 'areJustified' | 'reachable' | 'isAway'>
   readonly upgrades: Upgrades
   readonly #deps: PoolDeps
 

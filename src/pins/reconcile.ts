@@ -19,12 +19,13 @@ import type { Move } from './custody/custody.ts'
 import { askDrivers, type ReportDeps } from './driver-report.ts'
 import type { GroupSet } from './groups/record.ts'
 import type { HeldPin } from './held-pin.ts'
-import { type HolderWorker, mayDrop } from './holder.ts'
+import type { HolderWorker } from './holder.ts'
 import type { Holdings } from './holdings.ts'
 import type { DriverReport } from './messages.ts'
 import { cidOfKey, decodePin, decodePinOf, encodePin, isTrash, mergePins, type Pin, pinKey, pinOf } from './pin.ts'
 import type { PinRecords } from './ports.ts'
 import { allProve, type ProofDeps, pickOf } from './proof.ts'
+import { mayDrop } from './safety/deletion.ts'
 
 export interface ReconcileDeps extends ReportDeps, ProofDeps {
   membership: Membership

@@ -55,7 +55,8 @@ export function answerCalls(deps: ServeDeps): AnswerCall {
 export async function act(deps: ServeDeps, request: Request, from: PeerId): Promise<Answer> {
   const { clock, room, driver, holder, reconciler, store } = deps
   const head = () => ({ nowMs: clock.nowMs(), usedBytes: room.usedBytes + room.comingBytes })
-  const noted = () => ({ ...head(), kind: 'noted', level: undefined, freeBytes: undefined }) as const
+  const noted = () =>
+    ({ ...head(), kind: 'noted', level: undefined, freeBytes: undefined, isDamaged: holder.losses.isRunning }) as const
   switch (request.kind) {
     case 'hold': {
       // Together, so that they are made durable together.
@@ -75,7 +76,7 @@ export async function act(deps: ServeDeps, request: Request, from: PeerId): Prom
         const one = roomBytes > 0 ? reportOn(deps, key) : undefined
         roomBytes -= one ? one.pin.byteLength + one.holders.length * bytesOfPlace : 0
         return one && !request.isDetailed
-          ? { ...one, cause: undefined, possible: undefined, copiesWithAway: undefined }
+          ? { ...one, cause: undefined, possible: undefined, copiesWithAway: undefined, absent: undefined }
           : one
       })
       return { ...head(), kind: 'told', reports }

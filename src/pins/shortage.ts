@@ -14,7 +14,7 @@ import { isOfPin, setOfKey } from './group-keys.ts'
 import type { Reason } from './messages.ts'
 import { copiesOf, decodePinOf, isWanted } from './pin.ts'
 import type { Shortage } from './ports.ts'
-import { hasPossibleCopies, untrackedText } from './safety/summary.ts'
+import { hasPossibleCopies, untrackedText } from './safety/verdict.ts'
 import type { Upgrades } from './upgrades.ts'
 
 export interface ShortageDeps extends ReportDeps {
@@ -41,7 +41,8 @@ export function waitingHere(
     const { key, pin } = driven
     if (!isWanted(pin) || pin.group?.blocks === 0 || !deps.driver.isShort(driven)) continue
     if (pin.group && except.includes(setOfKey(key))) continue
-    const isOnAll = hasPossibleCopies(deps.driver.confirmed(driven), copiesOf(pin), deps.driver.possibleFor(pin))
+    const held = pin.holders.filter((peer) => deps.driver.confirms(driven, peer) && deps.presence.seesPeer(peer))
+    const isOnAll = hasPossibleCopies(held.length, copiesOf(pin), deps.driver.possibleFor(pin))
     if (looked[isOnAll ? 'onAll' : 'others']++ >= limits.pinsSampledForReasons) continue
     const { why, cause, copiesWithAway: copies, holders = [] } = reportOn(deps, key) ?? {}
     isCopying ||= why === undefined && !isOnAll

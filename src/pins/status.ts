@@ -6,6 +6,8 @@ import type { Membership } from '../core/ports.ts'
 import { lastDateMs } from '../core/units.ts'
 import type { DriverReport, ReportedHolder } from './messages.ts'
 import { copiesOf, endOf, type Pin } from './pin.ts'
+import { zonesIn } from './safety/tolerance.ts'
+import { holdersOf, isMoving, toleratedBy } from './safety/verdict.ts'
 
 /** `report` is undefined when nobody who drives the pin has answered. */
 export function infoOf(
@@ -13,14 +15,13 @@ export function infoOf(
   pin: Pin,
   report: DriverReport | undefined,
 ): PinInfo {
-  const copies = copiesOf(pin)
+  const [copies, zoneOf] = [copiesOf(pin), zonesIn(membership)]
   const asked = (peer: PeerId): ReportedHolder => ({ peer, state: 'asked', doneBytes: 0, why: undefined })
   const members = report?.holders ?? pin.holders.map(asked)
   const places = members.map(({ peer, state, doneBytes: bytes, why }) => {
-    return { peerId: peer, zone: membership.member(peer)?.zone ?? '', state, bytes, ...(why !== undefined && { why }) }
+    return { peerId: peer, zone: zoneOf(peer), state, bytes, ...(why !== undefined && { why }) }
   })
-  const holders = places.filter(({ state }) => state === 'held').map(({ peerId }) => peerId)
-  const isMoving = places.some(({ state }) => state === 'fetching' || state === 'asked')
+  const holders = holdersOf({ report })
   const fetched = places.reduce((sum, { state, bytes }) => sum + (state === 'fetching' ? bytes : 0), 0)
   const why = report ? report.why : 'the member that looks after it does not answer now'
   const endMs = endOf(pin)
@@ -29,8 +30,9 @@ export function infoOf(
     copies,
     held: holders.length,
     holders,
+    ...toleratedBy([{ report }], zoneOf),
     ...(pin.series && { open: pin.series.others.length }),
-    state: holders.length >= copies ? 'held' : isMoving || !report ? 'copying' : 'waiting',
+    state: holders.length >= copies ? 'held' : !report || isMoving({ report }) ? 'copying' : 'waiting',
     ...(why !== undefined && { why }),
     ...(report?.cause && { cause: report.cause }),
     size: pin.sizeBytes,

@@ -10,6 +10,12 @@ import { limits } from '../core/limits.ts'
 import { type BlockFiles, type FileName, isClone, type Place } from './block-files.ts'
 import type { Catalog } from './catalog.ts'
 
+export interface StorePlace {
+  directory: string
+  /** It must have a catalog already. */
+  wasUsed?: boolean
+}
+
 /** `isLost`: the catalog is known to be lost, even if no file shows it. */
 export async function adoptFiles(
   { catalog, files, log }: { catalog: Catalog; files: BlockFiles; log: Log },

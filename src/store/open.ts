@@ -24,7 +24,7 @@ import type {
   Table,
 } from '../core/ports.ts'
 import type { Reporting } from '../core/progress.ts'
-import { adoptFiles } from './adopt.ts'
+import { adoptFiles, type StorePlace } from './adopt.ts'
 import { Aliases } from './aliases.ts'
 import { type BlockFiles, cloneName, DiskFiles, makeBlocksFolder } from './block-files.ts'
 import { Cache } from './cache.ts'
@@ -61,16 +61,10 @@ export interface StoreStats {
   pins: number
 }
 
-/**
- * Opens the store below `directory`, making it if need be. `wasUsed`: it must have a catalog already. Throws HOME_TOO_NEW,
- * CATALOG_DAMAGED, STORE_FAILED.
- */
-export async function openStore(
-  deps: StoreDeps,
-  { directory, wasUsed = false }: { directory: string; wasUsed?: boolean },
-): Promise<Store> {
+/** Opens the store below `directory`, making it if need be. Throws HOME_TOO_NEW, CATALOG_DAMAGED, STORE_FAILED. */
+export async function openStore(deps: StoreDeps, { directory, wasUsed }: StorePlace): Promise<Store> {
   await using scope = new Scope()
-  const isLost = wasUsed && !(await Catalog.exists(directory))
+  const isLost = wasUsed === true && !(await Catalog.exists(directory))
   await makeBlocksFolder(directory).catch((error) => {
     throw writeError(error, directory)
   })
@@ -187,7 +181,6 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     return this.#catalog.losses(undefined, 1).length > 0
   }
 
-  /** True from the loss of the catalog until the next collection that the user orders. */
   get hasLostCatalog(): boolean {
     return this.#catalog.isRecovered
   }
@@ -230,15 +223,8 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
 
   /** Deletes what no pin and no lease needs, and what a crash left. One collection runs at a time; a second one waits. */
   gc(options: CollectOptions = {}): Promise<Collected> {
-    const deps = {
-      catalog: this.#catalog,
-      files: this.#files,
-      pins: this.pins,
-      aliases: this.aliases,
-      reader: this,
-      linksOf: this.#linksOf,
-      oldestLease: () => this.#oldestLease(),
-    }
+    const stored = { catalog: this.#catalog, files: this.#files, pins: this.pins, aliases: this.aliases }
+    const deps = { ...stored, reader: this, linksOf: this.#linksOf, oldestLease: () => this.#oldestLease() }
     return this.#alone(async () => {
       await adoptOrphans(deps, options)
       const count = jointCount(this.#counters)

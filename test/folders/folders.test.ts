@@ -75,9 +75,13 @@ function slowRecords(author = 'A'): Records {
 function emptyPool() {
   const nothing = async () => {}
   const handle = { [Symbol.dispose]() {} }
-  const set = { ...handle, load: nothing, refresh: nothing, states: async () => [] }
+  const set = { ...handle, load: nothing, refresh: nothing, states: async () => [], makesRedundant: async () => false }
   const worker = { name: 'groups', status: () => '', step: async () => ({ next: 'later', delayMs: 1_000 }) }
+  const groups = {
+    areJustified: async (cases) => cases.every(({ provers, needed }) => provers.length >= Math.max(1, needed)),
+  }
   return {
+    groups,
     open: () => set,
     replicate: () => ({ ...set, worker, isActive: false }),
     gate: () => handle,

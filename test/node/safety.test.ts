@@ -30,7 +30,10 @@ test('it speaks of folders, and never calls safe what is on one machine', () => 
     /^ILL all 3 folders are on this machine alone/,
   )
   assert.equal(said({ folders: [] }), 'safe all that is kept has its copies')
-  assert.match(said({ replicas: { ...replicas, underReplicated: 1 } }), /^soon .* being copied/)
+  assert.match(said({ waiting: { ...well.waiting, isCopying: true } }), /^soon .* being copied/)
+  assert.match(said({ folders: [], waiting: { ...well.waiting, isCopying: true } }), /^soon .* being copied/)
+  for (const doubt of ['records', 'damage', 'silence'])
+    assert.equal(safetyOf({ ...well, waiting: { ...well.waiting, doubt } }).unknown, true)
   assert.equal(said({ folders: [...photos, ...notes] }), 'soon the folder notes is being copied to other machines')
   const full = { pins: 2, reasons: [{ why: 'no room anywhere', pins: 2 }], unreached: [] }
   assert.match(said({ waiting: full }), /^ILL 2 pins have fewer copies/)

@@ -15,6 +15,15 @@ describe('a bucket on three members', () => {
   })
   after(() => cluster[Symbol.asyncDispose]())
 
+  test('counts the copies of a write as soon as it is acknowledged', async () => {
+    await cluster[0].peer.folders.create('counted')
+    for (const size of [10, 2 * MiB, 20, 30]) {
+      await client(cluster[0], 'counted').put(`key ${size}`, bytesOf(size, size))
+      const { replication } = await cluster[0].folder('counted')
+      assert.ok(replication.copies >= 2, JSON.stringify(replication))
+    }
+  })
+
   test('shows each write through every member at once, and the later of two wins', async () => {
     const all = [a, b, c]
     for (let round = 0; round < 6; round++) {
@@ -135,6 +144,8 @@ test('a private bucket counts storage machines, and shows nothing to those who s
   const key = await anna.peer.keys.bySecret((await anna.peer.keys.create('s3', { folders: ['diary'] })).secret)
   const content = 'confidential'.repeat(40_000)
   await client(anna, 'diary', key).put('name-secret', content)
+  const { replication } = await anna.folder('diary')
+  assert.ok(replication.copies >= 3, JSON.stringify(replication))
   // Three of four is a majority, so one storage machine has it already.
   const stores = await Promise.all([store, other].map(async ({ peer }) => (await peer.status()).store))
   assert.ok(

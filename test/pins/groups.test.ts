@@ -22,7 +22,7 @@ import {
 } from '../../src/pins/groups/manifest.ts'
 import { groupBytesOf, initialPlaces, walkOfGroup } from '../../src/pins/groups/placement.ts'
 import { decodePinOf, encodePin, mergePins } from '../../src/pins/pin.ts'
-import { isDown, summarize } from '../../src/pins/safety/summary.ts'
+import { isDown, summarize } from '../../src/pins/safety/verdict.ts'
 import { viewOf } from '../../src/placement/ring.ts'
 
 const holds = (arbitrary, check, numRuns = 50) => fc.assert(fc.asyncProperty(arbitrary, check), { seed: 1, numRuns })

@@ -13,7 +13,6 @@ import { ClusterTime } from '../../src/pins/cluster-time.ts'
 import { newDriven, noteAnswer } from '../../src/pins/driven-pin.ts'
 import { type DriverDeps, DriverWorker } from '../../src/pins/driver.ts'
 import { askDrivers, reportOn } from '../../src/pins/driver-report.ts'
-import { mayDrop } from '../../src/pins/holder.ts'
 import { Holdings } from '../../src/pins/holdings.ts'
 import { answers, type Request, requests } from '../../src/pins/messages.ts'
 import type { Peers } from '../../src/pins/peers.ts'
@@ -30,6 +29,7 @@ import {
 } from '../../src/pins/pin.ts'
 import { planPin, type Situation } from '../../src/pins/plan.ts'
 import type { Presence } from '../../src/pins/presence.ts'
+import { mayDrop } from '../../src/pins/safety/deletion.ts'
 import { infoOf } from '../../src/pins/status.ts'
 import { VirtualClock } from '../twins/clock.ts'
 import { MemoryTable } from '../twins/table.ts'
@@ -260,6 +260,7 @@ test('messages come through as they are; garbage is refused, and never does anyt
     cause: 'away' as const,
     possible: 3,
     copiesWithAway: 2,
+    absent: [holder.peer],
   }
   const head = { nowMs: 1, usedBytes: 2 }
   for (const answer of [
@@ -276,8 +277,10 @@ test('messages come through as they are; garbage is refused, and never does anyt
       kind: 'waiting' as const,
       reasons: [{ why: 'no room', pins: 3, cause: 'room', copies: 1, sets: ['f'], down: [] }],
       pins: 4,
+      isCopying: true,
+      doubt: 'records',
     },
-    { ...head, kind: 'noted' as const, level: 1, freeBytes: 9 },
+    { ...head, kind: 'noted' as const, level: 1, freeBytes: 9, isDamaged: true },
   ])
     assert.deepEqual(answers.decode(answers.encode(answer)), answer)
   fc.assert(

@@ -2,18 +2,9 @@
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import fc from 'fast-check'
-import {
-  conclude,
-  exposureOfCopies,
-  exposureOfRecord,
-  findingOf,
-  levelOfWrite,
-  levels,
-  Tally,
-  untracked,
-  worstOf,
-} from '../../src/operations/risk/decide.ts'
+import { conclude, exposureOfRecord, findingOf, Tally, untracked } from '../../src/operations/risk/decide.ts'
 import { riskLimits } from '../../src/operations/risk/limits.ts'
+import { exposureOfCopies, levelOfWrite, levels, worstOf } from '../../src/pins/safety/exposure.ts'
 
 const seeded = { seed: 1, numRuns: 3_000 }
 const target = 'm0'

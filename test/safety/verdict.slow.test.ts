@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { closeSync, openSync, rmSync, writeSync } from 'node:fs'
 import { test } from 'node:test'
-import { offline } from '../node/access/machines.ts'
-import { bytesOf, clusterOf, eventually, Machine, MiB, proven, says } from '../pool/cluster.ts'
+import { bytesOf, clusterOf, eventually, MiB, offline, settle } from '../twins/cluster.ts'
 
 const isSafe = ({ safety }) => safety.ok && !safety.copying
 
@@ -18,8 +17,7 @@ function rot(machine) {
 test('a machine that has joined is not safe before it has met its cluster, nor while the only pin has one copy', async () => {
   await using machines = await clusterOf([{ copies: 1 }])
   const [a] = machines
-  const b = new Machine(a.at('b'), { name: 'b', copies: 1 })
-  await using _b = { [Symbol.asyncDispose]: () => b.stop() }
+  const b = machines.create('b', { copies: 1 })
   await a.peer.add(a.write('file', bytesOf(MiB, 1)), { copies: 2, wait: 1 })
   const { line } = await a.peer.invite()
   a.settings.listen = (await a.peer.status()).addresses.map((address) => address.split('/p2p/')[0])
@@ -48,11 +46,11 @@ for (const kind of ['plain', 'private'])
     b.write('docs/thesis', bytesOf(100_000, 1))
     await b.peer.folders.share(b.at('docs'), { private: kind === 'private' })
     if (kind === 'private') await b.peer.folders.grant('docs', a.id)
-    await proven(b, 'docs', 2, 1)
+    await settle(machines)
     // No file has the earlier version then.
     b.write('docs/thesis', 'shorter')
-    await eventually('the edit is shared', async () => (await b.folder('docs')).size === 'shorter'.length)
-    await says(b, /safe on 2/)
+    await settle(machines)
+    for (const machine of machines) assert.ok(isSafe(await machine.peer.status()))
     machines.forEach(rot)
     assert.ok((await b.peer.verify()).problems.length > 0)
     assert.ok((await b.folder('docs')).replication.copies < 2)

@@ -239,6 +239,12 @@ test('a lost catalog is made again from the files of large blocks', () =>
     assert.ok(store.has(large.cid))
     assert.equal(store.has(small.cid), false)
     await store.get(large.cid)
+    const garbage = raw(randomBytes(200_000))
+    await putAll(store, [garbage])
+    await store.gc()
+    assert.deepEqual([store.has(large.cid), store.has(garbage.cid), store.hasLostCatalog], [true, false, true])
+    await store.gc({ isOrdered: true })
+    assert.deepEqual([store.has(large.cid), store.hasLostCatalog], [false, false])
   }))
 
 both('references stay in their file, and break when it changes', ({ withStore }) =>

@@ -5,6 +5,7 @@ import { abortable, withDeadline } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { Turns } from '../../base/turns.ts'
+import type { PeerId } from '../../core/peer.ts'
 import { PinsError } from '../../pins/errors.ts'
 import type { Listed, Proven } from '../../pins/folder-set.ts'
 import { isPrivateId } from '../../rights/statement.ts'
@@ -36,10 +37,12 @@ export interface Change {
   decide(state: State): Promise<Put[]>
 }
 
+type Staged = Listed & { stagers: PeerId[] }
+
 interface Waiting {
   change: Change
-  /** Of its content, if that is staged already. */
-  manifests: readonly CID[] | undefined
+  /** Its content, if that is staged already. */
+  staged: Staged | undefined
   signal: AbortSignal
   done: PromiseWithResolvers<State>
   refusal?: { error: unknown } | undefined
@@ -71,16 +74,16 @@ export class Committer {
   /** Resolves with the state right after the change. Throws NO_ROOM, COPIES_UNAVAILABLE, QUORUM_UNAVAILABLE and what it throws. */
   async commit(change: Change, signal: AbortSignal): Promise<State> {
     const { content } = change
-    let manifests: readonly CID[] | undefined
+    let staged: Staged | undefined
     if (content && content.sizeBytes > commitLimits.inlineBytesMax) {
       // No transfer is wasted on a change that would be refused now.
       await this.view.sync(signal)
       await change.decide(this.#folder.state.state)
       const blocks = await this.#folder.replication.set.blocksOf([content.cid], { signal })
-      manifests = (await this.#stage(blocks, content.sizeBytes, signal)).manifests
+      staged = await this.#stage(blocks, content.sizeBytes, signal)
     }
     const done = Promise.withResolvers<State>()
-    this.#waiting.push({ change, manifests, signal, done })
+    this.#waiting.push({ change, staged, signal, done })
     this.#running ??= this.#runAll()
     // Not abortable: the caller's lease must outlast the commit.
     const state = await done.promise
@@ -160,7 +163,7 @@ export class Committer {
       const isFull =
         batch.size >= commitLimits.changesMax || (batch.size > 0 && manifests >= commitLimits.stagedMax / 4)
       if (isFull || batch.has(one.change.key)) return true
-      manifests += one.manifests?.length ?? 0
+      manifests += one.staged?.manifests.length ?? 0
       return void batch.set(one.change.key, one)
     })
     return [...batch.values()]
@@ -187,7 +190,7 @@ export class Committer {
   /** False if another commit has touched one of its keys meanwhile. */
   async #commit(draft: Draft, changes: readonly Waiting[], read: Read, signal: AbortSignal): Promise<boolean> {
     const { state, replication } = this.#folder
-    const small = changes.flatMap(({ change, manifests }) => (change.content && !manifests ? [change.content] : []))
+    const small = changes.flatMap(({ change, staged }) => (change.content && !staged ? [change.content] : []))
     const contents = small.map(({ cid }) => cid)
     const blocks = [
       ...(await replication.set.blocksOf(contents, { signal })),
@@ -195,18 +198,21 @@ export class Committer {
       draft.cid,
     ]
     const contentBytes = small.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
-    const [{ manifests, last }] = await Promise.all([
+    const [own] = await Promise.all([
       this.#stage(blocks, contentBytes, signal),
       this.#deps.requireCurrent(this.#folder, signal).catch(unavailable),
     ])
+    const staged = [...changes.flatMap((one) => one.staged ?? []), own]
     const commit: Commit = {
-      ...{ writer: draft.writer, count: draft.state.vector.get(draft.writer)!, state: last },
+      ...{ writer: draft.writer, count: draft.state.vector.get(draft.writer)!, state: own.last },
       ...{ base: draft.base.vector, era: read.register.era, keys: changes.map(({ change }) => change.key) },
-      manifests: [...changes.flatMap((one) => one.manifests ?? []), ...manifests],
+      manifests: staged.flatMap(({ manifests }) => manifests),
     }
     const committing = this.#turns.run(async () => {
       if (!(await this.#append(commit, read, signal).catch(unavailable))) return false
       this.#durable = draft.state
+      const stagers = staged.map((one) => one.stagers)
+      if (state.state === draft.base) replication.set.noteStaged(draft.state, stagers)
       await state.adopt(draft).catch(unavailable)
       return true
     })
@@ -239,15 +245,15 @@ export class Committer {
     return written
   }
 
-  async #stage(blocks: readonly CID[], contentBytes: number, signal: AbortSignal): Promise<Listed> {
+  async #stage(blocks: readonly CID[], contentBytes: number, signal: AbortSignal): Promise<Staged> {
     const { set } = this.#folder.replication
     using _lease = this.#folder.store.lease('staging')
     const inlineMax = { bytes: commitLimits.pushedBytesMax, blocks: commitLimits.pushedBlocksMax / 2 }
     const listed = await set.list(blocks, inlineMax, { signal })
     if (!listed) throw new FoldersError('FOLDER_PAUSED', 'some blocks of this write cannot be read')
     const wanted = { count: this.#majority().staging, sizeBytes: listed.sizeBytes, holders: set.holders(), signal }
-    await stageOnMajority(this.#deps, { ...listed, id: this.view.id, contentBytes }, wanted)
-    return listed
+    const stagers = await stageOnMajority(this.#deps, { ...listed, id: this.view.id, contentBytes }, wanted)
+    return { ...listed, stagers }
   }
 
   async #durableState(signal: AbortSignal): Promise<State | undefined> {
@@ -262,7 +268,7 @@ export class Committer {
     const { covered } = replication.set
     const { wanted } = this.#majority()
     const state = covered && (await readState(store, covered, { signal }).catch(() => undefined))
-    const proven = state && (await replication.set.provenBy(wanted, { signal }))
+    const proven = state && (await replication.set.provenBy(wanted, state, { signal }))
     return proven && { ...proven, state }
   }
 

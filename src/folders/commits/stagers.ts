@@ -58,8 +58,8 @@ interface Wanted extends Abortable {
   holders: ReadonlySet<PeerId>
 }
 
-/** Throws NO_ROOM or COPIES_UNAVAILABLE. This machine keeps the blocks in any case, and counts if it gives space. */
-export async function stageOnMajority(deps: StagersDeps, request: StageRequest, wanted: Wanted): Promise<void> {
+/** The machines that have it. Throws NO_ROOM or COPIES_UNAVAILABLE. This machine keeps the blocks in any case, and counts if it gives space. */
+export async function stageOnMajority(deps: StagersDeps, request: StageRequest, wanted: Wanted): Promise<PeerId[]> {
   const { membership, staging, clock } = deps
   const { count, sizeBytes, holders, signal } = wanted
   const rank = (peer: PeerId): number =>
@@ -69,15 +69,15 @@ export async function stageOnMajority(deps: StagersDeps, request: StageRequest, 
     .filter((peer) => membership.member(peer)?.liveness !== 'dead')
     .sort((a, b) => rank(a) - rank(b))
   const [refusals, failures]: [string[], string[]] = [[], []]
-  let [staged, running, isKeptHere] = [0, 0, false]
+  const staged: PeerId[] = []
+  let running = 0
   let progress = Promise.withResolvers<void>()
   const timeoutMs = commitTimes.deadlineMs + sizeBytes / commitLimits.bytesPerMsMin
   const ask = async (peer: PeerId): Promise<void> => {
     running++
     try {
       const noRoom = await stageAt(deps, peer, request, { signal, timeoutMs })
-      isKeptHere ||= peer === membership.self && noRoom === undefined
-      if (noRoom === undefined) staged++
+      if (noRoom === undefined) staged.push(peer)
       else refusals.push(noRoom)
     } catch (error) {
       failures.push(sentenceOf(error))
@@ -85,10 +85,10 @@ export async function stageOnMajority(deps: StagersDeps, request: StageRequest, 
     running--
     progress.resolve()
   }
-  for (let spare = 0; staged < count; ) {
-    while (staged + running < count + spare && waiting.length > 0) void ask(waiting.shift()!)
+  for (let spare = 0; staged.length < count; ) {
+    while (staged.length + running < count + spare && waiting.length > 0) void ask(waiting.shift()!)
     signal?.throwIfAborted()
-    if (staged + running < count) throw shortage({ count, refusals, failures })
+    if (staged.length + running < count) throw shortage({ count, refusals, failures })
     const cancel = clock.timer(commitTimes.hedgeMs + sizeBytes / commitLimits.bytesPerMsExpected, () => {
       spare++
       progress.resolve()
@@ -97,7 +97,8 @@ export async function stageOnMajority(deps: StagersDeps, request: StageRequest, 
     cancel()
     progress = Promise.withResolvers()
   }
-  if (!isKeptHere) await staging.keep({ ...request, contentBytes: 0 })
+  if (!staged.includes(membership.self)) await staging.keep({ ...request, contentBytes: 0 })
+  return [...staged]
 }
 
 async function stageAt(

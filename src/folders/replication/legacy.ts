@@ -77,18 +77,18 @@ export async function completeState(
   await state.between(async () => (state.cid === cid ? await roots.keepWhole(cid) : undefined))
 }
 
-/** True if, with this machine, as many as there shall be copies say that they have all that a state has seen. */
+/** True if, with this machine, as many as there shall be copies are here and say that they have all that a state has seen. */
 export async function hasWholeCopies(
   { others }: KeptFolder,
-  { store, copies }: KeepingDeps,
+  { store, copies, pins }: KeepingDeps & { pins: Pick<Pins, 'pool'> },
   state: State,
 ): Promise<boolean> {
-  let count = 1
-  for (const { root, isWhole } of others) {
+  const provers: PeerId[] = []
+  for (const { peer, root, isWhole } of others) {
     const its = isWhole ? await readState(store, root).catch(() => undefined) : undefined
-    if (its && includes(its, state)) count++
+    if (its && includes(its, state)) provers.push(peer)
   }
-  return count >= Math.max(2, copies())
+  return await pins.pool.groups.areJustified([{ provers, needed: copies() - 1 }])
 }
 
 /** The copies of a folder by what heads and the pin of its state say. */

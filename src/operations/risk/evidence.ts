@@ -4,9 +4,9 @@ import type { Abortable } from '../../base/abort.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { isGroup, isWanted, type Pin, pinOf } from '../../pins/pin.ts'
 import type { Pool } from '../../pins/pool.ts'
-import type { GroupState } from '../../pins/safety/summary.ts'
+import { type Exposure, exposureOfCopies, levels, type Scenario } from '../../pins/safety/exposure.ts'
+import type { GroupState } from '../../pins/safety/verdict.ts'
 import type { Found, RecordCopy, Records } from '../../records/types.ts'
-import { type Exposure, exposureOfCopies, levels, type Scenario } from './decide.ts'
 
 export interface Check extends Scenario {
   self: PeerId

@@ -13,18 +13,8 @@ import { memberNamed, requireMember } from '../../node/membership.ts'
 import type { Online } from '../../node/online.ts'
 import { groupPrefix, isOfPin, keysOfSet, setOfKey } from '../../pins/group-keys.ts'
 import { type Pin, pinKey, pinPrefix } from '../../pins/pin.ts'
-import {
-  absentHeirs,
-  conclude,
-  type Exposure,
-  exposureOfRecord,
-  findingOf,
-  levels,
-  repeats,
-  Tally,
-  untracked,
-  worstOf,
-} from './decide.ts'
+import { type Exposure, levels, worstOf } from '../../pins/safety/exposure.ts'
+import { absentHeirs, conclude, exposureOfRecord, findingOf, repeats, Tally, untracked } from './decide.ts'
 import { type Check, exposureOfState, recordsBelow, statesOf, wantedPin } from './evidence.ts'
 import { contentRisk, diskRisk, type FolderCheck } from './folder-risk.ts'
 import { riskLimits } from './limits.ts'

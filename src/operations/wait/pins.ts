@@ -2,8 +2,10 @@
 // The pins are listed once; after that only the unfinished ones are checked.
 import { CID } from 'multiformats/cid'
 import type { WaitReason } from '../../api/wait.ts'
+import type { Doubt } from '../../pins/messages.ts'
 import type { Pins } from '../../pins/types.ts'
 import { listPins, type PinningDeps } from '../pins.ts'
+import { doubts } from '../safety.ts'
 import { obstacleOf, pinReasons } from './decide.ts'
 import { waitLimits } from './limits.ts'
 
@@ -58,11 +60,18 @@ export async function holdingReasons(
   except: readonly string[],
   signal: AbortSignal,
 ): Promise<WaitReason[]> {
-  const { reasons } = await pins.waiting({ except, signal })
+  const { reasons, isCopying, doubt, unreached } = await pins.waiting({ except, signal })
   const { reservedBytes } = pins.summary()
   const blocked = reasons.filter(({ cause }) => cause !== 'members')
+  const doubtReasons: Record<Doubt, WaitReason> = {
+    records: { kind: 'untracked', why: doubts.records },
+    damage: { kind: 'asking' },
+    silence: { kind: 'unreached', peers: unreached },
+  }
   return [
     ...(reservedBytes > 0 ? [{ kind: 'holding' as const, bytes: reservedBytes }] : []),
+    ...(isCopying ? [{ kind: 'copying' as const }] : []),
+    ...(doubt ? [doubtReasons[doubt]] : []),
     ...blocked.map(({ cause, why }) => ({ kind: obstacleOf(cause), why })),
   ]
 }

@@ -4,26 +4,39 @@
 import type { CID } from 'multiformats/cid'
 import type { Replication } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { lazy } from '../../base/lazy.ts'
 import { chunksOf } from '../../base/parallel.ts'
 import { keyOfBlock } from '../../core/block.ts'
 import { BlockIndex } from '../../core/block-index.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { walkBlocks } from '../../core/walk.ts'
-import type { BlockLevels, FolderHooks, FolderSet, Listed, Probed, Proven, ReplicatedFolder } from '../folder-set.ts'
-import { copiesOf } from '../pin.ts'
-import { type GroupState, holdersOf, isDown, isSubject, summarize } from '../safety/summary.ts'
+import type { BlockLevels, FolderSet, Listed, OpaqueState, Probed, Proven, ReplicatedFolder } from '../folder-set.ts'
+import type { GroupPin } from '../pin.ts'
+import { byOtherHolders } from '../safety/deletion.ts'
+import { type Parts, spreadOf, zonesIn } from '../safety/tolerance.ts'
+import {
+  type GroupState,
+  holdersOf,
+  isDown,
+  isSubject,
+  summarize,
+  withoutCopies,
+  withRecentCopies,
+} from '../safety/verdict.ts'
 import { Grouping } from './grouping.ts'
 import { groupLimits } from './limits.ts'
 import { LiveSet } from './live-set.ts'
 import { LostFileFinder } from './lost-files.ts'
 import { buildManifest, bytesOf, entryOf, noContents } from './manifest.ts'
+import { RecentCopies } from './recent-copies.ts'
 import type { UpkeepDeps } from './upkeep.ts'
 
 export class FolderGroups extends LiveSet implements FolderSet {
   readonly worker: Grouping
   readonly readable: FolderSet['readable']
   readonly #folder: ReplicatedFolder
-  readonly #hooks: FolderHooks
+  readonly #deps: UpkeepDeps
+  readonly #recent: RecentCopies
   readonly #lostFiles: LostFileFinder
   readonly #stopListening: () => void
 
@@ -31,10 +44,14 @@ export class FolderGroups extends LiveSet implements FolderSet {
     super(deps, folder.options.id)
     this.readable = deps.readable
     this.#folder = folder
-    this.#hooks = deps.hooks
+    this.#deps = deps
+    this.#recent = new RecentCopies(deps.clock)
     this.worker = new Grouping(folder, deps, this)
     this.#lostFiles = new LostFileFinder(folder, deps.hooks, this)
-    this.#stopListening = deps.store.onLost(() => this.worker.noteLoss())
+    this.#stopListening = deps.store.onLost(() => {
+      this.#recent.forget()
+      this.worker.noteLoss()
+    })
   }
 
   override [Symbol.dispose](): void {
@@ -57,23 +74,40 @@ export class FolderGroups extends LiveSet implements FolderSet {
 
   async status(options: Abortable): Promise<Replication> {
     const { state, options: opened } = this.#folder
-    const { cid } = state
+    const [{ cid }, { top }] = [state, state.state]
     const wasCovered = this.covered?.equals(cid) === true
     const states = await this.states(options)
     const isWorking = !opened.isView && !opened.isPaused
     const isCovered =
       (wasCovered && !this.mayHaveShrunk) || (!isWorking && cid && (await this.#isSubject(states, cid, options)))
-    const summary = summarize(states, this.#hooks.copies())
+    const { hooks, membership, presence } = this.#deps
+    const summary = summarize(states, hooks.copies(), zonesIn(membership))
     const { lost, isOutdated } = await this.#lostFiles.find(states, options)
-    const unproven = { ...summary, copies: 0, copiesWithAway: 0, holders: [], ...(lost && { lost }) }
+    const unproven = { ...withoutCopies(summary), ...(lost && { lost }) }
     if (lost?.files) return { ...unproven, state: 'unavailable' }
     // The losses must be those of the same state.
-    if (isCovered && !isOutdated && (!lost || cid === state.cid)) return { ...summary, ...(lost && { lost }) }
-    const why = this.#folder.options.isPaused
-      ? 'it is paused here, and its last changes have no copies'
-      : this.worker.failure
-    if (why !== undefined) return { ...unproven, state: 'waiting', why, cause: 'failing' }
-    return { ...unproven, state: summary.state === 'safe' ? 'copying' : summary.state }
+    const isProven = isCovered && !isOutdated && (!lost || cid === state.cid)
+    const why = opened.isPaused ? 'it is paused here, and its last changes have no copies' : this.worker.failure
+    if (!isProven && why !== undefined) return { ...unproven, state: 'waiting', why, cause: 'failing' }
+    const verdict = isProven ? { ...summary, ...(lost && { lost }) } : unproven
+    const recent = lost
+      ? undefined
+      : this.#recent.of(top?.names)?.map((some) => some.filter((peer) => presence.seesPeer(peer)))
+    return recent ? withRecentCopies(verdict, states, recent) : verdict
+  }
+
+  noteStaged({ top: next }: OpaqueState, stagers: Parts): void {
+    const [{ cid }, { top }] = [this.#folder.state, this.#folder.state.state]
+    const isCovered = this.covered?.equals(cid) && this.isCurrent && !this.mayHaveShrunk
+    const recorded = isCovered ? this.#listing().map(([, { proven = [] }]) => proven) : []
+    const recent = this.#recent.of(top?.names) ?? []
+    const before = spreadOf(recorded) > spreadOf(recent) ? recorded : recent
+    if (next && (!top || before.length > 0)) this.#recent.note(next.names, [...before, ...stagers])
+  }
+
+  /** The groups that list any block. */
+  #listing(): [string, GroupPin][] {
+    return [...this.records].filter(([, { group }]) => group.blocks > 0)
   }
 
   async #isSubject(states: readonly GroupState[], root: CID, options: Abortable): Promise<boolean> {
@@ -82,15 +116,11 @@ export class FolderGroups extends LiveSet implements FolderSet {
   }
 
   async isProvenElsewhere(): Promise<boolean> {
-    const { self, readable } = this.deps
+    const { self, readable, groups } = this.deps
     const isHolder = this.#folder.state.roots.keeps === 'all'
     const states = (await this.states({})).filter(({ pin }) => pin?.group.blocks !== 0)
-    const isHeld = (state: GroupState): boolean => {
-      const needed = Math.min(state.pin ? copiesOf(state.pin) : 0, state.report?.possible ?? 0) - Number(isHolder)
-      return holdersOf(state).filter((peer) => peer !== self).length >= Math.max(1, needed)
-    }
-    const hasOnlyCopy = this.ungrouped().some((cid) => readable.has(cid))
-    return states.length > 0 && states.every(isHeld) && this.worker.isLoaded && !this.mayHaveShrunk && !hasOnlyCopy
+    const isHeld = await groups.areJustified(states.map((state) => byOtherHolders(state, self, isHolder)))
+    return isHeld && this.worker.isLoaded && !this.mayHaveShrunk && !this.ungrouped().some((cid) => readable.has(cid))
   }
 
   async survey(options: Abortable): ReturnType<FolderSet['survey']> {
@@ -158,19 +188,32 @@ export class FolderGroups extends LiveSet implements FolderSet {
     return new Set(this.records.values().flatMap(({ holders }) => holders))
   }
 
-  async provenBy(count: number, options: Abortable): Promise<Proven | undefined> {
+  async provenBy(count: number, { top }: OpaqueState, options: Abortable): Promise<Proven | undefined> {
     const { groups, sealing } = this.deps
     if (!this.isCurrent) return undefined
-    const unproven = [...this.records].filter(([, { group, proven = [] }]) => group.blocks > 0 && proven.length < count)
-    const weak = (await groups.states(new Map(unproven), options)).filter((one) => holdersOf(one).length < count)
+    const listing = this.#listing()
+    const unproven = listing.filter(([, { proven = [] }]) => proven.length < count)
+    const states = await groups.states(new Map(unproven), options)
+    const weak = states.filter((one) => holdersOf(one).length < count)
+    const provers = new Map(listing.map(([key, { proven = [] }]) => [key, proven]))
+    for (const state of states) provers.set(state.key, holdersOf(state))
     const { covered } = this
     if (!covered) return undefined
+    const isNewest = top?.names.equals(this.#folder.state.state.top?.names)
+    if (top && isNewest && !this.mayHaveShrunk) this.#recent.note(top.names, [...provers.values()])
     const weakIndex = weak.filter(({ pin }) => pin?.group.kind !== 'data')
     // Waiting does not help a group that no machine has. The root is in no group while the index is being built again.
     const isReady = weakIndex.every((one) => one.report && isDown(one)) && this.groupOf(covered) !== undefined
-    const [keys, missing] = [new Set(weak.map(({ key }) => key)), new Set(this.ungrouped().map(keyOfBlock))]
+    const missing = new Set(this.ungrouped().map(keyOfBlock))
+    // The record may count machines that have gone away since.
+    const unconfirmed = lazy(async () => {
+      const cases = Array.from(provers, ([key, provers]) => ({ key, provers, needed: count }))
+      return new Set(provers.keys()).difference(new Set((await groups.justified(cases, options)).map(({ key }) => key)))
+    })
     const replaces = async (manifest: CID): Promise<boolean> => {
-      if (!isReady || keys.size + missing.size === 0) return isReady
+      if (!isReady) return false
+      const keys = await unconfirmed()
+      if (keys.size + missing.size === 0) return true
       const contents = await groups.contents({ cid: manifest.toString(), holders: groups.here() }, options)
       if (typeof contents !== 'object') return false
       const blocks = contents.live.flatMap((entry) => (sealing ? (sealing.plainOf(entry) ?? []) : entry.cid))

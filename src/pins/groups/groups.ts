@@ -17,7 +17,8 @@ import type { Probed } from '../folder-set.ts'
 import { prefixOfSet } from '../group-keys.ts'
 import { decodePinOf, encodePin, type GroupPin, isGroup, mergePins, type Pin, pinOf } from '../pin.ts'
 import type { PinRecord, PinRecords, PinsSettings } from '../ports.ts'
-import type { GroupState } from '../safety/summary.ts'
+import { isJustified, type Justification } from '../safety/deletion.ts'
+import type { GroupState } from '../safety/verdict.ts'
 import type { Sealing } from '../sealing.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import { type Contents, readManifest } from './manifest.ts'
@@ -127,6 +128,28 @@ export class Groups {
       if (ours && compareRevisions(ours, theirs) > 0) return { key, pin: ours, report: undefined, isBehind: true }
       return { key, pin: theirs, report }
     })
+  }
+
+  /** Those of the deletions that are justified now. Each machine that one of them relies on is asked once whether it is here. */
+  async justified<T extends Justification>(cases: readonly T[], { signal }: Abortable = {}): Promise<T[]> {
+    const { presence, peers, clock } = this.#deps
+    const here = new Set(cases.flatMap(({ provers }) => provers).filter((peer) => presence.seesPeer(peer)))
+    const promising = cases.filter((one) => isJustified(one, here))
+    const answering = new Set<PeerId>()
+    const askOne = async (peer: PeerId): Promise<void> => {
+      const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal })
+      const asking = withDeadline(clock, groupTimes.probeMs, `asking ${peer} before a deletion`, ask, { signal })
+      if ((await asking.catch(() => undefined))?.isDamaged === false) answering.add(peer)
+    }
+    await Promise.all([...here.intersection(new Set(promising.flatMap(({ provers }) => provers)))].map(askOne))
+    signal?.throwIfAborted()
+    return promising.filter((one) => isJustified(one, answering))
+  }
+
+  /** True if there are cases, and all are justified now. */
+  async areJustified(cases: readonly Justification[], options: Abortable = {}): Promise<boolean> {
+    const isPromising = cases.length > 0 && cases.every((one) => isJustified(one, new Set(one.provers)))
+    return isPromising && (await this.justified(cases, options)).length === cases.length
   }
 
   /** Asks this peer, then the members in `first`, then all others that are here, until each block is found. */

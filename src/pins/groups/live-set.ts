@@ -13,7 +13,8 @@ import type { Kind, WalkDeps } from '../../core/walk.ts'
 import type { StoredSet } from '../folder-set.ts'
 import { prefixOfSet } from '../group-keys.ts'
 import { type GroupPin, isWanted, mergePins } from '../pin.ts'
-import type { GroupState } from '../safety/summary.ts'
+import { byHolders } from '../safety/deletion.ts'
+import type { GroupState } from '../safety/verdict.ts'
 import type { Entry, Sealing } from '../sealing.ts'
 import { groupLimits } from './limits.ts'
 import { LiveIndex, openBasis } from './live-index.ts'
@@ -135,6 +136,10 @@ export class LiveSet implements StoredSet {
     const states = await this.deps.groups.states(new Map(this.records), options)
     for (const { key, pin, report } of states) if (report && pin) this.note(key, pin)
     return states.filter(({ key }) => this.records.has(key))
+  }
+
+  async makesRedundant(options: Abortable): Promise<boolean> {
+    return await this.deps.groups.areJustified((await this.states(options)).map(byHolders), options)
   }
 
   /** Blocks in the section `missing`, by group. */

@@ -16,7 +16,8 @@ import { PinsError } from '../errors.ts'
 import { isOfPin } from '../group-keys.ts'
 import { decodePinOf, encodePin, type GroupPin, isWanted } from '../pin.ts'
 import type { NamedRoots } from '../ports.ts'
-import { type GroupState, isReplicated } from '../safety/summary.ts'
+import { byHolders } from '../safety/deletion.ts'
+import type { GroupState } from '../safety/verdict.ts'
 import type { Groups } from './groups.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import { readManifest } from './manifest.ts'
@@ -156,14 +157,16 @@ export class LocalGroups implements Worker {
     const { groups, onLetGo } = this.#deps
     const asked = new Map(keys.filter((key) => this.#pending.has(key)).map((key) => [key, this.#all.get(key)!]))
     const states = await groups.states(new Map(Array.from(asked, ([key, { pin }]) => [key, pin])), options)
-    for (const state of states) {
-      const { key, pin, report } = state
+    const cases = states.map((state) => ({ ...byHolders(state), key: state.key }))
+    const replicated = new Set((await groups.justified(cases, options)).map(({ key }) => key))
+    for (const { key, pin, report } of states) {
       const local = asked.get(key)!
       if (pin && !isWanted(pin)) this.#unwanted.add(key)
       else this.#unwanted.delete(key)
       // The process may have ended, or the network failed, between writing the group and publishing it.
       if (!report) await groups.publish(key, local.pin, options)
-      else if (pin?.wishes.length === 0 || (await this.#isProven(state, options))) await this.#release(key, local, pin!)
+      else if (pin?.wishes.length === 0 || (replicated.has(key) && (await this.#hasNoOnlyCopy(pin!, options))))
+        await this.#release(key, local, pin!)
     }
     if (this.#writtenBytes >= groupLimits.collectBytes && states.some(({ key }) => !this.#pending.has(key))) {
       this.#writtenBytes = 0
@@ -173,15 +176,10 @@ export class LocalGroups implements Worker {
   }
 
   /** Blocks that were declared missing while this machine was away are in nobody's proof. */
-  async #isProven(state: GroupState, options: Abortable): Promise<boolean> {
+  async #hasNoOnlyCopy(pin: GroupPin, options: Abortable): Promise<boolean> {
     const { groups, readable } = this.#deps
-    if (!isReplicated(state)) return false
-    if (state.pin!.group.missing === 0) return true
-    const contents = await groups.withManifest(
-      state.pin!,
-      (reader, root) => readManifest(reader, root, options),
-      options,
-    )
+    if (pin.group.missing === 0) return true
+    const contents = await groups.withManifest(pin, (reader, root) => readManifest(reader, root, options), options)
     return contents?.missing.every(({ cid }) => !readable.has(cid)) === true
   }
 

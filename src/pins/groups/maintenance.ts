@@ -10,7 +10,8 @@ import { keyOfBlock } from '../../core/block.ts'
 import { BlockIndex } from '../../core/block-index.ts'
 import { walkBlocks } from '../../core/walk.ts'
 import type { GroupPin } from '../pin.ts'
-import { type GroupState, holdersOf, isReplicated } from '../safety/summary.ts'
+import { byHolders } from '../safety/deletion.ts'
+import { type GroupState, holdersOf } from '../safety/verdict.ts'
 import type { Entry } from '../sealing.ts'
 import { openBasis, plainEntries } from './live-index.ts'
 import type { LiveSet } from './live-set.ts'
@@ -133,11 +134,10 @@ export async function keepUnproven(set: LiveSet, written: Iterable<CID>, options
   const { local, groups, store } = set.deps
   const others = [...set.records].filter(([key, pin]) => !local.get(key)?.isPending && pin.group.blocks > 0)
   const states = await groups.states(new Map(others), options)
-  const weak = new Set(
-    states.flatMap((state) =>
-      isReplicated(state) && state.pin?.cid === local.get(state.key)?.pin.cid ? [] : [state.key],
-    ),
-  )
+  const current = states.filter(({ key, pin }) => pin?.cid === local.get(key)?.pin.cid)
+  const weak = new Set(states.map(({ key }) => key))
+  const cases = current.map((state) => ({ ...byHolders(state), key: state.key }))
+  for (const { key } of await groups.justified(cases, options)) weak.delete(key)
   const reliedOn = new Set<string>()
   const visit = (cid: CID): undefined => {
     const key = set.groupOf(cid)

@@ -29,7 +29,8 @@ import {
 import type { PinRecords, PinsDeps } from '../ports.ts'
 import type { Presence } from '../presence.ts'
 import { allProve, type ProofDeps, pickOf } from '../proof.ts'
-import { type GroupState, holdersOf, isReplicated, isUntracked } from '../safety/summary.ts'
+import { byHolders } from '../safety/deletion.ts'
+import { type GroupState, holdersOf, isUntracked } from '../safety/verdict.ts'
 import type { Upgrades } from '../upgrades.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import { isStuck } from './maintenance.ts'
@@ -231,7 +232,8 @@ export class PinSets implements Worker {
     const isAligned = ({ pin: group }: GroupState): boolean => group?.group.set !== undefined && hasWishesOf(group, pin)
     if (!states.every(isAligned)) await this.align(pin, pin.set!, { signal })
     if (pin.holders.length === 0 || !isWanted(pin)) return
-    if (!states.every((state) => isReplicated(state) && state.report?.enough)) return void this.#due.add(key)
+    const isEnough = states.every(({ report }) => report?.enough)
+    if (!isEnough || !(await groups.areJustified(states.map(byHolders), { signal }))) return void this.#due.add(key)
     await groups.update(key, (now) => now && { ...now, holders: [], proven: [] }, { signal })
   }
 
@@ -253,8 +255,8 @@ export class PinSets implements Worker {
     }
     if (!pin) return void (await groups.update(key, (now) => now ?? parentOf(group), { signal }))
     if (pin.set?.id === set.id) return
-    if (!pin.set || !(await this.states(pin.set, { signal })).every(isReplicated))
-      return await this.align(pin, set, { signal })
+    const newer = pin.set ? await this.states(pin.set, { signal }) : []
+    if (!(await groups.areJustified(newer.map(byHolders), { signal }))) return await this.align(pin, set, { signal })
     await end()
   }
 

@@ -5,7 +5,8 @@ import type { Membership } from '../../core/ports.ts'
 import type { Holdings } from '../holdings.ts'
 import { copiesOf, type Pin } from '../pin.ts'
 import type { Presence } from '../presence.ts'
-import { type GroupState, holdersOf, placesOf, summarize } from '../safety/summary.ts'
+import { zonesIn } from '../safety/tolerance.ts'
+import { type GroupState, holdersOf, placesOf, summarize } from '../safety/verdict.ts'
 import { infoOf } from '../status.ts'
 
 export function infoOfSet(
@@ -15,8 +16,9 @@ export function infoOfSet(
 ): PinInfo {
   const { membership } = deps
   const copies = copiesOf(pin)
-  const replication = summarize(states, copies)
-  const places = placesOf(states).map((place) => ({ ...place, zone: membership.member(place.peerId)?.zone ?? '' }))
+  const zoneOf = zonesIn(membership)
+  const { tolerates, ...replication } = summarize(states, copies, zoneOf)
+  const places = placesOf(states).map((place) => ({ ...place, zone: zoneOf(place.peerId) }))
   const sum = (count: (state: GroupState) => number): number => states.reduce((total, state) => total + count(state), 0)
   const fetched = ({ report }: GroupState): number =>
     report?.holders.reduce((total, { state, doneBytes }) => total + (state === 'fetching' ? doneBytes : 0), 0) ?? 0
@@ -37,6 +39,7 @@ export function infoOfSet(
   return {
     ...info,
     held,
+    ...(tolerates && { tolerates }),
     holders: [...new Set([...whole, ...here, ...states.flatMap(holdersOf)])].sort(),
     state: held >= copies ? 'held' : isMoving ? 'copying' : 'waiting',
     ...(why !== undefined && { why }),

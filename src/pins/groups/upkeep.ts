@@ -13,7 +13,6 @@ import type { FolderHooks, OpaqueState, ReplicatedFolder } from '../folder-set.t
 import { setOfKey } from '../group-keys.ts'
 import { type GroupPin, isTrash } from '../pin.ts'
 import type { Presence } from '../presence.ts'
-import { isReplicated } from '../safety/summary.ts'
 import type { Upgrades } from '../upgrades.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import type { LiveSet, LiveSetDeps } from './live-set.ts'
@@ -202,7 +201,7 @@ export class Upkeep {
     if (upgrades.pending().length > 0) return
     if (!(await hooks.legacy.hasPins({ signal }))) this.#dueMs.legacy += groupTimes.alignMs
     else if (
-      (await this.#set.states({ signal })).every(isReplicated) &&
+      (await this.#set.makesRedundant({ signal })) &&
       this.#set.ungrouped().length === 0 &&
       this.#set.covered?.equals(state.cid)
     )
@@ -241,7 +240,7 @@ export class Upkeep {
     const { clock } = this.#deps
     const { state } = this.#folder.state
     this.#dueMs.compact = clock.monotonicMs() + this.#pauseMs()
-    const mayDeduplicate = (await this.#set.states({ signal })).every(isReplicated)
+    const mayDeduplicate = await this.#set.makesRedundant({ signal })
     let isSkipped = false
     const isIncluded = (basis: Uint8Array, pin: GroupPin): boolean => {
       const result = this.#deps.hooks.includes(state, basis) || this.#isAbandoned(pin)

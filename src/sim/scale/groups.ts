@@ -147,7 +147,8 @@ function answerTo(request: Request, { manifest, leaf, clock }: Content): Answer 
   const head = { nowMs: Math.round(clock.nowMs()), usedBytes: 0 }
   if (request.kind === 'audit')
     return { ...head, kind: 'hashes', hashes: request.blocks.map(() => proofOf(request.nonce, leaf.bytes)) }
-  if (request.kind !== 'hold') return { ...head, kind: 'noted', level: undefined, freeBytes: undefined }
+  if (request.kind !== 'hold')
+    return { ...head, kind: 'noted', level: undefined, freeBytes: undefined, isDamaged: false }
   const held = {
     state: 'held',
     doneBytes: groupLimits.bytesMax,

@@ -1,9 +1,10 @@
-// What the reports on a set's groups say about the set as a whole. Pure: the least-replicated group decides, and a group
-// that nobody reports on counts as having no copy.
+// The verdict on a pin or folder, from the drivers' reports on its parts. Pure. The least-replicated part decides, and a part that
+// nobody reports on has no copy. tolerance.ts, exposure.ts and deletion.ts answer the other questions from the same evidence.
 import type { PlaceInfo, Replication } from '../../api/pins.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { DriverReport, ReportedHolder } from '../messages.ts'
 import { copiesOf, type GroupPin } from '../pin.ts'
+import { type Parts, spreadOf, toleranceOf, type ZoneOf } from './tolerance.ts'
 
 export interface GroupState {
   key: string
@@ -15,8 +16,18 @@ export interface GroupState {
   isBehind?: boolean
 }
 
-export function holdersOf({ report }: GroupState): PeerId[] {
+export function holdersOf({ report }: Pick<GroupState, 'report'>): PeerId[] {
   return report?.holders.flatMap(({ peer, state }) => (state === 'held' ? [peer] : [])) ?? []
+}
+
+/** What the parts tolerate now, and counting the machines that proved their copies before they went away. */
+export function toleratedBy(
+  states: readonly Pick<GroupState, 'report'>[],
+  zoneOf: ZoneOf,
+): Pick<Replication, 'tolerates'> {
+  const all = states.map((state) => [...holdersOf(state), ...(state.report?.absent ?? [])])
+  const [now, withAway] = [toleranceOf(states.map(holdersOf), zoneOf), toleranceOf(all, zoneOf)]
+  return now && withAway ? { tolerates: { now, withAway } } : {}
 }
 
 /** True if it has at least one proven copy, and as many as are wanted and possible. */
@@ -41,7 +52,7 @@ export function isUntracked({ report, isBehind }: GroupState): boolean {
 
 export const untrackedText = 'no machine that is here knows where some of its blocks are'
 
-export function isMoving({ report, isBehind }: GroupState): boolean {
+export function isMoving({ report, isBehind }: Pick<GroupState, 'report' | 'isBehind'>): boolean {
   return isBehind === true || report?.holders.some(({ state }) => state === 'fetching' || state === 'asked') === true
 }
 
@@ -53,16 +64,14 @@ export function isDown(state: GroupState): boolean {
   return report.holders.some(({ state }) => state === 'failing') || (!isMoving(state) && report.holders.length > 0)
 }
 
-export function summarize(all: readonly GroupState[], wanted: number): Replication {
+export function summarize(all: readonly GroupState[], wanted: number, zoneOf: ZoneOf = () => ''): Replication {
   const states = all.filter(({ pin }) => pin?.group.blocks !== 0)
-  const least = (count: (state: GroupState) => number): number =>
-    states.reduce((min, state) => Math.min(min, count(state)), states.length > 0 ? Number.POSITIVE_INFINITY : 0)
-  const copies = least((state) => holdersOf(state).length)
-  const copiesWithAway = least(({ report }) => report?.copiesWithAway ?? 0)
-  const holders = states
-    .map(holdersOf)
-    .reduce((common, next) => common.filter((peer) => next.includes(peer)), holdersOf(states[0] ?? unknown))
-  const counts = { wanted, copies, copiesWithAway, holders: holders.sort(), groups: all.length }
+  const [first = [], ...others] = states.map(holdersOf)
+  const copies = spreadOf([first, ...others])
+  const counted = states.map(({ report }) => report?.copiesWithAway ?? 0)
+  const copiesWithAway = counted.reduce((least, count) => Math.min(least, count), counted[0] ?? 0)
+  const holders = first.filter((peer) => others.every((some) => some.includes(peer))).sort()
+  const counts = { wanted, copies, copiesWithAway, holders, groups: all.length, ...toleratedBy(states, zoneOf) }
   if (states.some(isUntracked)) return { ...counts, state: 'unknown', why: untrackedText }
   // One copy is not safe, even where there can be no second one.
   const short = states.filter((state) => !isReplicated(state) || holdersOf(state).length < Math.min(2, wanted))
@@ -74,11 +83,27 @@ export function summarize(all: readonly GroupState[], wanted: number): Replicati
   return { ...counts, state: 'waiting', ...(why !== undefined && { why: why + kept }), ...(cause && { cause }) }
 }
 
+/** For a state that its groups do not list completely yet. */
+export function withoutCopies({ tolerates: _, ...verdict }: Replication): Replication {
+  const state = verdict.state === 'safe' ? 'copying' : verdict.state
+  return { ...verdict, state, copies: 0, copiesWithAway: 0, holders: [] }
+}
+
+/** Adds the copies that were confirmed a moment ago, unless a driver knows better. They never make the state `safe`. */
+export function withRecentCopies(verdict: Replication, states: readonly GroupState[], recent: Parts): Replication {
+  const doubted = new Set(placesOf(states).flatMap(({ peerId, state }) => (isHopeful(state) ? [] : [peerId])))
+  const settled = states.filter((state) => state.pin?.group.blocks !== 0 && !isMoving(state) && !isUntracked(state))
+  const parts = [...recent.map((some) => some.filter((peer) => !doubted.has(peer))), ...settled.map(holdersOf)]
+  const copies = Math.max(verdict.copies, spreadOf(parts))
+  return { ...verdict, copies, copiesWithAway: Math.max(verdict.copiesWithAway, copies) }
+}
+
+const isHopeful = (state: ReportedHolder['state']): boolean => state !== 'failing' && state !== 'away'
+
 export function keptText(copiesWithAway: number): string {
   return copiesWithAway >= 2 ? `; ${copiesWithAway} machines have it, counting those that are away` : ''
 }
 
-const unknown: GroupState = { key: '', pin: undefined, report: undefined }
 const worstFirst: readonly ReportedHolder['state'][] = ['away', 'failing', 'fetching', 'asked', 'held', 'full']
 
 /** Each member's part: the bytes that it has of all groups, and the state of the group it is furthest behind with. */
