@@ -42,7 +42,7 @@ export async function servedCluster(settings, options = {}) {
   const machines = await clusterOf(settings)
   const { id, secret } = await machines[0].peer.keys.create('test')
   const scope = new AsyncDisposableStack()
-  scope.defer(machines[Symbol.asyncDispose])
+  scope.use(machines)
   for (const machine of machines) {
     machine.serve = async () => {
       const { address } = scope.use(await openS3(machine.peer, { address: '127.0.0.1:0', ...options }))
