@@ -31,18 +31,27 @@ export class AsidePlaces {
   }
 
   /** Moves away what is at its path, and gives the new one. */
-  async move({ path, file }: Aside): Promise<string> {
-    const { files, root, asides } = this.#deps
-    const atHome = `${asides}/${file}`
-    if (await files.rename(root.at(path), atHome)) return atHome
+  async move(aside: Aside): Promise<string> {
+    const { path, file } = aside
     // A full disk has no block for the hidden directory, and deleting files is how space is made.
-    const there = await this.#makeHidden(path)
-      .then(async (folder) =>
-        (await files.rename(root.at(path), `${folder}/${file}`)) ? `${folder}/${file}` : undefined,
-      )
-      .catch((error: unknown) => (codeOf(error) === 'DISK_FULL' ? this.#moveBeside(path, file) : Promise.reject(error)))
+    const there = await this.moveFrom(this.#deps.root.at(path), aside).catch((error: unknown) =>
+      codeOf(error) === 'DISK_FULL' ? this.#moveBeside(path, file) : Promise.reject(error),
+    )
     if (there) return there
     throw new FilesError('DISK_FAILED', `'${path}' cannot be moved out of the way: it is on a disk of its own`)
+  }
+
+  /** Moves a file to where `aside` is kept, and gives that path. Undefined if it is on another disk. */
+  async moveFrom(from: string, { path, file }: Aside): Promise<string | undefined> {
+    const { files, asides } = this.#deps
+    if (await files.rename(from, `${asides}/${file}`)) return `${asides}/${file}`
+    const place = `${await this.#makeHidden(path)}/${file}`
+    return (await files.rename(from, place)) ? place : undefined
+  }
+
+  /** A hidden path in the directory of `aside`, at which `find` looks too. */
+  beside({ path, file }: Aside): string {
+    return `${this.#hiddenIn(folderOf(path))}-${file}`
   }
 
   /** Moves a file, under its own path, into a directory called `name` that is never cleaned up. Returns that directory. */

@@ -97,8 +97,10 @@ export class Asides {
     for (const aside of memory.asides()) {
       const { path, tag, cid, seen, mtimeMs = 0 } = aside
       const found = await places.find(aside)
-      if (found) storage.check(storedAside(aside, found.place))
-      const isThere = found !== undefined
+      const isStaged = found !== undefined && (await this.#isStaged(aside, found))
+      if (isStaged) await places.remove(found.place)
+      const isThere = found !== undefined && !isStaged
+      if (isThere) storage.check(storedAside(aside, found.place))
       const known = memory.get(path)
       if (isThere && known?.tag !== tag) continue
       const now = await files.look(root.at(path)).catch(() => undefined)
@@ -111,6 +113,16 @@ export class Asides {
       }
       if (changes.length > 0) await memory.write(changes)
     }
+  }
+
+  /** True if it is the new version, which was about to be exchanged with the old one, or what a power cut has left of that. */
+  async #isStaged({ path, seen }: Aside, { place, now }: { place: string; now: Seen }): Promise<boolean> {
+    const { memory, damage } = this.#deps
+    const { item } = memory.wanted(path) ?? memory.get(path) ?? {}
+    if (hasSameBytes(seen, now) || item?.type !== now.kind) return false
+    if (item.type !== 'file') return item.type === 'link'
+    const isAlike = Math.abs(now.mtimeMs - item.mtimeMs) < 2_000 && now.sizeBytes <= item.sizeBytes
+    return isAlike && (await damage.isRemnant(place, item.cid, true).catch(() => false))
   }
 
   /** The name of a file here that has the content and the time of a wanted one. */

@@ -127,6 +127,18 @@ export class MemoryFiles implements MemoryTree {
     this.#change(new Map(renamed), [from, to])
   }
 
+  /** Swaps what is at two paths, in one change. */
+  exchange(first: string, second: string): void {
+    const [a, b] = [this.#spelt(first), this.#spelt(second)]
+    const { changedMs } = this.#times()
+    const swapped = Array.from(this.#nodes, ([path, node]): [string, MemoryNode] => {
+      const [from, to] = isWithin(path, a) ? [a, b] : [b, a]
+      if (!isWithin(path, from)) return [path, node]
+      return [to + path.slice(from.length), path === from ? { ...node, changedMs } : node]
+    })
+    this.#change(new Map(swapped), [a, b])
+  }
+
   /** Takes away the disk that is mounted at a path; an empty folder is left, or nothing. The returned function brings it back. */
   unmount(path: string, { leaves = true } = {}): () => void {
     const hidden = [...this.#nodes].filter(([other]) => isWithin(other, path))

@@ -38,6 +38,7 @@ export interface MemoryTree {
   makeFolder(path: string): void
   setAttributes(path: string, attributes: Attributes): void
   rename(from: string, to: string): void
+  exchange(a: string, b: string): void
   delete(path: string): void
   sync(path: string): void
 }
@@ -51,6 +52,12 @@ export function processOf(tree: MemoryTree, gate: Gate): UserFiles {
     ...writing(tree, gate),
     ...naming(tree, gate),
     capabilities: async () => tree.capabilities,
+    exchange: async (a, b) => {
+      await gate()
+      const isPossible = tree.nodeAt(a) !== undefined && tree.nodeAt(a)?.device === tree.nodeAt(b)?.device
+      if (isPossible) tree.exchange(a, b)
+      return isPossible
+    },
     mountPoints: async () => new Set(tree.bindMounts),
     inUse: async (paths) => tree.openFiles.intersection(new Set(paths)),
     hasExtendedAttributes: async () => false,

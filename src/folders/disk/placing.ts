@@ -1,5 +1,5 @@
 // Putting things where they shall be on this disk, many at a time, and alone: nobody looks for changes meanwhile. What is in the way is
-// never overwritten: it is moved aside first, looked at once more there, and put back if somebody has just changed it. Before that
+// never overwritten: it is exchanged with the new file, or moved aside first, looked at once more there, and put back if somebody has just changed it. Before that
 // the disk remembers it, so that a crash between the two cannot make it seem deleted by somebody.
 import { sleep } from '../../base/clock.ts'
 import type { Turns } from '../../base/turns.ts'

@@ -1,4 +1,5 @@
 // Carries out the step that brings one path to what is wanted there. The caller has its turn, and makes the result durable.
+import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import type { BlockReader } from '../../core/ports.ts'
@@ -92,6 +93,8 @@ export class Steps {
       case 'replace':
         if (item!.type === 'file' && !one.temporary) throw changedHere(path)
         if (now!.kind === 'file' && one.temporary) lost = await files.inherit(place, one.temporary.path)
+        if (aside && (await this.#exchange(one, aside)))
+          return this.placed(one, (await files.look(place)) ?? seenOfGone(one), lost)
         if (aside) one.asidePlace = await this.#setAside(one, aside)
         else if (!(await files.removeFolder(place)))
           throw new FilesError('TARGET_EXISTS', `a folder with other things in it is where '${path}' shall be`)
@@ -157,7 +160,7 @@ export class Steps {
 
   async #put(one: Placement): Promise<Seen> {
     const { path, item } = one.wanted
-    const { files, root, store, readOnly } = this.#deps
+    const { files, root, readOnly } = this.#deps
     const place = root.at(path)
     let isFree = true
     if (item!.type === 'file')
@@ -166,14 +169,64 @@ export class Steps {
       // One that somebody has made just now, perhaps for what comes into it, is as good.
       if (!(await files.makeFolder(place))) isFree = (await files.look(place))?.kind === 'folder'
       if (isFree) await readOnly.setMode(path, ownersMode(item!))
-    } else {
-      const node = unixfsOf(await store.get(item!.cid))
-      if (node.type !== 'symlink') throw new FilesError('DAG_INVALID', `'${path}' is no link, as it should be`)
-      await files.makeLink(node.target, place)
-    }
+    } else await this.#makeLink(item!.cid, path, place)
     const now = await files.look(place)
     if (!isFree) throw changedHere(path)
     return now ? readOnly.shown(path, now) : seenOfGone(one)
+  }
+
+  async #makeLink(cid: CID, path: string, place: string): Promise<void> {
+    const node = unixfsOf(await this.#deps.store.get(cid))
+    if (node.type !== 'symlink') throw new FilesError('DAG_INVALID', `'${path}' is no link, as it should be`)
+    await this.#deps.files.makeLink(node.target, place)
+  }
+
+  /**
+   * Replaces a file or link without a moment in which its path is vacant: the new one is moved to the place for the old one, and
+   * the two are exchanged. False, with nothing changed, where the disk cannot do that.
+   */
+  async #exchange(one: Placement, aside: Aside): Promise<boolean> {
+    const { files, places } = this.#deps
+    const { path, wanted, temporary, journals, volume } = one
+    const item = wanted.item!
+    // SQLite would apply the old journals to the new database, so it has to be absent while they are removed.
+    if (item.type === 'folder' || journals.paths.length > 0 || volume.remote || !volume.stableInodes) return false
+    const source = temporary?.path ?? places.beside(aside)
+    if (item.type === 'link') await this.#makeLink(item.cid, path, source)
+    const staged = await places.moveFrom(source, aside).catch(() => undefined)
+    const fresh = await files.look(staged ?? source)
+    try {
+      if (staged === undefined || !(await this.#swapIn(one, aside, staged))) return false
+      one.asidePlace = staged
+      one.isMoved = temporary !== undefined
+      return true
+    } finally {
+      // If somebody has written to it meanwhile, it stays aside and returns as a conflict copy.
+      const now = one.asidePlace === undefined ? await files.look(staged ?? source) : undefined
+      if (now && fresh && hasSameBytes(fresh, now)) {
+        if (staged !== undefined) await files.rename(staged, source).then(() => places.vacated(staged))
+        if (!temporary) await files.remove(source)
+      }
+    }
+  }
+
+  /** Throws FILE_CHANGED, after exchanging them back, if the file that came out is not the one that was looked at. */
+  async #swapIn(one: Placement, aside: Aside, staged: string): Promise<boolean> {
+    const { files, root } = this.#deps
+    const place = root.at(one.path)
+    await this.#requireSameJournals(one, aside)
+    if (!(await files.exchange(staged, place))) return false
+    const old = await files.look(staged)
+    if (old && hasSameBytes(aside.seen, old)) return true
+    if (!(await files.exchange(staged, place))) await files.move(staged, place)
+    throw changedHere(one.path)
+  }
+
+  /** A program that opens a database makes journals, perhaps since this batch was looked at. */
+  async #requireSameJournals({ path, journals }: Placement, { seen }: Aside): Promise<void> {
+    const latest = (hasDatabaseSize(seen) && (await this.#deps.databases.journalsOf([path])).get(path)) || noJournals
+    const { journal } = withJournal({ ...seen, journal: undefined }, latest)
+    if (latest.paths.length !== journals.paths.length || journal !== seen.journal) throw changedHere(path)
   }
 
   async #adjust(item: Item, tag: string, { path, known, now, isMount, volume }: Placement): Promise<Known> {
@@ -196,13 +249,11 @@ export class Steps {
   }
 
   /** Gives the path where it is then. */
-  async #setAside({ path, journals }: Placement, aside: Aside): Promise<string> {
-    const { files, places, root, databases } = this.#deps
+  async #setAside(one: Placement, aside: Aside): Promise<string> {
+    const { files, places, root } = this.#deps
+    const { path, journals } = one
     const place = root.at(path)
-    // A program that opens a database makes journals, perhaps since this batch was looked at.
-    const latest = (hasDatabaseSize(aside.seen) && (await databases.journalsOf([path])).get(path)) || noJournals
-    const { journal } = withJournal({ ...aside.seen, journal: undefined }, latest)
-    if (latest.paths.length !== journals.paths.length || journal !== aside.seen.journal) throw changedHere(path)
+    await this.#requireSameJournals(one, aside)
     const to = await places.move(aside)
     const now = await files.look(to)
     if (now && hasSameBytes(aside.seen, now)) {

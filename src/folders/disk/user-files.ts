@@ -29,6 +29,7 @@ import {
   setAttributes,
   syncPath,
 } from '../../files/system/disk.ts'
+import { exchangePaths } from '../../files/system/exchange.ts'
 import { hasExtendedAttributes, inheritAttributes, type LocalAttribute } from '../../files/system/local-attributes.ts'
 import {
   addAll,
@@ -136,6 +137,8 @@ export interface UserFiles {
   moveAll(moves: { from: string; to: string }[]): Promise<(Seen | null | undefined | Error)[]>
   /** The same at once, to a path that nobody else uses; false if that is on another disk. */
   rename(from: string, to: string): Promise<boolean>
+  /** Swaps what is at two paths of one local disk, atomically. False if that was not possible, and nothing has changed. */
+  exchange(a: string, b: string): Promise<boolean>
   remove(path: string): Promise<void>
   setAttributes(path: string, attributes: Attributes): Promise<void>
   /** Resolves when a file, or the names in a folder, are on the disk for certain. */
@@ -261,6 +264,7 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
         return false
       }
     },
+    exchange: exchangePaths,
     remove,
     setAttributes: setKeepingBits,
     sync: syncPath,
