@@ -238,8 +238,10 @@ export const times = {
   machineNamesFirstMs: 2_000,
   /** up to this, which is also how often they are read while all is well. */
   machineNamesMostMs: 3_600_000,
-  /** How long a command waits for a member's list of members, and for the name of a machine that has just joined. */
+  /** How long a command waits for a member's list of members, */
   catchUpMs: 5_000,
+  /** and for the name of a member that is present and has not published one yet. */
+  machineNameWaitMs: 20_000,
   /** Whoever joins waits for so long to hear whether it is a member. */
   welcomeMs: 5_000,
   /** How often a peer that leaves looks whether all is handed off. */

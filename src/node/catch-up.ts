@@ -1,6 +1,7 @@
 // Asks the members that are present for what gossip would bring a moment later: who is a member, who has which rights, and what
 // the machines are called. Commands use it when they must not act on what this machine happens to know.
 import { type Abortable, withDeadline } from '../base/abort.ts'
+import { backOffMs } from '../base/backoff.ts'
 import { type Clock, sleep } from '../base/clock.ts'
 import type { PeerId } from '../core/peer.ts'
 import { times } from '../core/times.ts'
@@ -53,18 +54,24 @@ export async function learnMachines(
   const isKnown = (given: unknown): boolean => current().some(({ peer }) => peer === given || names.get(peer) === given)
   if (members.standing !== 'member' || typed.every(isKnown)) return
   const learn = async (signal: AbortSignal): Promise<void> => {
-    for (;;) {
+    for (let round = 1; ; round++) {
       const unreached = await catchUp(cluster, clock, signal).catch(() => undefined)
-      // A storage machine does not learn the names of the others.
+      // A storage machine does not learn the names of the others, and the first release has none.
       const areNamed =
         ledger.roleOf(members.self) === 'storage' ||
-        current().every(({ peer, liveness }) => liveness === 'dead' || names.has(peer))
+        current().every(
+          ({ peer, liveness }) => liveness === 'dead' || names.has(peer) || members.olderPeers().includes(peer),
+        )
       if (typed.every(isKnown) || (unreached?.length === 0 && areNamed)) return
-      await sleep(clock, times.proofPollMs, signal)
+      await sleep(
+        clock,
+        backOffMs(round, { firstMs: times.proofPollMs, mostMs: times.machineNamesFirstMs / 4 }),
+        signal,
+      )
     }
   }
   // The lookup then reports what is still unknown.
-  await withDeadline(clock, times.catchUpMs, 'asking for names', learn, { signal }).catch(() =>
+  await withDeadline(clock, times.machineNameWaitMs, 'asking for names', learn, { signal }).catch(() =>
     signal?.throwIfAborted(),
   )
 }

@@ -31,6 +31,7 @@ import { NodeError } from '../home/errors.ts'
 import { giveRole } from '../node/access/give-role.ts'
 import type { Components } from '../node/assemble.ts'
 import { Belonging } from '../node/belonging.ts'
+import { learnMachines } from '../node/catch-up.ts'
 import type { MachineNames } from '../node/machines.ts'
 import { forgetMember, memberInfos, requireMember } from '../node/membership.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
@@ -60,7 +61,7 @@ import { Uploads } from './served/uploads.ts'
 import { checkup, connectionsOf, wholeStatus } from './status.ts'
 import { Thumbnails, type ThumbnailsDeps } from './thumbnails/thumbnails.ts'
 import { peerTrash } from './trash.ts'
-import { waitForWork } from './wait/wait.ts'
+import { peerWait } from './wait/wait.ts'
 
 export class LocalPeer implements Peer {
   readonly #deps: OnlineDeps
@@ -84,6 +85,7 @@ export class LocalPeer implements Peer {
   readonly links: Links
   readonly overview: Overview
   readonly service: Peer['service']
+  readonly wait: Peer['wait']
   /** Who can open links. */
   readonly opening: Opening
   /** Resolves when the peer has ended by itself, with the reason. */
@@ -127,6 +129,7 @@ export class LocalPeer implements Peer {
     this.service = peerService(parts)
     const trash = { pinning: () => this.#pinning, online: () => this.#online }
     this.#trash = peerTrash({ ...trash, operations: this.#operations, reading: this.reading })
+    this.wait = peerWait({ ...parts, ...settings, ...trash })
     this.#startedMs = deps.clock.monotonicMs()
     this.page = new PageLinks(deps)
     this.#live = new Live(
@@ -256,7 +259,7 @@ export class LocalPeer implements Peer {
 
   forget(peer: string, options: Parameters<Peer['forget']>[1] = {}): Promise<{ peerId: PeerId }> {
     this.#needMember()
-    return this.#operations.run(options, (signal) => forgetMember(this.#needOnline(), peer, { ...options, signal }))
+    return this.#naming([peer], options, (signal) => forgetMember(this.#needOnline(), peer, { ...options, signal }))
   }
 
   readonly recover: Peer['recover'] = (options = {}) =>
@@ -271,7 +274,7 @@ export class LocalPeer implements Peer {
     this.#operations.run(options, (signal) => invitation(this.#needOnline(), { ...options, signal }, this.#deps.clock))
 
   readonly role: Peer['role'] = (machine, role, options = {}) =>
-    this.#operations.run(options, (signal) =>
+    this.#naming([machine], options, (signal) =>
       giveRole(this.#needOnline(), { machine, role, copies: this.#config.copies }, { signal }),
     )
 
@@ -280,7 +283,7 @@ export class LocalPeer implements Peer {
   }
 
   rotate({ exclude = [], ...options }: RotateOptions = {}): Promise<Rotated> {
-    return this.#operations.run(options, (signal) => this.#belonging.rotate(exclude, { signal }))
+    return this.#naming(exclude, options, (signal) => this.#belonging.rotate(exclude, { signal }))
   }
 
   status(): Promise<Status>
@@ -300,7 +303,7 @@ export class LocalPeer implements Peer {
     if (preview !== undefined) {
       if (ref !== undefined) throw new NodeError('REQUEST_INVALID', 'a preview is of all pins, not of one')
       const components = this.#needMember()
-      return await this.#operations.run(options, (signal) =>
+      return await this.#naming(/^forget=(.+)$/su.exec(preview)?.slice(1) ?? [], options, (signal) =>
         previewChange(components, this.machineNames, preview, { signal }),
       )
     }
@@ -321,13 +324,6 @@ export class LocalPeer implements Peer {
     yield* this.#operations.stream(options, (signal) => checkup(this.#deps, this.#config, this.#online, { signal }))
     yield await this.#operations.run(options, (signal) => this.thumbnails.check({ signal }))
   }
-
-  readonly wait: Peer['wait'] = (options = {}) =>
-    this.#operations.run(options, (signal) => {
-      const parts = { needOnline: () => this.#needOnline(), needFolders: () => this.#needFolders() }
-      const deps = { ...this.#deps, ...parts, pinning: this.#pinning, isInvited: this.#config.bootstrap.length > 0 }
-      return waitForWork(deps, { ...options, signal })
-    })
 
   readonly events: Peer['events'] = ({ since, ...options } = {}) =>
     this.#operations.stream(options, (signal) => this.#live.watch({ since, signal }))
@@ -353,6 +349,14 @@ export class LocalPeer implements Peer {
     // Meanwhile whoever asked for something hears why it failed.
     await Promise.race([this.#scope.close().catch(() => {}), sleep(this.#deps.clock, times.stopMs)])
     return why
+  }
+
+  /** Runs an operation that looks up these machines. */
+  #naming<T>(machines: readonly string[], options: Abortable, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    return this.#operations.run(options, async (signal) => {
+      await learnMachines(this.#needOnline(), machines, { clock: this.#deps.clock, signal })
+      return await work(signal)
+    })
   }
 
   #needMember(): Components {

@@ -57,7 +57,7 @@ export class Machine {
     return this.at(path)
   }
 
-  /** Undefined while it is absent, as it is for a moment when a folder replaces it. */
+  /** Undefined if there is no such file. */
   read(path) {
     try {
       return readFileSync(this.at(path))
@@ -101,13 +101,11 @@ export class Cluster extends Array {
     return machine
   }
 
-  /** Starts a machine that joins by the admin's invite, and waits until both list each other by name. */
+  /** Starts a machine that joins by the admin's invite, and waits until each answers the other. */
   async invite(admin, name, options = {}, settings = {}) {
     const machine = await this.start(name, settings)
     await machine.peer.join((await admin.peer.invite(options)).line)
     await meet(admin, machine)
-    await knowsNames(admin, [machine])
-    if (options.role !== 'storage') await knowsNames(machine, [admin])
     return machine
   }
 
@@ -161,14 +159,6 @@ export async function memberAt(machine, id) {
 export async function meet(a, b) {
   const sees = async (one, other) => typeof (await memberAt(one, other.id))?.used === 'number'
   await eventually('two machines have met', async () => (await sees(a, b)) && (await sees(b, a)))
-}
-
-/** A name arrives after its machine has become a member. */
-export function knowsNames(machine, others) {
-  return eventually('the names have arrived', async () => {
-    const names = await machine.peer.machines()
-    return others.every(({ id, settings }) => names[id] === settings.name)
-  })
 }
 
 export function sees(machine, count) {

@@ -17,6 +17,7 @@ import type { PrivateFolder } from '../../folders/private/private-folder.ts'
 import { formatRecoveryKey, parseRecoveryKey, recoveryKeyOf } from '../../folders/private/recovery-key.ts'
 import { searchLostFiles } from '../../folders/replication/lost-files.ts'
 import { NodeError } from '../../home/errors.ts'
+import { learnMachines } from '../../node/catch-up.ts'
 import { memberNamed } from '../../node/membership.ts'
 import type { Online } from '../../node/online.ts'
 import { recoverFrom, recoveryIdentityOf } from '../../node/recovery.ts'
@@ -39,6 +40,7 @@ export function folderAccess(deps: AccessDeps): Pick<PeerFolders, 'grant' | 'rev
     operations.run(options, async (signal) => {
       const { components } = needOnline()
       const folder = await needPrivate(deps, name, { signal })
+      await learnMachines(needOnline(), [machine], { clock: deps.clock, signal })
       const peer = machineNamed(needOnline(), folder, machine, { isFormerAllowed: level === 'none' })
       if (level !== 'none' && components.ledger.roleOf(peer) === 'storage')
         throw new CoreError(

@@ -14,6 +14,7 @@ import { times } from '../../core/times.ts'
 import { changesIn } from '../../folders/map/history.ts'
 import { type Config, readSettings } from '../../home/config.ts'
 import type { Home } from '../../home/home.ts'
+import { learnMachines } from '../../node/catch-up.ts'
 import type { Online } from '../../node/online.ts'
 import type { Store } from '../../store/open.ts'
 import type { Operations } from '../operations.ts'
@@ -56,9 +57,10 @@ export class Overview implements PeerOverview, Worker {
 
   risk: PeerOverview['risk'] = (machine, options = {}) => {
     const { operations, clock, config, needOnline } = this.#deps
-    return operations.run(options, (signal) =>
-      riskReport(needOnline(), { machine, copies: config().copies, clock, signal }),
-    )
+    return operations.run(options, async (signal) => {
+      if (machine !== undefined) await learnMachines(needOnline(), [machine], { clock, signal })
+      return await riskReport(needOnline(), { machine, copies: config().copies, clock, signal })
+    })
   }
 
   setup: PeerOverview['setup'] = ({ step, ...options } = {}) =>

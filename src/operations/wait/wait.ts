@@ -1,5 +1,7 @@
 // `wait`: the one signal that a peer has finished its work. It catches up with the members, and then follows each folder and
 // the pins until they are done or blocked. It exists only during a call, so a peer that nobody waits for pays nothing.
+
+import type { Peer } from '../../api/operations.ts'
 import type { Settled, SettledFolder, WaitOptions, WaitReason } from '../../api/wait.ts'
 import { abortable, withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
@@ -8,12 +10,14 @@ import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { formatTime } from '../../core/units.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
+import type { Config } from '../../home/config.ts'
 import { NodeError, UnsettledError } from '../../home/errors.ts'
 import { missingAdmission } from '../../node/access/give-role.ts'
 import { catchUp } from '../../node/catch-up.ts'
 import { requireMember } from '../../node/membership.ts'
 import type { Online } from '../../node/online.ts'
 import { requireCount, typedFolderName } from '../folders/arguments.ts'
+import type { Operations } from '../operations.ts'
 import type { PinningDeps } from '../pins.ts'
 import { decide, type FirstSeen } from './decide.ts'
 import { FolderWork } from './folder.ts'
@@ -25,15 +29,19 @@ export interface WaitDeps {
   clock: Clock
   needOnline: () => Online
   needFolders: () => AllFolders
-  pinning: PinningDeps
-  /** True if this machine was given the addresses of a cluster. */
-  isInvited: boolean
+  operations: Operations
+  pinning: () => PinningDeps
+  config: () => Pick<Config, 'bootstrap'>
 }
 
 type Check = (onStep: (reason: WaitReason) => void) => Promise<WaitReason[]>
 
-/** Throws UNSETTLED, FOLDER_UNKNOWN, NO_MEMBER and NO_PEER. */
-export async function waitForWork(deps: WaitDeps, { folder, timeoutMs, ...options }: WaitOptions): Promise<Settled> {
+/** The method throws UNSETTLED, FOLDER_UNKNOWN, NO_MEMBER and NO_PEER. */
+export function peerWait(deps: WaitDeps): Peer['wait'] {
+  return (options = {}) => deps.operations.run(options, (signal) => waitForWork(deps, { ...options, signal }))
+}
+
+async function waitForWork(deps: WaitDeps, { folder, timeoutMs, ...options }: WaitOptions): Promise<Settled> {
   if (timeoutMs !== undefined) requireCount('timeoutMs', timeoutMs)
   if (folder !== undefined && typeof folder !== 'string') throw new NodeError('REQUEST_INVALID', 'folder must be text')
   const { components } = deps.needOnline()
@@ -89,7 +97,7 @@ class Waiting {
     const trouble = missingAdmission(components) ?? members.trouble
     if (trouble) return [{ kind: 'excluded', why: `${trouble.what}; ${trouble.mend}` }]
     if (peers.length > 0) return [{ kind: 'unreached', peers }]
-    if (!this.#deps.isInvited || members.claims().length > 1) return []
+    if (this.#deps.config().bootstrap.length === 0 || members.claims().length > 1) return []
     // The only address of a cluster's first machine may be that of a hub.
     const isAlone =
       host.network.connected().length > 0 && this.#deps.clock.monotonicMs() - sinceMs >= waitLimits.aloneMs
@@ -103,7 +111,7 @@ class Waiting {
     // A folder without a directory leaves nothing here when this machine loses it.
     const isLost = ({ access, isKnown }: OpenFolder): boolean => access === 'none' || isKnown === false
     const open = (folders?.all() ?? []).filter((one) => one.options.path !== undefined || !isLost(one))
-    const pins = new PinWork(this.#deps.pinning, components.pins)
+    const pins = new PinWork(this.#deps.pinning(), components.pins)
     const [settled] = await Promise.all([
       Promise.all(open.map((one) => this.#folder(one))),
       isStorage || this.#follow(() => pins.check(this.#signal)),
