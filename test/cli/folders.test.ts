@@ -23,11 +23,12 @@ async function tree(folder: string): Promise<Record<string, string>> {
   for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {
     const path = join(entry.parentPath, entry.name)
     if (/\.potluck-\d+-/.test(entry.name)) continue
-    found[path.slice(folder.length + 1)] = entry.isFile() ? await readFile(path, 'utf8').catch(() => '…') : '/'
+    found[path.slice(folder.length + 1)] = entry.isFile() ? await readFile(path, 'utf8') : '/'
   }
   return found
 }
 
+/** The changes must travel by themselves. */
 async function isSame(expected: Record<string, string>): Promise<void> {
   for (const folder of [here, there])
     await until(`${folder} has what it should`, async () => {
@@ -38,6 +39,11 @@ async function isSame(expected: Record<string, string>): Promise<void> {
         return false
       }
     })
+}
+
+/** `potluck wait` on each in turn. */
+async function waitOn(...peers: RunningPeer[]): Promise<void> {
+  for (const peer of peers) done(await peer.run('wait', '--timeout', '100s'))
 }
 
 function cidOf(text: string): string {
@@ -58,7 +64,6 @@ before(async () => {
 
 test('a folder that is shared on one machine and opened on another is the same on both, whoever changes it', async () => {
   assert.deepEqual(done(await anna.run('folder', 'share', here)), { name: 'photos', path: here })
-  await until('ben knows it', async () => (await ben.run('folder', 'ls')).lines.length === 1)
   done(await ben.run('folder', 'open', 'photos', there))
   await isSame({ 'one.txt': 'one', sub: '/', 'sub/.hidden': 'two' })
   await writeFile(join(there, 'one.txt'), 'changed')
@@ -140,11 +145,10 @@ test('whatever two machines do at the same time, and however often one is killed
   }
   // Whatever there is at the end is kept, and changes no more.
   const last = new Set([...Object.values(await tree(here)), ...Object.values(await tree(there))])
-  await until('both have the same, and say so', async () => {
-    const ran = await Promise.all([anna, ben].map((peer) => peer.run('folder', 'status', 'photos')))
-    const isCalm = ran.every(({ lines: [status] }) => status?.state === 'in step' || status?.state === 'conflicts')
-    return isCalm && isDeepStrictEqual(await tree(here), await tree(there))
-  })
+  await waitOn(anna, ben, anna, ben)
+  assert.deepEqual(await tree(here), await tree(there))
+  for (const peer of [anna, ben])
+    assert.match(String(done(await peer.run('folder', 'status', 'photos')).state), /in step|conflicts/)
   const now = new Set(Object.values(await tree(here)))
   for (const text of last) {
     if (now.has(text) || !texts.has(text)) continue
@@ -159,7 +163,8 @@ test('whatever two machines do at the same time, and however often one is killed
 test('a folder that is closed keeps its files and hears of nothing more', async () => {
   done(await ben.run('folder', 'close', 'photos'))
   await writeFile(join(here, 'later.txt'), 'later')
-  await until('anna has taken it in', async () => (await anna.run('folder', 'status')).lines[0]?.files === 4)
+  await waitOn(anna, ben)
+  assert.equal(done(await anna.run('folder', 'status')).files, 4)
   assert.deepEqual(await tree(there), { 'one.txt': 'by anna', 'new.txt': 'by ben', sub: '/', 'sub/a': 'first' })
   assert.equal((await ben.run('folder', 'status', 'photos')).code, 3)
 })
@@ -183,7 +188,8 @@ test('a folder that was ended comes back from the trash with its versions, also 
   assert.equal((await cleo.run('ls', 'photos')).lines.length, 4)
   const third = program.path('of cleo')
   done(await cleo.run('folder', 'open', 'photos', third))
-  await until('all is there', async () => isDeepStrictEqual(await tree(third), await tree(here)))
+  await waitOn(cleo)
+  assert.deepEqual(await tree(third), await tree(here))
   assert.ok((await cleo.run('folder', 'versions', 'photos', 'one.txt')).lines.some(({ cid }) => cid === cidOf('one')))
   done(await cleo.run('folder', 'rm', 'photos'))
 })
@@ -221,11 +227,8 @@ test('what cannot be shared is refused with a reason', async () => {
   await mkdir(program.path('bare'))
   done(await anna.run('folder', 'share', program.path('bare')))
   done(await anna.run('folder', 'share', there, '--send-only', '--name', 'sent'))
-  for (const name of ['bare', 'sent'])
-    await until(`${name} is in step`, async () => {
-      const [status] = (await anna.run('folder', 'status', name)).lines
-      return status?.state === 'in step'
-    })
+  await waitOn(anna)
+  for (const name of ['bare', 'sent']) assert.equal(done(await anna.run('folder', 'status', name)).state, 'in step')
   const costOf = async (...flags: string[]) => (await anna.run('folder', 'status', 'again', ...flags)).lines[0]?.disk
   assert.deepEqual([typeof (await costOf()), typeof (await costOf('--disk'))], ['undefined', 'object'])
   assert.match((await anna.run('ls', 'bare')).stderr, /it is empty, is being read for the first time/)
@@ -246,8 +249,9 @@ test('files that were added by reference are no copy of a folder that has the sa
   done(await ben.run('add', '--reference', '--no-pin', card))
   assert.equal(await referenced(), 2_800_000)
   done(await anna.run('folder', 'share', album))
-  await until('ben has opened it', async () => (await ben.run('folder', 'open', 'album', opened)).code === 0)
-  await until('all is there', async () => isDeepStrictEqual(await tree(opened), pictures))
+  done(await ben.run('folder', 'open', 'album', opened))
+  await waitOn(anna, ben)
+  assert.deepEqual(await tree(opened), pictures)
   assert.equal(await referenced(), 0)
 })
 
@@ -258,20 +262,20 @@ test('one command without a time undoes rm -rf of the folder itself, and private
   await utimes(join(keys, 'own', 'key'), 1_000, 1_000)
   await writeFile(join(keys, 'list'), 'list')
   const all = await tree(keys)
-  const has = (files: number) =>
-    until(`it has ${files} files`, async () => done(await anna.run('folder', 'status', 'keys')).files === files)
+  const has = async (files: number) =>
+    assert.partialDeepStrictEqual(done(await anna.run('wait', 'keys')).folders, [{ files }])
   done(await anna.run('folder', 'share', keys))
   await has(2)
   assert.equal((await anna.run('folder', 'restore', 'keys')).code, 2)
   const [beside, got] = [program.path('keys beside'), program.path('keys got')]
   done(await anna.run('folder', 'restore', 'keys', '--at', new Date().toISOString(), '-o', beside))
-  const get = () => ben.run('get', 'keys/own', '-o', join(got, 'own'), '--preserve-mode', '--preserve-mtime')
-  await until('ben has got it', async () => (await get()).code === 0)
+  done(await ben.run('get', 'keys/own', '-o', join(got, 'own'), '--preserve-mode', '--preserve-mtime'))
   await rm(join(keys, 'list'))
   await has(1)
   await rm(keys, { recursive: true })
   assert.equal(done(await anna.run('folder', 'restore', 'keys')).files, 2)
-  await until('all is back', async () => isDeepStrictEqual(await tree(keys), all))
+  await has(2)
+  assert.deepEqual(await tree(keys), all)
   for (const top of [beside, got]) {
     const [folder, file] = [await stat(join(top, 'own')), await stat(join(top, 'own', 'key'))]
     assert.deepEqual([folder.mode & 0o777, file.mode & 0o777, file.mtimeMs], [0o700, 0o600, 1_000_000])
@@ -293,8 +297,22 @@ test('undoing deletions leaves what was added and edited together with them', as
   await writeFile(join(keys, 'own', 'key'), 'another secret')
   const expected = { ...(await tree(keys)), list: 'list' }
   anna = await program.start('anna')
-  await until('it is undone', async () => (await anna.run('folder', 'restore', 'keys')).code === 0)
-  await until('the file is back', async () => 'list' in (await tree(keys)))
+  await waitOn(anna)
+  done(await anna.run('folder', 'restore', 'keys'))
+  await waitOn(anna)
   assert.deepEqual(await tree(keys), expected)
   assert.equal(done(await anna.run('folder', 'status', 'keys')).files, 3)
+})
+
+test('wait says why it cannot finish, and has an exit code for each failure', async () => {
+  done(await anna.run('folder', 'pause', 'keys'))
+  const paused = await anna.run('wait')
+  assert.deepEqual([paused.code, JSON.parse(paused.stderr).error.reasons], [4, [{ kind: 'paused', folder: 'keys' }]])
+  done(await anna.run('folder', 'resume', 'keys'))
+  await writeFile(join(program.path('keys'), 'late'), 'late')
+  const late = await anna.run('wait', 'keys', '--timeout', '1ms')
+  assert.equal(late.code, 4)
+  assert.match(JSON.parse(late.stderr).error.message, /^not done after .*: \w/)
+  assert.equal((await anna.run('wait', 'nothing')).code, 3)
+  assert.equal((await program.run(program.path('no home'), ['wait'])).code, 6)
 })

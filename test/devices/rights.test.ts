@@ -12,7 +12,6 @@ import { legacyRoutes } from '../../src/http/legacy.ts'
 import { folderRules } from '../../src/operations/devices/allowlist.ts'
 import { deviceError } from '../../src/operations/devices/errors.ts'
 import { Cluster } from '../twins/cluster.ts'
-import { until } from '../twins/until.ts'
 import { content, onLoopback, Phone } from './phone.ts'
 
 const machines = new Cluster()
@@ -26,7 +25,7 @@ await peer.folders.create('diary', { private: true })
 const taxes = await peer.folders.put('taxes', 'beach return.txt', content('income'))
 await peer.folders.put('diary', 'beach day.txt', content('dear diary'))
 await peer.names.set('beach name', 'value')
-await until('the photo is shared', async () => (await nas.folder('photos')).files === 1)
+await peer.wait({ folder: 'photos' })
 await peer.folders.put('photos', 'a', content('a'))
 const writer = await Phone.pair(nas, { folders: ['photos'] })
 const reader = await Phone.pair(nas, { folders: ['photos'], readOnly: true })

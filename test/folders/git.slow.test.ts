@@ -2,12 +2,14 @@
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { existsSync, mkdirSync } from 'node:fs'
-import { test } from 'node:test'
+import { after, test } from 'node:test'
 import { promisify } from 'node:util'
 import { isGitTransient } from '../../src/folders/git/transient.ts'
-import { eventually, type Member, openPair } from './pair.ts'
+import { clusterOf, eventually, type Machine, settle, synced } from '../twins/cluster.ts'
 
-const { anna, ben, synced } = await openPair()
+const cluster = await clusterOf([{ name: 'Anna MacBook' }, { name: 'ben' }])
+const [anna, ben] = cluster
+after(() => cluster[Symbol.asyncDispose]())
 
 const prelude = `git() { command git -c user.name=n -c user.email=n@example.org -c protocol.file.allow=always "$@"; }
 init() { git init -q --template= -b main "$@"; }
@@ -15,7 +17,7 @@ commit() { echo $1 >$1; git add $1; git commit -qm $1; }
 push() { git update-ref refs/heads/main $(git commit-tree -m $1 $2 $(git mktree </dev/null)); }
 `
 const env = { PATH: process.env.PATH, GIT_CONFIG_NOSYSTEM: '1', GIT_OPTIONAL_LOCKS: '0' }
-function sh(member: Member, name: string, script: string) {
+function sh(member: Machine, name: string, script: string) {
   const cwd = member.at('code', name)
   mkdirSync(cwd, { recursive: true })
   return promisify(execFile)('sh', ['-ec', prelude + script], { cwd, env })
@@ -40,30 +42,28 @@ const cases: Record<string, { setup?: string; cd?: string; a?: string; b?: strin
 test('repositories that were changed on both machines', { skip: process.platform === 'win32' }, async (context) => {
   const all = Object.entries(cases)
   for (const [name, { setup = 'init; commit base' }] of all) await sh(anna, name, setup)
-  anna.write('code', { 'loose/.git/refs/heads/busy.lock': '' })
+  anna.writeAll('code', { 'loose/.git/refs/heads/busy.lock': '' })
   await anna.peer.folders.share(anna.at('code'))
   await ben.peer.folders.open('code', ben.at('code'))
-  await synced('code')
+  await synced(cluster, 'code')
   assert.ok(!existsSync(ben.at('code/loose/.git/refs/heads/busy.lock')))
-  await Promise.all([anna, ben].map(({ peer }) => peer[Symbol.asyncDispose]()))
-  anna.write('code', { 'loose/.git/refs/heads/busy.lock': null })
+  await Promise.all(cluster.map((member) => member.stop()))
+  anna.writeAll('code', { 'loose/.git/refs/heads/busy.lock': null })
   for (const [name, { cd = '', a = 'commit a', b = 'commit b' }] of all)
     await Promise.all([sh(anna, `${name}/${cd}`, a), sh(ben, `${name}/${cd}`, b)])
-  for (const [member, name] of [
-    [anna, 'Anna MacBook'],
-    [ben, 'ben'],
-  ] as const) {
-    await member.start(name)
-    await eventually('it has scanned', async () => (await member.status('code')).behind.every(({ peerId }) => peerId))
+  for (const member of cluster) {
+    await member.start()
+    await eventually('it has scanned', async () => (await member.folder('code')).behind.every(({ peerId }) => peerId))
   }
   await ben.peer.join((await anna.peer.invite()).line)
   const extras = all.reduce((sum, [, { extra = 1 }]) => sum + extra, 0)
   await eventually('only refs are in conflict', async () => {
-    await synced('code')
-    const { conflicts } = await ben.status('code')
+    await settle(cluster)
+    const { conflicts } = await ben.folder('code')
     return conflicts.length >= extras && conflicts.every(({ path }) => !path.includes(' '))
   })
-  const { conflicts } = await anna.status('code')
+  await synced(cluster, 'code')
+  const { conflicts } = await anna.folder('code')
   assert.equal(conflicts.find(({ file }) => file === 'gc-one/.git/refs/heads/main')?.machine, 'Anna-MacBook')
   for (const { peer } of [anna, ben]) await peer.folders.close('code')
   for (const [name, { cd = '', extra = 1, log = 'a b base' }] of all)

@@ -6,7 +6,7 @@ import { after, test } from 'node:test'
 import { systemClock } from '../../src/base/clock.ts'
 import { openApiServer } from '../../src/http/server.ts'
 import { Sessions } from '../../src/http/sessions.ts'
-import { bytesOf, clusterOf, eventually, MiB } from '../twins/cluster.ts'
+import { bytesOf, clusterOf, MiB } from '../twins/cluster.ts'
 
 const cluster = await clusterOf([{ copies: 1 }, { copies: 1 }])
 const [here, there] = cluster
@@ -110,7 +110,8 @@ test('private folders, folders that are not open here, links and conflict copies
   }
   symlinkSync('both.txt', there.at('far/link'))
   await there.peer.folders.share(there.at('far'))
-  await eventually('the file can be read', async () => (await textAt('far/both.txt')) === 'from there')
+  await there.peer.wait({ folder: 'far' })
+  assert.equal(await textAt('far/both.txt'), 'from there')
   assert.match(await textAt('far?format=zip'), /from there/)
   assert.match(await textAt('far/link'), /symbolic link/)
   assert.equal((await Array.fromAsync(here.peer.folders.list())).find(({ name }) => name === 'far').files, null)
@@ -118,7 +119,7 @@ test('private folders, folders that are not open here, links and conflict copies
   await here.peer.folders.open('far', here.at('far'))
   const sides = async () =>
     (await Array.fromAsync(here.peer.folders.files('far'))).filter(({ type }) => type === 'file')
-  await eventually('there is a conflict', async () => (await sides()).length === 2)
+  await here.peer.wait({ folder: 'far' })
   const texts = (await sides()).map(({ name, cid }) => textAt(`far/${encodeURIComponent(name)}?cid=${cid}`))
   assert.deepEqual((await Promise.all(texts)).sort(), ['from here', 'from there'])
 })

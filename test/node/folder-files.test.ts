@@ -1,31 +1,21 @@
 // Changing a shared folder without a shell: content goes in as a stream, what was there stays as a version, and the disk follows.
 import assert from 'node:assert/strict'
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { readdir, readFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { after, before, test } from 'node:test'
+import { after, test } from 'node:test'
 import type { FolderEntry } from '../../src/api/folder-files.ts'
 import { codeOf } from '../../src/base/errors.ts'
-import { Home } from '../../src/home/home.ts'
-import type { LocalPeer } from '../../src/operations/local-peer.ts'
-import { openPeer } from '../../src/operations/open.ts'
+import { Cluster } from '../twins/cluster.ts'
 import { until } from '../twins/until.ts'
 
-const directory = await mkdtemp(join(tmpdir(), 'potluck-files-'))
-const path = join(directory, 'photos')
-let peer: LocalPeer
-before(async () => {
-  await mkdir(join(path, 'summer'), { recursive: true })
-  await writeFile(join(path, 'summer', 'beach.txt'), 'sand')
-  const flags = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
-  peer = await openPeer({ home: new Home(join(directory, 'home')), online: true, doing: 'start', flags })
-  await peer.folders.share(path)
-  await until('the disk has been read', async () => (await list()).length === 1)
-})
-after(async () => {
-  await peer[Symbol.asyncDispose]()
-  await rm(directory, { recursive: true, force: true })
-})
+const cluster = new Cluster()
+const machine = await cluster.start('anna')
+const [{ peer, directory }, path] = [machine, machine.at('photos')]
+machine.write('photos/summer/beach.txt', 'sand')
+await peer.folders.share(path)
+await peer.wait()
+after(() => cluster[Symbol.asyncDispose]())
 
 const list = (file?: string): Promise<FolderEntry[]> => Array.fromAsync(peer.folders.files('photos', file))
 const textAt = (file: string) => readFile(join(path, file), 'utf8').catch(codeOf)
@@ -36,12 +26,15 @@ async function* pieces(...texts: string[]) {
 test('what is put there is on the disk, and replaces nothing for good', async () => {
   const put = await peer.folders.put('photos', 'summer/new/sea.txt', pieces('wa', 'ter'), { modifiedMs: 1_000 })
   assert.deepEqual([put.file, put.size], ['summer/new/sea.txt', 5])
-  await until('the disk follows', async () => (await textAt('summer/new/sea.txt')) === 'water')
+  await peer.wait()
+  assert.equal(await textAt('summer/new/sea.txt'), 'water')
   await peer.folders.put('photos', 'summer/beach.txt', pieces('stones'))
-  await until('the disk follows', async () => (await textAt('summer/beach.txt')) === 'stones')
+  await peer.wait()
+  assert.equal(await textAt('summer/beach.txt'), 'stones')
   const [{ at } = { at: '' }] = await Array.fromAsync(peer.folders.versions('photos', 'summer/beach.txt'))
   await peer.folders.restore('photos', Date.parse(at) - 1, { file: 'summer/beach.txt' })
-  await until('it is as it was', async () => (await textAt('summer/beach.txt')) === 'sand')
+  await peer.wait()
+  assert.equal(await textAt('summer/beach.txt'), 'sand')
   assert.deepEqual(
     (await list('summer')).map(({ name, type, size, files }) => [name, type, size, files]),
     [
@@ -85,10 +78,12 @@ test('names that lead elsewhere, or are taken, are refused before anything is ke
 test('what is deleted can be had again', async () => {
   await peer.folders.put('photos', 'old/a', pieces('a'))
   await peer.folders.put('photos', 'old/b', pieces('b'))
-  await until('the disk follows', async () => (await textAt('old/b')) === 'b')
+  await peer.wait()
+  assert.equal(await textAt('old/b'), 'b')
   assert.equal((await peer.folders.delete('photos', 'old/a')).files, 1)
   assert.equal((await peer.folders.delete('photos', 'old')).files, 1)
-  await until('the disk follows', async () => (await textAt('old/b')) === 'ENOENT')
+  await peer.wait()
+  assert.equal(await textAt('old/b'), 'ENOENT')
   const changes = await Array.fromAsync(peer.folders.versions('photos', 'old'))
   const deleted = changes.filter(({ change }) => change === 'deleted').map((one) => one.path)
   assert.deepEqual(deleted.sort(), ['old/a', 'old/b'])

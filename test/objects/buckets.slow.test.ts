@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { after, before, describe, test } from 'node:test'
-import { has, leaksIn } from '../private/readers.ts'
-import { bytesOf, Cluster, clusterOf, eventually, MiB } from '../twins/cluster.ts'
+import { leaksIn } from '../private/readers.ts'
+import { bytesOf, Cluster, clusterOf, eventually, MiB, settle } from '../twins/cluster.ts'
 import { client, grant } from './buckets.ts'
 
 describe('a bucket on three members', () => {
@@ -79,8 +79,11 @@ describe('a bucket on three members', () => {
     )
     const [, , laptop] = cluster
     await laptop.peer.folders.open('bucket', laptop.at('disk/bucket'))
-    await has(laptop, 'disk/bucket/a/b', 'a/b')
-    await has(laptop, 'disk/bucket/=s3=../x', '../x')
+    await settle(cluster)
+    assert.deepEqual(
+      ['a/b', '=s3=../x'].map((path) => String(laptop.read(`disk/bucket/${path}`))),
+      ['a/b', '../x'],
+    )
     assert.deepEqual(readdirSync(laptop.at('disk')), ['bucket'])
     laptop.write('disk/bucket/from disk.txt', 'typed')
     await eventually('the file is an object', async () => (await a.text('from disk.txt')) === 'typed')
@@ -93,9 +96,8 @@ describe('a bucket on three members', () => {
     laptop.write('disk/bucket/both', 'from the disk')
     await a.put('both', 'from S3')
     await laptop.peer.folders.resume('bucket')
-    await eventually('there is a conflict', async () =>
-      (await cluster[0].folder('bucket')).conflicts.some((one) => JSON.stringify(one).includes('both')),
-    )
+    await settle(cluster)
+    assert.match(JSON.stringify((await cluster[0].folder('bucket')).conflicts), /both/)
     assert.deepEqual(await a.keys({ prefix: 'both' }), ['both'])
     await a.delete('both')
     assert.deepEqual(await b.keys({ prefix: 'both' }), [])
@@ -156,11 +158,8 @@ test('a private bucket counts storage machines, and shows nothing to those who s
     assert.deepEqual(leaksIn(machine.at('home'), ['-secret', 'confidential', key.secret]), [])
   await anna.peer.folders.grant('diary', 'ben')
   await eventually('the key works there', () => ben.peer.keys.byId(key.id))
-  await eventually('ben reads it', () =>
-    client(ben, 'diary', key)
-      .keys()
-      .catch(() => {}),
-  )
+  await settle([anna, ben])
+  assert.deepEqual(await client(ben, 'diary', key).keys(), ['name-secret'])
   await client(ben, 'diary', key).put('name-secret', 'from ben')
   assert.equal(await client(anna, 'diary', key).text('name-secret'), 'from ben')
   await anna.peer.folders.revoke('diary', 'ben')

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
-import { bytesOf, clusterOf, eventually, MiB, proven, sees } from '../twins/cluster.ts'
+import { bytesOf, clusterOf, eventually, MiB, proven, sees, settle } from '../twins/cluster.ts'
 
 test('a member that restarts alone knows its folders, its own copy and the names of the others', async () => {
   const small = { capacity: 32 * MiB, copies: 1 }
@@ -16,8 +16,7 @@ test('a member that restarts alone knows its folders, its own copy and the names
   for (const name of names) await proven(anna, name, 1, 1)
   const { cid } = await anna.peer.add(anna.write('film', bytesOf(12 * MiB, 1)), { copies: 3, wait: 3 })
   const known = async () => Object.values(await anna.peer.machines()).sort()
-  await eventually('all names are known', async () => (await known()).length === 3)
-  await sees(anna, 3)
+  await settle(machines)
   for (const machine of machines) await machine.stop()
   await anna.start()
   assert.deepEqual(await known(), ['m0', 'm1', 'm2'])

@@ -1,9 +1,9 @@
 // Folders as groups, with real peers: proofs, repair, spreading, lean machines and purging.
 import assert from 'node:assert/strict'
-import { rmSync } from 'node:fs'
+import { readFileSync, rmSync } from 'node:fs'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
-import { bytesOf, clusterOf, digest, eventually, MiB, proven, says, sees } from '../twins/cluster.ts'
+import { bytesOf, clusterOf, digest, eventually, MiB, proven, says, sees, settle } from '../twins/cluster.ts'
 
 test('a machine with the folder open gets back an earlier version whose blocks it has lost', async () => {
   await using machines = await clusterOf([{}, {}])
@@ -12,12 +12,13 @@ test('a machine with the folder open gets back an earlier version whose blocks i
   anna.write('photos/a.jpg', first)
   await anna.peer.folders.share(anna.at('photos'))
   await ben.peer.folders.open('photos', ben.at('photos'))
+  await settle(machines)
   await proven(ben, 'photos', 2, 1)
   const { cid } = (await Array.fromAsync(ben.peer.folders.files('photos', '')))[0]
   anna.write('photos/a.jpg', second)
-  await eventually('the edit arrives', () => ben.read('photos/a.jpg')?.equals(second))
+  await eventually('the edit arrives', () => readFileSync(ben.at('photos/a.jpg')).equals(second))
   await proven(ben, 'photos', 2)
-  await says(ben, /safe on 2 machines/)
+  assert.match((await ben.peer.status()).safety.message, /safe on 2 machines/)
   for (const path of ben.blockFiles()) rmSync(path, { force: true })
   await ben.peer.verify()
   await eventually('the blocks are back', () => ben.blockBytes() >= 6 * MiB)
@@ -71,15 +72,14 @@ test('two lean machines store the folder once each, and say that it has no prove
   for (let at = 1; at <= 10; at++) anna.write(`films/${at}.mov`, bytesOf(4 * MiB, at))
   await anna.peer.folders.share(anna.at('films'), { lean: true })
   await ben.peer.folders.open('films', ben.at('films'), { lean: true })
-  await eventually('nobody is asked to hold it any more', async () => {
-    const { state, files, replication } = await ben.folder('films')
-    return state === 'in step' && files === 10 && replication.cause === 'members'
-  })
+  await settle(machines)
+  const { state, files, replication } = await ben.folder('films')
+  assert.deepEqual([state, files, replication.cause], ['in step', 10, 'members'])
   assert.deepEqual(
     machines.map((machine) => machine.blockBytes()),
     [0, 0],
   )
-  await says(ben, /films has no proven copy/)
+  assert.match((await ben.peer.status()).safety.message, /films has no proven copy/)
 })
 
 test('writes without a directory leave the writer once others have proven them', async () => {

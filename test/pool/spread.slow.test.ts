@@ -71,7 +71,8 @@ test('content that fits stays whole, and its groups follow the pin into the tras
   })
   await members[0].peer.pinRemove(cid)
   await members[1].peer.pinRestore(cid)
-  await eventually('it is held again', async () => (await adder.peer.status(cid)).held === 2)
+  await adder.peer.wait()
+  assert.equal((await adder.peer.status(cid)).held, 2)
   await members[2].peer.pinRemove(cid, { now: true })
   await eventually('its space is free', async () => {
     for (const { peer } of machines) await peer.gc()

@@ -1,8 +1,8 @@
 // What real peers tell a user about private folders and lost access.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
-import { Cluster, eventually, proven, says } from '../twins/cluster.ts'
-import { has, open, refusal } from './readers.ts'
+import { Cluster, proven, says, settle } from '../twins/cluster.ts'
+import { open, refusal } from './readers.ts'
 
 describe('answers about private folders', () => {
   const machines = new Cluster()
@@ -30,7 +30,7 @@ describe('answers about private folders', () => {
     await anna.peer.folders.create('scans', { private: true })
     await ben.peer.folders.create('scans')
     await anna.peer.folders.grant('scans', 'ben')
-    await eventually('ben knows both', async () => (await listedOn(ben, 'scans')).length === 2)
+    await settle(machines)
     const [plain, { id }] = await listedOn(ben, 'scans')
     assert.equal(plain.id, undefined)
     const [status] = await Array.fromAsync(ben.peer.folders.status(id))
@@ -39,8 +39,7 @@ describe('answers about private folders', () => {
 
   test('a revoked machine does not call its directory safe', async () => {
     await anna.peer.folders.grant('diary', 'ben')
-    await open(ben, 'diary')
-    await has(ben, 'diary/note.txt', 'confidential')
+    await open(ben, 'diary', { 'note.txt': 'confidential' })
     await anna.peer.folders.revoke('diary', 'ben')
     await says(ben, /changes to diary stay on this disk/)
     assert.equal((await ben.folder('diary')).replication, undefined)
@@ -50,8 +49,8 @@ describe('answers about private folders', () => {
   test('a machine that becomes storage does not count the copies of its former folders', async () => {
     anna.write('recipes/soup.txt', 'salt')
     await anna.peer.folders.share(anna.at('recipes'))
-    await open(ben, 'recipes')
-    await has(ben, 'recipes/soup.txt', 'salt')
+    await anna.peer.wait({ folder: 'recipes' })
+    await open(ben, 'recipes', { 'soup.txt': 'salt' })
     await proven(anna, 'recipes', 2, 1)
     await anna.peer.role('ben', 'storage')
     await says(ben, /changes to recipes stay on this disk/)

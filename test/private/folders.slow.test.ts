@@ -48,11 +48,9 @@ describe('a private folder', () => {
 
   test('synchronizes with a machine that is granted access, with its versions', async () => {
     anna.write('diary/notes-secret.txt', 'the second confidential note')
-    await anna.peer.folders.scan('diary')
+    await anna.peer.wait()
     await anna.peer.folders.grant('diary', 'm1')
-    await open(ben, 'diary')
-    await has(ben, 'diary/holiday/beach-secret.jpg', photo)
-    await has(ben, 'diary/notes-secret.txt', 'the second confidential note')
+    await open(ben, 'diary', { 'holiday/beach-secret.jpg': photo, 'notes-secret.txt': 'the second confidential note' })
     const versions = await Array.fromAsync(ben.peer.folders.versions('diary', 'notes-secret.txt'))
     assert.equal(String(await ben.cat(versions.at(-1).cid)), 'the first confidential note')
     ben.write('diary/reply.txt', 'from ben')
@@ -67,7 +65,8 @@ describe('a private folder', () => {
 
   test('takes no changes from a read-only machine, until it may write', async () => {
     await anna.peer.folders.grant('diary', 'm1', { readOnly: true })
-    await eventually('ben only receives', async () => (await ben.folder('diary'))?.mode === 'receive')
+    await ben.peer.wait()
+    assert.equal((await ben.folder('diary')).mode, 'receive')
     ben.write('diary/unsent.txt', 'local')
     anna.write('diary/later.txt', 'still arrives')
     await has(ben, 'diary/later.txt', 'still arrives')
@@ -86,7 +85,8 @@ describe('a private folder', () => {
   test('hides later changes from a revoked machine, whose own edits stay on its disk', async () => {
     const { key } = await ben.peer.folders.key('diary')
     await anna.peer.folders.revoke('diary', 'm1')
-    await eventually('ben has heard', async () => /no longer has access/.test((await ben.folder('diary'))?.why))
+    await assert.rejects(ben.peer.wait(), { reasons: [{ kind: 'revoked', folder: 'diary' }] })
+    assert.match((await ben.folder('diary')).why, /no longer has access/)
     ben.write('diary/rejected.txt', 'mine')
     anna.write('diary/after.txt', 'written after the revocation')
     const status = await proven(anna, 'diary', 3, 6)

@@ -13,16 +13,17 @@ export const refusal =
     return true
   }
 
+/** Waits until a change has arrived by itself. */
 export function has(machine, path, content) {
   return eventually(`${machine.settings.name} has ${path}`, () => machine.read(path)?.equals(Buffer.from(content)))
 }
 
-/** Opens a folder as soon as its keys and its definition have arrived. */
-export async function open(machine, name, options) {
-  await eventually(`${machine.settings.name} knows ${name}`, async () =>
-    (await Array.fromAsync(machine.peer.folders.list())).some((one) => one.name === name),
-  )
-  await machine.peer.folders.open(name, machine.at(name), options)
+/** Opens a folder, and checks that these files are there once `wait` returns. */
+export async function open(machine, name, files) {
+  await machine.peer.folders.open(name, machine.at(name))
+  await machine.peer.wait({ folder: name })
+  for (const [path, content] of Object.entries(files))
+    assert.ok(machine.read(`${name}/${path}`)?.equals(Buffer.from(content)), path)
 }
 
 /** Every form in which a CID could be stored or shown. */

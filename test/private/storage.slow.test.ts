@@ -4,8 +4,8 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { relative } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { lineLog } from '../../src/base/log.ts'
-import { bytesOf, Cluster, digest, eventually, MiB, meet, proven } from '../twins/cluster.ts'
-import { formsOf, has, leaksIn, open, refusal } from './readers.ts'
+import { bytesOf, Cluster, digest, eventually, MiB, meet, proven, settle } from '../twins/cluster.ts'
+import { formsOf, leaksIn, open, refusal } from './readers.ts'
 
 describe('storage machines', () => {
   const photo = bytesOf(3 * MiB, 1)
@@ -82,14 +82,12 @@ describe('storage machines', () => {
     for (const store of stores) await meet(anna, store)
     ben = await machines.invite(anna, 'ben', { role: 'member' }, settings)
     await anna.peer.folders.grant('diary', 'ben')
-    await open(ben, 'diary')
-    await has(ben, 'diary/holiday/beach-secret.jpg', photo)
-    await has(ben, 'diary/notes-secret.txt', 'the first confidential note')
+    await open(ben, 'diary', { 'holiday/beach-secret.jpg': photo, 'notes-secret.txt': 'the first confidential note' })
     const atMs = Date.now()
     ben.write('diary/notes-secret.txt', 'pay the ransom')
     rmSync(ben.at('diary/holiday'), { recursive: true })
-    await has(anna, 'diary/notes-secret.txt', 'pay the ransom')
-    await eventually('the photo is deleted', () => !anna.read('diary/holiday/beach-secret.jpg'))
+    await settle([ben, anna], { folder: 'diary' })
+    assert.deepEqual(anna.readAll('diary'), { 'notes-secret.txt': 'pay the ransom' })
     const { folders } = ben.peer
     for (const attempt of [
       () => folders.purge('diary', 'holiday'),
@@ -99,9 +97,9 @@ describe('storage machines', () => {
       await assert.rejects(attempt, refusal('ROLE_REFUSED', /admin/))
     await anna.peer.folders.revoke('diary', 'ben')
     await anna.peer.folders.restore('diary', atMs)
-    await has(anna, 'diary/holiday/beach-secret.jpg', photo)
-    await has(anna, 'diary/notes-secret.txt', 'the first confidential note')
     await proven(anna, 'diary', 5, 2)
+    assert.ok(anna.read('diary/holiday/beach-secret.jpg').equals(photo))
+    assert.equal(String(anna.read('diary/notes-secret.txt')), 'the first confidential note')
   })
 
   test('give the folder back for its key after a rotation, and nothing else', async () => {

@@ -4,7 +4,17 @@ import assert from 'node:assert/strict'
 import { rmSync, writeFileSync } from 'node:fs'
 import test from 'node:test'
 import type { RiskReport } from '../../src/api/risk.ts'
-import { bytesOf, Cluster, clusterOf, eventually, type Machine, MiB, memberAt, proven } from '../twins/cluster.ts'
+import {
+  bytesOf,
+  Cluster,
+  clusterOf,
+  eventually,
+  type Machine,
+  MiB,
+  memberAt,
+  proven,
+  settle,
+} from '../twins/cluster.ts'
 
 const itemsOf = ({ findings }: RiskReport, kind: string, severity: string): string[] =>
   findings.filter((one) => one.kind === kind && one.severity === severity).flatMap(({ items }) => items)
@@ -154,9 +164,8 @@ test('lean files, pauses, local changes and unshareable files are never called s
   laptop.write('notes/a.txt', bytesOf(MiB, 4))
   await laptop.peer.folders.share(laptop.at('notes'))
   await lean.peer.folders.open('notes', lean.at('notes'), { lean: true, mode: 'receive' })
-  await eventually('the file has arrived', async () => lean.read('notes/a.txt') !== undefined)
-  // The laptop hears of the lean machine some time after that has fetched the file.
-  const report = await reportWhen(laptop, ({ findings }) => findings[0]?.obstacles[0]?.reason === 'lean')
+  await settle(machines)
+  const report = await laptop.peer.overview.risk()
   assert.deepEqual(itemsOf(report, 'files', 'loss'), ['a.txt'])
   assert.deepEqual(report.findings[0].obstacles, [{ reason: 'lean', peerId: lean.id, machine: 'm1' }])
   await reportWhen(lean, ({ verdict }) => verdict === 'nothing')

@@ -1,9 +1,10 @@
 // The harness for tests of clusters: real peers in this process, on loopback. `settle` is built on `wait`; polling is for what
 // `wait` does not promise.
+import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { dirname, join, relative } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { seededRandom } from '../../src/base/random.ts'
 import { Home } from '../../src/home/home.ts'
@@ -26,6 +27,11 @@ export function bytesOf(size, seed) {
 }
 
 export const digest = (bytes) => createHash('sha256').update(bytes).digest('hex')
+
+function filesIn(directory) {
+  const entries = readdirSync(directory, { recursive: true, withFileTypes: true })
+  return entries.filter((entry) => entry.isFile()).map(({ parentPath, name }) => join(parentPath, name))
+}
 
 export class Machine {
   peer
@@ -66,6 +72,31 @@ export class Machine {
     }
   }
 
+  /** `null` deletes. */
+  writeAll(directory, files) {
+    for (const [name, content] of Object.entries(files))
+      if (content === null) rmSync(this.at(directory, name), { recursive: true })
+      else this.write(join(directory, name), content)
+  }
+
+  /** The text of every file below a directory, by its path. */
+  readAll(directory) {
+    return Object.fromEntries(
+      filesIn(this.at(directory)).map((path) => [relative(this.at(directory), path), readFileSync(path, 'utf8')]),
+    )
+  }
+
+  history(name) {
+    return Array.fromAsync(this.peer.folders.versions(name))
+  }
+
+  /** Waits until a change has reached the history by itself. */
+  hears(name, change, path) {
+    return eventually(`${path} is ${change} in ${name}`, async () =>
+      (await this.history(name)).some((one) => one.path === path && one.change === change),
+    )
+  }
+
   async cat(ref) {
     return Buffer.concat(await Array.fromAsync(this.peer.cat(ref), (piece) => Buffer.from(piece)))
   }
@@ -75,8 +106,7 @@ export class Machine {
   }
 
   blockFiles() {
-    const entries = readdirSync(this.at('home/blocks'), { recursive: true, withFileTypes: true })
-    return entries.filter((entry) => entry.isFile()).map(({ parentPath, name }) => join(parentPath, name))
+    return filesIn(this.at('home/blocks'))
   }
 
   blockBytes() {
@@ -118,7 +148,7 @@ export class Cluster extends Array {
 /** One machine for each of the settings, all members of one cluster. */
 export async function clusterOf(settings) {
   const cluster = new Cluster()
-  for (const [at, one] of settings.entries()) cluster.create(`m${at}`, one)
+  for (const [at, one] of settings.entries()) cluster.create(one.name ?? `m${at}`, one)
   try {
     await Promise.all(cluster.map((machine) => machine.start()))
     const { line } = await cluster[0].peer.invite()
@@ -152,6 +182,16 @@ export async function settle(machines, { folder, despite = [] } = {}) {
   throw new Error(`the machines still change after ${roundsMax} rounds`)
 }
 
+/** Settles one folder, and checks that every machine has the same in a directory and says so. */
+export async function synced(machines, name) {
+  await settle(machines, { folder: name })
+  const all = await Promise.all(machines.map((machine) => machine.folder(name)))
+  for (const { state, machines: count, cid, behind } of all) {
+    assert.match(state, /in step|conflicts/, JSON.stringify(behind))
+    assert.deepEqual([count, cid], [machines.length, all[0].cid])
+  }
+}
+
 export async function memberAt(machine, id) {
   return (await Array.fromAsync(machine.peer.members())).find(({ peerId }) => peerId === id)
 }
@@ -182,18 +222,12 @@ export async function says(machine, pattern) {
   })
 }
 
-/** Waits until a machine's status shows the folder in step with so many proven copies. */
+/** Waits for a folder on one machine, and checks its proven copies and its files. Returns its status. */
 export async function proven(machine, name, copies, files) {
-  let last = {}
-  await eventually(`${name} has ${copies} copies`, async () => {
-    last = await machine.folder(name)
-    return (
-      last.replication.copies >= copies && last.state !== 'syncing' && (files === undefined || last.files === files)
-    )
-  }).catch((error) => {
-    throw new Error(`${error.message}: ${JSON.stringify(last)}`)
-  })
-  return last
+  const { folders } = await machine.peer.wait({ folder: name, timeoutMs: deadlineMs })
+  assert.ok(folders[0].copies >= copies, `${name} has ${folders[0].copies} of ${copies} copies`)
+  if (files !== undefined) assert.equal(folders[0].files, files)
+  return await machine.folder(name)
 }
 
 export async function secretsAt(machine) {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { after, test } from 'node:test'
 import { ExchangeError } from '../../src/exchange/errors.ts'
-import { bytesOf, clusterOf, eventually, MiB } from '../twins/cluster.ts'
+import { bytesOf, clusterOf, MiB } from '../twins/cluster.ts'
 import { answerOf, basic, propertiesIn, serve } from './served.ts'
 
 const cluster = await clusterOf([{ capacity: 64 * MiB }])
@@ -237,7 +237,8 @@ test('a move between folders leaves what was changed while it copied', async (t)
 test('what Windows and Finder ask for is answered, and reaches the disk', async () => {
   machine.write('disk/first', 'from the disk')
   await peer.folders.share(machine.at('disk'))
-  await eventually('the file is listed', async () => (await dav.status('HEAD', '/disk/first')) === 200)
+  await peer.wait({ folder: 'disk' })
+  assert.equal(await dav.status('HEAD', '/disk/first'), 200)
   const time = 'Wed, 01 Jan 2020 00:00:00 GMT'
   await dav.send('PUT', '/disk/w', {}, 'from Windows')
   await patch(
@@ -248,7 +249,8 @@ test('what Windows and Finder ask for is answered, and reaches the disk', async 
     getlastmodified: time,
     Win32FileAttributes: '20',
   })
-  await eventually('the file is on the disk', () => machine.read('disk/w')?.toString() === 'from Windows')
+  await peer.wait({ folder: 'disk' })
+  assert.equal(String(machine.read('disk/w')), 'from Windows')
   const quota = '<propfind xmlns="DAV:"><prop><quota-available-bytes/><quota-used-bytes/></prop></propfind>'
   assert.equal((await list('/disk/', '0', quota))['/disk/']['quota-used-bytes'], '25')
   assert.ok(Number((await list('/', '0', quota))['/']['quota-available-bytes']) <= 64 * MiB)

@@ -75,7 +75,8 @@ test('the last admin stays, and so does the only holder of a pin', async () => {
   await assert.rejects(ann.peer.role(ben.id, 'storage'), refusal(/only holder of/))
   await ann.peer.config('capacity', '1GB')
   await ann.peer.pinAdd(cid, { wait: 1 })
-  await eventually('the copy is proven', () => ann.peer.role(ben.id, 'storage').catch(() => false))
+  await ann.peer.wait()
+  await ann.peer.role(ben.id, 'storage')
 })
 
 test('the only reader of a private folder cannot leave, join another cluster, become storage or be forgotten', async () => {

@@ -7,7 +7,6 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { uploadFile } from '../../../src/cli/upload.ts'
 import { uploadLimits } from '../../../src/operations/served/uploads.ts'
 import { Cluster } from '../../twins/cluster.ts'
-import { until } from '../../twins/until.ts'
 import { cidOf, MiB, namesIn, noise, streamOf, upload } from './content.ts'
 
 test('an upload survives a broken stream, a restart and a collection, and has the CID of a shared file', async () => {
@@ -121,11 +120,11 @@ for (const isPrivate of [false, true])
     writeFileSync(holder.at('photos/x.jpg'), photo)
     await holder.peer.folders.share(holder.at('photos'), { private: isPrivate })
     if (isPrivate) await holder.peer.folders.grant('photos', 'other')
-    await holder.peer.folders.scan('photos')
+    await holder.peer.wait({ folder: 'photos' })
     const { folders } = other.peer
     const claim = { file: 'x.jpg', cid: await cidOf(photo), size: photo.length }
     const check = () => folders.uploadCheck('photos', claim.file, claim.cid, claim.size).catch(() => ({}))
-    await until('the photo is listed', async () => (await check()).offset === claim.size)
+    assert.equal((await check()).offset, claim.size)
     assert.deepEqual(await upload(folders, 'photos', 'x.jpg', photo), ['skipped', 'x.jpg', 0])
     await holder.stop()
     assert.deepEqual(await check(), { offset: 0 })
