@@ -26,6 +26,8 @@ test('a lone machine is done with its one copy, and says what blocks a folder', 
   await assert.rejects(a.peer.wait({ timeoutMs: -1 }), { code: 'REQUEST_INVALID' })
   a.write('notes/three', 'three')
   assert.equal((await kindsOf(a.peer.wait({ timeoutMs: 0 }))).length, 1)
+  a.write('notes/three', 'three, changed')
+  assert.equal((await kindsOf(a.peer.wait({ signal: AbortSignal.timeout(1) }))).length, 1)
   await a.peer.folders.pause('notes')
   assert.deepEqual(await kindsOf(a.peer.wait()), ['paused'])
   await a.peer.folders.resume('notes')

@@ -53,12 +53,14 @@ async function waitForWork(deps: WaitDeps, { folder, timeoutMs, ...options }: Wa
     waiting = new Waiting(deps, signal, options.onProgress)
     return waiting.run(folder)
   }
-  if (timeoutMs === undefined) return await run(options.signal ?? new AbortController().signal)
+  const { signal = new AbortController().signal } = options
   try {
-    return await withDeadline(deps.clock, timeoutMs, 'waiting', run, options)
+    return await (timeoutMs === undefined ? run(signal) : withDeadline(deps.clock, timeoutMs, 'waiting', run, options))
   } catch (error) {
-    if (options.signal?.aborted || codeOf(error) !== 'TIMED_OUT') throw error
-    throw unsettled(`not done after ${formatTime(timeoutMs)}`, waiting?.reasons ?? [])
+    // AbortSignal.timeout is the other way to set a limit.
+    if (signal.aborted ? signal.reason?.name !== 'TimeoutError' : codeOf(error) !== 'TIMED_OUT') throw error
+    const limit = timeoutMs === undefined || signal.aborted ? 'in time' : `after ${formatTime(timeoutMs)}`
+    throw unsettled(`not done ${limit}`, waiting?.reasons ?? [])
   }
 }
 
