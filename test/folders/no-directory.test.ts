@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, statSync } from 'node:fs'
 import { text } from 'node:stream/consumers'
 import { after, test } from 'node:test'
-import { clusterOf, type Machine, settle, synced } from '../twins/cluster.ts'
+import { clusterOf, eventually, type Machine, settle, synced } from '../twins/cluster.ts'
 
 const cluster = await clusterOf([{ name: 'Anna MacBook' }, { name: 'ben' }])
 const [anna, ben] = cluster
@@ -41,8 +41,7 @@ test('reading a folder does not open it, and a machine that only writes is never
   assert.ok((await openOn(ben)).includes('read'))
   await ben.peer.folders.pause('read')
   await put(anna, 'read', 'c', 'c')
-  await anna.peer.wait({ folder: 'read' })
-  assert.equal((await anna.folder('read')).state, 'in step')
+  await eventually('anna is in step', async () => (await anna.folder('read')).state === 'in step')
   assert.deepEqual([anna.readAll('read'), (await anna.folder('read')).machines], [{ a: 'a', c: 'c' }, 1])
 })
 

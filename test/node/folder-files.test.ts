@@ -1,7 +1,6 @@
 // Changing a shared folder without a shell: content goes in as a stream, what was there stays as a version, and the disk follows.
 import assert from 'node:assert/strict'
 import { readdir, readFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { FolderEntry } from '../../src/api/folder-files.ts'
@@ -92,7 +91,7 @@ test('what is deleted can be had again', async () => {
 
 test('folders that could be shared are shown, those that are with their names', async () => {
   const { folders, above } = await peer.folders.places(directory)
-  assert.equal(above, tmpdir())
+  assert.equal(above, cluster.directory)
   assert.deepEqual(folders, [
     { name: 'home', path: join(directory, 'home'), folder: undefined },
     { name: 'photos', path, folder: 'photos' },

@@ -1,6 +1,7 @@
 // `wait`: the one signal that a peer has finished its work. It catches up with the members, and then follows each folder and
 // the pins until they are done or blocked. It exists only during a call, so a peer that nobody waits for pays nothing.
 
+import { isAbsolute } from 'node:path'
 import type { Peer } from '../../api/operations.ts'
 import type { Settled, SettledFolder, WaitOptions, WaitReason } from '../../api/wait.ts'
 import { abortable, withDeadline } from '../../base/abort.ts'
@@ -9,6 +10,7 @@ import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { formatTime } from '../../core/units.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
+import { FoldersError } from '../../folders/errors.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { Config } from '../../home/config.ts'
 import { NodeError, UnsettledError } from '../../home/errors.ts'
@@ -133,6 +135,7 @@ class Waiting {
     const name = typedFolderName(typed, this.#deps.needFolders)
     const open = folders.get(name)
     if (open) return await this.#folder(open)
+    if (isAbsolute(typed)) throw new FoldersError('FOLDER_UNKNOWN', `'${typed}' is not the directory of an open folder`)
     try {
       await folders.requireNotClosed(name, { signal: this.#signal })
       using view = await folders.read(name, this.#signal, { isKnown: async () => true })
