@@ -143,6 +143,8 @@ export interface DiskStatus {
   failure?: string | undefined
   /** True while something is to be written or removed that has not failed, or is being tried again. */
   isWriting?: boolean
+  /** Why the writer's last step failed as a whole, as with a full home. */
+  writeError?: unknown
   /** What is not written out yet, with the commonest reason if there is one. */
   missing: { files: number; bytes: number; why?: string | undefined; cause?: 'full' | 'other' | undefined }
   /** Bytes of files that others have replaced, and that are kept for a while. */

@@ -3,8 +3,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { decide, pinReasons, replicationReasons } from '../../src/operations/wait/decide.ts'
+import { diskReasons } from '../../src/operations/wait/folder.ts'
 import { patienceMs } from '../../src/operations/wait/limits.ts'
 import { reasonText } from '../../src/operations/wait/text.ts'
+import { started } from '../folders/disk/world.ts'
 
 const reason = fc.record({ kind: fc.constantFrom(...Object.keys(patienceMs)), files: fc.integer({ min: 1, max: 2 }) })
 const observation = fc.record({
@@ -59,4 +61,25 @@ test('a pin that nobody has begun to fetch has its obstacle as the reason', () =
 
 test('every kind of reason has a sentence, also without its details', () => {
   for (const kind of Object.keys(patienceMs)) assert.doesNotMatch(reasonText({ kind }), /undefined|NaN|^$/)
+})
+
+test('a disk says whether its writes go on, are refused or cannot even be listed', async (context) => {
+  const world = await started(context)
+  const kinds = () => diskReasons(world.disk.status()).map(({ kind }) => kind)
+  await world.rest()
+  assert.deepEqual(kinds(), [])
+  world.refuses = () => true
+  await world.saveElsewhere('a', 'twelve bytes')
+  assert.deepEqual(kinds(), ['writing'])
+  await world.clock.advance(500)
+  assert.deepEqual(kinds(), ['failed'])
+  world.refuses = () => false
+  world.files.capacityBytes = 5
+  await world.clock.advance(30_000)
+  assert.deepEqual(kinds(), ['full'])
+  world.files.capacityBytes = 100
+  await world.clock.until(world.disk.scan())
+  assert.notDeepEqual(kinds(), ['full'], 'a scan tries again')
+  await world.clock.advance(500)
+  assert.deepEqual(kinds(), [])
 })

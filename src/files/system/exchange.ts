@@ -4,9 +4,6 @@ import { lazy } from '../../base/lazy.ts'
 import { platform } from '../../base/platform.ts'
 
 type RenameAt = (fromDirectory: number, from: string, toDirectory: number, to: string, flags: number) => number
-interface Ffi {
-  dlopen(library: null, symbols: object): { functions: { renameat2: RenameAt } }
-}
 
 const workingDirectory = -100
 const exchangeFlag = 2
@@ -17,8 +14,9 @@ const renameAt = lazy(async (): Promise<RenameAt | undefined> => {
   const { emitWarning } = process
   process.emitWarning = () => {}
   try {
-    const ffi = process.getBuiltinModule('node:ffi') as Ffi | undefined
-    const renameat2 = { arguments: ['int32', 'string', 'int32', 'string', 'uint32'], return: 'int32' }
+    // Undefined in Node.js 24.
+    const ffi = process.getBuiltinModule('node:ffi')
+    const renameat2 = { arguments: ['int32', 'string', 'int32', 'string', 'uint32'], return: 'int32' } as const
     return ffi?.dlopen(null, { renameat2 }).functions.renameat2
   } catch {
     // The C library lacks the call, or Node's permission model forbids it.

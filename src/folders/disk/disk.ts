@@ -72,6 +72,7 @@ export class Disk implements FolderDisk {
   #paused: string | undefined
   /** Why the last look for changes failed, as with a full home. */
   #failure: string | undefined
+  #writeError: unknown
   #wakeFinder = () => {}
   #wakeWriter = () => {}
 
@@ -209,6 +210,7 @@ export class Disk implements FolderDisk {
       why: this.#paused,
       failure: this.#failure,
       isWriting: this.#hasWrites,
+      writeError: this.#writeError,
       missing: missing.files === 0 && altered.files > 0 ? { ...altered, why: alteredReason } : missing,
       extraBytes: this.#asides.bytes,
       referencedBytes: this.#memory.leanBytes,
@@ -353,9 +355,14 @@ export class Disk implements FolderDisk {
     // The finder wakes this worker.
     if (!this.#scanning.mayWrite) return { next: 'later', delayMs: times.folderRetryMostMs }
     this.#isWriting = true
+    this.#writeError = undefined
     const delayMs = await this.#writing
       .takeOn({ signal })
       .then(() => this.#writing.work({ signal }))
+      .catch((error: unknown) => {
+        this.#writeError = error
+        throw error
+      })
       .finally(() => {
         this.#isWriting = false
       })

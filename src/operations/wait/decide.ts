@@ -2,6 +2,7 @@
 // Only an observation without reasons means done; time never does. Time only turns a lasting obstacle into a failure.
 import type { PinInfo, Replication } from '../../api/pins.ts'
 import type { WaitReason } from '../../api/wait.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { patienceMs, waitLimits } from './limits.ts'
 
 /** When each of the current reasons was first observed, by its JSON. A reason whose figures change is a new one. */
@@ -57,4 +58,14 @@ export function pinReasons(info: PinInfo): WaitReason[] {
 
 export function obstacleOf(cause: Replication['cause']): WaitReason['kind'] {
   return cause === undefined || cause === 'members' ? 'untracked' : cause
+}
+
+export function failureOf(error: unknown): WaitReason {
+  const kinds: Record<string, WaitReason['kind']> = {
+    DISK_FULL: 'full',
+    STORE_FULL: 'full',
+    PINS_UNREACHED: 'away',
+    FOLDER_PAUSED: 'arriving',
+  }
+  return { kind: kinds[codeOf(error) ?? ''] ?? 'failed', why: sentenceOf(error) }
 }

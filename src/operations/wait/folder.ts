@@ -6,7 +6,7 @@ import type { Membership } from '../../core/ports.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { DiskStatus } from '../../folders/types.ts'
-import { replicationReasons } from './decide.ts'
+import { failureOf, replicationReasons } from './decide.ts'
 import { waitLimits } from './limits.ts'
 
 export class FolderWork {
@@ -89,6 +89,7 @@ export function diskReasons(disk: DiskStatus): WaitReason[] {
   if (disk.state === 'paused') return [{ kind: 'directory', why: disk.why }]
   if (disk.failure !== undefined) return [{ kind: 'failed', why: disk.failure }]
   if (disk.state === 'scanning') return [{ kind: 'scanning' }]
+  if (disk.isWriting && disk.writeError !== undefined) return [failureOf(disk.writeError)]
   if (disk.isWriting) return [{ kind: 'writing', files, bytes }]
   const named = (all: readonly { path: string }[]): Pick<WaitReason, 'files' | 'paths'> => ({
     files: all.length,

@@ -7,7 +7,7 @@ import type { Settled, SettledFolder, WaitOptions, WaitReason } from '../../api/
 import { abortable, withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
-import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { codeOf } from '../../base/errors.ts'
 import { formatTime } from '../../core/units.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import { FoldersError } from '../../folders/errors.ts'
@@ -21,7 +21,8 @@ import type { Online } from '../../node/online.ts'
 import { requireCount, typedFolderName } from '../folders/arguments.ts'
 import type { Operations } from '../operations.ts'
 import type { PinningDeps } from '../pins.ts'
-import { decide, type FirstSeen } from './decide.ts'
+import { refuseOnStorage } from '../role-guard.ts'
+import { decide, type FirstSeen, failureOf } from './decide.ts'
 import { FolderWork } from './folder.ts'
 import { waitLimits } from './limits.ts'
 import { holdingReasons, PinWork } from './pins.ts'
@@ -131,6 +132,7 @@ class Waiting {
   }
 
   async #named(typed: string): Promise<SettledFolder[]> {
+    refuseOnStorage(this.#online)
     const folders = this.#deps.needFolders()
     const name = typedFolderName(typed, this.#deps.needFolders)
     const open = folders.get(name)
@@ -196,16 +198,6 @@ class Waiting {
       await sleep(clock, backOffMs(round, waitLimits.poll), this.#signal)
     }
   }
-}
-
-function failureOf(error: unknown): WaitReason {
-  const kinds: Record<string, WaitReason['kind']> = {
-    DISK_FULL: 'full',
-    STORE_FULL: 'full',
-    PINS_UNREACHED: 'away',
-    FOLDER_PAUSED: 'arriving',
-  }
-  return { kind: kinds[codeOf(error) ?? ''] ?? 'failed', why: sentenceOf(error) }
 }
 
 function unsettled(headline: string, all: readonly WaitReason[]): UnsettledError {
