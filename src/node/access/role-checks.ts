@@ -85,14 +85,15 @@ async function requireOtherHolders(cluster: Cluster, peer: PeerId, copies: numbe
   const advice = "give another member room for a copy, or run 'potluck leave' there and invite it as a storage machine"
   if (owners === 0 && (members.member(peer)?.capacity ?? 0) > 0)
     throw refused(`${peer} is the only machine that stores some records of names, pins and folders; ${advice}`)
-  const readers = new Set(others.map((one) => one.peer))
+  // A copy on an absent machine does not justify giving up this one.
+  const readers = new Set(others.flatMap((one) => (one.liveness === 'alive' ? [one.peer] : [])))
   for (const prefix of [pinPrefix, groupPrefix])
     for (let after: string | undefined = prefix; after !== undefined; ) {
       const page: Awaited<ReturnType<Cluster['records']['list']>> = await records.list(prefix, { ...options, after })
       if (page.unreached.length > owners)
         throw refused(`cannot check what only ${peer} holds while ${page.unreached.join(', ')} do not answer`)
       const pin = page.entries.map(pinOf).find((pin) => pin && isOnlyHolder(pin, peer, readers))
-      if (pin) throw refused(`${peer} is the only holder of ${describe(pin)}; ${advice}`)
+      if (pin) throw refused(`${peer} is the only holder of ${describe(pin)} that is here; ${advice}`)
       after = page.next
     }
 }
