@@ -28,7 +28,7 @@ import { type Sample, SpaceLog } from './space-log.ts'
 
 export interface OverviewDeps {
   home: Home
-  store: Pick<Store, 'table' | 'stats' | 'get' | 'lease'>
+  store: Pick<Store, 'table' | 'stats' | 'get' | 'lease' | 'hasLostCatalog'>
   clock: Clock
   operations: Operations
   /** The settings in force. */
@@ -111,7 +111,7 @@ export class Overview implements PeerOverview, Worker {
     const { components, folders } = online() ?? {}
     const hasPeers = config().bootstrap.length > 0 || (components?.members.members().length ?? 0) > 1
     const hasNames = Iterator.from(components?.records.local() ?? []).some(({ key }) => key.startsWith('name/'))
-    const hasContent = store.stats().pins > 0 || Boolean(folders?.all().length) || hasNames
+    const hasContent = store.stats().pins > 0 || Boolean(folders?.all().length) || hasNames || store.hasLostCatalog
     return hasPeers || hasContent || (components !== undefined && components.members.standing !== 'member')
   }
 

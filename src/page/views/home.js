@@ -38,7 +38,8 @@ function Summary() {
   const there = members.filter(({ state }) => state !== 'left')
   const hasOtherFolders = elsewhere ? elsewhere.length > 0 : there.length > 1
   const isEmpty = folders.length === 0 && status.store.pins === 0 && !status.replicas?.heldBytes
-  const isNew = role !== 'storage' && isEmpty && !hasOtherFolders
+  // A machine that has lost its catalog, or has not met its cluster, only looks empty.
+  const isNew = role !== 'storage' && isEmpty && !hasOtherFolders && status.safety?.ok !== false
   return html`
     <${Safety} status=${status} members=${there} folders=${folders} isNew=${isNew} />
     ${isNew && html`<${Begin} isAlone=${there.length < 2} />`}
