@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { after, before, describe, test } from 'node:test'
+import { Committer } from '../../src/folders/commits/committer.ts'
 import { leaksIn } from '../private/readers.ts'
 import { bytesOf, Cluster, clusterOf, eventually, MiB, settle } from '../twins/cluster.ts'
 import { client, grant } from './buckets.ts'
@@ -164,4 +165,25 @@ test('a private bucket counts storage machines, and shows nothing to those who s
   assert.equal(await client(anna, 'diary', key).text('name-secret'), 'from ben')
   await anna.peer.folders.revoke('diary', 'ben')
   assert.equal(await anna.peer.keys.byId(key.id), undefined)
+})
+
+test('a write that waits for storage machines returns when another member has settled it', async (t) => {
+  await using machines = new Cluster()
+  const anna = await machines.start('anna', { copies: 4 })
+  const ben = await machines.invite(anna, 'ben', { role: 'member' }, { copies: 4 })
+  for (const name of ['store', 'other']) await machines.invite(anna, name, { role: 'storage' }, { copies: 4 })
+  await anna.peer.folders.create('diary', { private: true })
+  await anna.peer.folders.grant('diary', 'ben')
+  const key = await anna.peer.keys.bySecret((await anna.peer.keys.create('s3', { folders: ['diary'] })).secret)
+  const commits = t.mock.method(Committer.prototype, 'commit')
+  await client(anna, 'diary', key).put('first', 'from anna')
+  await settle(machines)
+  const annas = commits.mock.calls[0].this
+  const original = Committer.prototype.settle
+  t.mock.method(Committer.prototype, 'settle', async function (signal) {
+    if (this !== annas) await eventually('anna has settled it', async () => !(await original.call(annas, signal)))
+    return await original.call(this, signal)
+  })
+  await client(ben, 'diary', key).put('second', 'from ben')
+  assert.equal(await client(anna, 'diary', key).text('second'), 'from ben')
 })

@@ -94,8 +94,10 @@ export class Committer {
 
   /** Takes what the groups have by now off the register. True while some of it is left. */
   async settle(signal: AbortSignal): Promise<boolean> {
-    const register = this.#running && this.#last ? this.#last : (await this.view.sync(signal)).register
-    this.#last ??= register
+    const last = this.#last
+    const register = this.#running && last ? last : (await this.view.sync(signal)).register
+    // Another member may have settled this machine's commits, and writes wait for that.
+    if (this.#last === last) this.#last = register
     const listed = new Set(register.writers.flatMap((one) => one.staged.map((staged) => stagedId(one, staged))))
     for (const id of this.#settled.difference(listed)) this.#settled.delete(id)
     if (listed.size === 0) return this.#running !== undefined
