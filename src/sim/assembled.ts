@@ -1,5 +1,5 @@
 // Wires members, records, exchange and pins over the ports of a simulated machine, as the node does in production.
-// The simulations of pins, folders and the pool all start their peers here. There are no DHT servers.
+// The simulation of pins starts its peers here. There are no DHT servers.
 import type { Dht, Table } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { measureDag } from '../files/read/dag.ts'
@@ -12,14 +12,14 @@ import { simulatedEnvelopes } from './proofs.ts'
 
 export interface PeerOptions
   extends Pick<Settings, 'copies' | 'graceMs' | 'trashMs' | 'groupBytes'>,
-    Pick<Ports, 'spoil' | 'diskFreeBytes'> {
+    Pick<Ports, 'spoil'> {
   /** Replaces the store's table of records. */
   records?: Table
 }
 
 const concurrency = 4
 
-const noDht: Dht = {
+export const noDht: Dht = {
   size: () => 0,
   closest: () => Promise.reject(new Error('there are no servers')),
   addProviders: async () => {},
@@ -30,7 +30,7 @@ const noDht: Dht = {
 
 export function assemblePeer(ports: MachinePorts, store: Store, options: PeerOptions): Promise<Components> {
   const { zone, capacity, invitedBy, clock } = ports
-  const { records = store.table('records'), spoil, diskFreeBytes, ...settings } = options
+  const { records = store.table('records'), spoil, ...settings } = options
   // As in a home, all tables are in the catalog, on the disk that has the blocks.
   const tables = {
     announcements: store.table('announcements'),
@@ -61,7 +61,6 @@ export function assemblePeer(ports: MachinePorts, store: Store, options: PeerOpt
       measure: async (cid, { reader = store, signal } = {}) => (await measureDag(reader, cid, { signal })).dagBytes,
       onLetGo,
       ...(spoil && { spoil }),
-      ...(diskFreeBytes && { diskFreeBytes }),
     },
     { ...settings, zone, capacity, private: true, concurrency, isInvited: invitedBy.length > 0 },
   )

@@ -54,7 +54,7 @@ interface Run<P> {
   disk: MountedDisk
   /** Undefined until it has started. */
   program: P | undefined
-  onPowerLoss?: () => void
+  onPowerLoss: (() => void)[]
 }
 
 export interface SimulatedPeer<P> {
@@ -171,7 +171,7 @@ export class Cluster<P extends AsyncDisposable> {
       { fabric: this.fabric, machine, clock, book },
       { self, cluster: secret, secrets },
     )
-    const run: Run<P> = { clock, network, disk, program: undefined }
+    const run: Run<P> = { clock, network, disk, program: undefined, onPowerLoss: [] }
     peer.run = run
     this.fabric.changed()
     const program = await this.#deps.start({
@@ -195,9 +195,7 @@ export class Cluster<P extends AsyncDisposable> {
           clones: false,
         }),
       isDiskFull: () => peer.disk.faults.isFull,
-      onPowerLoss: (listener) => {
-        run.onPowerLoss = listener
-      },
+      onPowerLoss: (listener) => void run.onPowerLoss.push(listener),
       zone: machine.zone,
       capacity: peer.capacity,
       nameOf: (other) => this.nameOf(other),
@@ -229,7 +227,7 @@ export class Cluster<P extends AsyncDisposable> {
     if (!run) return
     run.network.kill({ isTold: !power })
     peer.machine.isOn = !power
-    if (power) run.onPowerLoss?.()
+    if (power) for (const listener of run.onPowerLoss) listener()
     this.#end(peer, run)
     this.fabric.changed()
   }

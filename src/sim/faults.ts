@@ -38,6 +38,8 @@ export interface FaultsOptions<P extends Leaving> {
   trouble: Trouble
   /** What else may happen to somebody, each as often as any other trouble. */
   more?: Inflict<P>[]
+  /** Disks and machines that may be lost. */
+  lossesMost?: number
 }
 
 /** A disk is done with one write, and in the middle of the next, within this. */
@@ -54,6 +56,7 @@ export class Faults<P extends Leaving> {
   readonly #clients: FaultsDeps<P>['clients']
   readonly #kinds: Inflict<P>[]
   readonly #rejoinShare: number
+  readonly #lossesMost: number
   /** Peers whose disk was lost, or that were forgotten: what only they had may be gone. */
   readonly wiped = new Set<string>()
   /** Peers that will not be started again. */
@@ -66,7 +69,9 @@ export class Faults<P extends Leaving> {
   readonly leaving = new Set<SimulatedPeer<P>>()
   leavesBegun = 0
 
-  constructor({ cluster, history, random, clients }: FaultsDeps<P>, { trouble, more = [] }: FaultsOptions<P>) {
+  constructor({ cluster, history, random, clients }: FaultsDeps<P>, options: FaultsOptions<P>) {
+    const { trouble, more = [] } = options
+    this.#lossesMost = options.lossesMost ?? lossesMost
     this.#cluster = cluster
     this.#history = history
     this.#random = random
@@ -330,7 +335,7 @@ export class Faults<P extends Leaving> {
   mayLose(peer: SimulatedPeer<P>): boolean {
     const keeps = (other: SimulatedPeer<P>) =>
       other.capacity > 0 && !this.gone.has(other) && !this.wiped.has(other.name)
-    return this.wiped.size < lossesMost && this.#cluster.peers.some((other) => other !== peer && keeps(other))
+    return this.wiped.size < this.#lossesMost && this.#cluster.peers.some((other) => other !== peer && keeps(other))
   }
 
   #wipe(peer: SimulatedPeer<P>): void {

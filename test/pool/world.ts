@@ -4,8 +4,10 @@ import { seededRandom } from '../../src/base/random.ts'
 import { Block, codecs } from '../../src/core/block.ts'
 import { Cluster } from '../../src/sim/cluster.ts'
 import { UserDisk } from '../../src/sim/folders/user-disk.ts'
-import { ContentMaker, leafMostBytes } from '../../src/sim/pins/content.ts'
-import { PoolProgram } from '../../src/sim/pool/peer.ts'
+import { PeerProgram } from '../../src/sim/peer/program.ts'
+import { ContentMaker } from '../../src/sim/pins/content.ts'
+import { pinDag } from '../../src/sim/pins/peer.ts'
+import { poolFolder } from '../../src/sim/pool/workload.ts'
 
 export const hourMs = 3_600_000
 export const dayMs = 24 * hourMs
@@ -25,14 +27,29 @@ export function contentOf(leastBytes, mostBytes) {
   }
 }
 
+function withShorthands(program, { clock }) {
+  const { peer, store, components } = program
+  const put = program.put.bind(program)
+  Object.defineProperty(program, 'folder', { get: () => program.folderOf(poolFolder) })
+  return Object.assign(program, {
+    pins: components.pins,
+    put: (path, bytes) => put(poolFolder, path, bytes),
+    delete: (path) => peer.folders.delete(poolFolder.name, path),
+    purge: (path) => peer.folders.purge(poolFolder.name, path),
+    pin: (dag, wish) => pinDag({ store, pins: components.pins, clock }, dag, wish),
+    scrub: () => peer.verify(),
+    collect: () => peer.gc(),
+  })
+}
+
 /** `machines`: the role and capacity of each. The first shares the folder, unless it is a holder. */
 export async function worldOf(machines, { copies = 3 } = {}) {
   const disks = new Map()
-  const start = (ports) => {
+  const start = async (ports) => {
     const disk = disks.get(ports.name) ?? new UserDisk(ports, new Map(), { isPlain: true })
     disks.set(ports.name, disk)
     disk.attach(ports)
-    return PoolProgram.start(ports, { copies, graceMs: 40_000, trashMs: 60_000, groupBytes: leafMostBytes, disk })
+    return withShorthands(await PeerProgram.start(ports, { copies, disks: [disk] }), ports)
   }
   const log = { debug() {}, info() {}, warn() {}, error() {} }
   const cluster = new Cluster({ start, log: () => log }, { seed: 1, zones: 1 })
@@ -59,7 +76,7 @@ export async function worldOf(machines, { copies = 3 } = {}) {
   for (const machine of machines) all.push(await add(machine))
   assert.ok(await time.run(600_000, () => new Set(all.map(({ program }) => program.epoch)).size === 1))
   for (const [at, { role = 'holder' }] of machines.entries())
-    if (role !== 'holder') await call(all[at].program.open(role, at === 0 ? { keepMs: 30 * dayMs } : {}))
+    if (role !== 'holder') await call(all[at].program[at === 0 ? 'share' : 'open'](poolFolder, role, 30 * dayMs))
   await time.run(15_000)
   /** Skips time, lets the work that has become due run, and collects garbage. */
   const pass = async (skipMs = 0, times = 1) => {

@@ -5,7 +5,8 @@ import { Block, codecs } from '../../src/core/block.ts'
 import type { PrivateFolder } from '../../src/folders/private/private-folder.ts'
 import { statusOfFolder } from '../../src/folders/status.ts'
 import { entryOf } from '../../src/pins/groups/manifest.ts'
-import { marks } from '../../src/sim/rights/peer.ts'
+import { marks } from '../../src/sim/rights/witness.ts'
+import { privateFolder } from '../../src/sim/rights/workload.ts'
 import { worldOf } from './rights-world.ts'
 
 const file = { isPrivate: false }
@@ -17,7 +18,7 @@ test('sharing and opening a private folder sends its name to nobody', async () =
   const [folder] = owner!.program.components.ledger.state.folders.keys()
   const grant = { kind: 'access', folder: folder!, peer: late!.id, level: 'read' } as const
   await world.call(owner!.program.components.ledger.record(() => grant))
-  await assert.rejects(world.call(late!.program.open('whole')), { code: 'FOLDER_UNKNOWN' })
+  await assert.rejects(world.call(late!.program.open(privateFolder, 'whole')), { code: 'FOLDER_UNKNOWN' })
   assert.equal(world.messages.filter((bytes) => bytes.includes(marks.private)).length, 0)
 })
 
@@ -27,13 +28,12 @@ test('a machine that was made read-only while apart gets in step again, and keep
   world.cluster.partition([other!.peer])
   other!.disk.write('rejected', 'not accepted', file)
   owner!.disk.write('accepted', 'accepted', file)
-  await world.call(owner!.program.setAccess(other!.id, 'read'))
+  await world.call(owner!.program.peer.folders.grant(privateFolder.name, other!.id, { readOnly: true }))
   await world.settle()
-  for (const { program } of world.machines)
-    assert.equal((await world.call(statusOfFolder(program.folder!))).state, 'in step')
+  for (const { folder } of world.machines) assert.equal((await world.call(statusOfFolder(folder!))).state, 'in step')
   assert.deepEqual([...owner!.disk.tree.keys()].sort(), ['accepted', 'keep'])
   assert.deepEqual([...other!.disk.tree.keys()].sort(), ['accepted', 'keep', 'rejected'])
-  assert.deepEqual(other!.program.folder!.disk.status().localChanges, [{ path: 'rejected', change: 'added' }])
+  assert.deepEqual(other!.folder!.disk.status().localChanges, [{ path: 'rejected', change: 'added' }])
 })
 
 test('the only writer gets the versions back when its file list is damaged', async () => {
@@ -43,18 +43,18 @@ test('the only writer gets the versions back when its file list is damaged', asy
     disk.write('file', text, file)
     await world.cluster.time.run(15_000)
   }
-  const { cid, root } = peer.run!.program!.folder!.state
-  const [{ store }] = peer.run!.program!.folders.private.all() as [PrivateFolder]
+  const { cid, root } = world.machines[0]!.folder!.state
+  const [{ store }] = peer.run!.program!.online.folders!.private.all() as [PrivateFolder]
   world.cluster.crash(peer, { power: false })
   peer.disk.blocks.lose([store.hide(cid!)])
   await world.cluster.startAll([peer])
   await world.settle()
-  for (const { program } of world.machines) assert.equal(program.folder!.state.root, root)
+  for (const { folder } of world.machines) assert.equal(folder!.state.root, root)
 })
 
 test('a missing block that only a read-only machine has matters only while the folder needs it', async () => {
   using world = await worldOf(['read', 'none'])
-  const [owner, reader] = world.machines.map(({ program }) => program.folder!)
+  const [owner, reader] = world.machines.map(({ folder }) => folder!)
   // As after a change that the reader had taken in, and that was then overruled.
   const block = Block.of(codecs.raw, Buffer.from('of an overruled change'))
   using lease = reader!.store.lease('test')
@@ -76,4 +76,19 @@ test('a missing block that only a read-only machine has matters only while the f
   await world.cluster.time.run(60_000)
   assert.equal(String(reader!.replication.set.covered), owner!.state.root)
   assert.partialDeepStrictEqual(await world.call(reader!.replication.status()), { state: 'copying', copies: 0 })
+})
+
+test('a read-only machine gives up a purge that no writer has accepted', async () => {
+  using world = await worldOf(['write'])
+  const [owner, other] = world.machines
+  for (const text of ['first', 'second']) {
+    owner!.disk.write('file', text, file)
+    await world.cluster.time.run(15_000)
+  }
+  const { root } = owner!.folder!.state
+  world.cluster.partition([other!.peer])
+  await world.call(owner!.program.peer.folders.grant(privateFolder.name, other!.id, { readOnly: true }))
+  assert.equal((await world.call(other!.program.peer.folders.purge(privateFolder.name, 'file'))).versions, 1)
+  await world.settle()
+  for (const { folder } of world.machines) assert.equal(folder!.state.root, root)
 })

@@ -3,16 +3,17 @@ import assert from 'node:assert/strict'
 import { silentLog } from '../../src/base/log.ts'
 import { Cluster, type MachinePorts } from '../../src/sim/cluster.ts'
 import { UserDisk } from '../../src/sim/folders/user-disk.ts'
-import { type Level, RightsProgram } from '../../src/sim/rights/peer.ts'
+import { type Level, PeerProgram } from '../../src/sim/peer/program.ts'
+import { privateFolder } from '../../src/sim/rights/workload.ts'
 
 /** The first machine shares the private folder. The others get these levels of access, and open it unless that is 'none'. */
 export async function worldOf(levels: readonly Level[]) {
   const disks = new Map<string, UserDisk>()
   const start = (ports: MachinePorts) => {
-    const disk = disks.get(ports.name) ?? new UserDisk(ports, new Map(), { isPlain: true })
+    const disk = disks.get(ports.name) ?? new UserDisk(ports, new Map(), { isPlain: true, root: privateFolder.root })
     disks.set(ports.name, disk)
     disk.attach(ports)
-    return RightsProgram.start(ports, { copies: 3, graceMs: 40_000, disk })
+    return PeerProgram.start(ports, { disks: [disk] })
   }
   const cluster = new Cluster({ start, log: () => silentLog }, { seed: 1, zones: 1 })
   const { time, fabric } = cluster
@@ -25,6 +26,9 @@ export async function worldOf(levels: readonly Level[]) {
       peer,
       id: peer.peer,
       disk: disks.get(peer.name)!,
+      get folder() {
+        return peer.run!.program!.folderOf(privateFolder)
+      },
       get program() {
         return peer.run!.program!
       },
@@ -33,11 +37,11 @@ export async function worldOf(levels: readonly Level[]) {
   const epochs = () => new Set(machines.map(({ program }) => program.components.members.view().epoch))
   assert.ok(await time.run(600_000, () => epochs().size === 1))
   const { program } = machines[0]!
-  await call(program.share('whole'))
+  await call(program.share(privateFolder, 'whole', 30 * 86_400_000))
   for (const [at, level] of levels.entries()) {
     if (level === 'none') continue
-    await call(program.setAccess(machines[at + 1]!.id, level))
-    await call(machines[at + 1]!.program.open('whole'))
+    await call(program.peer.folders.grant(privateFolder.name, machines[at + 1]!.id, { readOnly: level === 'read' }))
+    await call(machines[at + 1]!.program.open(privateFolder, 'whole'))
   }
   await time.run(5_000)
   return {

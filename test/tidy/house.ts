@@ -105,7 +105,22 @@ const house: Record<string, Room> = {
   },
   sim: {
     floor: 8,
-    imports: ['base', 'core', 'files', 'folders', 'home', 'node', 'rights', 'pins', 'placement', 'routing', 'store'],
+    imports: [
+      'api',
+      'base',
+      'core',
+      'files',
+      'folders',
+      'home',
+      'net',
+      'node',
+      'operations',
+      'rights',
+      'pins',
+      'placement',
+      'routing',
+      'store',
+    ],
     vendors: words,
   },
   gateway: {

@@ -3,6 +3,7 @@
 import { formatTime } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { countBuffersAsHeap } from '../../node/heap.ts'
+import type { Preset, PresetName } from '../../sim/peer/presets.ts'
 import type { SeedsReport } from '../../sim/seeds.ts'
 import { define, type Register } from '../define.ts'
 import type { Output } from '../output.ts'
@@ -17,20 +18,23 @@ export const registerSim: Register = (parent) =>
     name: 'sim',
     args: '<name>',
     summary:
-      "run a simulation: 'records', 'pins', 'folders', 'pool' or 'rights' (check guarantees under injected faults), 'members' (traffic by cluster size), 'network' (hundreds of real peers with churn), 'lookup' (routing among ten million nodes), 'sweep' (announcing a million CIDs), 'scale' (cost per member in clusters of up to 1,000) or 'groups' (cost of 100 TB on 50 members)",
+      "run a simulation: 'peer', 'records', 'pins', 'folders', 'pool' or 'rights' (check guarantees under injected faults), 'members' (traffic by cluster size), 'network' (hundreds of real peers with churn), 'lookup' (routing among ten million nodes), 'sweep' (announcing a million CIDs), 'scale' (cost per member in clusters of up to 1,000) or 'groups' (cost of 100 TB on 50 members)",
     flags: [
       [
         '--seeds <count>',
-        'records, pins, folders, pool, rights: number of runs, each with a different seed (default 100, or 1 with --seed)',
+        'peer, records, pins, folders, pool, rights: number of runs, each with a different seed (default 100, or 1 with --seed)',
       ],
       [
         '--seed <number>',
-        'records, pins, folders, pool, rights, network, lookup, sweep, scale, groups: first seed; a failed run prints its seed (default 1)',
+        'peer, records, pins, folders, pool, rights, network, lookup, sweep, scale, groups: first seed; a failed run prints its seed (default 1)',
       ],
-      ['--peers <count>', 'records, pins, folders, pool, rights: initial number of peers (default 5; rights: 6)'],
+      [
+        '--peers <count>',
+        'peer, records, pins, folders, pool, rights: initial number of peers (default 5; peer: 4; rights: 6)',
+      ],
       [
         '--steps <count>',
-        'records, pins, folders, pool, rights: client operations per run (default 200; pool: 60; rights: 40)',
+        'peer, records, pins, folders, pool, rights: client operations per run (default 200; pool: 60; rights: 40; peer: 30)',
       ],
       [
         '--members <counts>',
@@ -38,7 +42,7 @@ export const registerSim: Register = (parent) =>
       ],
       [
         '--bug <name>',
-        'inject a bug that must be found; records: ack-before-fsync, wall-clock-wins, no-overlap, dots-per-key, two-proofs or minority-votes; pins: held-too-soon, trims-too-soon or names-blindly; pool: skips-a-block, drops-own-writes, never-releases or ignores-capacity; rights: keeps-old-key, ignores-read-only, trusts-storage or asks-by-plain-cid',
+        'inject a bug that must be found; records: ack-before-fsync, wall-clock-wins, no-overlap, dots-per-key, two-proofs or minority-votes; pins: held-too-soon, trims-too-soon or names-blindly; pool: skips-a-block, drops-own-writes, never-releases or ignores-capacity; rights: keeps-old-key, ignores-read-only, trusts-storage or asks-by-plain-cid; peer: those of pool and rights, stages-nothing or overwrites-the-register',
       ],
       ['--plant <name>', 'the same as --bug'],
       ...networkFlags,
@@ -48,6 +52,7 @@ export const registerSim: Register = (parent) =>
       ...groupsFlags,
     ],
     examples: [
+      'potluck sim peer --seeds 20',
       'potluck sim records',
       'potluck sim records --seeds 1000',
       'potluck sim records --seed 42',
@@ -61,9 +66,8 @@ export const registerSim: Register = (parent) =>
       countBuffersAsHeap()
       if (name === 'records') await simRecords(output, signal, flags)
       else if (name === 'pins') await simPins(output, signal, flags)
-      else if (name === 'folders') await simFolders(output, signal, flags)
-      else if (name === 'pool') await simPool(output, signal, flags)
-      else if (name === 'rights') await simRights(output, signal, flags)
+      else if (name === 'peer' || name === 'folders' || name === 'pool' || name === 'rights')
+        await simPeers(name, output, signal, flags)
       else if (name === 'members') await simMembers(output, signal, flags)
       else if (name === 'network') await simNetwork(output, signal, flags)
       else if (name === 'lookup') await simLookup(output, signal, flags)
@@ -73,7 +77,7 @@ export const registerSim: Register = (parent) =>
       else
         throw new NodeError(
           'REQUEST_INVALID',
-          `there is no simulation '${name}'; there are 'records', 'pins', 'folders', 'pool', 'rights', 'members', 'network', 'lookup', 'sweep', 'scale' and 'groups'`,
+          `there is no simulation '${name}'; there are 'peer', 'records', 'pins', 'folders', 'pool', 'rights', 'members', 'network', 'lookup', 'sweep', 'scale' and 'groups'`,
         )
     },
   })
@@ -141,71 +145,39 @@ async function simPins(output: Output, signal: AbortSignal, flags: Record<string
   await tell(output, { ...report, moved }, explained)
 }
 
-async function simFolders(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
-  const { startFolderPeer } = await import('../../sim/folders/peer.ts')
-  const { foldersStoryOf, runFolders } = await import('../../sim/folders/run.ts')
+async function simPeers(
+  name: PresetName,
+  output: Output,
+  signal: AbortSignal,
+  flags: Record<string, unknown>,
+): Promise<void> {
+  const { presets } = await import('../../sim/peer/presets.ts')
+  const { peerStoryOf, runPeers } = await import('../../sim/peer/run.ts')
   const { runSeeds } = await import('../../sim/seeds.ts')
-  const { peers, steps, ...range } = rangeOf(flags)
-  const graceMs = 60_000
+  const preset: Preset = presets[name]
+  const bug = preset.bugs.length > 0 ? bugOf(flags, preset.bugs) : undefined
+  const { peers, steps, ...range } = rangeOf(flags, preset)
+  if (peers < preset.peersMin)
+    throw new NodeError('REQUEST_INVALID', `the simulation '${name}' needs at least ${preset.peersMin} peers`)
   const report = await runSeeds({
     ...range,
-    run: (seed, { isVerbose }) =>
-      runFolders((ports, disk) => startFolderPeer(ports, { copies: 3, graceMs, disk }), {
-        seed,
-        peers,
-        steps,
-        isVerbose,
-      }),
-    storyOf: foldersStoryOf,
-    replayOf: (seed) => replayOf('folders', { seed, peers, steps, bug: undefined }),
+    run: (seed, { isVerbose }) => runPeers(name, { seed, peers, steps, bug, isVerbose }),
+    storyOf: peerStoryOf,
+    replayOf: (seed) => replayOf(name, { seed, peers, steps, bug }),
     signal,
     say: (sentence) => output.say(sentence),
   })
   await tell(output, report)
 }
 
-async function simPool(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
-  const { poolBugs } = await import('../../sim/pool/injected-bugs.ts')
-  const { poolStoryOf, runPool } = await import('../../sim/pool/run.ts')
-  const { runSeeds } = await import('../../sim/seeds.ts')
-  const bug = bugOf(flags, poolBugs)
-  const { peers, steps, ...range } = rangeOf({ ...flags, steps: flags.steps ?? '60' })
-  const report = await runSeeds({
-    ...range,
-    run: (seed, { isVerbose }) => runPool({ seed, peers, steps, bug, isVerbose }),
-    storyOf: poolStoryOf,
-    replayOf: (seed) => replayOf('pool', { seed, peers, steps, bug }),
-    signal,
-    say: (sentence) => output.say(sentence),
-  })
-  await tell(output, report)
-}
-
-async function simRights(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
-  const { rightsBugs } = await import('../../sim/rights/injected-bugs.ts')
-  const { poolStoryOf } = await import('../../sim/pool/run.ts')
-  const { peersMin, runRights } = await import('../../sim/rights/run.ts')
-  const { runSeeds } = await import('../../sim/seeds.ts')
-  const bug = bugOf(flags, rightsBugs)
-  const { peers, steps, ...range } = rangeOf({ ...flags, peers: flags.peers ?? '6', steps: flags.steps ?? '40' })
-  if (peers < peersMin)
-    throw new NodeError('REQUEST_INVALID', `the simulation 'rights' needs at least ${peersMin} peers`)
-  const report = await runSeeds({
-    ...range,
-    run: (seed, { isVerbose }) => runRights({ seed, peers, steps, bug, isVerbose }),
-    storyOf: poolStoryOf,
-    replayOf: (seed) => replayOf('rights', { seed, peers, steps, bug }),
-    signal,
-    say: (sentence) => output.say(sentence),
-  })
-  await tell(output, report)
-}
-
-function rangeOf(flags: Record<string, unknown>): { peers: number; steps: number; seed: number; seeds: number } {
+function rangeOf(
+  flags: Record<string, unknown>,
+  defaults = { peers: 5, steps: 200 },
+): { peers: number; steps: number; seed: number; seeds: number } {
   const text = (flag: string, fallback: string) => (flags[flag] as string | undefined) ?? fallback
   return {
-    peers: count('peers', text('peers', '5')),
-    steps: count('steps', text('steps', '200')),
+    peers: count('peers', text('peers', `${defaults.peers}`)),
+    steps: count('steps', text('steps', `${defaults.steps}`)),
     seed: count('seed', text('seed', '1')),
     seeds: count('seeds', text('seeds', flags.seed === undefined ? '100' : '1')),
   }

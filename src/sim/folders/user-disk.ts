@@ -27,6 +27,8 @@ const fileSystems = {
 export type Writings = Map<string, { text: string; isPrivate: boolean }>
 
 export class UserDisk {
+  /** The directory of its folder. */
+  readonly root: string
   readonly description: string
   /** Texts that must be in the folder or its versions: all but those that the user destroyed before they were reported. */
   readonly owed = new Set<string>()
@@ -43,7 +45,8 @@ export class UserDisk {
   #ports: MachinePorts
 
   /** `isPlain`: ext4 that loses no events and does not lie. */
-  constructor(ports: MachinePorts, writings: Writings, { isPlain = false } = {}) {
+  constructor(ports: MachinePorts, writings: Writings, { isPlain = false, root = sharedPath } = {}) {
+    this.root = root
     const random = fork(ports.random)
     this.#random = random
     this.#ports = ports
@@ -55,7 +58,7 @@ export class UserDisk {
     this.#files.liesAbout = isPlain ? 'nothing' : pick(random, ['nothing', 'bytes'] as const)
     this.#files.makeFolder(home, pick(random, [1, 2]))
     // A disk without birth times is recognized by its files. No user touches this one.
-    this.write('keep', 'keep', { isPrivate: false })
+    this.write('keep', `keep ${root}`, { isPrivate: false })
     this.description = `${type}, loses ${lostShare * 100} % of events, its sync lies about ${this.#files.liesAbout}`
   }
 
@@ -65,13 +68,20 @@ export class UserDisk {
 
   /** The CID of each file, and null for each directory. */
   get tree(): Map<string, string | null> {
-    const entries = [...this.#files.nodes].filter(([path]) => path.startsWith(`${sharedPath}/`) && !isOutOfTheWay(path))
+    const entries = [...this.#files.nodes].filter(([path]) => path.startsWith(`${this.root}/`) && !isOutOfTheWay(path))
     return new Map(
       entries.map(([path, { kind, bytes }]) => [
-        path.slice(sharedPath.length + 1).normalize(),
+        path.slice(this.root.length + 1).normalize(),
         kind === 'folder' ? null : cidOf(bytes),
       ]),
     )
+  }
+
+  /** By CID, the paths of the user's own files that the program has never reported. */
+  get unreported(): Map<string, string> {
+    const isUnreported = (text = ''): boolean => this.owed.has(text) && !this.#reported.has(text)
+    const files = [...this.tree].filter(([, cid]) => isUnreported(this.#writings.get(cid ?? '')?.text))
+    return new Map(files.map(([path, cid]) => [cid!, path]))
   }
 
   /** Takes an absolute path. */
@@ -90,29 +100,29 @@ export class UserDisk {
     if (!this.#mayHoldFile(path)) return false
     const bytes = Buffer.from(text)
     this.#writings.set(cidOf(bytes), { text, isPrivate: isPrivate && this.#files.capabilities.modes })
-    this.#act(path, () => this.#files.put(at(path), bytes, { mode: isPrivate ? 0o600 : 0o644 }))
+    this.#act(path, () => this.#files.put(this.#at(path), bytes, { mode: isPrivate ? 0o600 : 0o644 }))
     this.owed.add(text)
     return true
   }
 
   rename(from: string, to: string): boolean {
-    const [node, target] = [from, to].map((path) => this.#files.nodeAt(at(path)))
+    const [node, target] = [from, to].map((path) => this.#files.nodeAt(this.#at(path)))
     if (!node || `${to}/`.startsWith(`${from}/`) || !this.#mayHoldFile(to) || (node.kind === 'folder' && target))
       return false
     const moved = [...this.tree].filter(([path]) => `${path}/`.toLowerCase().startsWith(`${from}/`.toLowerCase()))
     // Whoever renames the remnant of a crash has made it a file of their own.
     if (moved.some(([, cid]) => cid !== null && !this.#writings.has(cid))) return false
     this.#act(to, () => {
-      this.#files.makeFoldersAbove(at(to))
-      this.#files.rename(at(from), at(to))
+      this.#files.makeFoldersAbove(this.#at(to))
+      this.#files.rename(this.#at(from), this.#at(to))
     })
     return true
   }
 
   /** With all that is in it. */
   remove(path: string): boolean {
-    if (!this.#files.nodeAt(at(path))) return false
-    this.#act(path, () => this.#files.delete(at(path)))
+    if (!this.#files.nodeAt(this.#at(path))) return false
+    this.#act(path, () => this.#files.delete(this.#at(path)))
     return true
   }
 
@@ -155,9 +165,9 @@ export class UserDisk {
     for (const [each, cid] of after) {
       if (before.get(each) === cid) continue
       this.#done.add(`${each} ${cid}`)
-      this.#files.sync(at(each), 'nothing')
+      this.#files.sync(this.#at(each), 'nothing')
     }
-    this.#files.sync(at(path), 'nothing')
+    this.#files.sync(this.#at(path), 'nothing')
     for (const [each, cid] of before) {
       if (!after.has(each)) this.#done.add(each)
       const text = this.#writings.get(cid ?? '')?.text
@@ -165,14 +175,17 @@ export class UserDisk {
     }
   }
 
+  #at(path: string): string {
+    return `${this.root}/${path}`
+  }
+
   #mayHoldFile(path: string): boolean {
     for (let above = folderOf(path); above !== ''; above = folderOf(above))
-      if (this.#files.nodeAt(at(above))?.kind === 'file') return false
-    return this.#files.nodeAt(at(path))?.kind !== 'folder'
+      if (this.#files.nodeAt(this.#at(above))?.kind === 'file') return false
+    return this.#files.nodeAt(this.#at(path))?.kind !== 'folder'
   }
 }
 
-const at = (path: string): string => `${sharedPath}/${path}`
 const cids = new WeakMap<Uint8Array, string>()
 
 function cidOf(bytes: Uint8Array): string {

@@ -4,6 +4,8 @@ import type { CID } from 'multiformats/cid'
 import { bytesField } from '../../base/protobuf.ts'
 import type { Random } from '../../base/random.ts'
 import { Block, codecs } from '../../core/block.ts'
+import { unixfsV1 } from '../../files/unixfs/profiles.ts'
+import { fileBlock, partOf } from '../../files/unixfs/unixfs.ts'
 import { pick } from '../random.ts'
 import type { Dag } from './program.ts'
 
@@ -31,14 +33,16 @@ export class ContentMaker {
     this.#noise = random.bytes(leafMostBytes)
   }
 
-  make({ leavesMost = usualLeavesMost } = {}): Dag {
+  /** `isFile`: the root also has the sizes of its leaves, without which operations refuse it. */
+  make({ leavesMost = usualLeavesMost, isFile = false } = {}): Dag {
     const isVersion = this.#contents.length > 0 && this.#random.unit() < versionShare
     const before = isVersion ? pick(this.#random, this.#contents).slice(1) : this.#someLeaves(leavesMost)
     // One leaf is new, or two of them might be the same content under two names.
     const leaves = new Map([this.#newLeaf(), ...before].map((leaf) => [leaf.cid.toString(), leaf]))
     const blocks = [...leaves.values()]
     this.#contents.push(blocks)
-    const root = nodeOf(blocks.map(({ cid }) => cid))
+    const parts = blocks.map((block) => partOf(block, block.bytes.byteLength))
+    const root = isFile ? fileBlock(unixfsV1, parts) : nodeOf(blocks.map(({ cid }) => cid))
     const all = [...blocks, root]
     const sizeBytes = all.reduce((sum, { bytes }) => sum + bytes.byteLength, 0)
     return { name: `d${++this.#made}`, root: root.cid, blocks: all, sizeBytes }

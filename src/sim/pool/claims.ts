@@ -1,26 +1,20 @@
 // Asks for the status of the folder or of a pin and compares the copies that it claims with the disks. A claim that holds
 // becomes a promise: its blocks may disappear only if faults destroy that many copies.
 import type { CID } from 'multiformats/cid'
+import type { PinInfo, Replication } from '../../api/pins.ts'
+import { codeOf } from '../../base/errors.ts'
 import { keyOfBlock } from '../../core/block.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
-import { type Finding, seconds } from '../history.ts'
-import type { Judged } from '../judged.ts'
+import { seconds } from '../history.ts'
+import type { Dags, FileEntry } from '../peer/dags.ts'
+import { type Peer, programOf } from '../peer/program.ts'
+import type { Stage } from '../peer/stage.ts'
 import type { Dag } from '../pins/program.ts'
-import type { Dags, FileEntry } from './dags.ts'
-import type { PoolHistory } from './history.ts'
-import type { Ledger } from './ledger.ts'
-import type { Peer } from './machines.ts'
-import type { PoolProgram } from './peer.ts'
 
-export type Replication = Awaited<ReturnType<OpenFolder['replication']['status']>>
-export type PinInfo = Awaited<ReturnType<PoolProgram['pins']['wait']>>
+type ClaimsDeps = Stage & { dags: Dags }
 
-export interface ClaimsDeps {
-  ledger: Ledger
-  dags: Dags
-  history: PoolHistory
-  judged: Judged
-}
+/** What an answer says about the copies of the folder. */
+type Said = { state: string; copies: number; wanted: number; lost?: { versions: number } | undefined }
 
 /** A block may be gone once the ledger counts `losses` for it. */
 export interface Promised {
@@ -38,11 +32,11 @@ interface Claim {
 
 const checker = 'claimed copies exist'
 const afterDamage = `${checker}, after damage that had to be noticed`
+const ofVerdicts = `${checker}, when status says that all is safe`
 
 export const ownerOf = ({ dot }: FileEntry): string => `${dot.writer} ${dot.count}`
 
 export class Claims {
-  readonly findings: Finding[] = []
   /** The states of the folder that had proven copies, by CID. */
   readonly states = new Map<string, CID>()
   readonly #deps: ClaimsDeps
@@ -51,7 +45,7 @@ export class Claims {
 
   constructor(deps: ClaimsDeps) {
     this.#deps = deps
-    for (const name of [checker, afterDamage]) deps.judged.add(name, 0)
+    for (const name of [checker, afterDamage, ofVerdicts]) deps.judged.add(name, 0)
   }
 
   promised(owner: string, cid: CID): Promised | undefined {
@@ -63,11 +57,15 @@ export class Claims {
     this.#promises.delete(name)
   }
 
-  async ofPin(peer: Peer, { pins }: PoolProgram, { name, root, blocks }: Dag): Promise<PinInfo | undefined> {
+  async ofPin(peer: Peer, { name, root, blocks }: Dag): Promise<PinInfo | undefined> {
     const cids = blocks.map(({ cid }) => cid)
     const before = this.#holders(cids)
-    const info = await pins.status(root)
-    if (!info?.held) return info
+    const asking = programOf(peer).peer.status(`${root}`)
+    const info = await asking.catch((error: unknown) =>
+      codeOf(error) === 'NOT_PINNED' ? undefined : Promise.reject(error),
+    )
+    // Without a size it is no pin of the cluster.
+    if (!info?.held || info.size === null) return info?.size === null ? undefined : info
     const sentence = `${peer.name} claims ${info.held} copies of ${name} at ${seconds(this.#deps.history.nowMs)}`
     const claim = { sentence, copies: info.held, wanted: info.copies, before }
     this.#deps.ledger.update()
@@ -75,14 +73,38 @@ export class Claims {
     return info
   }
 
-  async ofFolder(peer: Peer, { state, replication }: OpenFolder): Promise<Replication> {
+  ofFolder(peer: Peer, folder: OpenFolder): Promise<Replication> {
+    return this.#of(peer, folder, async () => {
+      const [status] = await Array.fromAsync(programOf(peer).peer.folders.status(folder.options.name))
+      return status!.replication!
+    })
+  }
+
+  /** A good verdict claims two copies. */
+  ofVerdict(peer: Peer, folder: OpenFolder): Promise<void> {
+    const program = programOf(peer)
+    return this.ofCurrent(peer, folder, async () => {
+      const { ok, copying, message } = (await program.peer.status()).safety!
+      const isSafe = ok && !copying && program.folderOf(folder.options) === folder
+      this.#deps.judged.add(ofVerdicts, Number(isSafe))
+      return { said: `status: ${message}`, copies: isSafe ? 2 : 0 }
+    })
+  }
+
+  /** For an answer that does not say how many earlier versions are lost, and so is only about the current files. */
+  async ofCurrent(peer: Peer, folder: OpenFolder, ask: () => Promise<{ said: string; copies: number }>): Promise<void> {
+    const about = { wanted: programOf(peer).peer.settings.copies, lost: { versions: Number.POSITIVE_INFINITY } }
+    await this.#of(peer, folder, () => ask().then(({ said, copies }) => ({ ...about, state: said, copies })))
+  }
+
+  async #of<T extends Said>(peer: Peer, { state }: OpenFolder, ask: () => Promise<T>): Promise<T> {
     const { dags, history, ledger } = this.#deps
     const first = state.cid
     const before = this.#holders(first ? dags.blocksOf(first) : [])
     // The answer may be about any state that the folder had during the call.
     const roots = first ? [first] : []
     const stop = state.onChange(() => state.cid && roots.push(state.cid))
-    const status = await replication.status().finally(stop)
+    const status = await ask().finally(stop)
     const copies = Math.max(status.copies, status.state === 'safe' ? Math.min(2, status.wanted) : 0)
     if (!first || copies === 0) return status
     const sentence = `${peer.name} claims ${copies} copies of the folder (${status.state}) at ${seconds(history.nowMs)}`
@@ -129,13 +151,11 @@ export class Claims {
   #judge(claim: Claim, candidates: CID[][]): boolean {
     const { ledger, dags, judged } = this.#deps
     const short = candidates.map((cids) => cids.find((cid) => this.#counted(cid, claim).size < claim.copies))
-    judged.add(checker)
     if (candidates[0]!.some((cid) => ledger.count(cid) > ledger.excusedFor(cid).length)) judged.add(afterDamage)
-    if (short.includes(undefined)) return true
-    const cid = short[0]!
-    const where = Array.from(this.#counted(cid, claim), ({ name }) => name).join(' ') || 'no machine'
-    this.findings.push({ checker, sentence: `${claim.sentence}, and ${dags.nameOf(cid)} is on ${where}` })
-    return false
+    return judged.check(checker, short.includes(undefined), () => {
+      const where = Array.from(this.#counted(short[0]!, claim), ({ name }) => name).join(' ') || 'no machine'
+      return `${claim.sentence}, and ${dags.nameOf(short[0]!)} is on ${where}`
+    })
   }
 
   #promise(owner: string, cids: readonly CID[], { copies, wanted, sentence: claim }: Claim): void {

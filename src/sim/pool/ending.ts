@@ -1,21 +1,19 @@
 // Judges a healed cluster by its disks: nothing is lost without cause, what exists has its copies, the status names exactly
 // what is gone, removed content has left, and nobody holds more than its capacity. No damage is excused here.
 import type { CID } from 'multiformats/cid'
+import type { Replication } from '../../api/pins.ts'
 import { codecs, keyOfBlock } from '../../core/block.ts'
 import { machineOf } from '../../folders/map/entries.ts'
 import { includes } from '../../folders/map/join.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
-import type { Finding } from '../history.ts'
-import { Judged } from '../judged.ts'
-import { ownerOf, type PinInfo, type Replication } from './claims.ts'
-import type { FileEntry } from './dags.ts'
-import type { Peer } from './machines.ts'
-import type { Pinned, PoolWorkload, WorkloadDeps } from './workload.ts'
-
-export interface EndingDeps extends WorkloadDeps {
-  workload: PoolWorkload
-  groupBytes: number
-}
+import { groupPrefix, pinSetPrefix } from '../../pins/group-keys.ts'
+import type { Judged } from '../judged.ts'
+import type { FileEntry } from '../peer/dags.ts'
+import { groupBytes, type Peer, programOf } from '../peer/program.ts'
+import type { Stage } from '../peer/stage.ts'
+import { pick } from '../random.ts'
+import { ownerOf } from './claims.ts'
+import { type Pinned, type PoolWorkload, poolFolder } from './workload.ts'
 
 const checkers = {
   same: 'all have the same state',
@@ -28,43 +26,39 @@ const checkers = {
   capacity: 'capacity is respected',
 } as const
 
-export class Ending {
-  readonly findings: Finding[] = []
-  readonly judged = new Judged()
-  /** Roots of the files and pins that have all their blocks. */
-  readonly readable: CID[] = []
-  readonly #deps: EndingDeps
+const folderAt = (peer: Peer): OpenFolder | undefined => programOf(peer).folderOf(poolFolder)
+
+export class PoolEnding {
+  readonly #judged: Judged
+  readonly #deps: Stage & Pick<PoolWorkload, 'machines' | 'dags' | 'claims'> & { workload: PoolWorkload }
   readonly #members: Peer[]
   /** Keys of the blocks that the folder needs, and that the folder or a pin needs. */
   readonly #ofFolder = new Set<string>()
   readonly #wanted = new Map<string, CID>()
 
-  private constructor(deps: EndingDeps) {
-    this.#deps = deps
-    this.#members = deps.ledger.members()
-    for (const checker of Object.values(checkers)) this.judged.add(checker, 0)
+  constructor(workload: PoolWorkload, judged: Judged) {
+    const { stage, machines, dags, claims } = workload
+    this.#deps = { ...stage, machines, dags, claims, workload }
+    this.#judged = judged
+    this.#members = stage.ledger.members()
+    for (const checker of Object.values(checkers)) judged.add(checker, 0)
   }
 
-  /** All members must be running, and have collected their garbage. */
-  static async judge(deps: EndingDeps): Promise<Ending> {
-    const ending = new Ending(deps)
-    const [isFolderKnown] = await Promise.all([
-      ending.#folder(),
-      ...deps.workload.pinned.map((dag) => ending.#pin(dag)),
-    ])
-    if (isFolderKnown) ending.#stores()
-    return ending
+  async judge(): Promise<void> {
+    const { workload } = this.#deps
+    Object.assign(workload, { kept: [], readable: [] })
+    const [isFolderKnown] = await Promise.all([this.#folder(), ...workload.pinned.map((dag) => this.#pin(dag))])
+    if (isFolderKnown) this.#stores()
   }
 
   #check(checker: keyof typeof checkers, isKept: boolean, sentence: () => string): void {
-    this.judged.add(checkers[checker])
-    if (!isKept) this.findings.push({ checker: checkers[checker], sentence: sentence() })
+    this.#judged.check(checkers[checker], isKept, sentence)
   }
 
   async #folder(): Promise<boolean> {
     const { machines, claims, dags, ledger, workload } = this.#deps
     const users = this.#members.filter(({ name }) => machines.get(name).role !== 'holder')
-    const folders = users.map(({ run }) => run!.program!.folder)
+    const folders = users.map(folderAt)
     const roots = folders.map((folder) => folder?.state.root ?? 'not open')
     const isSame = new Set(roots).size <= 1 && !folders.includes(undefined)
     this.#check('same', isSame, () => users.map(({ name }, at) => `${name}: ${roots[at]!.slice(-8)}`).join(', '))
@@ -80,15 +74,15 @@ export class Ending {
       if (earlier && !includes(state, earlier)) this.#loss(name, cid, { what: 'a state', wasStored: true })
     }
     const gone = files.filter((file) => {
-      const isBlind = file.isCopy || workload.movedBlindly.has(keyOfBlock(file.cid))
+      const isBlind = file.isCopy || workload.movedBlindly.has(`${machineOf(file.dot)} ${file.path}`)
       const wasStored = !isBlind && !machines.get(machineOf(file.dot)).wasLean
       return !this.#exists(ownerOf(file), dags.blocksOf(file.cid), { what: file.path, wasStored })
     })
-    this.readable.push(...files.filter((file) => file.isCurrent && !gone.includes(file)).map(({ cid }) => cid))
+    workload.readable.push(...files.filter((file) => file.isCurrent && !gone.includes(file)).map(({ cid }) => cid))
     if (!gone.some(({ isCurrent }) => isCurrent))
       for (const [at, folder] of folders.entries()) this.#directory(users[at]!, folder!)
     const statuses = await Promise.all(users.map((peer, at) => claims.ofFolder(peer, folders[at]!)))
-    const keeps = (peer: Peer) => peer.run!.program!.folder?.state.roots.keeps
+    const keeps = (peer: Peer) => folderAt(peer)?.state.roots.keeps
     const whole = this.#members.filter((peer) => keeps(peer) === 'all' && !peer.run!.program!.isLeaving)
     const able = this.#members.filter((peer) => keeps(peer) !== 'files' && this.#hasRoom(peer))
     const wanted = statuses[0]!.wanted
@@ -111,7 +105,7 @@ export class Ending {
     const { state, copies, why = '', lost } = status
     if (isSafe) this.#check('copies', state === 'safe', () => `${name} says '${state}' with ${copies} copies: ${why}`)
     // A lean machine can serve bytes from its user's file that no store has room for.
-    const isServed = ({ cid }: FileEntry) => this.#members.some(({ run }) => run!.program!.refersTo(cid))
+    const isServed = ({ cid }: FileEntry) => this.#members.some(({ run }) => run!.program!.store.readable.has(cid))
     const { current = [], past = [] } = Object.groupBy(
       gone.filter((file) => !isServed(file)),
       ({ isCurrent }) => (isCurrent ? 'current' : 'past'),
@@ -120,29 +114,29 @@ export class Ending {
     const said = `[${lost?.paths ?? []}] and ${lost?.versions ?? 0} versions`
     const names = gone.map(({ cid }) => this.#deps.dags.nameOf(cid))
     this.#check('lost', said === truth, () => `${name} names ${said} as lost ('${state}'); gone are ${truth}: ${names}`)
-    this.judged.add(`${checkers.lost}, when something is`, Number(current.length + past.length > 0))
+    this.#judged.add(`${checkers.lost}, when something is`, Number(current.length + past.length > 0))
   }
 
   async #pin(dag: Pinned): Promise<void> {
-    const { claims, random } = this.#deps
-    const peer = this.#members[Math.floor(random.unit() * this.#members.length)]!
-    const program = peer.run!.program!
-    const info: PinInfo | undefined = await claims.ofPin(peer, program, dag)
+    const { claims, random, workload } = this.#deps
+    const peer = pick(random, this.#members)
+    const info = await claims.ofPin(peer, dag)
     const cids = dag.blocks.map(({ cid }) => cid)
     const wasStored = dag.isAcknowledged && !dag.wasUnpinned
     if (!info) return void (wasStored && this.#loss(dag.name, dag.root, { what: `the pin ${dag.name}`, wasStored }))
+    workload.kept.push({ dag, wanted: info.copies })
     for (const cid of cids) this.#wanted.set(keyOfBlock(cid), cid)
     const exists = this.#exists(dag.name, cids, { what: dag.name, wasStored })
-    const absent = (await (await program.pins.losses(dag.root))?.absent(cids)) ?? []
+    const absent = (await (await programOf(peer).components.pins.losses(dag.root))?.absent(cids)) ?? []
     const gone = cids.filter((cid) => this.#deps.ledger.holdersOf(cid).length === 0)
     this.#check(
       'lost',
       `${absent}` === `${gone}`,
       () => `${peer.name} finds ${absent.length} blocks of ${dag.name} lost, and ${gone.length} are`,
     )
-    this.judged.add(`${checkers.lost}, when something is`, Number(!exists))
+    this.#judged.add(`${checkers.lost}, when something is`, Number(!exists))
     if (!exists) return
-    this.readable.push(dag.root)
+    workload.readable.push(dag.root)
     const able = this.#members.filter((one) => this.#hasRoom(one) && !dag.offloaders.has(one.name))
     this.#replicated(dag.name, cids, { wanted: info.copies, able })
     if (able.length >= info.copies)
@@ -159,8 +153,8 @@ export class Ending {
     const gone = cids.filter((cid) => ledger.holdersOf(cid).length === 0)
     for (const cid of gone) this.#loss(owner, cid, how)
     const here = cids.filter((cid) => !gone.includes(cid))
-    this.judged.add(checkers.kept, how.wasStored ? here.length : 0)
-    this.judged.add(checkers.safe, here.filter((cid) => claims.promised(owner, cid) && ledger.count(cid) > 0).length)
+    this.#judged.add(checkers.kept, how.wasStored ? here.length : 0)
+    this.#judged.add(checkers.safe, here.filter((cid) => claims.promised(owner, cid) && ledger.count(cid) > 0).length)
     return gone.length === 0
   }
 
@@ -195,8 +189,8 @@ export class Ending {
 
   /** For any group, and its manifest. A member that cannot finish leaving a full cluster takes no new copies. */
   #hasRoom({ capacity, run }: Peer): boolean {
-    const { isLeaving, pins } = run!.program!
-    return !isLeaving && capacity - pins.summary().heldBytes >= 1.25 * this.#deps.groupBytes
+    const { isLeaving, components } = run!.program!
+    return !isLeaving && capacity - components.pins.summary().heldBytes >= 1.25 * groupBytes
   }
 
   #stores(): void {
@@ -204,9 +198,10 @@ export class Ending {
     const all = [...workload.texts.map(({ block }) => block), ...workload.pinned.flatMap(({ blocks }) => blocks)]
     const blocks = [...new Map(all.map((block) => [keyOfBlock(block.cid), block]))]
     // A store that has lost a wanted node for good cannot tell what was below it, and so keeps all that it had then.
-    const manifests = this.#members.flatMap(({ run }) =>
-      run!.program!.pinManifests.flatMap((cid) => dags.blocksOf(cid)),
-    )
+    const manifests = this.#members.flatMap((peer) => {
+      const { pins } = programOf(peer).store
+      return pins.names(groupPrefix + pinSetPrefix).flatMap((name) => dags.blocksOf(pins.kept(name)!))
+    })
     const lostNodes = [...this.#wanted.values(), ...manifests].filter(
       (cid) => cid.code !== codecs.raw && ledger.holdersOf(cid).length === 0,
     )
@@ -219,7 +214,7 @@ export class Ending {
     for (const { name, capacity, disk, run } of this.#members.filter((peer) => !blind.has(peer))) {
       const { added, role } = machines.get(name)
       // A machine keeps the files of its directory, also those it had before it became lean, until others have them.
-      const hasFiles = role !== 'holder' && run!.program!.folder?.state.roots.keeps !== 'nothing'
+      const hasFiles = role !== 'holder' && run!.program!.folderOf(poolFolder)?.state.roots.keeps !== 'nothing'
       const isOwn = (key: string): boolean => added.has(key) || (hasFiles && this.#ofFolder.has(key))
       const held = blocks.filter(([key, { cid }]) => !isOwn(key) && disk.blocks.holds(cid))
       const bytes = held.reduce((sum, [, block]) => sum + block.bytes.byteLength, 0)

@@ -1,24 +1,18 @@
 // Users of pins and of one folder. They write, rename, delete and purge, often with content that the folder has had before,
 // so that deduplication races with compaction. They pin, offload, unpin and restore, and keep asking for the status.
+import type { CID } from 'multiformats/cid'
+import { sentenceOf } from '../../base/errors.ts'
 import { Block, codecs, keyOfBlock } from '../../core/block.ts'
+import type { Judged } from '../judged.ts'
+import { Dags } from '../peer/dags.ts'
+import { hasDirectory, isLean, Machines } from '../peer/machines.ts'
+import { type Peer, type PeerProgram, programOf, selected } from '../peer/program.ts'
+import type { Shape, Stage } from '../peer/stage.ts'
+import type { Workload } from '../peer/users.ts'
 import { ContentMaker, leafMostBytes } from '../pins/content.ts'
 import type { Dag } from '../pins/program.ts'
 import { fork, pick } from '../random.ts'
-import type { ModelDeps } from '../run.ts'
-import type { Claims } from './claims.ts'
-import { PoolClients } from './clients.ts'
-import type { Dags } from './dags.ts'
-import type { PoolHistory } from './history.ts'
-import type { Ledger } from './ledger.ts'
-import { hasDirectory, isLean, type Machines, type Peer } from './machines.ts'
-import { type PoolProgram, selected } from './peer.ts'
-
-export interface WorkloadDeps extends ModelDeps<PoolProgram, PoolHistory> {
-  machines: Machines
-  ledger: Ledger
-  claims: Claims
-  dags: Dags
-}
+import { Claims } from './claims.ts'
 
 export interface Pinned extends Dag {
   /** Somebody has tried to unpin it. */
@@ -34,85 +28,122 @@ interface Text {
   block: Block
 }
 
+export const poolFolder = { name: 'shared', root: '/shared' }
 const paths = ['a', 'b', 'c', `${selected}/a`, `${selected}/b`, `${selected}/e/a`]
 const largeLeavesMost = 36
 const askAfterMostMs = 4_000
 
-export class PoolWorkload extends PoolClients<PoolProgram> {
+export class PoolWorkload implements Workload {
+  readonly stage: Stage
+  readonly machines: Machines
+  readonly dags: Dags
+  readonly claims: Claims
   readonly pinned: Pinned[] = []
   readonly texts: Text[] = []
-  /** Contents that a machine without a directory has renamed. It did not need to have them. */
+  /** As `machine path`, the targets of renames by a call. The machine did not need to have their content. */
   readonly movedBlindly = new Set<string>()
-  readonly #deps: WorkloadDeps
+  /** As last judged: the pins that the cluster keeps, and the roots of the files and pins that have all their blocks. */
+  kept: { dag: Dag; wanted: number }[] = []
+  readable: CID[] = []
+  readonly #keepMs: number
   readonly #content: ContentMaker
   /** What has been written to each path since it was purged, and what the last purge may have removed. */
   readonly #written = new Map<string, Text[]>()
   #purged: Text[] = []
 
-  constructor(deps: WorkloadDeps) {
-    super(deps)
-    this.#deps = deps
-    this.#content = new ContentMaker(fork(deps.random))
+  constructor(stage: Stage, { roles, keepMs }: NonNullable<Shape['pool']>) {
+    this.stage = stage
+    this.machines = new Machines(fork(stage.random), { folder: poolFolder, roles })
+    this.dags = Dags.onDisks(stage.cluster.peers)
+    this.claims = new Claims({ ...stage, dags: this.dags })
+    this.#keepMs = keepMs
+    this.#content = new ContentMaker(fork(stage.random))
   }
 
-  step(): void {
-    const { random, ledger } = this.#deps
-    const awake = this.awake()
+  prepare(first: Peer): Promise<void> {
+    return programOf(first).share(poolFolder, this.machines.get(first.name).role, this.#keepMs)
+  }
+
+  look(members: readonly Peer[]): void {
+    this.machines.open(members)
+  }
+
+  step(all: readonly Peer[]): void {
+    const { random, ledger, storage, users } = this.stage
+    const awake = all.filter((peer) => !storage.has(peer))
     if (awake.length === 0) return
     const [peer, roll] = [pick(random, awake), random.unit()]
-    const program = peer.run!.program!
     if (roll < 0.65) this.edit(peer)
     else if (roll < 0.85) this.#usePins(peer)
     else if (roll < 0.88) this.#changeRole(peer)
-    else if (roll < 0.92) void this.run(peer, 'scrubs', () => ledger.scrub(peer, program))
-    else void this.run(peer, 'collects', () => program.collect())
+    else if (roll < 0.92) void users.run(peer, 'verifies', (program) => ledger.scrub(peer, program))
+    else void users.run(peer, 'collects', (program) => program.peer.gc())
     this.#ask(
       pick(random, awake),
       random.unit() < 0.5 && this.pinned.length > 0 ? pick(random, this.pinned) : undefined,
     )
   }
 
+  async checkReadable(judged: Judged): Promise<void> {
+    const { random, ledger } = this.stage
+    const reads = this.readable.map(async (root) => {
+      const peer = pick(random, ledger.members())
+      const reading = programOf(peer).call((local, options) => Array.fromAsync(local.exportCar(`${root}`, options)))
+      const failure = await reading.then(() => undefined, sentenceOf)
+      judged.check(
+        'what exists can be read',
+        !failure,
+        `${peer.name} cannot read ${this.dags.nameOf(root)}: ${failure}`,
+      )
+    })
+    await Promise.all(reads)
+  }
+
   /** One change of the folder, if the machine has it. */
   edit(peer: Peer): void {
-    const { random, machines } = this.#deps
-    const { role, disk } = machines.get(peer.name)
+    const { random, users } = this.stage
+    const { role, disk } = this.machines.get(peer.name)
     if (role === 'holder') return
     const own = paths.filter((path) => role !== 'partial' || path.startsWith(`${selected}/`))
     const [roll, path, to] = [random.unit(), pick(random, own), pick(random, own)]
     const isOnDisk = hasDirectory(role) && random.unit() < 0.9
     if (roll < 0.55) this.#write(peer, path, isOnDisk)
     else if (roll < 0.67) {
-      const onPlanned = (content: Block['cid']): void => void this.movedBlindly.add(keyOfBlock(content))
-      void this.run(peer, `renames ${path} to ${to}${isOnDisk ? '' : ' by a call'}`, async (program) =>
-        isOnDisk ? disk.rename(path, to) : program.move(path, to, onPlanned),
+      if (!isOnDisk) this.movedBlindly.add(`${peer.name} ${to}`)
+      void users.call(peer, `renames ${path} to ${to}${isOnDisk ? '' : ' by a call'}`, async ({ folders }, options) =>
+        isOnDisk ? disk.rename(path, to) : folders.move(poolFolder.name, path, to, options),
       )
     } else if (roll < 0.8)
-      void this.run(peer, `deletes ${path}`, async (program) => (isOnDisk ? disk.remove(path) : program.delete(path)))
+      void users.call(peer, `deletes ${path}`, async ({ folders }, options) =>
+        isOnDisk ? disk.remove(path) : folders.delete(poolFolder.name, path, options),
+      )
     else this.#purge(peer, random.unit() < 0.5 ? '' : path)
     this.#askLater(peer, undefined)
   }
 
   #write(peer: Peer, path: string, isOnDisk: boolean): void {
-    const { random, machines } = this.#deps
-    const { disk, added } = machines.get(peer.name)
+    const { random } = this.stage
+    const { disk, added } = this.machines.get(peer.name)
     const roll = random.unit()
     const earlier = roll < 0.3 ? this.#purged : roll < 0.45 ? this.texts : []
     const written = earlier.length > 0 ? pick(random, earlier) : this.#newText()
     this.#written.set(path, [...(this.#written.get(path) ?? []), written])
     added.add(keyOfBlock(written.block.cid))
-    void this.run(peer, `${isOnDisk ? 'writes' : 'puts'} ${written.name} to ${path}`, async (program) =>
-      isOnDisk ? disk.write(path, written.text, { isPrivate: false }) : program.put(path, Buffer.from(written.text)),
+    void this.stage.users.run(peer, `${isOnDisk ? 'writes' : 'puts'} ${written.name} to ${path}`, async (program) =>
+      isOnDisk
+        ? disk.write(path, written.text, { isPrivate: false })
+        : program.put(poolFolder, path, Buffer.from(written.text)),
     )
   }
 
   #newText(): Text {
-    const { random, dags } = this.#deps
+    const { random } = this.stage
     const name = `t${this.texts.length + 1}`
     // A store keeps large blocks in files, and only for those it records the user's file as a source of repairs.
     const sizeBytes = random.unit() < 0.3 ? leafMostBytes * (1 - random.unit() / 6) : 200 * 50 ** random.unit()
     const text = `${name} `.padEnd(Math.round(sizeBytes), '.')
     const made = { name, text, block: Block.of(codecs.raw, Buffer.from(text)) }
-    dags.names.set(keyOfBlock(made.block.cid), name)
+    this.dags.names.set(keyOfBlock(made.block.cid), name)
     this.texts.push(made)
     return made
   }
@@ -122,39 +153,43 @@ export class PoolWorkload extends PoolClients<PoolProgram> {
       (each) => this.#written.get(each)?.splice(0, this.#written.get(each)!.length - 1) ?? [],
     )
     if (purged.length > 0) this.#purged = purged
-    void this.run(peer, `purges ${path || 'all versions'}`, (program) => program.purge(path))
+    void this.stage.users.call(peer, `purges ${path || 'all versions'}`, ({ folders }, options) =>
+      folders.purge(poolFolder.name, path, options),
+    )
   }
 
   #changeRole(peer: Peer): void {
-    const machine = this.#deps.machines.get(peer.name)
+    const machine = this.machines.get(peer.name)
     if (!hasDirectory(machine.role)) return
-    const role = pick(this.#deps.random, ['whole', 'lean', 'partial'] as const)
+    const role = pick(this.stage.random, ['whole', 'lean', 'partial'] as const)
     machine.wasLean ||= isLean(role)
-    void this.run(peer, `becomes ${role}`, async (program) => {
-      const { ledger, dags } = this.#deps
-      const { cid, roots } = program.folder?.state ?? {}
-      if (cid && roots?.keeps === 'all' && isLean(role)) ledger.giveUp(peer, dags.blocksOf(cid))
-      await program.configure(role)
+    void this.stage.users.run(peer, `becomes ${role}`, async (program) => {
+      const { cid, roots } = program.folderOf(poolFolder)?.state ?? {}
+      if (cid && roots?.keeps === 'all' && isLean(role)) this.stage.ledger.giveUp(peer, this.dags.blocksOf(cid))
+      await program.configure(poolFolder, role)
       machine.role = role
     })
   }
 
   #usePins(peer: Peer): void {
-    const { random, claims } = this.#deps
+    const { random, users } = this.stage
     const roll = random.unit()
     if (this.pinned.length === 0 || roll < 0.5) return void this.#pin(peer, this.#newDag())
     const removed = this.pinned.filter(({ wasUnpinned }) => wasUnpinned)
     const dag = pick(random, roll >= 0.8 && removed.length > 0 ? removed : this.pinned)
     if (roll < 0.6) return void this.#pin(peer, dag)
-    if (roll >= 0.8) return void this.run(peer, `restores ${dag.name}`, ({ pins }) => pins.restore(dag.root))
+    if (roll >= 0.8)
+      return void users.call(peer, `restores ${dag.name}`, (local, options) => local.pinRestore(`${dag.root}`, options))
     dag.wasUnpinned = true
-    claims.withdraw(dag)
-    void this.run(peer, `unpins ${dag.name}`, ({ pins }) => pins.unpin(dag.root).finally(() => claims.withdraw(dag)))
+    this.claims.withdraw(dag)
+    void users.call(peer, `unpins ${dag.name}`, (local, options) =>
+      local.pinRemove(`${dag.root}`, options).finally(() => this.claims.withdraw(dag)),
+    )
   }
 
   #newDag(): Pinned {
-    const { random, dags } = this.#deps
-    const dag = this.#content.make(random.unit() < 0.6 ? { leavesMost: largeLeavesMost } : {})
+    const [{ random }, { dags }] = [this.stage, this]
+    const dag = this.#content.make({ isFile: true, ...(random.unit() < 0.6 && { leavesMost: largeLeavesMost }) })
     for (const [at, { cid }] of dag.blocks.entries())
       if (!dags.names.has(keyOfBlock(cid))) dags.names.set(keyOfBlock(cid), `block ${at} of ${dag.name}`)
     for (const { cid } of dag.blocks) if (cid.code !== codecs.raw) dags.linking.add(keyOfBlock(cid))
@@ -163,31 +198,33 @@ export class PoolWorkload extends PoolClients<PoolProgram> {
   }
 
   async #pin(peer: Peer, dag: Pinned): Promise<void> {
-    const { random, machines } = this.#deps
+    const { random } = this.stage
     const [copies, elsewhere] = [pick(random, [1, 2, 2, 3]), random.unit() < 0.4]
-    for (const { cid } of dag.blocks) machines.get(peer.name).added.add(keyOfBlock(cid))
+    for (const { cid } of dag.blocks) this.machines.get(peer.name).added.add(keyOfBlock(cid))
     if (elsewhere) dag.offloaders.add(peer.name)
     const isStreamed = elsewhere && dag.sizeBytes > leafMostBytes && random.unit() < 0.5
     const what = `${isStreamed ? 'streams' : 'pins'} ${dag.name} (${dag.sizeBytes} bytes) with ${copies} copies`
-    const add = (program: PoolProgram): Promise<void> =>
-      isStreamed ? program.stream(dag, copies) : program.pin(dag, { copies, elsewhere, endsAfterMs: undefined })
-    if (!(await this.run(peer, elsewhere ? `${what} elsewhere` : what, add))) return
+    const add = (program: PeerProgram): Promise<void> =>
+      isStreamed ? program.stream(dag, copies) : program.pin(dag, { copies, offload: elsewhere })
+    if (!(await this.stage.users.run(peer, elsewhere ? `${what} elsewhere` : what, add))) return
     dag.isAcknowledged = true
     this.#askLater(peer, dag)
-    if (elsewhere) await this.run(peer, `offloads ${dag.name}`, (program) => program.offload(dag.root, copies))
+    if (elsewhere)
+      await this.stage.users.run(peer, `offloads ${dag.name}`, (program) => program.offload(dag.root, copies))
   }
 
   /** The first claim after a change is the likeliest to be wrong. */
   #askLater(peer: Peer, dag: Dag | undefined): void {
-    const delayMs = askAfterMostMs * this.#deps.random.unit() ** 2
-    this.cluster.time.schedule(delayMs, () => this.#ask(peer, dag))
+    const delayMs = askAfterMostMs * this.stage.random.unit() ** 2
+    this.stage.cluster.time.schedule(delayMs, () => this.#ask(peer, dag))
   }
 
   #ask(peer: Peer, dag: Dag | undefined): void {
-    const { claims, ledger } = this.#deps
+    const [{ ledger, random }, { claims }] = [this.stage, this]
     const program = peer.run?.program
     if (!program || !ledger.members().includes(peer)) return
-    if (dag) void claims.ofPin(peer, program, dag).catch(() => {})
-    else if (program.folder) void claims.ofFolder(peer, program.folder).catch(() => {})
+    const folder = program.folderOf(poolFolder)
+    if (dag) void claims.ofPin(peer, dag).catch(() => {})
+    else if (folder) void claims[random.unit() < 0.2 ? 'ofVerdict' : 'ofFolder'](peer, folder).catch(() => {})
   }
 }

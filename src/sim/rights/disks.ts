@@ -5,8 +5,8 @@ import { isSealed, keyOfBlock } from '../../core/block.ts'
 import { type FolderKey, keyIdIn, plainCid, reveal, secretIn } from '../../core/sealed.ts'
 import { KeyRing } from '../../rights/keys.ts'
 import type { Statement } from '../../rights/statement.ts'
+import type { Peer } from '../peer/program.ts'
 import { simulatedEnvelopes } from '../proofs.ts'
-import type { Peer } from './peer.ts'
 
 export interface PlainBlock {
   readonly cid: CID

@@ -5,13 +5,13 @@ import { sentenceOf } from '../../base/errors.ts'
 import { isSealed, sha256 } from '../../core/block.ts'
 import { type FolderKey, sealedCid } from '../../core/sealed.ts'
 import { includes } from '../../folders/map/join.ts'
-import { statusOfFolder } from '../../folders/status.ts'
-import type { Finding } from '../history.ts'
-import { Judged } from '../judged.ts'
-import { Dags, type FileEntry } from '../pool/dags.ts'
-import { hasDirectory } from '../pool/machines.ts'
-import type { Peer, RightsProgram } from './peer.ts'
-import type { WorkloadDeps } from './workload.ts'
+import type { OpenFolder } from '../../folders/open-folder.ts'
+import type { Judged } from '../judged.ts'
+import { Dags, type FileEntry } from '../peer/dags.ts'
+import { hasDirectory } from '../peer/machines.ts'
+import { type Peer, programOf } from '../peer/program.ts'
+import type { Stage } from '../peer/stage.ts'
+import { privateFolder, type RightsWorkload } from './workload.ts'
 
 const checkers = {
   ledgers: 'all ledgers agree',
@@ -23,37 +23,33 @@ const checkers = {
   kept: 'no write of a writer is lost',
   stays: 'rejected edits stay on their disk',
   copies: 'claimed copies exist',
+  verdict: 'what status calls safe is safe',
   safe: 'the folder gets its copies',
 } as const
 
-const programOf = ({ run }: Peer): RightsProgram => run!.program!
+const folderAt = (peer: Peer): OpenFolder | undefined => programOf(peer).folderOf(privateFolder)
 
-export class Ending {
-  readonly findings: Finding[] = []
-  readonly judged = new Judged()
-  readonly #deps: WorkloadDeps
+export class RightsEnding {
+  readonly #judged: Judged
+  readonly #deps: Stage & Pick<RightsWorkload, 'machines' | 'witness'>
   readonly #dags: Dags
 
-  private constructor(deps: WorkloadDeps) {
-    this.#deps = deps
-    this.#dags = new Dags((cid) => deps.witness.disks.get(cid)?.bytes)
-    for (const checker of Object.values(checkers)) this.judged.add(checker, 0)
+  constructor({ stage, machines, witness }: RightsWorkload, judged: Judged) {
+    this.#deps = { ...stage, machines, witness }
+    this.#judged = judged
+    this.#dags = new Dags((cid) => witness.disks.get(cid)?.bytes)
+    for (const checker of Object.values(checkers)) judged.add(checker, 0)
   }
 
-  /** All machines must be running. */
-  static async judge(deps: WorkloadDeps): Promise<Ending> {
-    const ending = new Ending(deps)
-    deps.witness.look()
-    ending.#rejectedEdits()
-    const members = ending.#members()
-    if (members) await ending.#folder(members)
-    return ending
+  async judge(): Promise<void> {
+    this.#deps.witness.look()
+    this.#rejectedEdits()
+    const members = this.#members()
+    if (members) await this.#folder(members)
   }
 
   #check(checker: keyof typeof checkers, isKept: boolean, sentence: () => string): boolean {
-    this.judged.add(checkers[checker])
-    if (!isKept) this.findings.push({ checker: checkers[checker], sentence: sentence() })
-    return isKept
+    return this.#judged.check(checkers[checker], isKept, sentence)
   }
 
   /** The machines that are admitted, if they agree on that. A machine that all others have forgotten need not know it. */
@@ -93,12 +89,12 @@ export class Ending {
     const writers = readers.filter((peer) => programOf(peer).levelOf() === 'write')
     // An admin can forget the last writer, or make it a storage machine.
     if (writers.length === 0) return
-    const rootOf = (peer: Peer): string => programOf(peer).folder?.state.root.slice(-8) ?? 'not open'
-    const isSame = new Set(readers.map(rootOf)).size === 1 && programOf(readers[0]!).folder !== undefined
+    const rootOf = (peer: Peer): string => folderAt(peer)?.state.root.slice(-8) ?? 'not open'
+    const isSame = new Set(readers.map(rootOf)).size === 1 && folderAt(readers[0]!) !== undefined
     const roots = (): string =>
       readers.map((peer) => `${peer.name} (${programOf(peer).levelOf()}): ${rootOf(peer)}`).join(', ')
     if (!this.#check('same', isSame, roots)) return
-    const { cid: root, state } = programOf(writers[0]!).folder!.state
+    const { cid: root, state } = folderAt(writers[0]!)!.state
     const files = await this.#dags.filesOf(state.top)
     this.#writes(writers, files)
     for (const peer of readers) this.#directory(peer, files)
@@ -108,14 +104,14 @@ export class Ending {
       cid,
       holders: this.#holders(members, cid, keys),
     }))
-    const changed = readers.flatMap((peer) =>
-      programOf(peer).folder!.disk.status().localChanges?.length ? [peer.peer] : [],
-    )
+    const changed = readers.flatMap((peer) => (folderAt(peer)!.disk.status().localChanges?.length ? [peer.peer] : []))
     const [weakest] = copies.sort((a, b) => a.holders.length - b.holders.length)
     for (const peer of readers) {
-      const { state: said, why, behind, replication } = await statusOfFolder(programOf(peer).folder!)
+      const { folders } = programOf(peer).peer
+      const [status] = await Array.fromAsync(folders.status(privateFolder.name))
+      const [{ state: said, why, behind }, replication] = [status!, status!.replication!]
       // As with any receive-only directory, a file that was changed there counts as missing.
-      const late = behind.filter(({ peer: id = peer.peer, files }) => !(files && changed.includes(id)))
+      const late = behind.filter(({ peerId: id = peer.peer, files }) => !(files && changed.includes(id)))
       const reasons = [why, ...late.map(({ machine, why }) => `${machine}: ${why}`)].filter(Boolean).join('; ')
       const isInStep = said === 'in step' || said === 'conflicts' || (behind.length > 0 && reasons === '')
       this.#check('inStep', isInStep, () => `${peer.name} says '${said}': ${reasons}`)
@@ -123,6 +119,12 @@ export class Ending {
       const claim = `${peer.name} says '${replication.state}' with ${replication.copies} copies`
       const truth = `${weakest.cid} is on [${weakest.holders.map(({ name }) => name)}]`
       this.#check('copies', replication.copies <= weakest.holders.length, () => `${claim}, and ${truth}`)
+      const { ok, copying, message } = (await programOf(peer).peer.status()).safety!
+      this.#check(
+        'verdict',
+        !ok || copying || weakest.holders.length > 1,
+        () => `${peer.name} says '${message}', and ${truth}`,
+      )
       this.#check(
         'safe',
         replication.state === 'safe' || members.length < replication.wanted,
@@ -134,10 +136,10 @@ export class Ending {
   /** A read-only machine without a directory keeps its own rejected writes in its state, and must have everything else. */
   #keepsRejected(peer: Peer): boolean {
     const { cluster, machines } = this.#deps
-    const own = programOf(peer).folder?.state.state
+    const own = folderAt(peer)?.state.state
     if (!own || programOf(peer).levelOf() !== 'read' || hasDirectory(machines.get(peer.name).role)) return false
     const writer = cluster.peers.find((other) => programOf(peer).levelOf(other.peer) === 'write')
-    const shared = writer && programOf(writer).folder?.state.state
+    const shared = writer && folderAt(writer)?.state.state
     const isRejected = ([id, count]: [string, number]): boolean =>
       id.startsWith(`${peer.name}~`) && count > (shared?.vector.get(id) ?? 0)
     return shared !== undefined && includes(own, shared) && [...own.vector].some(isRejected)
@@ -172,8 +174,8 @@ export class Ending {
     const { role, disk } = this.#deps.machines.get(peer.name)
     if (
       !hasDirectory(role) ||
-      programOf(peer)
-        .folder!.disk.status()
+      folderAt(peer)!
+        .disk.status()
         .localChanges?.some(({ change }) => change !== 'added')
     )
       return
@@ -185,7 +187,13 @@ export class Ending {
   async #versions(peer: Peer, files: readonly FileEntry[]): Promise<void> {
     if (files.length === 0) return
     const failure = await programOf(peer)
-      .read(files.map(({ cid }) => cid))
+      .call(({ folders }, { signal }) =>
+        Promise.all(
+          files.map(({ path, cid }) =>
+            Array.fromAsync(folders.read(privateFolder.name, path, { cid: `${cid}`, signal })),
+          ),
+        ),
+      )
       .then(() => undefined, sentenceOf)
     this.#check('readable', failure === undefined, () => `${peer.name}: ${failure}`)
   }

@@ -4,13 +4,14 @@ import { type Block, isSealed } from '../../core/block.ts'
 import type { Ledger } from '../../rights/ledger.ts'
 import { levelIn } from '../../rights/state.ts'
 import type { Statement } from '../../rights/statement.ts'
-import type { Cluster } from '../cluster.ts'
-import type { Finding } from '../history.ts'
-import type { Judged } from '../judged.ts'
-import type { Machines } from '../pool/machines.ts'
+import type { Machines } from '../peer/machines.ts'
+import type { Peer } from '../peer/program.ts'
+import type { Stage } from '../peer/stage.ts'
 import { bytesOn, Disks } from './disks.ts'
 import { Needles } from './needles.ts'
-import { marks, type Peer, type RightsProgram } from './peer.ts'
+
+/** Every name and every content of the private folder contains the first, and some plain content the second. */
+export const marks = { private: 'Confidential', plain: 'MembersOnly' } as const
 
 /** One content that a user has written into the private folder. */
 export interface Write {
@@ -46,26 +47,21 @@ const checkers = {
 export class Witness {
   readonly disks: Disks
   readonly writes: Write[] = []
-  /** Machines that were admitted as storage, and never get another role. */
-  readonly storage = new Set<Peer>()
   readonly plain = new Needles<string>()
-  readonly #findings = new Map<string, Finding>()
   readonly #messages: { to: Peer; bytes: Uint8Array }[] = []
-  readonly #cluster: Cluster<RightsProgram>
+  readonly #cluster: Stage['cluster']
+  readonly #storage: Stage['storage']
   readonly #machines: Machines
-  readonly #judged: Judged
+  readonly #judged: Stage['judged']
 
-  constructor({ cluster, machines, judged }: { cluster: Cluster<RightsProgram>; machines: Machines; judged: Judged }) {
+  constructor({ cluster, storage, judged }: Stage, machines: Machines) {
+    this.#storage = storage
     this.#cluster = cluster
     this.#machines = machines
     this.#judged = judged
     this.disks = new Disks(cluster.peers)
     this.plain.add(marks.plain, 'a plain name or content')
     for (const checker of Object.values(checkers)) judged.add(checker, 0)
-  }
-
-  get findings(): Finding[] {
-    return [...this.#findings.values()]
   }
 
   tap(to: Peer): void {
@@ -144,13 +140,13 @@ export class Witness {
     }
     for (const { to, bytes } of this.#messages) {
       look('wire', hidden, `a message to ${to.name}`, bytes)
-      if (this.storage.has(to)) look('storage', this.plain, `a message to ${to.name}`, bytes)
+      if (this.#storage.has(to)) look('storage', this.plain, `a message to ${to.name}`, bytes)
     }
     const readers = this.#formerReaders()
     for (const peer of this.#cluster.peers.filter((one) => !readers.includes(one)))
       for (const [where, bytes] of bytesOn(peer)) {
         look('outsiders', hidden, `${peer.name}: ${where}`, bytes)
-        if (this.storage.has(peer)) look('storage', this.plain, `${peer.name}: ${where}`, bytes)
+        if (this.#storage.has(peer)) look('storage', this.plain, `${peer.name}: ${where}`, bytes)
       }
   }
 
@@ -172,8 +168,7 @@ export class Witness {
   }
 
   #check(checker: keyof typeof checkers, isKept: boolean, sentence: string): void {
-    this.#judged.add(checkers[checker])
-    if (!isKept) this.#findings.set(sentence, { checker: checkers[checker], sentence })
+    this.#judged.check(checkers[checker], isKept, sentence)
   }
 }
 

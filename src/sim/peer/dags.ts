@@ -6,6 +6,7 @@ import { linksOf } from '../../files/unixfs/links.ts'
 import { decodeState } from '../../folders/map/encoding.ts'
 import { Nodes } from '../../folders/map/nodes.ts'
 import type { Directory, Dot, State } from '../../folders/map/types.ts'
+import type { Peer } from './program.ts'
 
 /** A file or an earlier version in a state of the folder. */
 export interface FileEntry {
@@ -24,6 +25,10 @@ export class Dags {
   readonly names = new Map<string, string>()
   /** Keys of the blocks of pins that have links. */
   readonly linking = new Set<string>()
+
+  static onDisks(peers: readonly Peer[]): Dags {
+    return new Dags((cid) => peers.find(({ disk }) => disk.blocks.holds(cid))?.disk.blocks.read(cid))
+  }
 
   /** `read` finds a block on any disk. */
   constructor(read: (cid: CID) => Uint8Array | undefined) {

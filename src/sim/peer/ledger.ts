@@ -6,8 +6,7 @@ import { times } from '../../core/times.ts'
 import type { BlockDisk } from '../block-disk.ts'
 import type { Cluster } from '../cluster.ts'
 import type { Faults } from '../faults.ts'
-import type { Peer } from './machines.ts'
-import type { PoolProgram } from './peer.ts'
+import type { Peer, PeerProgram } from './program.ts'
 
 /** A driver asks each holder again after this time, so a loss that can be noticed must be known by then. */
 const noticeMs = times.pinsConfirmedMs
@@ -24,22 +23,29 @@ interface Loss {
   untilMs: number
 }
 
+interface LedgerDeps {
+  cluster: Cluster<PeerProgram>
+  faults: Faults<PeerProgram>
+  storage: { has(peer: Peer): boolean }
+}
+
 export class Ledger {
-  readonly #cluster: Cluster<PoolProgram>
-  readonly #faults: () => Faults<PoolProgram>
+  readonly #cluster: Cluster<PeerProgram>
+  readonly #deps: LedgerDeps
   /** The disk that each member was last seen with. */
   readonly #disks = new Map<Peer, BlockDisk>()
   readonly #losses: Loss[] = []
   readonly #byBlock = new Map<string, Loss[]>()
 
-  constructor(cluster: Cluster<PoolProgram>, faults: () => Faults<PoolProgram>) {
-    this.#cluster = cluster
-    this.#faults = faults
+  constructor(deps: LedgerDeps) {
+    this.#cluster = deps.cluster
+    this.#deps = deps
   }
 
-  /** Running or not. */
+  /** Those that may hold plain content, running or not. */
   members(): Peer[] {
-    return this.#cluster.peers.filter((peer) => !this.#faults().gone.has(peer))
+    const { faults, storage } = this.#deps
+    return this.#cluster.peers.filter((peer) => !faults.gone.has(peer) && !storage.has(peer))
   }
 
   holdersOf(cid: CID): Peer[] {
@@ -82,15 +88,15 @@ export class Ledger {
   }
 
   /** Runs a scrub. Rot from before its start can be noticed from its end. */
-  async scrub(peer: Peer, program: PoolProgram): Promise<void> {
+  async scrub(peer: Peer, program: PeerProgram): Promise<void> {
     const unread = this.#losses.filter((loss) => loss.peer === peer && loss.sinceMs === undefined)
-    await program.scrub()
+    await program.peer.verify()
     for (const loss of unread) loss.sinceMs ??= this.#nowMs
   }
 
   /** Records disks that were wiped or taken away since the last call, and ends excuses that have run out. */
   update(): void {
-    const { gone, wiped } = this.#faults()
+    const { gone, wiped } = this.#deps.faults
     for (const peer of this.#cluster.peers) {
       const [before, now] = [this.#disks.get(peer), gone.has(peer) ? undefined : peer.disk.blocks]
       if (before === now) continue

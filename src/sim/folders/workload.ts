@@ -1,0 +1,44 @@
+// Users who write, rename and delete in a folder that every machine has in full, whether its program runs or not. Their disks have
+// the quirks of several file systems.
+import { codeOf } from '../../base/errors.ts'
+import { Machines } from '../peer/machines.ts'
+import type { Peer } from '../peer/program.ts'
+import { dayMs, type Stage } from '../peer/stage.ts'
+import type { Workload } from '../peer/users.ts'
+import { fork, pick } from '../random.ts'
+
+const folder = { name: 'edited', root: '/edited' }
+const paths = ['a', 'b', 'c.txt', 'd', 'd/a', 'd/b.txt', 'd/e/a', 'E', 'e', '\u00e9']
+
+export class DisksWorkload implements Workload {
+  readonly stage: Stage
+  readonly machines: Machines
+  #written = 0
+
+  constructor(stage: Stage) {
+    this.stage = stage
+    this.machines = new Machines(fork(stage.random), { folder, roles: ['whole'], hasQuirks: true })
+  }
+
+  /** Several machines may share the folder at the same moment: it will be one folder. */
+  look(members: readonly Peer[]): void {
+    this.machines.open(
+      members,
+      (program, error) => codeOf(error) === 'FOLDER_UNKNOWN' && program.share(folder, 'whole', 365 * dayMs),
+    )
+  }
+
+  step(): void {
+    const { random, history, ledger } = this.stage
+    const { name } = pick(random, ledger.members())
+    const { disk } = this.machines.get(name)
+    const did = (what: string): void => history.end(history.begin(name, `${what} in ${folder.name}`))
+    const [chance, path, to] = [random.unit(), pick(random, paths), pick(random, paths)]
+    if (chance < 0.6) {
+      const text = `text ${++this.#written} of ${name}`
+      if (disk.write(path, text, { isPrivate: chance < 0.2 })) did(`writes '${text}' to ${path}`)
+    } else if (chance < 0.8) {
+      if (disk.rename(path, to)) did(`renames ${path} to ${to}`)
+    } else if (disk.remove(path)) did(`deletes ${path}`)
+  }
+}

@@ -1,0 +1,37 @@
+// Every check of the simulator, by the moment at which it runs. A check does nothing if its workload is not part of the run.
+// Some workloads also check what they are told while they work: claimed copies, acknowledged objects and revocations.
+import { checkObjects } from '../buckets/linearizable.ts'
+import { checkDisks, checkReports } from '../folders/ending.ts'
+import type { Judged } from '../judged.ts'
+import { PoolEnding } from '../pool/ending.ts'
+import { RightsEnding } from '../rights/ending.ts'
+import { checkVerdicts } from './verdicts.ts'
+import { checkWait } from './waiting.ts'
+import type { World } from './world.ts'
+
+type Check = (world: World, judged: Judged) => unknown
+
+export const checks: Record<'healed' | 'running' | 'atRest' | 'last', Record<string, Check>> = {
+  /** The faults have just ended, and garbage collection is still to come. A finding ends the run. */
+  healed: {
+    secrecy: ({ rights }) => rights?.witness.search(),
+  },
+  /** All members have started again. */
+  running: {
+    wait: checkWait,
+  },
+  /** All members run and have collected their garbage. After a finding the cluster gets more time, up to a limit. */
+  atRest: {
+    disks: ({ disks }, judged) => disks && checkDisks(disks, judged),
+    pool: ({ pool }, judged) => pool && new PoolEnding(pool, judged).judge(),
+    rights: ({ rights }, judged) => rights && new RightsEnding(rights, judged).judge(),
+    verdicts: checkVerdicts,
+  },
+  /** Once, afterwards. These may change the stores. */
+  last: {
+    secrecy: ({ rights }) => rights?.witness.search(),
+    reports: ({ disks }, judged) => disks && checkReports(disks, judged),
+    content: ({ pool }, judged) => pool?.checkReadable(judged),
+    objects: async ({ bucket }, judged) => bucket && checkObjects(await bucket.readEverywhere(), judged),
+  },
+}

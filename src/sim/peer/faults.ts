@@ -1,0 +1,64 @@
+// The faults that a preset can add to those of any cluster (../faults.ts). Each gets a machine that is running.
+import type { CID } from 'multiformats/cid'
+import { reveal } from '../../core/sealed.ts'
+import { pick } from '../random.ts'
+import type { Peer } from './program.ts'
+import { dayMs } from './stage.ts'
+import type { World } from './world.ts'
+
+export type FaultName = keyof typeof faultTable
+
+export const faultTable = {
+  rotFew: (world, peer) => rot(world, peer, heldShare(world, peer, 0.03)),
+  rotSome: (world, peer) => rot(world, peer, heldShare(world, peer, 0.1)),
+  rotAll: (world, peer) => rot(world, peer, heldShare(world, peer, 1)),
+  rotContent(world, peer) {
+    const content = heldShare(world, peer, 0.5).filter((cid) => world.pool?.dags.isContent(cid))
+    rot(world, peer, content)
+  },
+  /** All copies of one block of a file or a pin. */
+  rotEverywhere(world) {
+    const { random, ledger, pool: { texts = [], pinned = [] } = {} } = world
+    const blocks = random.unit() < 0.6 ? texts.map(({ block }) => block) : pinned.flatMap(({ blocks }) => blocks)
+    const held = blocks.filter(({ cid }) => ledger.holdersOf(cid).length > 0)
+    if (held.length === 0) return
+    const { cid } = pick(random, held)
+    for (const peer of ledger.members()) rot(world, peer, [cid])
+  },
+  /** Versions expire, and the trash is emptied. */
+  passDays({ history, cluster, ledger }) {
+    history.event('three days pass')
+    cluster.skip(3 * dayMs)
+    ledger.update()
+  },
+  cutPowerInWrite: ({ faults }, peer) => faults.cutPowerInWrite(peer),
+  /** Once in a run. The machine has to get the ledger from members that it cannot check. */
+  wipeStorage({ storage, faults, history, cluster, users, random }) {
+    const [peer, ticket] = pick(random, [...storage])
+    if (faults.wiped.size > 0 || !peer.run?.program) return
+    history.event(`${peer.name} loses its disk`)
+    faults.wiped.add(peer.name)
+    ticket.statements = []
+    cluster.wipe(peer)
+    users.abandon(peer)
+    cluster.time.schedule(5_000, () => faults.start(peer))
+  },
+} satisfies Record<string, (world: World, peer: Peer) => void>
+
+function heldShare({ random }: World, { disk }: Peer, share: number): CID[] {
+  return disk.blocks.held().filter(() => random.unit() < share)
+}
+
+/** Only the pool accounts for losses. Other blocks rot only if two more machines hold them, so that none of them may be lost. */
+function rot({ shape, cluster, history, ledger, pool, rights, faults }: World, peer: Peer, cids: readonly CID[]): void {
+  const sealed = rights?.witness.disks
+  sealed?.update()
+  const others = cluster.peers.filter((other) => other !== peer && !faults.gone.has(other))
+  const holds = (other: Peer, cid: CID): boolean =>
+    other.disk.blocks.holds(cid) || (sealed?.namesOn(other, reveal(cid)).length ?? 0) > 0
+  const mayRot = (cid: CID): boolean =>
+    shape.rotsAnything || pool?.dags.isContent(cid) || others.filter((other) => holds(other, cid)).length >= 2
+  const rotten = ledger.rot(peer, cids.filter(mayRot)).map((cid) => pool?.dags.nameOf(cid) ?? cid)
+  const what = rotten.length > 3 ? `${rotten.length} blocks` : rotten.join(', ')
+  if (rotten.length > 0) history.event(`${peer.name} has rot in ${what}`)
+}

@@ -1,0 +1,131 @@
+// Bugs for the checks to find, one at a time. Each replaces a port of the pins, or alters the components of a peer before its
+// folders are opened. Nothing in production does either.
+import { plainCid } from '../../core/sealed.ts'
+import { registerPrefix } from '../../folders/commits/register.ts'
+import { stageAnswers, stagingProtocol } from '../../folders/commits/staging.ts'
+import type { Components, Ports } from '../../node/assemble.ts'
+import type { State } from '../../rights/state.ts'
+
+type Spoil = NonNullable<Ports['spoil']>
+type Deps = ReturnType<Spoil>
+type Tamper = (real: Components) => Components
+
+export interface Bug {
+  pins: Spoil | undefined
+  components: Tamper | undefined
+}
+
+const ofPins = {
+  // A holder leaves out one of several blocks that it fetches for a group, and an audit may miss that.
+  'skips-a-block': (real) => ({
+    ...real,
+    fetcher: {
+      session(...given) {
+        const session = real.fetcher.session(...given)
+        return overriding(session, {
+          bringAll: (roots, options) => session.bringAll(roots.length > 2 ? roots.slice(1) : roots, options),
+        })
+      },
+    },
+  }),
+  // The writer of a group keeps only its manifest, before anybody has proven a copy.
+  'drops-own-writes': (real) =>
+    withKeep(real, (name, cid, options) =>
+      real.store.pins.keep(name, cid, name.startsWith('manifest/') ? { metadataOnly: true } : options),
+    ),
+  // Named roots are never replaced by ones that keep less.
+  'never-releases': (real) =>
+    withKeep(real, (name, cid) => (cid ? real.store.pins.keep(name, cid) : Promise.resolve())),
+  // A holder does not count what it holds already.
+  'ignores-capacity': (real) => ({ ...real, store: overriding(real.store, { heldBytes: 0 }) }),
+} satisfies Record<string, Spoil>
+
+const ofRights = {
+  // The first key encrypts everything, whoever has had it.
+  'keeps-old-key': (real) => {
+    real.keys.current = async (folder) => real.keys.held(folder)[0]!.key
+    return real
+  },
+  // Folders take every reader for a writer.
+  'ignores-read-only': (real) => ({
+    ...real,
+    ledger: overriding(real.ledger, {
+      get state() {
+        return withWriters(real.ledger.state)
+      },
+    }),
+  }),
+  // Storage machines are in the circle of readable records and pins.
+  'trusts-storage': (real) => {
+    const roleOf = real.ledger.roleOf.bind(real.ledger)
+    real.ledger.roleOf = (peer) => (roleOf(peer) === 'storage' ? 'member' : roleOf(peer))
+    return real
+  },
+  // A writer looks for other copies of what it encrypts.
+  'asks-by-plain-cid': (real) => {
+    const current = real.keys.current.bind(real.keys)
+    real.keys.current = async (folder) => {
+      const key = await current(folder)
+      const nameOf: typeof key.nameOf = (plain, digest) => {
+        Array.fromAsync(real.exchange.askConnected(plainCid(digest))).catch(() => {})
+        return key.nameOf(plain, digest)
+      }
+      return overriding(key, { nameOf })
+    }
+    return real
+  },
+} satisfies Record<string, Tamper>
+
+const ofCommits = {
+  // A member confirms that it has staged a commit, and stores nothing.
+  'stages-nothing': (real) => ({
+    ...real,
+    openCalls: (options) =>
+      real.openCalls(
+        options.protocol === stagingProtocol
+          ? { ...options, answer: async () => stageAnswers.encode({ noRoom: undefined, takesBlocks: true }) }
+          : options,
+      ),
+  }),
+  // A commit that has lost a race overwrites the register instead of reading it again.
+  'overwrites-the-register': (real) => {
+    const put: Components['records']['put'] = async (key, value, options) => {
+      if (!key.startsWith(registerPrefix)) return await real.records.put(key, value, options)
+      const { context: ifVersion } = await real.records.get(key, { strict: true })
+      return await real.records.put(key, value, { ...options, ifVersion })
+    }
+    return { ...real, records: overriding(real.records, { put }) }
+  },
+} satisfies Record<string, Tamper>
+
+export type BugName = keyof typeof ofPins | keyof typeof ofRights | keyof typeof ofCommits
+export const poolBugs = Object.keys(ofPins) as BugName[]
+export const rightsBugs = Object.keys(ofRights) as BugName[]
+export const bugNames = [...poolBugs, ...rightsBugs, ...Object.keys(ofCommits)] as BugName[]
+
+export function bugNamed(name: BugName): Bug {
+  const [spoils, tampers]: [Record<string, Spoil>, Record<string, Tamper>] = [ofPins, { ...ofRights, ...ofCommits }]
+  return { pins: spoils[name], components: tampers[name] }
+}
+
+function withWriters(state: State): State {
+  const folders = Array.from(state.folders, ([id, folder]) => {
+    const readers = new Map(folder.readers)
+    for (const [peer, access] of readers) if (access.level === 'read') readers.set(peer, { ...access, level: 'write' })
+    return [id, { ...folder, readers }] as const
+  })
+  return { ...state, folders: new Map(folders) }
+}
+
+function withKeep(real: Deps, keep: Deps['store']['pins']['keep']): Deps {
+  return { ...real, store: overriding(real.store, { pins: overriding(real.store.pins, { keep }) }) }
+}
+
+function overriding<T extends object>(real: T, overrides: Partial<T>): T {
+  return new Proxy(real, {
+    get(_, key) {
+      const value = Reflect.get(Object.hasOwn(overrides, key) ? overrides : real, key)
+      return typeof value === 'function' ? value.bind(real) : value
+    },
+  })
+}

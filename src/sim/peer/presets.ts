@@ -1,0 +1,88 @@
+// The simulations that `potluck sim` offers on the whole peer. Each draws the shape of a run from its seed.
+import type { Random } from '../../base/random.ts'
+import { pick } from '../random.ts'
+import type { FaultName } from './faults.ts'
+import { type BugName, bugNames, poolBugs, rightsBugs } from './injected-bugs.ts'
+import type { Role } from './program.ts'
+import { dayMs, type Shape } from './stage.ts'
+
+export interface Preset {
+  /** Defaults. */
+  peers: number
+  steps: number
+  peersMin: number
+  bugs: readonly BugName[]
+  /** Each fault is as likely as each of those that any cluster has, so a name may be repeated. */
+  shapeOf(random: Random): Shape & { faults: readonly FaultName[] }
+}
+
+export type PresetName = keyof typeof presets
+
+const poolRoles: Role[][] = [
+  ['whole', 'lean', 'partial', 'bare', 'holder'],
+  ['whole', 'whole', 'lean', 'holder'],
+  ['bare', 'bare', 'lean', 'partial', 'holder', 'holder'],
+  ['bare', 'holder'],
+]
+const poolFaults: FaultName[] = [
+  ...(['rotFew', 'rotAll', 'rotContent', 'rotContent', 'rotEverywhere', 'rotEverywhere'] as const),
+  ...(['passDays', 'passDays', 'cutPowerInWrite'] as const),
+]
+
+const paceOf = (random: Random): Pick<Shape, 'zones' | 'stepMs' | 'faultEverySteps'> => ({
+  zones: pick(random, [1, 2, 3]),
+  stepMs: pick(random, [400, 1_000, 2_000]),
+  faultEverySteps: 9,
+})
+
+const poolOf = (random: Random, longAbsences: number): NonNullable<Shape['pool']> => ({
+  roles: pick(random, poolRoles),
+  keepMs: pick(random, [1, 1, 30]) * dayMs,
+  hasLongAbsence: random.unit() < longAbsences,
+})
+
+export const presets = {
+  // Admissions are not simulated, so the members of a cluster with roles neither come nor go.
+  peer: {
+    ...{ peers: 4, steps: 30, peersMin: 4, bugs: bugNames },
+    shapeOf(random) {
+      const common = { ...paceOf(random), faultEverySteps: 7, bucket: true, lossesMost: 1 } as const
+      if (random.unit() < 0.3)
+        return {
+          ...common,
+          trouble: 'all',
+          isTight: random.unit() < 0.3,
+          pool: poolOf(random, 0.1),
+          faults: poolFaults,
+        }
+      return {
+        ...{ ...common, trouble: 'still', pool: poolOf(random, 0), rights: { storageMachines: 1, expels: false } },
+        disks: random.unit() < 0.3 || undefined,
+        faults: [...poolFaults, 'wipeStorage'],
+      }
+    },
+  },
+  folders: {
+    ...{ peers: 5, steps: 200, peersMin: 1, bugs: [] },
+    shapeOf: (random) => ({
+      ...{ zones: 2, trouble: 'still', faultEverySteps: 14, disks: true, faults: [] },
+      stepMs: pick(random, [200, 500, 1_000]),
+    }),
+  },
+  pool: {
+    ...{ peers: 5, steps: 60, peersMin: 1, bugs: poolBugs },
+    shapeOf: (random) => ({
+      ...{ ...paceOf(random), pool: poolOf(random, 0.3), rotsAnything: true, faults: poolFaults },
+      trouble: pick(random, ['still', 'all', 'all'] as const),
+      isTight: random.unit() < 0.5,
+    }),
+  },
+  // Two admins and a member, besides the storage machines.
+  rights: {
+    ...{ peers: 6, steps: 40, peersMin: 5, bugs: rightsBugs },
+    shapeOf: (random) => ({
+      ...{ ...paceOf(random), trouble: 'still', rights: { storageMachines: 2, expels: true } },
+      faults: ['rotSome', 'rotAll', 'wipeStorage', 'cutPowerInWrite'],
+    }),
+  },
+} satisfies Record<string, Preset>

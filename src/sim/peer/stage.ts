@@ -1,0 +1,42 @@
+// What all workloads, faults and checks of a run have in common: its shape, which a preset draws from the seed, and its cluster.
+import type { Trouble } from '../faults.ts'
+import type { Judged } from '../judged.ts'
+import type { ModelDeps } from '../run.ts'
+import type { Ticket } from './environment.ts'
+import type { Ledger } from './ledger.ts'
+import type { Peer, PeerProgram, Role } from './program.ts'
+import type { PeerHistory, Users } from './users.ts'
+
+export const dayMs = 86_400_000
+
+export interface Shape {
+  zones: number
+  trouble: Trouble
+  /** Mean time between two operations. */
+  stepMs: number
+  faultEverySteps: number
+  /** Disks and machines that may be lost. */
+  lossesMost?: number
+  /** Most members have room for only a few groups. */
+  isTight?: boolean
+  /** Rot also hits the last copies of metadata. */
+  rotsAnything?: boolean
+  /** A folder that every machine has in full, on file systems with quirks. */
+  disks?: true | undefined
+  /** Pins, and a plain folder that machines use in these roles. */
+  pool?: { roles: readonly Role[]; keepMs: number; hasLongAbsence: boolean }
+  /** Roles and a private folder. `expels`: members are also forgotten, or made storage machines. */
+  rights?: { storageMachines: number; expels: boolean }
+  /** A folder that is used through S3's commits. */
+  bucket?: true
+}
+
+export interface Stage extends ModelDeps<PeerProgram, PeerHistory> {
+  shape: Shape
+  users: Users
+  ledger: Ledger
+  /** For what is final once it is found. */
+  judged: Judged
+  /** Machines that were admitted as storage, and never get another role. */
+  storage: Map<Peer, Ticket>
+}

@@ -1,0 +1,63 @@
+// Compares the verdict of `status` with the disks of a cluster at rest. It may say "safe" only if the current files of its plain
+// folders and all pins survive the loss of any one machine, or have the one copy that was asked for. It must say so if nothing lacks
+// a copy. The ending of rights does the same for the private folder.
+import type { CID } from 'multiformats/cid'
+import type { Judged } from '../judged.ts'
+import { Dags } from './dags.ts'
+import { type Peer, programOf } from './program.ts'
+import { checkWaitEnds } from './waiting.ts'
+import type { World } from './world.ts'
+
+interface Content {
+  name: string
+  wanted: number
+  /** Copies of the least-replicated block: of its current files, and with its history. */
+  current: number
+  all: number
+}
+
+export async function checkVerdicts(world: World, judged: Judged): Promise<void> {
+  const { ledger, shape } = world
+  // The verdict of an expelled member is about its role, and its folders have stopped.
+  if (shape.rights?.expels) return
+  const contents = await Promise.all(ledger.members().map((peer) => contentsOf(world, peer)))
+  const isReplicated = contents.flat().every(({ all, wanted }) => all >= wanted)
+  const check = async (peer: Peer, at: number): Promise<void> => {
+    const { ok, copying, message } = (await programOf(peer).peer.status()).safety!
+    const exposed = contents[at]!.find(({ current, wanted }) => current < Math.min(2, wanted))
+    const said = `${peer.name} says '${message}'`
+    if (ok && !copying)
+      judged.check(
+        'what status calls safe is safe',
+        !exposed,
+        `${said}, and ${exposed?.name} has ${exposed?.current} copies`,
+      )
+    if (!isReplicated || shape.isTight) return
+    judged.check('status calls safe what is safe', ok && !copying, said)
+    await checkWaitEnds(world, peer, judged)
+  }
+  await Promise.all(ledger.members().map(check))
+}
+
+async function contentsOf({ ledger, cluster, pool }: World, peer: Peer): Promise<Content[]> {
+  const dags = pool?.dags ?? Dags.onDisks(cluster.peers)
+  const copiesOf = (roots: readonly CID[]): number =>
+    Math.min(...roots.flatMap((root) => dags.blocksOf(root)).map((cid) => ledger.holdersOf(cid).length))
+  const { online, peer: local } = programOf(peer)
+  const folders = online.folders!.plain.all().map(async ({ options: { name }, state }): Promise<Content> => {
+    const current = (await dags.filesOf(state.state.top)).flatMap(({ cid, isCurrent }) => (isCurrent ? [cid] : []))
+    return {
+      name,
+      wanted: local.settings.copies,
+      current: copiesOf(current),
+      all: copiesOf(state.cid ? [state.cid] : []),
+    }
+  })
+  const pins = (pool?.kept ?? []).map(({ dag: { name, root }, wanted }) => ({
+    name,
+    wanted,
+    current: copiesOf([root]),
+    all: copiesOf([root]),
+  }))
+  return [...(await Promise.all(folders)), ...pins]
+}

@@ -1,0 +1,30 @@
+// The workloads of one run. Its shape says which of them there are.
+import { BucketWorkload } from '../buckets/workload.ts'
+import type { Faults } from '../faults.ts'
+import { DisksWorkload } from '../folders/workload.ts'
+import { PoolWorkload } from '../pool/workload.ts'
+import { fork } from '../random.ts'
+import { RightsWorkload } from '../rights/workload.ts'
+import type { PeerProgram } from './program.ts'
+import type { Stage } from './stage.ts'
+
+export interface World extends Stage {
+  faults: Faults<PeerProgram>
+  rights: RightsWorkload | undefined
+  pool: PoolWorkload | undefined
+  disks: DisksWorkload | undefined
+  bucket: BucketWorkload | undefined
+}
+
+export function worldOf(stage: Stage, faults: World['faults']): World {
+  const { shape, users } = stage
+  const own = (): Stage => ({ ...stage, random: fork(stage.random) })
+  const workloads = {
+    rights: shape.rights && new RightsWorkload(own(), shape.rights),
+    pool: shape.pool && new PoolWorkload(own(), shape.pool),
+    disks: shape.disks && new DisksWorkload(own()),
+    bucket: shape.bucket && new BucketWorkload(own()),
+  }
+  users.workloads.push(...Object.values(workloads).filter((workload) => workload !== undefined))
+  return { ...own(), ...workloads, faults }
+}
