@@ -4,7 +4,7 @@ import { systemClock } from '../base/clock.ts'
 import type { Finding } from './history.ts'
 
 /** What every simulation gives of one seed. */
-interface Outcome {
+export interface Outcome {
   seed: number
   findings: Finding[]
   judged: Record<string, number>

@@ -4,7 +4,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { CID } from 'multiformats/cid'
 import { seededRandom } from '../../src/base/random.ts'
-import { isTrash, pinOf } from '../../src/pins/pin.ts'
 import type { Finding } from '../../src/sim/history.ts'
 import * as checkers from '../../src/sim/pins/checkers.ts'
 import { ContentMaker, newBytesOf } from '../../src/sim/pins/content.ts'
@@ -16,10 +15,11 @@ import { type PinsResult, pinsStoryOf, runPins } from '../../src/sim/pins/run.ts
 
 const run = (seed: number, { bug, steps = 120 }: { bug?: PinBug; steps?: number } = {}): Promise<PinsResult> => {
   const spoil = pinsWithBug(bug)
-  return runPins(
-    (ports, graceMs) => startPinPeer(ports, { copies: 3, graceMs, pinOf, isTrash, ...(spoil && { spoil }) }),
-    { seed, peers: 5, steps },
-  )
+  return runPins((ports, graceMs) => startPinPeer(ports, { copies: 3, graceMs, ...(spoil && { spoil }) }), {
+    seed,
+    peers: 5,
+    steps,
+  })
 }
 
 for (const seed of [1, 2, 3, 4]) {

@@ -4,7 +4,8 @@ import { formatTime } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { countBuffersAsHeap } from '../../node/heap.ts'
 import type { Preset, PresetName } from '../../sim/peer/presets.ts'
-import type { SeedsReport } from '../../sim/seeds.ts'
+import type { RunOptions } from '../../sim/run.ts'
+import type { Outcome as SeedOutcome, SeedsOptions, SeedsReport } from '../../sim/seeds.ts'
 import { define, type Register } from '../define.ts'
 import type { Output } from '../output.ts'
 import { groupsFlags, simGroups } from './sim-groups.ts'
@@ -82,105 +83,71 @@ export const registerSim: Register = (parent) =>
     },
   })
 
-async function simRecords(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
-  const { startPeer } = await import('../../sim/records/peer.ts')
-  const { recordBugs } = await import('../../sim/records/injected-bugs.ts')
-  const { runRecords, recordsStoryOf } = await import('../../sim/records/run.ts')
-  const { runSeeds } = await import('../../sim/seeds.ts')
-  const bug = bugOf(flags, recordBugs)
-  const { peers, steps, ...range } = rangeOf(flags)
-  const report = await runSeeds({
-    ...range,
-    run: (seed, { isVerbose }) =>
-      runRecords((ports) => startPeer(ports, { copies: 3, bug }), {
-        seed,
-        peers,
-        steps,
-        disksLie: bug === 'ack-before-fsync',
-        isVerbose,
-      }),
-    storyOf: recordsStoryOf,
-    replayOf: (seed) => replayOf('records', { seed, peers, steps, bug }),
-    signal,
-    say: (sentence) => output.say(sentence),
-  })
-  await tell(output, report)
+type Flags = Record<string, unknown>
+
+/** A simulation that is run with many seeds. */
+interface Seeded<Bug extends string, Result extends SeedOutcome>
+  extends Pick<SeedsOptions<Result>, 'storyOf' | 'onResult'> {
+  name: string
+  /** Defaults, and the least number of peers. */
+  size?: Pick<Preset, 'peers' | 'steps' | 'peersMin'>
+  bugs: readonly Bug[]
+  run(options: RunOptions & { bug: Bug | undefined }): Promise<Result>
 }
 
-async function simPins(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
-  const { isTrash, pinOf } = await import('../../pins/pin.ts')
+async function simRecords(output: Output, signal: AbortSignal, flags: Flags): Promise<void> {
+  const { startPeer } = await import('../../sim/records/peer.ts')
+  const { recordBugs: bugs } = await import('../../sim/records/injected-bugs.ts')
+  const { runRecords, recordsStoryOf: storyOf } = await import('../../sim/records/run.ts')
+  const run = ({ bug, ...options }: RunOptions & { bug: (typeof bugs)[number] | undefined }) =>
+    runRecords((ports) => startPeer(ports, { copies: 3, bug }), { ...options, disksLie: bug === 'ack-before-fsync' })
+  await tell(output, await runSeeded({ name: 'records', bugs, run, storyOf }, output, signal, flags))
+}
+
+async function simPins(output: Output, signal: AbortSignal, flags: Flags): Promise<void> {
   const { startPinPeer } = await import('../../sim/pins/peer.ts')
-  const { pinBugs, pinsWithBug } = await import('../../sim/pins/injected-bugs.ts')
-  const { pinsStoryOf, runPins } = await import('../../sim/pins/run.ts')
-  const { runSeeds } = await import('../../sim/seeds.ts')
-  const bug = bugOf(flags, pinBugs)
-  const spoil = pinsWithBug(bug)
-  const reading = { pinOf, isTrash }
-  const { peers, steps, ...range } = rangeOf(flags)
-  let moved = { bytes: 0, needed: 0, most: 0 }
-  const report = await runSeeds({
-    ...range,
-    run: (seed, { isVerbose }) =>
-      runPins((ports, graceMs) => startPinPeer(ports, { ...reading, copies: 3, graceMs, spoil }), {
-        seed,
-        peers,
-        steps,
-        isVerbose,
-      }),
-    storyOf: pinsStoryOf,
-    replayOf: (seed) => replayOf('pins', { seed, peers, steps, bug }),
-    signal,
-    say: (sentence) => output.say(sentence),
-    onResult: ({ movedBytes, neededBytes }) => {
-      const factor = neededBytes > 0 ? movedBytes / neededBytes : 0
-      moved = {
-        bytes: moved.bytes + movedBytes,
-        needed: moved.needed + neededBytes,
-        most: Math.max(moved.most, factor),
-      }
-    },
-  })
+  const { pinBugs: bugs, pinsWithBug } = await import('../../sim/pins/injected-bugs.ts')
+  const { pinsStoryOf: storyOf, runPins } = await import('../../sim/pins/run.ts')
+  const moved = { bytes: 0, needed: 0, most: 0 }
+  const run = ({ bug, ...options }: RunOptions & { bug: (typeof bugs)[number] | undefined }) =>
+    runPins((ports, graceMs) => startPinPeer(ports, { copies: 3, graceMs, spoil: pinsWithBug(bug) }), options)
+  const onResult = ({ movedBytes, neededBytes }: Awaited<ReturnType<typeof run>>): void => {
+    moved.bytes += movedBytes
+    moved.needed += neededBytes
+    moved.most = Math.max(moved.most, neededBytes > 0 ? movedBytes / neededBytes : 0)
+  }
+  const report = await runSeeded({ name: 'pins', bugs, run, storyOf, onResult }, output, signal, flags)
   const factor = moved.needed > 0 ? moved.bytes / moved.needed : 0
   const explained = `moved ${factor.toFixed(2)} times the bytes that had to be, ${moved.most.toFixed(2)} times at most`
   await tell(output, { ...report, moved }, explained)
 }
 
-async function simPeers(
-  name: PresetName,
-  output: Output,
-  signal: AbortSignal,
-  flags: Record<string, unknown>,
-): Promise<void> {
-  const { presets } = await import('../../sim/peer/presets.ts')
-  const { peerStoryOf, runPeers } = await import('../../sim/peer/run.ts')
-  const { runSeeds } = await import('../../sim/seeds.ts')
-  const preset: Preset = presets[name]
-  const bug = preset.bugs.length > 0 ? bugOf(flags, preset.bugs) : undefined
-  const { peers, steps, ...range } = rangeOf(flags, preset)
-  if (peers < preset.peersMin)
-    throw new NodeError('REQUEST_INVALID', `the simulation '${name}' needs at least ${preset.peersMin} peers`)
-  const report = await runSeeds({
-    ...range,
-    run: (seed, { isVerbose }) => runPeers(name, { seed, peers, steps, bug, isVerbose }),
-    storyOf: peerStoryOf,
-    replayOf: (seed) => replayOf(name, { seed, peers, steps, bug }),
-    signal,
-    say: (sentence) => output.say(sentence),
-  })
-  await tell(output, report)
+async function simPeers(name: PresetName, output: Output, signal: AbortSignal, flags: Flags): Promise<void> {
+  const size: Preset = (await import('../../sim/peer/presets.ts')).presets[name]
+  const { peerStoryOf: storyOf, runPeers } = await import('../../sim/peer/run.ts')
+  const run = (options: Parameters<typeof runPeers>[1]) => runPeers(name, options)
+  await tell(output, await runSeeded({ name, size, bugs: size.bugs, run, storyOf }, output, signal, flags))
 }
 
-function rangeOf(
-  flags: Record<string, unknown>,
-  defaults = { peers: 5, steps: 200 },
-): { peers: number; steps: number; seed: number; seeds: number } {
-  const text = (flag: string, fallback: string) => (flags[flag] as string | undefined) ?? fallback
-  return {
-    peers: count('peers', text('peers', `${defaults.peers}`)),
-    steps: count('steps', text('steps', `${defaults.steps}`)),
-    seed: count('seed', text('seed', '1')),
-    seeds: count('seeds', text('seeds', flags.seed === undefined ? '100' : '1')),
-  }
+async function runSeeded<Bug extends string, Result extends SeedOutcome>(
+  { name, size = { peers: 5, steps: 200, peersMin: 1 }, bugs, run, ...simulation }: Seeded<Bug, Result>,
+  output: Output,
+  signal: AbortSignal,
+  flags: Flags,
+): Promise<SeedsReport> {
+  const { runSeeds } = await import('../../sim/seeds.ts')
+  const bug = bugs.length > 0 ? bugOf(flags, bugs) : undefined
+  const counted = (flag: string, fallback: number): number => count(flag, `${flags[flag] ?? fallback}`)
+  const [peers, steps] = [counted('peers', size.peers), counted('steps', size.steps)]
+  if (peers < size.peersMin)
+    throw new NodeError('REQUEST_INVALID', `the simulation '${name}' needs at least ${size.peersMin} peers`)
+  return await runSeeds({
+    ...{ ...simulation, signal, seed: counted('seed', 1), seeds: counted('seeds', flags.seed === undefined ? 100 : 1) },
+    run: (seed, { isVerbose }) => run({ seed, peers, steps, bug, isVerbose }),
+    replayOf: (seed) =>
+      `potluck sim ${name} --seed ${seed} --peers ${peers} --steps ${steps}${bug ? ` --bug ${bug}` : ''}`,
+    say: (sentence) => output.say(sentence),
+  })
 }
 
 function bugOf<P extends string>(flags: Record<string, unknown>, bugs: readonly P[]): P | undefined {
@@ -191,14 +158,6 @@ function bugOf<P extends string>(flags: Record<string, unknown>, bugs: readonly 
   if (wanted !== undefined && !bug)
     throw new NodeError('REQUEST_INVALID', `there is no bug '${wanted}' to inject; there are ${bugs.join(', ')}`)
   return bug
-}
-
-function replayOf(
-  name: string,
-  { seed, peers, steps, bug }: { seed: number; peers: number; steps: number; bug: string | undefined },
-): string {
-  const injected = bug === undefined ? '' : ` --bug ${bug}`
-  return `potluck sim ${name} --seed ${seed} --peers ${peers} --steps ${steps}${injected}`
 }
 
 async function tell(output: Output, report: SeedsReport & { moved?: unknown }, more?: string): Promise<void> {

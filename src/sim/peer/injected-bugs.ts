@@ -5,6 +5,7 @@ import { registerPrefix } from '../../folders/commits/register.ts'
 import { stageAnswers, stagingProtocol } from '../../folders/commits/staging.ts'
 import type { Components, Ports } from '../../node/assemble.ts'
 import type { State } from '../../rights/state.ts'
+import { overriding } from '../overriding.ts'
 
 type Spoil = NonNullable<Ports['spoil']>
 type Deps = ReturnType<Spoil>
@@ -119,13 +120,4 @@ function withWriters(state: State): State {
 
 function withKeep(real: Deps, keep: Deps['store']['pins']['keep']): Deps {
   return { ...real, store: overriding(real.store, { pins: overriding(real.store.pins, { keep }) }) }
-}
-
-function overriding<T extends object>(real: T, overrides: Partial<T>): T {
-  return new Proxy(real, {
-    get(_, key) {
-      const value = Reflect.get(Object.hasOwn(overrides, key) ? overrides : real, key)
-      return typeof value === 'function' ? value.bind(real) : value
-    },
-  })
 }

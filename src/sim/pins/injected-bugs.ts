@@ -1,6 +1,7 @@
 // Bugs for the checkers to find, one at a time: ports that pins are handed instead of the real ones. Nothing in production
 // replaces any.
 import type { Ports } from '../../node/assemble.ts'
+import { overriding } from '../overriding.ts'
 
 type Spoil = NonNullable<Ports['spoil']>
 type Deps = ReturnType<Spoil>
@@ -27,15 +28,9 @@ export function pinsWithBug(bug: PinBug | undefined): Spoil | undefined {
 /** Says that all has come when only the root has. */
 function hasty(fetcher: Deps['fetcher']): Deps['fetcher'] {
   return {
-    session(root, lease, options) {
-      const session = fetcher.session(root, lease, options)
-      return {
-        get: (cid, more) => session.get(cid, more),
-        fetchDag: async (cid, more) => void (await session.get(cid, more)),
-        bringAll: (roots, more) => session.bringAll(roots, more),
-        report: () => session.report(),
-        [Symbol.asyncDispose]: () => session[Symbol.asyncDispose](),
-      }
+    session(...given) {
+      const session = fetcher.session(...given)
+      return overriding(session, { fetchDag: async (cid, more) => void (await session.get(cid, more)) })
     },
   }
 }
@@ -43,19 +38,10 @@ function hasty(fetcher: Deps['fetcher']): Deps['fetcher'] {
 /** Takes everybody for alive. */
 function trusting(membership: Deps['membership']): Deps['membership'] {
   const alive = <M extends { liveness: string }>(member: M): M => ({ ...member, liveness: 'alive' })
-  return {
-    self: membership.self,
+  return overriding(membership, {
     members: () => membership.members().map(alive),
-    member: (peer) => {
-      const member = membership.member(peer)
-      return member && alive(member)
-    },
-    view: () => membership.view(),
-    proven: (peer) => membership.proven(peer),
-    claims: () => membership.claims(),
-    learn: (claims) => membership.learn(claims),
-    onChange: (listen) => membership.onChange(listen),
-  }
+    member: (peer) => membership.member(peer) && alive(membership.member(peer)!),
+  })
 }
 
 type Calls = Awaited<ReturnType<Deps['openCalls']>>
@@ -63,11 +49,10 @@ type Calls = Awaited<ReturnType<Deps['openCalls']>>
 /** Hears `held` where a member has said `fetching`: texts of DAG-CBOR, with their lengths before them. */
 function hopeful(calls: Calls): Calls {
   const [said, heard] = ['\x68fetching', '\x64held']
-  return {
-    call: async (peer, request, options) => {
-      const answer = Buffer.from(await calls.call(peer, request, options)).toString('latin1')
+  return overriding(calls, {
+    call: async (...given) => {
+      const answer = Buffer.from(await calls.call(...given)).toString('latin1')
       return new Uint8Array(Buffer.from(answer.replaceAll(said, heard), 'latin1'))
     },
-    [Symbol.asyncDispose]: () => calls[Symbol.asyncDispose](),
-  }
+  })
 }

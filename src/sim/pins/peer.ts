@@ -9,27 +9,17 @@ import type { Fetcher, FetchSession, Table, TableOperation } from '../../core/po
 import { linksOf } from '../../files/unixfs/links.ts'
 import type { Components, Ports } from '../../node/assemble.ts'
 import { leaveCluster } from '../../node/membership.ts'
+import { isTrash, type Pin, pinOf, pinPrefix } from '../../pins/pin.ts'
 import type { Store } from '../../store/open.ts'
 import { assemblePeer } from '../assembled.ts'
 import type { MachinePorts } from '../cluster.ts'
+import { overriding } from '../overriding.ts'
 import { meetInviters } from '../records/peer.ts'
 import type { Dag, KnownPin, PinInspected, PinProgram, PinWish, ShownPin } from './program.ts'
-
-/** A pin as the record of one says it. */
-interface ReadPin {
-  cid: string
-  sizeBytes: number
-  wishes: readonly { id: string; by: PeerId; copies: number; expiresMs: number | undefined; offload: boolean }[]
-  holders: readonly PeerId[]
-}
 
 export interface PinPeerOptions {
   copies: number
   graceMs: number
-  /** What a record of a pin says; undefined if it says none. */
-  pinOf: (record: { key: string; siblings: readonly { value: Uint8Array | undefined }[] }) => ReadPin | undefined
-  /** True for a pin that only the trash keeps. */
-  isTrash: (pin: Pick<ReadPin, 'wishes'>) => boolean
   /** Breaks a promise of the pins. */
   spoil?: Ports['spoil']
 }
@@ -39,7 +29,6 @@ const readMs = 60_000
 const waitMs = 80_000
 /** Long enough that members come and go while something is in the trash, and short enough that it is over at the end. */
 const trashMs = 60_000
-const pinPrefix = 'pin/'
 
 export async function startPinPeer(ports: MachinePorts, options: PinPeerOptions): Promise<PinProgram> {
   const { spoil, copies, graceMs } = options
@@ -52,7 +41,7 @@ export async function startPinPeer(ports: MachinePorts, options: PinPeerOptions)
     return spoil?.(given) ?? given
   }
   const components = await assemblePeer(ports, store, { copies, graceMs, trashMs, records, spoil: observed })
-  return new PinPeer(ports, { components, store, quiet, records, looked, stopMeeting: meetInviters(ports) }, options)
+  return new PinPeer(ports, { components, store, quiet, records, looked, stopMeeting: meetInviters(ports) })
 }
 
 /** Puts the blocks into the store and pins them. */
@@ -90,17 +79,12 @@ class PinPeer implements PinProgram {
   readonly #records: CountedTable
   readonly #looked: PinPeerParts['looked']
   readonly #stopMeeting: () => void
-  readonly #options: PinPeerOptions
   /** Bytes that sessions of clients brought, and the sessions that still may. */
   #readBytes = 0
   readonly #reading = new Set<FetchSession>()
   #read: ReadRecords | undefined
 
-  constructor(
-    ports: MachinePorts,
-    { components, store, quiet, records, looked, stopMeeting }: PinPeerParts,
-    options: PinPeerOptions,
-  ) {
+  constructor(ports: MachinePorts, { components, store, quiet, records, looked, stopMeeting }: PinPeerParts) {
     this.#ports = ports
     this.#components = components
     this.#store = store
@@ -108,7 +92,6 @@ class PinPeer implements PinProgram {
     this.#records = records
     this.#looked = looked
     this.#stopMeeting = stopMeeting
-    this.#options = options
   }
 
   pin(dag: Dag, wish: PinWish): Promise<void> {
@@ -200,7 +183,7 @@ class PinPeer implements PinProgram {
     const known = new Map<string, KnownPin>()
     const onTheirWay = new Map<string, string[]>()
     for (const record of this.#components.records.local()) {
-      const pin = record.key.startsWith(pinPrefix) ? this.#options.pinOf(record) : undefined
+      const pin = record.key.startsWith(pinPrefix) ? pinOf(record) : undefined
       const ids = pin?.wishes.map(({ id }) => id)
       if (pin && ids && record.standIn) onTheirWay.set(pin.cid, ids)
       else if (pin) known.set(pin.cid, this.#known(pin))
@@ -208,7 +191,7 @@ class PinPeer implements PinProgram {
     return { writes: this.#records.writes, known, onTheirWay }
   }
 
-  #known({ sizeBytes, wishes, holders }: ReadPin): KnownPin {
+  #known({ sizeBytes, wishes, holders }: Pin): KnownPin {
     const { nameOf } = this.#ports
     const ends = wishes.map(({ expiresMs = Number.POSITIVE_INFINITY }) => expiresMs)
     const endsMs = Math.max(0, ...ends)
@@ -217,7 +200,7 @@ class PinPeer implements PinProgram {
       copies: Math.max(0, ...wishes.map(({ copies }) => copies)),
       by: wishes.map(({ by }) => nameOf(by)),
       wishes: wishes.map(({ id }) => id),
-      isTrash: this.#options.isTrash({ wishes }),
+      isTrash: isTrash({ wishes }),
       elsewhere: wishes.filter(({ offload }) => offload).map(({ by }) => nameOf(by)),
       endsMs: endsMs === Number.POSITIVE_INFINITY ? undefined : endsMs,
       holders: holders.map(nameOf),
@@ -242,16 +225,12 @@ function watched(fetcher: Fetcher, looked: { bytes: number }): Fetcher {
     session(root, lease, options) {
       const session = fetcher.session(root, lease, options)
       if (lease) return session
-      return {
-        get: (cid, more) => session.get(cid, more),
-        fetchDag: (cid, more) => session.fetchDag(cid, more),
-        bringAll: (roots, more) => session.bringAll(roots, more),
-        report: () => session.report(),
+      return overriding(session, {
         [Symbol.asyncDispose]: async () => {
           await session[Symbol.asyncDispose]()
           looked.bytes += session.report().bytes
         },
-      }
+      })
     },
   }
 }

@@ -1,0 +1,10 @@
+// Replaces some members of an object, to inject a bug or to watch calls. All other members stay those of the real object.
+
+export function overriding<T extends object>(real: T, overrides: Partial<T>): T {
+  return new Proxy(real, {
+    get(_, key) {
+      const value = Reflect.get(Object.hasOwn(overrides, key) ? overrides : real, key)
+      return typeof value === 'function' ? value.bind(real) : value
+    },
+  })
+}
