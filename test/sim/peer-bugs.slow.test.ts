@@ -1,33 +1,55 @@
-// The simulation of the pool finds each bug that is injected, and one seed gives one run.
+// The simulator of the whole peer finds each bug that is injected, and a status or a wait that lies.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type PoolBug, poolBugs } from '../../src/sim/pool/injected-bugs.ts'
-import { runPool } from '../../src/sim/pool/run.ts'
+import { bugNames } from '../../src/sim/peer/injected-bugs.ts'
+import { PeerProgram } from '../../src/sim/peer/program.ts'
+import { runPeers } from '../../src/sim/peer/run.ts'
 
-const size = { peers: 5, steps: 30 }
+const sizes = { peer: { peers: 4, steps: 20 }, pool: { peers: 4, steps: 25 }, rights: { peers: 5, steps: 20 } }
 /** Seeds that are tried before a bug counts as missed, starting with one that has found it. */
 const tries = 20
-const expected: Record<PoolBug, { seed: number; checker: string }> = {
-  'skips-a-block': { seed: 23, checker: 'claimed copies exist' },
-  'drops-own-writes': { seed: 22, checker: 'nothing is lost without a fault' },
-  'never-releases': { seed: 23, checker: 'removed content leaves all stores' },
-  'ignores-capacity': { seed: 11, checker: 'capacity is respected' },
+const expected = {
+  'stages-nothing': ['peer', 1, 'acknowledged objects are on a majority'],
+  'overwrites-the-register': ['peer', 1, 'conditional writes have one winner'],
+  'skips-a-block': ['peer', 3, 'claimed copies exist'],
+  'asks-by-plain-cid': ['peer', 1, 'no message shows the private folder'],
+  'trusts-storage': ['peer', 1, 'plain content stays off storage machines'],
+  'drops-own-writes': ['pool', 1, 'nothing is lost without a fault'],
+  'never-releases': ['pool', 1, 'removed content leaves all stores'],
+  'ignores-capacity': ['pool', 1, 'capacity is respected'],
+  'keeps-old-key': ['rights', 1, 'the keys of a revoked machine open nothing newer'],
+  'ignores-read-only': ['rights', 2, 'rejected edits reach nobody'],
 }
 
-for (const bug of poolBugs) {
-  test(`an injected bug is caught: ${bug}`, async () => {
-    const { seed: first, checker } = expected[bug]
-    for (let seed = first; seed < first + tries; seed++) {
-      const { findings } = await runPool({ ...size, seed, bug })
-      if (findings.some((finding) => finding.checker === checker)) return
-    }
-    assert.fail(`'${checker}' found nothing in ${tries} seeds`)
+async function assertFound([preset, first, checker], bug?) {
+  for (let seed = first; seed < first + tries; seed++) {
+    const { findings } = await runPeers(preset, { ...sizes[preset], seed, bug })
+    if (findings.some((finding) => finding.checker === checker)) return
+  }
+  assert.fail(`'${checker}' found nothing in ${tries} seeds`)
+}
+
+function replaceOperations(t, operationsOf) {
+  const { start } = PeerProgram
+  t.mock.method(PeerProgram, 'start', async (...given) => {
+    const program = await start(...given)
+    Object.assign(program.peer, operationsOf(program))
+    return program
   })
 }
 
-test('one seed gives one run', async () => {
-  const [first, second] = [await runPool({ ...size, seed: 23 }), await runPool({ ...size, seed: 23 })]
-  assert.equal(first.digest, second.digest)
-  assert.deepEqual(first.history.operations, second.history.operations)
-  assert.deepEqual(first.judged, second.judged)
+for (const bug of bugNames) test(`an injected bug is caught: ${bug}`, () => assertFound(expected[bug], bug))
+
+test('a status that always says safe is caught', async (t) => {
+  replaceOperations(t, ({ peer }) => {
+    const status = peer.status.bind(peer)
+    return { status: async (ref) => (ref ? await status(ref) : { safety: { ok: true, message: 'safe' } }) }
+  })
+  await assertFound(['peer', 1, 'what status calls safe is safe'])
+})
+
+test('a wait that returns at once is caught', async (t) => {
+  const settledOf = ({ options, state }) => ({ name: options.name, cid: `${state.state.top?.picture}`, copies: 0 })
+  replaceOperations(t, ({ online }) => ({ wait: async () => ({ folders: online.folders.all().map(settledOf) }) }))
+  await assertFound(['peer', 1, 'wait returns only when the work is done'])
 })

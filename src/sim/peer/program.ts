@@ -58,14 +58,15 @@ export async function* streamOf(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
 export class PeerProgram implements Leaving {
   readonly peer: LocalPeer
   readonly online: Online
+  /** As they are without an injected bug. */
   readonly components: Components
   readonly store: Store
   readonly #clock: Clock
 
-  private constructor({ peer, online, store }: Started, clock: Clock) {
+  private constructor({ peer, online, store }: Started, components: Components, clock: Clock) {
     this.peer = peer
     this.online = online
-    this.components = online.components
+    this.components = components
     this.store = store
     this.#clock = clock
   }
@@ -74,17 +75,18 @@ export class PeerProgram implements Leaving {
     ports: MachinePorts,
     { copies = 3, bug, onComponents, ...options }: ProgramOptions,
   ): Promise<PeerProgram> {
+    let components: Components | undefined
     const started = await startLocalPeer(ports, {
       ...options,
       settings: { copies, 'repair.grace': 40_000, 'repair.concurrency': 4 },
       async assemble(real, settings) {
         const spoiled = { ...real, ...(bug?.pins && { spoil: bug.pins }) }
-        const components = await assemble(spoiled, { ...settings, groupBytes, trashMs: 60_000 })
+        components = await assemble(spoiled, { ...settings, groupBytes, trashMs: 60_000 })
         onComponents?.(components)
         return bug?.components?.(components) ?? components
       },
     })
-    return new PeerProgram(started, ports.clock)
+    return new PeerProgram(started, components!, ports.clock)
   }
 
   get epoch(): string {
