@@ -29,8 +29,11 @@ export class DisksWorkload implements Workload {
   }
 
   step(): void {
-    const { random, history, ledger } = this.stage
-    const { name } = pick(random, ledger.members())
+    this.edit(pick(this.stage.random, this.stage.ledger.members()))
+  }
+
+  edit({ name }: Peer): void {
+    const { random, history } = this.stage
     const { disk } = this.machines.get(name)
     const did = (what: string): void => history.end(history.begin(name, `${what} in ${folder.name}`))
     const [chance, path, to] = [random.unit(), pick(random, paths), pick(random, paths)]

@@ -22,6 +22,8 @@ export interface Workload {
   prepare?(first: Peer): Promise<void>
   /** Begins one operation. `awake` is empty if no machine can be asked now. */
   step(awake: readonly Peer[]): void
+  /** One change of its folder on this machine. */
+  edit?(peer: Peer): void
   /** Called after every step, with the members that run. */
   look?(members: readonly Peer[]): void
   /** Called at each start of a machine. */

@@ -1,10 +1,11 @@
-// Calls `wait` on every machine once the faults have ended, and checks each at the moment at which its call returns: its user's
+// Calls `wait` on every machine right after the last edits, and checks each at the moment at which its call returns: its user's
 // files are shared, its directories have the state that it names, and the copies that it counts are on the disks.
 import type { Settled } from '../../api/wait.ts'
 import { contentsSince } from '../../folders/map/contents.ts'
 import type { UnsettledError } from '../../home/errors.ts'
 import { differencesOf } from '../folders/ending.ts'
 import type { Judged } from '../judged.ts'
+import { pick } from '../random.ts'
 import type { Machines } from './machines.ts'
 import { type Peer, programOf } from './program.ts'
 import type { World } from './world.ts'
@@ -37,6 +38,8 @@ export async function checkWait(world: World, judged: Judged): Promise<void> {
   const staying = world.cluster
     .running()
     .filter((peer) => !world.faults.gone.has(peer) && !world.faults.leaving.has(peer))
+  const editors = staying.filter((peer) => !world.storage.has(peer))
+  for (const workload of world.users.workloads) workload.edit?.(pick(world.random, editors))
   await Promise.all(staying.map((peer) => checkReturn(world, peer, judged)))
 }
 

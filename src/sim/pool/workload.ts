@@ -225,6 +225,6 @@ export class PoolWorkload implements Workload {
     if (!program || !ledger.members().includes(peer)) return
     const folder = program.folderOf(poolFolder)
     if (dag) void claims.ofPin(peer, dag).catch(() => {})
-    else if (folder) void claims[random.unit() < 0.2 ? 'ofVerdict' : 'ofFolder'](peer, folder).catch(() => {})
+    else if (folder) void claims[random.unit() < 0.35 ? 'ofVerdict' : 'ofFolder'](peer, folder).catch(() => {})
   }
 }

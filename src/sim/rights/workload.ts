@@ -64,7 +64,7 @@ export class RightsWorkload implements Workload {
     ledger.onChange(() => {
       this.witness.heard(peer, ledger)
       // An edit just after a change of rights is the likeliest to slip through.
-      if (this.stage.users.isWorking && random.unit() < 0.12) cluster.time.schedule(0, () => this.#edit(peer))
+      if (this.stage.users.isWorking && random.unit() < 0.12) cluster.time.schedule(0, () => this.edit(peer))
     })
   }
 
@@ -78,7 +78,7 @@ export class RightsWorkload implements Workload {
     const users = awake.filter((peer) => !storage.has(peer))
     if (users.length === 0) return
     const [peer, roll] = [pick(random, users), random.unit()]
-    if (roll < 0.55) this.#edit(peer)
+    if (roll < 0.55) this.edit(peer)
     else if (roll < 0.72) this.#changeAccess(this.#mostly(users, isWriter))
     else if (roll < 0.79) this.#changeRole(this.#mostly(users, isAdmin))
     else if (roll < 0.82) this.#dispute(users)
@@ -93,7 +93,7 @@ export class RightsWorkload implements Workload {
   }
 
   /** One change of the private folder, if the machine has it open. */
-  #edit(peer: Peer): void {
+  edit(peer: Peer): void {
     const [{ random, users }, { machines, witness }] = [this.stage, this]
     const { role, disk } = machines.get(peer.name)
     if (!peer.run?.program?.folderOf(privateFolder) || peer.run.clock.asleep) return
