@@ -12,6 +12,7 @@ import { createInterface } from 'node:readline'
 import { setTimeout as wait } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import type { MemberInfo } from '../src/api/cluster.ts'
 import type { PinInfo } from '../src/api/pins.ts'
 import { type RemotePeer, remotePeer } from '../src/cli/remote-peer.ts'
 import { formatSize, formatTime } from '../src/core/units.ts'
@@ -81,8 +82,15 @@ async function shrink(cids: Set<string>, peers: DemoPeer[]): Promise<void> {
   for (const peer of peers)
     await until(`${peer.name} sees empty members of that size`, async () => {
       const members = await Array.fromAsync(apiOf(peer).members())
+      await collectAbove(0, members, peers)
       return members.every(({ capacity, used }) => capacity === spread.capacity && used === 0)
     })
+}
+
+/** Collects garbage on the members that use more than this. Left alone they wait 15 s, so that one collection serves many removals. */
+async function collectAbove(bytes: number, members: MemberInfo[], peers: DemoPeer[]): Promise<void> {
+  const above = new Set<string>(members.filter(({ used }) => (used ?? 0) > bytes).map(({ peerId }) => peerId))
+  await Promise.all(peers.filter(({ peerId }) => above.has(peerId)).map((peer) => apiOf(peer).gc()))
 }
 
 async function spreadAndLose(peers: DemoPeer[]): Promise<void> {
@@ -113,6 +121,9 @@ async function spreadAndLose(peers: DemoPeer[]): Promise<void> {
   const senders = peers.filter(({ peerId }) => peerId in sources).map(({ name }) => name)
   say(`the same, byte for byte, from ${senders.join(', ')}`)
   const repaired = await until('every block has its copies again', async () => {
+    // The last member in the victim's zone fills up, and refuses the remaining groups only after a collection.
+    const others = peers.filter((peer) => peer !== victim)
+    await collectAbove(spread.capacity * 0.85, await Array.fromAsync(apiOf(anna).members()), others)
     const now = await status()
     return now.held >= spread.copies && !now.holders.some((peerId) => peerId === victim.peerId) && now
   })
@@ -243,7 +254,7 @@ async function startCluster(): Promise<DemoPeer[]> {
 
 async function everybodyKnown(peer: DemoPeer): Promise<void> {
   await until('all members see each other', async () => {
-    const members = (await json(peer, 'members')) as { liveness: string }[]
+    const members = await Array.fromAsync(apiOf(peer).members())
     return members.filter(({ liveness }) => liveness === 'alive').length === names.length
   })
 }
@@ -253,6 +264,8 @@ async function startPeer(name: string, home: string): Promise<DemoPeer> {
     '--listen',
     '/ip4/127.0.0.1/tcp/0',
     '--api',
+    '127.0.0.1:0',
+    '--gateway',
     '127.0.0.1:0',
     '--no-mdns',
     '--no-upnp',
