@@ -47,8 +47,10 @@ COPY package.json ./
 COPY src/cli/joined.js src/cli/launch.js src/cli/
 COPY src/page src/page
 COPY docker/health.js docker/hub docker/member docker/
-# The volumes belong to the user of the process, as the folders do in whose place they come.
-RUN chmod +x src/cli/launch.js \
+# The volumes belong to the user of the process, as the folders do in whose place they come. Copied files keep the modes of the
+# clone, which may be closed to that user.
+RUN chmod -R a+rX package.json src docker \
+ && chmod +x src/cli/launch.js \
  && ln -s /app/src/cli/launch.js /usr/local/bin/potluck \
  && install -d -o node -g node -m 700 /data /cluster
 USER node
