@@ -3,6 +3,7 @@
 import { sleep, systemClock } from '../../src/base/clock.ts'
 
 const pollMs = 5
+const restMostMs = 500
 export const deadlineMs = 100_000
 
 /** Resolves once `holds` is true, which is looked at every so often. */
@@ -12,9 +13,11 @@ export async function until(
   { everyMs = pollMs }: { everyMs?: number } = {},
 ): Promise<void> {
   const startMs = systemClock.monotonicMs()
-  while (!(await holds())) {
-    if (systemClock.monotonicMs() - startMs > deadlineMs) throw new Error(`waited too long until ${what}`)
-    await sleep(systemClock, everyMs)
+  for (let askedMs = startMs; !(await holds()); askedMs = systemClock.monotonicMs()) {
+    const nowMs = systemClock.monotonicMs()
+    if (nowMs - startMs > deadlineMs) throw new Error(`waited too long until ${what}`)
+    // A costly check, such as one that starts a process, would otherwise take a whole core from the peers that it waits for.
+    await sleep(systemClock, Math.max(everyMs, Math.min(nowMs - askedMs, restMostMs)))
   }
 }
 
