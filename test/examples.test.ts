@@ -59,7 +59,9 @@ test('every example has its words here', async () => {
 
 for (const [name, { words }] of Object.entries(expected))
   test(`examples/${name} does what it says, and cleans up`, { timeout: timeoutMs }, async () => {
-    const said = await run(name, [])
+    // `.ci/run` has already run the demo as the README says, and has checked that it cleans up.
+    const saved = name === 'demo.ts' && process.env.POTLUCK_TEST_DEMO_OUTPUT
+    const said = saved ? await readFile(saved, 'utf8') : await run(name, [])
     for (const each of words) assert.match(said, each)
     assert.deepEqual(await readdir(temporary), [])
   })

@@ -38,9 +38,11 @@ test('every component that has tests has some in the quick suite', async () => {
 })
 
 test('the runner fails when a path selects nothing', () => {
-  const { status, stderr } = spawnSync(process.execPath, [join(root, 'tools/run-tests.ts'), 'all', 'test/nothing'])
-  assert.equal(status, 1)
-  assert.match(String(stderr), /no test file/)
+  for (const args of [['test/nothing'], ['--except=test/nothing'], ['test/tools', '--except=test/tools']]) {
+    const { status, stderr } = spawnSync(process.execPath, [join(root, 'tools/run-tests.ts'), 'all', ...args])
+    assert.equal(status, 1)
+    assert.match(String(stderr), /no test file/)
+  }
 })
 
 test('an unhandled rejection fails its file and shows where it came from', async () => {
