@@ -55,12 +55,22 @@ export async function openRelease(commit: string): Promise<AsyncDisposable & { s
 export async function installRelease(commit: string): ReturnType<typeof openRelease> {
   await using closing = new AsyncDisposableStack()
   const { source } = closing.use(await openRelease(commit))
-  // The first release has no bundler.
   if (existsSync(join(source, 'tools/bundle.js'))) await run(process.execPath, ['tools/bundle.js'], { cwd: source })
+  else await bundleFirstRelease(source)
   // A compile cache holds one bundle, so releases that shared it would evict each other at every start.
   const launch = join(source, 'launch.js')
   const cache = `process.env.NODE_COMPILE_CACHE = ${JSON.stringify(join(source, 'compiled'))}`
   await writeFile(launch, `${cache}\nawait import('./src/cli/launch.js')\n`)
   const installed = closing.move()
   return { source, launch, [Symbol.asyncDispose]: () => installed.disposeAsync() }
+}
+
+/** It has no bundler, but without its source its launcher runs dist/cli/main.js. */
+async function bundleFirstRelease(source: string): Promise<void> {
+  const { build } = await import('esbuild')
+  const main = join(source, 'src/cli/main.ts')
+  const banner = { js: "const require = process.getBuiltinModule('node:module').createRequire(import.meta.url);" }
+  const options = { bundle: true, platform: 'node', format: 'esm', external: ['lmdb'], logLevel: 'error' } as const
+  await build({ entryPoints: [main], outfile: join(source, 'dist/cli/main.js'), banner, ...options })
+  await rm(main)
 }
