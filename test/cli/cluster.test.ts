@@ -27,7 +27,9 @@ async function get(at: RunningPeer, name: string, ...flags: string[]): Promise<R
 
 before(async () => {
   peers = await program.cluster(names)
-  for (const peer of peers) await until('all members are seen', async () => (await alive(peer)).length === names.length)
+  for (const peer of peers.toReversed()) assert.equal((await peer.run('wait')).code, 0)
+  for (const peer of peers) assert.equal((await peer.run('wait')).code, 0)
+  for (const peer of peers) assert.equal((await alive(peer)).length, names.length)
 })
 
 test('members shows everybody, with zone, capacity and share', async () => {
@@ -190,7 +192,7 @@ test('a machine that was forgotten is told so, and comes back as a new member', 
   assert.notEqual(late.code, 0, 'the line is of the secret that was replaced')
   const joined = await ben().run('join', String((await anna().run('invite')).lines[0]?.line))
   assert.equal(joined.code, 0, joined.stderr)
-  await until('it is back', async () => (await alive(anna())).length === 2)
+  assert.equal((await alive(anna())).length, 2)
   assert.equal((await alive(anna())).includes(old), false)
   assert.equal((await get(ben(), 'door', '-r', 'all')).value, 'violet')
 })

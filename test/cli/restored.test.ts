@@ -58,7 +58,7 @@ test('no file of a shared folder goes because a home was restored that had writt
   await mkdir(here)
   await save('a')
   assert.equal((await carla.run('folder', 'share', here)).code, 0)
-  await until('dan knows it', async () => (await dan.run('folder', 'ls')).lines.length === 1)
+  assert.equal((await dan.run('wait')).code, 0)
   assert.equal((await dan.run('folder', 'open', 'photos', there)).code, 0)
   await isSame('a')
   await carla.end('SIGTERM')

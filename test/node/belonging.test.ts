@@ -93,10 +93,8 @@ test('several that join, rotate and set something at once take turns', async () 
   await using peer = await open(homeOf('joins often'))
   const { line } = await member.invite()
   await Promise.all([...Array.from({ length: 4 }, () => peer.join(line)), peer.config('zone', 'attic')])
-  await until('they are in one cluster', async () => {
-    const members = await Array.fromAsync(peer.members())
-    return members.length === 2 && members.every(({ liveness }) => liveness === 'alive')
-  })
+  await peer.wait()
+  assert.deepEqual(await Array.fromAsync(peer.members(), ({ liveness }) => liveness), ['alive', 'alive'])
   await Promise.all([peer.join(line), peer.rotate(), peer.join(line), member.rotate()])
   await until('they still are', async () => {
     const members = await Array.fromAsync(peer.members())
@@ -125,13 +123,13 @@ test('a machine that was shut out is told so, and a new line makes it a member a
   await guest.join((await host.invite()).line)
   const old = (await guest.status()).peerId!
   const isThere = async (peer: string) => (await Array.fromAsync(host.members())).some(({ peerId }) => peerId === peer)
-  await until('the guest is known', () => isThere(old))
+  assert.ok(await isThere(old))
   await host.rotate({ exclude: [old] })
   await until('the guest knows that it is out', async () => (await guest.status()).safety?.ok === false)
   await guest.join((await host.invite()).line)
   const { peerId = '' } = await guest.status()
   assert.notEqual(peerId, old)
-  await until('it is a member again', () => isThere(peerId))
+  assert.ok(await isThere(peerId))
 })
 
 test('a peer that cannot go online again says so, and does as soon as it can', async () => {

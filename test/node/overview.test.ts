@@ -18,7 +18,6 @@ import { describeSettings } from '../../src/operations/overview/settings.ts'
 import { type Sample, withSample } from '../../src/operations/overview/space-log.ts'
 import { VirtualClock } from '../twins/clock.ts'
 import { MemoryTable } from '../twins/table.ts'
-import { until } from '../twins/until.ts'
 
 const [hourMs, dayMs] = [3_600_000, 86_400_000]
 const a = '12D3KooWQ1bxr3fV6PiPxhKjKQvjRoLUdZEuHZB2pnXKXDFmbVAk' as PeerId
@@ -136,7 +135,7 @@ test('a peer tells what happened to folders and content, and finds both', async 
   await peer.add(join(directory, 'beach song.mp3'), {})
   await peer.folders.share(join(directory, 'photos'))
   const search = () => Array.fromAsync(peer.overview.search('BEACH'))
-  await until('the folder has been read', async () => (await search()).length === 2)
+  await peer.wait()
   const [happened, found] = [await Array.fromAsync(peer.overview.activity()), await search()]
   assert.deepEqual(
     found.map(({ kind, name }) => [kind, name]),

@@ -81,9 +81,10 @@ export class Writing implements AsyncDisposable {
     return files + others > this.#postponed.size
   }
 
-  /** True while a write is running, or one that failed has been told to try again. */
+  /** True while a write is on its first or second attempt, or has been told to try again. Later attempts rarely end better. */
   get isTrying(): boolean {
-    return this.#underWay.size > 0 || this.#postponed.values().some(({ untilMs }) => untilMs === 0)
+    const isEarly = (path: string): boolean => (this.#postponed.get(path)?.failures ?? 0) < 2
+    return this.#underWay.keys().some(isEarly) || this.#postponed.values().some(({ untilMs }) => untilMs === 0)
   }
 
   get underWay(): number {

@@ -17,6 +17,7 @@ export class FolderWork {
   readonly #membership: Membership
   #isMerged = false
   #isScanned = false
+  #filesToWrite = 0
 
   /** `membership`: the members that can hold this folder. */
   constructor(folder: OpenFolder, folders: Pick<AllFolders, 'requireCurrent'>, membership: Membership) {
@@ -38,7 +39,8 @@ export class FolderWork {
     const { root } = folder.state
     const { top } = folder.state.state
     const onDisk = scanning.length > 0 ? scanning : diskReasons(folder.disk.status())
-    if (onDisk.some(({ kind }) => kind === 'writing' || kind === 'scanning')) return [...merging, ...onDisk]
+    if (onDisk[0]?.kind === 'scanning') return [...merging, ...onDisk]
+    if (onDisk[0]?.kind === 'writing') return [...merging, ...(await this.#whileWriting(onDisk[0], signal))]
     const replication = await folder.replication.status({ signal })
     const reasons = [...merging, ...onDisk, ...replicationReasons(replication, { hasHolder: this.#hasHolder })]
     if (!isView) await folder.publishNow(signal)
@@ -71,6 +73,17 @@ export class FolderWork {
     }
     this.#isScanned = !disk.status().pending
     return this.#isScanned ? [] : [{ kind: 'changing' }]
+  }
+
+  /** A search for missing blocks takes half a minute. The copies show sooner that only lost files are left. */
+  async #whileWriting(writing: WaitReason, signal: AbortSignal): Promise<WaitReason[]> {
+    const { files = 0 } = writing
+    const hasAdvanced = files !== this.#filesToWrite
+    this.#filesToWrite = files
+    if (hasAdvanced || files === 0) return [writing]
+    const replication = await this.folder.replication.status({ signal })
+    const isHopeless = replication.state === 'unavailable' && files <= (replication.lost?.files ?? 0)
+    return isHopeless ? replicationReasons(replication, { hasHolder: true }) : [writing]
   }
 
   /** A lean or partial directory is no copy, and its machine is not asked to hold one. */

@@ -25,7 +25,10 @@ const sentences: Record<WaitReason['kind'], (reason: WaitReason) => string> = {
   changing: () => 'a program is still writing to its files',
   unshareable: (reason) => `${filesOf(reason)} cannot be shared`,
   localChanges: (reason) => `it is receive-only, and has local changes to ${filesOf(reason)}`,
-  writing: (reason) => `${filesOf(reason)} (${formatSize(reason.bytes ?? 0)}) still to be written`,
+  writing: (reason) =>
+    reason.files
+      ? `${filesOf(reason)} (${formatSize(reason.bytes ?? 0)}) still to be written`
+      : 'writing received changes',
   unwritten: (reason) => `${filesOf(reason)} cannot be written`,
   full: () => 'the disk is full',
   deselecting: (reason) => `${filesOf(reason)} still to be removed after a change of the selection`,
