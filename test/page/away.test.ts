@@ -3,7 +3,6 @@ import assert from 'node:assert/strict'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { until } from '../twins/until.ts'
 import { findingsOf, noBrowser, Viewer } from './browser.ts'
 
 test('a machine that is lost is said, with what to do', { skip: noBrowser }, async () => {
@@ -16,7 +15,7 @@ test('a machine that is lost is said, with what to do', { skip: noBrowser }, asy
   await page.getByRole('heading', { name: 'The folder notes is on this machine alone' }).waitFor()
   await page.getByRole('link', { name: 'Add a machine' }).waitFor()
   const other = await viewer.neighbour('attic')
-  await until('it knows the folder', async () => (await Array.fromAsync(other.folders.list())).length === 1)
+  await other.wait()
   await page.evaluate(() => location.assign('#/folders/notes'))
   await page.getByText('1 file, 5 bytes, 2 proven copies').waitFor()
   await page.getByRole('link', { name: 'Home' }).click()

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
 import type { Locator, Page } from 'playwright-core'
+import { settle } from '../twins/cluster.ts'
 import { until } from '../twins/until.ts'
 import { findingsOf, noBrowser, phone, Viewer } from './browser.ts'
 
@@ -35,7 +36,8 @@ test('a folder is added, filled, looked at and mended', { skip: noBrowser }, asy
   await page.getByText('3 files added').waitFor()
   const onDisk = async () => (await readdir(path)).sort().join()
   const all = ['old', hostile, ...files.map(({ name }) => name)].sort()
-  await until('the files are on the disk', async () => (await onDisk()) === all.join())
+  await viewer.peer.wait()
+  assert.equal(await onDisk(), all.join())
   all.push('summer')
   all.sort()
   assert.deepEqual(await readFile(join(path, 'large.bin')), files[2]?.buffer)
@@ -76,7 +78,8 @@ test('a folder is added, filled, looked at and mended', { skip: noBrowser }, asy
   await page.getByRole('link', { name: 'Deleted files' }).click()
   await page.getByRole('button', { name: 'Restore all 2 files' }).click()
   await page.getByText('2 files are back').waitFor()
-  await until('they are on the disk again', async () => (await onDisk()) === all.join())
+  await viewer.peer.wait()
+  assert.equal(await onDisk(), all.join())
 
   await page.getByRole('button', { name: 'More' }).click()
   await page.getByRole('button', { name: 'End it on all machines' }).click()
@@ -185,7 +188,7 @@ test('two versions of a file stand side by side, on a phone too, until one is ch
     await writeFile(join(folder, 'list.txt'), text)
   }
   await viewer.peer.folders.share(path)
-  await until('the other machine knows it', async () => (await Array.fromAsync(other.folders.list())).length === 1)
+  await settle([viewer.peer, other])
   await other.folders.open('notes', there)
   const { page, errors } = await viewer.look(phone)
   await page.getByRole('link', { name: /^notes/ }).click()
@@ -196,8 +199,8 @@ test('two versions of a file stand side by side, on a phone too, until one is ch
   const wanted = await copy.locator('pre').textContent()
   await copy.getByRole('button', { name: 'Keep this one' }).click()
   await page.getByText('Both versions are here').waitFor({ state: 'detached' })
-  const texts = () =>
-    Promise.all([path, there].map((folder) => readFile(join(folder, 'list.txt'), 'utf8').catch(String)))
-  await until('both disks have it', async () => (await texts()).every((text) => text === wanted))
+  const texts = () => Promise.all([path, there].map((folder) => readFile(join(folder, 'list.txt'), 'utf8')))
+  await settle([viewer.peer, other])
+  assert.deepEqual(await texts(), [wanted, wanted])
   assert.deepEqual(errors, [])
 })

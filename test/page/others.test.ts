@@ -14,7 +14,7 @@ test('somebody looks around, adds a machine, ends a link, and renames this machi
   // Whatever a file is called, it is text.
   await writeFile(join(photos, '<img src=x onerror=alert(1)> beach.txt'), 'sand')
   await peer.folders.share(photos)
-  await until('the folder has been read', async () => (await Array.fromAsync(peer.overview.search('beach'))).length > 0)
+  await peer.wait()
 
   const [wide, small] = [await viewer.look(), await viewer.look({ ...phone, colorScheme: 'dark' })]
   const found: string[] = []
