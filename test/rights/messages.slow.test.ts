@@ -16,7 +16,7 @@ import { mergeConfig, readSettings } from '../../src/home/config.ts'
 import { Home } from '../../src/home/home.ts'
 import { signNotice } from '../../src/members/claim.ts'
 import * as membership from '../../src/members/messages.ts'
-import { openOnline } from '../../src/node/online.ts'
+import { realEnvironment } from '../../src/node/environment.ts'
 import * as pins from '../../src/pins/messages.ts'
 import { encodeSet, signWrites } from '../../src/records/encoding.ts'
 import * as records from '../../src/records/messages.ts'
@@ -37,7 +37,10 @@ async function bare(machine) {
   const pieces = new WrittenPieces({ ...deps, table: store.table('pieces'), references: store.references })
   const local = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
   const config = mergeConfig(local, await readSettings(home))
-  return scope.use(await openOnline({ ...deps, store, pieces, readable: store.readable }, config))
+  const environment = realEnvironment(home, systemRandom)
+  return scope.use(
+    await environment.openOnline({ ...deps, environment, store, pieces, readable: store.readable }, config),
+  )
 }
 
 before(async () => {
