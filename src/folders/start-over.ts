@@ -4,6 +4,7 @@ import { codeOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import type { Table } from '../core/ports.ts'
+import { saveIndex } from './disk/baseline.ts'
 import { Memory } from './disk/known.ts'
 import type { OpenFolderOptions } from './open-options.ts'
 import { newWriter, putOpenRow } from './open-rows.ts'
@@ -39,6 +40,14 @@ export async function withoutState(
   // The row changes before the state: with its old index and an earlier state, the disk would take its newer files for deleted ones.
   await table.write([putOpenRow(after)])
   await dropState(store.pins, before.id)
-  await (disk?.forget() ?? new Memory(table, before.writer).clear())
+  await (disk?.forget() ?? forgetUnopened(table, before, after.writer))
   return after
+}
+
+/** Without the index and the time of the last write, a file that a crash has damaged would count as an edit. */
+async function forgetUnopened(table: Table, { id, writer }: OpenFolderOptions, next: string): Promise<void> {
+  const memory = new Memory(table, writer)
+  await saveIndex({ table, memory }, writer, id)
+  if (memory.lastWrite) await new Memory(table, next).write([{ lastWrite: memory.lastWrite }])
+  await memory.clear()
 }

@@ -1,8 +1,9 @@
 // Faults that the simulation of folders has found, each under a script.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { MemoryFiles } from '../../src/folders/disk/memory-files.ts'
 import { poolFolder } from '../../src/sim/pool/workload.ts'
-import { dayMs, worldOf } from '../pool/world.ts'
+import { dayMs, fileOf, worldOf } from '../pool/world.ts'
 
 test('machines that share one name at the same moment keep one folder, also through a power cut', async () => {
   using world = await worldOf([{}, {}])
@@ -23,3 +24,29 @@ test('machines that share one name at the same moment keep one folder, also thro
   await world.pass()
   for (const { disk } of world) assert.deepEqual([...disk.tree.keys()].sort(), ['keep', 'p1', 'p2'])
 })
+
+const truncate = (bytes) => bytes.slice(0, 50)
+const remnants = [
+  ['truncated', truncate, true],
+  ['truncated', truncate, false],
+  ['zeroed', (bytes) => new Uint8Array(bytes.length), false],
+]
+
+for (const [what, damage, stableInodes] of remnants)
+  test(`a file that a power cut has ${what} is written again, also if the file list has rotted (stable inodes: ${stableInodes})`, async (t) => {
+    const processes = t.mock.method(MemoryFiles.prototype, 'process')
+    using world = await worldOf([{ role: 'whole' }, { role: 'whole' }])
+    const [anna, ben] = world
+    const { text, bytes, cid } = fileOf('received', 100)
+    anna.disk.write('file', text, { isPrivate: false })
+    await world.cluster.time.run(10_000)
+    const files = processes.mock.calls.at(-1).this
+    files.capabilities.stableInodes = stableInodes
+    ben.rot([ben.program.folder.state.cid])
+    world.cluster.crash(ben.peer, { power: true })
+    files.putUnseen(`${poolFolder.root}/file`, damage(bytes))
+    await world.cluster.startAll([ben.peer])
+    await world.pass()
+    assert.deepEqual(ben.disk.inventions, [])
+    for (const { disk } of world) assert.deepEqual([disk.tree.size, disk.tree.get('file')], [2, `${cid}`])
+  })

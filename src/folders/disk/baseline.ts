@@ -11,6 +11,7 @@ import { AddRun } from '../../files/add/add-file.ts'
 import { defaultProfile } from '../../files/unixfs/profiles.ts'
 import { symlinkBlock } from '../../files/unixfs/unixfs.ts'
 import type { DiskOptions, Item, PathVersion, SharedLookup } from '../types.ts'
+import type { Damage } from './damage.ts'
 import { type Known, Memory, nameOf } from './known.ts'
 import type { LeftOut } from './left-out.ts'
 import { isHidden, type Looked, type Looking, looksAtOnce } from './looking.ts'
@@ -24,6 +25,7 @@ export interface BaselineDeps {
   root: Root
   looking: Looking
   leftOut: LeftOut
+  damage: Damage
   turns: Turns
 }
 
@@ -39,6 +41,22 @@ const pendingKey = (diskId: string): string => `baseline/${diskId}`
 /** The index that a folder had on this machine when it was closed. */
 export function closedIndex(table: Table, folderId: string): Memory {
   return new Memory(table, `closed.${folderId}`)
+}
+
+/** Keeps the index of a disk for the next baseline. One whose own baseline is unfinished leaves the earlier index in place. */
+export async function saveIndex(
+  { table, memory }: Pick<BaselineDeps, 'table' | 'memory'>,
+  diskId: string,
+  folderId: string,
+): Promise<void> {
+  if (table.get(pendingKey(diskId))) return await table.write([{ delete: pendingKey(diskId) }])
+  if (!memory.opening) return
+  const closed = closedIndex(table, folderId)
+  await closed.clear()
+  const batch: { known: Known }[] = []
+  for (const known of memory.all())
+    if (batch.push({ known }) >= limits.folderSmallEditsAtOnce) await closed.write(batch.splice(0))
+  await closed.write([...batch, { opening: memory.opening }])
 }
 
 export class Baseline {
@@ -73,16 +91,8 @@ export class Baseline {
 
   /** Saves the index of a folder that is being closed, for the next time it is opened. */
   async save(): Promise<void> {
-    const { table, memory } = this.#deps
     const { id, shared } = this.#options
-    if (this.#isPending) return await table.write([{ delete: pendingKey(id) }])
-    if (!shared || !memory.opening) return
-    const closed = closedIndex(table, shared.folderId)
-    await closed.clear()
-    const batch: { known: Known }[] = []
-    for (const known of memory.all())
-      if (batch.push({ known }) >= limits.folderSmallEditsAtOnce) await closed.write(batch.splice(0))
-    await closed.write([...batch, { opening: memory.opening }])
+    if (shared) await saveIndex(this.#deps, id, shared.folderId)
   }
 
   get #isPending(): boolean {
@@ -126,6 +136,8 @@ export class Baseline {
     // A write that the shared state has never seen is missing there without having been deleted.
     if (closed?.tag !== undefined && closed.seen.kind === now.kind && walk.shared.hasSeen(closed.tag)) {
       if (walk.isSameRoot && !closed.isMount && !isMount) return closed
+      // Some disks give their directories new marks after a power cut.
+      if (await this.#deps.damage.isRemnantOf(closed, now)) return closed
       all.push({ item: closed.item, tag: closed.tag, isCurrent: false })
     }
     const candidates = all.filter(({ item }) => mayBeCopyOf(item, now, walk.isSameRoot))

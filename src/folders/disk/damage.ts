@@ -131,6 +131,14 @@ export class Damage {
     return wanted || !known ? [there] : [there, { wanted: { path, item: known.item, tag: known.tag } }]
   }
 
+  /** True if a file has the time of a received one, and only its beginning or nothing but zeros. */
+  async isRemnantOf({ path, item, seen, receivedAtMs }: Known, now: Seen): Promise<boolean> {
+    if (receivedAtMs === undefined || item.type !== 'file' || now.mtimeMs !== seen.mtimeMs) return false
+    const place = this.#deps.root.at(path)
+    if (now.sizeBytes < item.sizeBytes) return await this.isRemnant(place, item.cid, true).catch(() => false)
+    return now.sizeBytes === item.sizeBytes && (await this.#zeroSectors(place).catch(() => undefined))?.all === true
+  }
+
   async #isDamage({ path, now, volume }: Looked, known: Known, found: Item | undefined): Promise<boolean> {
     const { item, seen, receivedAtMs = 0 } = known
     const isInDoubt = this.#isInDoubt(known)
