@@ -55,8 +55,10 @@ export const presets = {
           pool: poolOf(random, 0.1),
           faults: poolFaults,
         }
+      // An admin that is interrupted after a purge leaves its content in custody for the retention period, which a run must outlast.
+      const pool = { ...poolOf(random, 0), keepMs: dayMs }
       return {
-        ...{ ...common, trouble: 'still', pool: poolOf(random, 0), rights: { storageMachines: 1, expels: false } },
+        ...{ ...common, trouble: 'still', pool, rights: { storageMachines: 1, expels: false } },
         disks: random.unit() < 0.3 || undefined,
         faults: [...poolFaults, 'wipeStorage'],
       }
