@@ -16,7 +16,7 @@ export const checks: Record<'healed' | 'running' | 'atRest' | 'last', Record<str
   healed: {
     secrecy: ({ rights }) => rights?.witness.search(),
   },
-  /** All members have started again. */
+  /** All members have started again. A finding ends the run. */
   running: {
     wait: checkWait,
   },

@@ -23,7 +23,7 @@ export type PeerResult = RunResult<PeerHistory>
 const tightBytes = 250_000
 const callLimitMs = 600_000
 /** While the cluster settles, each round skips long enough for all hourly work to become due, and then runs. */
-const round = { skipMs: 65 * 60_000, runMs: 22_000, most: 14 }
+const round = { skipMs: 65 * 60_000, runMs: 22_000, most: 14, long: [7, 11] }
 /** Shorter than the absence after which a member distrusts its records, so only the writer that is cut off is absent. */
 const monthMs = 27 * dayMs
 /** A machine at rest causes fewer than a tenth of this. */
@@ -157,11 +157,13 @@ class PeerModel extends Model<PeerProgram, Operation> {
     await this.cluster.time.run(callLimitMs, () => this.faults.areAllUp)
     this.look()
     await this.#check('running', this.judged)
+    if (this.judged.findings.length > 0) return this.judged.findings
     let ending = new Judged()
     let restless: string[] = []
     for (let count = 1; count <= round.most; count++) {
-      // Groups of an interrupted add or a lost writer are given up after days. Versions expire too, so most runs end earlier.
-      restless = await this.#round(count === round.most / 2 ? times.folderAwayMs + dayMs : round.skipMs)
+      // Groups of an interrupted add or a lost writer are given up after days. Versions expire too, so most runs end earlier,
+      // and with roles what has expired stays in custody for another period.
+      restless = await this.#round(round.long.includes(count) ? times.folderAwayMs + dayMs : round.skipMs)
       const isCalm = restless.length === 0 && this.clients.isIdle && (shape.rights?.expels || this.agree())
       if (!this.faults.areAllUp || (count < round.most && !(isCalm && (!pool || ledger.isAllNoticeable)))) continue
       ending = await this.#check('atRest', new Judged())
@@ -177,8 +179,10 @@ class PeerModel extends Model<PeerProgram, Operation> {
   }
 
   async #check(moment: keyof typeof checks, judged: Judged): Promise<Judged> {
-    for (const check of Object.values(checks[moment]))
+    for (const check of Object.values(checks[moment])) {
       await this.cluster.time.until(Promise.resolve(check(this.#world, judged)), callLimitMs)
+      if (judged.findings.length > 0) break
+    }
     return judged
   }
 
