@@ -6,6 +6,7 @@ import type { CID } from 'multiformats/cid'
 import type { Clock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import { varintBytes } from '../base/frames.ts'
+import { matches } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { Share } from '../core/peer-budget.ts'
 import type { BlockStore, Channel } from '../core/ports.ts'
@@ -69,10 +70,13 @@ export async function serveBlocks(channel: Channel, deps: ServingDeps): Promise<
 async function sendBlocks(cids: Iterable<CID>, deps: ServingDeps, answers: Answers, loans: Loans): Promise<void> {
   const { upload, onSent } = deps
   const ahead: { size: number | undefined; bytes: Promise<Uint8Array | undefined> }[] = []
+  let checks = 0
   const read = (cid: CID, size: number | undefined) => {
     // What cannot be read any more is missing, for whatever reason.
     const bytes = size === undefined ? Promise.resolve(undefined) : loans.read(cid, size).catch(() => undefined)
     ahead.push({ size, bytes })
+    if (size !== undefined && size <= limits.inlineBytesMax && checks++ < exchangeLimits.checkedBlocksMax)
+      void noticeRot(deps, cid, bytes).catch(() => {})
   }
   const sendFirst = async () => {
     const { size, bytes: reading } = ahead.shift()!
@@ -92,6 +96,12 @@ async function sendBlocks(cids: Iterable<CID>, deps: ServingDeps, answers: Answe
     await answers.taken()
   }
   while (ahead.length > 0) await sendFirst()
+}
+
+/** A verified read sets a rotten block aside. Otherwise its only holder would send it again and again, and count as a copy. */
+async function noticeRot({ store }: ServingDeps, cid: CID, reading: Promise<Uint8Array | undefined>): Promise<void> {
+  const bytes = await reading
+  if (bytes && !matches(cid, bytes)) await store.get(cid)
 }
 
 function sizeFor({ store, sizeOf }: ServingDeps, cid: CID): number | undefined {

@@ -33,4 +33,6 @@ export const exchangeLimits = {
   backgroundPartOfLimit: 5,
   /** Below this upload limit a stream holds one block at a time. Reading ahead would use up the memory budget of its peer for long. */
   readAheadBytesPerSecondMin: 8 * 1024 * 1024,
+  /** Small blocks of one request that the sender verifies too. A fetch that is repeated asks for the rotten ones first. */
+  checkedBlocksMax: 4,
 } as const
