@@ -22,9 +22,14 @@ export async function checkWaitEnds({ shape }: World, peer: Peer, judged: Judged
       (error: UnsettledError) => error,
     )
   const kinds = failure?.reasons?.map(({ kind }) => kind)
+  // Its user may have written a file before the selection left it out.
+  const isPartial = programOf(peer)
+    .online.folders!.all()
+    .some(({ options }) => options.only)
   const isExcused = (kind: string): boolean =>
     kind === 'localChanges' ||
     kind === 'revoked' ||
+    (kind === 'unshareable' && isPartial) ||
     (kind === 'unwritten' && (shape.disks || kinds!.includes('localChanges')))
   judged.check(
     'wait returns in a healthy cluster',
