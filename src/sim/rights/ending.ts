@@ -105,6 +105,8 @@ export class RightsEnding {
       holders: this.#holders(members, cid, keys),
     }))
     const changed = readers.flatMap((peer) => (folderAt(peer)!.disk.status().localChanges?.length ? [peer.peer] : []))
+    // A lean machine holds no copy.
+    const able = members.filter((peer) => folderAt(peer)?.state.roots.keeps !== 'files').length
     const [weakest] = copies.sort((a, b) => a.holders.length - b.holders.length)
     for (const peer of readers) {
       const { folders } = programOf(peer).peer
@@ -127,7 +129,7 @@ export class RightsEnding {
       )
       this.#check(
         'safe',
-        replication.state === 'safe' || members.length < replication.wanted,
+        replication.state === 'safe' || (able < replication.wanted && weakest.holders.length >= able),
         () => `${claim} (${replication.why}); ${truth}`,
       )
     }
