@@ -35,6 +35,8 @@ export interface Write {
   mayBePurged: boolean
 }
 
+const emptyDirectory = Buffer.from([0x0a, 0x02, 0x08, 0x01])
+
 const checkers = {
   wire: 'no message shows the private folder',
   outsiders: 'machines without access store nothing readable',
@@ -133,7 +135,9 @@ export class Witness {
     const hidden = new Needles<string>()
     hidden.add(marks.private, 'a private name or content')
     for (const { name, block } of this.writes) hidden.addDigest(block.cid.multihash.digest, `the hash of ${name}`)
-    for (const { cid } of this.disks.blocks.values()) hidden.addDigest(cid.multihash.digest, `the hash of ${cid}`)
+    // A plain folder may have an empty directory too.
+    for (const { cid, bytes } of this.disks.blocks.values())
+      if (!emptyDirectory.equals(bytes)) hidden.addDigest(cid.multihash.digest, `the hash of ${cid}`)
     const look = (checker: keyof typeof checkers, needles: Needles<string>, where: string, bytes: Uint8Array): void => {
       const [found] = needles.find(bytes)
       this.#check(checker, found === undefined, `${found} is in ${where}`)
