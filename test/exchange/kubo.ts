@@ -2,6 +2,7 @@
 // what others want until it has sent it or they withdraw, also after it said that it does not have it.
 import { ByteReader } from '../../src/base/frames.ts'
 import type { Block } from '../../src/core/block.ts'
+import { keyOfBlock } from '../../src/core/block.ts'
 import { limits } from '../../src/core/limits.ts'
 import type { PeerId } from '../../src/core/peer.ts'
 import type { Channel } from '../../src/core/ports.ts'
@@ -13,7 +14,6 @@ import {
   presencePart,
   readMessage,
 } from '../../src/exchange/bitswap-message.ts'
-import { nameOf } from '../../src/exchange/wants.ts'
 import type { Line, PeerTwin } from '../twins/network.ts'
 import type { World } from './world.ts'
 
@@ -31,7 +31,7 @@ export class KuboTwin {
   /** Every search of the world finds it. */
   static async join(world: World, name: string, blocks: Block[], line: Partial<Line> = {}): Promise<KuboTwin> {
     const kubo = new KuboTwin(world.network.join(name, line))
-    for (const block of blocks) kubo.#blocks.set(nameOf(block.cid), block)
+    for (const block of blocks) kubo.#blocks.set(keyOfBlock(block.cid), block)
     await kubo.network.handle(bitswapProtocol, { streamsMax: 1_024 }, (channel) => kubo.#hear(channel))
     world.others.push(kubo.network)
     return kubo
@@ -39,8 +39,8 @@ export class KuboTwin {
 
   /** It got a block, and sends it to whoever wanted it. */
   async add(block: Block): Promise<void> {
-    this.#blocks.set(nameOf(block.cid), block)
-    const peer = this.wanted.get(nameOf(block.cid))
+    this.#blocks.set(keyOfBlock(block.cid), block)
+    const peer = this.wanted.get(keyOfBlock(block.cid))
     if (peer) await this.#send(peer, block)
   }
 
@@ -52,7 +52,7 @@ export class KuboTwin {
       for (const said of readMessage(frame)) {
         if (!('want' in said)) continue
         const { cid, cancel, sendDontHave } = said.want
-        const name = nameOf(cid)
+        const name = keyOfBlock(cid)
         if (cancel) this.wanted.delete(name)
         else this.wanted.set(name, channel.peer)
         const block = this.#blocks.get(name)
@@ -64,7 +64,7 @@ export class KuboTwin {
   }
 
   async #send(peer: PeerId, { cid, bytes }: Block): Promise<void> {
-    this.wanted.delete(nameOf(cid))
+    this.wanted.delete(keyOfBlock(cid))
     this.blocksSent++
     await this.#say(peer, blockPart(cid, bytes))
   }

@@ -172,7 +172,7 @@ test('no machine tells what another one has, and garbage keeps no copies from be
       return { version: '1', siblings: siblings() }
     },
     get: async () => ({ siblings: siblings() }),
-    list: async () => ({ entries: written.map(({ key }) => ({ key, siblings: siblings(author) })) }),
+    list: async () => ({ entries: written.map(({ key }) => ({ key, siblings: siblings(author) })), unreached: [] }),
   } as unknown as Records)
   const { cid: root } = Block.of(codecs.raw, Buffer.from('state'))
   const head = {
