@@ -28,6 +28,7 @@ export type WaitReason = TypeOf<typeof waitReason>
 
 const settledFolder = object({
   name: text(),
+  path: nullable(text(), 'null if it has no directory on this machine'),
   cid: nullable(text(), 'of its content; null while it is empty'),
   files: count(),
   copies: count('proven copies of the least-replicated block'),

@@ -88,7 +88,7 @@ export class HeadPublisher implements Worker {
     const on = disk.status()
     const { files, bytes, why } = on.missing
     const trouble = on.why ?? on.failure
-    const replica = this.#folder.replication.head()
+    const replica = { ...this.#folder.replication.head(), ...(on.state === 'scanning' && { isScanning: true }) }
     // Once a day anyway: versions are forgotten only while others say that it is as late as this machine believes.
     const day = Math.floor(clock.nowMs() / times.folderForgetEveryMs)
     const now = JSON.stringify([root?.toString(), files, bytes, why, trouble, replica, day])

@@ -36,6 +36,8 @@ const headShape = map('head', {
   /** Absent in releases that cannot change a folder's retention period. */
   readsRetention: maybe(flag),
   keeps: maybe(word<Keeps>('kind of copy', ['all', 'files', 'nothing'])),
+  /** It is still reading its directory for the first time since it started, so more changes may follow. */
+  isScanning: maybe(flag),
   // Only of private folders.
   grouped: maybe(cid('CID')),
   sequence: maybe(count('sequence number')),
@@ -92,6 +94,7 @@ export interface Head {
   readsRetention?: boolean | undefined
   /** Absent in releases without groups, which keep everything. */
   keeps?: Keeps | undefined
+  isScanning?: boolean | undefined
   /** Of a private folder: the last state that is completely in groups. Only that is merged, and nothing if it is null. */
   grouped?: CID | null | undefined
   /** Of a private folder: grows with each head of a machine. */
@@ -100,8 +103,17 @@ export interface Head {
   isClosed?: boolean | undefined
 }
 
-export function encodeHead({ peer: _, trouble, keeps, grouped, sequence, isClosed, ...head }: Head): Uint8Array {
-  const later = { trouble, keeps, grouped: grouped ?? undefined, sequence, isClosed }
+export function encodeHead({
+  peer: _,
+  trouble,
+  keeps,
+  isScanning,
+  grouped,
+  sequence,
+  isClosed,
+  ...head
+}: Head): Uint8Array {
+  const later = { trouble, keeps, isScanning, grouped: grouped ?? undefined, sequence, isClosed }
   return heads.encode({ readsRetention: true, ...head, ...later } as TypeOf<typeof headShape>)
 }
 

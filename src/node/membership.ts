@@ -266,3 +266,8 @@ export function isRenewal({ members }: Components, addresses: readonly string[])
     `this peer is in a cluster with ${others.length} other ${others.length === 1 ? 'member' : 'members'}: 'potluck leave' first, or use another --home`,
   )
 }
+
+/** True for a machine that was invited, and has not reached any other yet. */
+export function hasMetNobody({ members, records }: Pick<Components, 'members' | 'records'>): boolean {
+  return members.members().length < 2 && records.status().hasMetNobody
+}

@@ -38,6 +38,8 @@ export interface FolderCopies {
   is: 'safe' | 'copying' | 'awaited' | 'alone' | 'blocked' | 'lost'
   why?: string | undefined
   lost?: LostFiles | undefined
+  /** Earlier versions that no machine that is here has. */
+  lostVersions?: number | undefined
   /** This machine keeps no copy that counts: the folder is lean or partial here, or has no directory. */
   isSparse?: boolean
   hasDirectory?: boolean
@@ -69,8 +71,10 @@ export function lostText({ files, paths }: Pick<LostFiles, 'files' | 'paths'>): 
 
 export const lostCatalog: Trouble = {
   what: 'this machine has lost its catalog, and with it its open folders and all versions and pins that no other machine has',
-  mend: "restore the home from a backup, or share and add everything again; then 'potluck gc' deletes the rescued blocks that are left and ends this warning",
+  mend: "restore the home from a backup, or open, share and add everything again; then 'potluck gc' deletes the rescued blocks that are left and ends this warning",
 }
+
+export const unmetText = 'this machine has not reached its cluster yet, and knows nothing about the copies there'
 
 export const doubts: Record<Doubt, string> = {
   records: 'the machines are still exchanging their lists of folders and pins',
@@ -80,9 +84,8 @@ export const doubts: Record<Doubt, string> = {
 
 export function safetyOf(facts: SafetyFacts): CheckResult {
   if (facts.hasMetNobody) {
-    const message = 'this machine has not reached its cluster yet, and knows nothing about the copies there'
     return {
-      ...ill('copies', message, "start another machine of the cluster; 'potluck doctor' says what is in the way"),
+      ...ill('copies', unmetText, "start another machine of the cluster; 'potluck doctor' says what is in the way"),
       unknown: true,
     }
   }
@@ -105,7 +108,8 @@ export function safetyOf(facts: SafetyFacts): CheckResult {
       'it goes on by itself once that is mended',
     )
   const check = safetyOfShared(facts)
-  const exceptions = facts.folders.flatMap(({ name, disk }) => {
+  const exceptions = facts.folders.flatMap(({ name, disk, lostVersions }) => {
+    if (lostVersions) return `some earlier versions in ${name} cannot be read`
     if (disk?.state === 'paused') return `${name} is paused here`
     if (disk?.problems.length) return `not all in ${name} can be shared`
     if (disk?.localChanges?.length) return `local changes in ${name} have no copies`

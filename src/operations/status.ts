@@ -10,6 +10,7 @@ import { version } from '../home/version.ts'
 import { sentenceOfTrouble } from '../members/problems.ts'
 import { missingAdmission } from '../node/access/give-role.ts'
 import type { Circle } from '../node/circles.ts'
+import { hasMetNobody } from '../node/membership.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import type { Shortage } from '../pins/ports.ts'
 import { upgradeText } from '../pins/upgrades.ts'
@@ -126,12 +127,14 @@ async function safetyFacts(
     state,
   }: OpenFolder): Promise<FolderCopies> => {
     const isExpected = others.some(({ peer }) => pins.awayMs(peer) > 0 && pins.awayMs(peer) < times.folderAwayMs)
-    const copies = copiesOfFolder(name, await replication.status(options), { isExpected })
+    const verdict = await replication.status(options)
+    const copies = copiesOfFolder(name, verdict, { isExpected })
     const { keeps } = state.roots
     const hasOnlyStorage = !isPrivateId(id) && ableIn(readable) < 2 && ableIn(everybody) > 1
     return {
       ...copies,
       hasOnlyStorage,
+      lostVersions: verdict.lost?.versions,
       isSparse: keeps !== 'all',
       hasDirectory: keeps !== 'nothing',
       disk: disk.status(),
@@ -150,8 +153,7 @@ async function safetyFacts(
   replicas.pins += sealed?.pins ?? 0
   replicas.reservedBytes += sealed?.reservedBytes ?? 0
   const copies = await Promise.all(open.map(copiesOf))
-  const hasMetNobody = members.members().length < 2 && components.records.status().hasMetNobody
-  const machine = { isStorage, hasMetNobody, hasLostCatalog }
+  const machine = { isStorage, hasMetNobody: hasMetNobody(components), hasLostCatalog }
   return { ...machine, replicas, waiting, lost, revoked, folders: copies, machines: ableIn(everybody) }
 }
 

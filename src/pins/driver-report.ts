@@ -108,7 +108,7 @@ export function reportOn(
   const plan = driver.plan(driven)
   const peers = new Set([...driven.pin.holders, ...plan.target, ...driven.answers.keys()])
   const holders = [...peers]
-    .map((peer) => holderOf(driven, peer, { driver, presence }))
+    .map((peer) => holderOf(driven, peer, plan, { driver, presence }))
     .filter((holder) => holder !== undefined)
     // An excluded member refuses as if it were full, but more room would not help.
     .filter(({ peer, state }) => state !== 'full' || !driven.pin.group?.placement.excluded.includes(peer))
@@ -142,6 +142,7 @@ const nothingKnown = {
 function holderOf(
   driven: DrivenPin,
   peer: PeerId,
+  { target }: Plan,
   { driver, presence }: Pick<ReportDeps, 'driver' | 'presence'>,
 ): ReportedHolder | undefined {
   const answer = driven.answers.get(peer)
@@ -157,8 +158,9 @@ function holderOf(
   if (answer.failedAudits > 0)
     return { peer, state: 'failing', doneBytes, why: 'it says that it holds everything, and could not prove it' }
   if (answer.awaitsProof) return { peer, state: 'fetching', doneBytes, why }
-  // Whoever holds it and is not named is about to let go.
-  if (answer.state === 'held' && !isNamed) return undefined
+  // Whoever holds it and is not named is about to be named, or to let go.
+  if (answer.state === 'held' && !isNamed)
+    return target.includes(peer) ? { peer, state: 'fetching', doneBytes, why } : undefined
   if (answer.state === 'held' && !driver.confirms(driven, peer))
     return {
       peer,

@@ -13,6 +13,7 @@ import type { PeerId } from '../core/peer.ts'
 import type { BlockStore, Fetcher, HeldBytes, Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { formatSize } from '../core/units.ts'
+import { isFailing } from './copy-states.ts'
 import type { Custody, Move } from './custody/custody.ts'
 import { DiskWatch } from './disk-watch.ts'
 import { fetchWhole, noRoom, sourcesOf } from './fetch-whole.ts'
@@ -133,6 +134,11 @@ export class HolderWorker implements Worker {
     if (isPreferred && holdings.get(key)?.isPreferred === false) holdings.get(key)!.retryAtMs = 0
     const rewrites = holdings.get(key)?.pin.group?.rewrites ?? 0
     const held = await holdings.take(key, pin)
+    // Content that is added again may bring the blocks that were missing.
+    if (isFailing(held) && !held.isFull && pin.wishes.some(({ id }) => !held.pin.wishes.some((old) => old.id === id))) {
+      Object.assign(held, { retryAtMs: 0, failures: 0, why: undefined })
+      this.#fetching.get(held)?.abort(new Error('it was added again'))
+    }
     // Whoever drives it may name another until it is known how much of it is here.
     if (!isSure) Object.assign(held, { isFull: true, why: refusal?.why ?? 'it looks how much of it is here already' })
     // A disk that takes no news may hold the content all the same.

@@ -189,7 +189,14 @@ test('no machine tells what another one has, and garbage keeps no copies from be
   }
   await records.tell('id', head)
   assert.deepEqual(await records.heads('id'), [
-    { ...head, readsRetention: true, grouped: undefined, sequence: undefined, isClosed: undefined },
+    {
+      ...head,
+      readsRetention: true,
+      isScanning: undefined,
+      grouped: undefined,
+      sequence: undefined,
+      isClosed: undefined,
+    },
   ])
   author = eve
   assert.deepEqual(await records.heads('id'), [])

@@ -126,6 +126,10 @@ test('what does not get into a folder is said, however many copies the rest has'
   const withDisk = (disk: Partial<FolderCopies['disk']>) =>
     said({ folders: [{ name: 'photos', copies: 3, is: 'safe', disk: { state: 'watching', problems: [], ...disk } }] })
   assert.match(withDisk({ failure: 'the disk is full' }), /^ILL in the folder photos the disk is full/)
+  assert.match(
+    said({ folders: [{ name: 'a', copies: 3, is: 'safe', lostVersions: 1 }] }),
+    /but some earlier versions in a/,
+  )
   assert.match(withDisk({ state: 'paused' }), /but photos is paused here/)
   assert.match(withDisk({ problems: [{ path: 'a', why: 'no permission' }] }), /but not all in photos can be shared/)
 })

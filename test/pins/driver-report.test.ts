@@ -219,3 +219,12 @@ test('who sees too few machines says that before all else', () => {
   assert.equal(counted(scene(0)), 'away 1')
   assert.equal(counted(scene(90_000)), 'away 2')
 })
+
+test('a holder that is about to be named is on its way, and no reason to say that all possible copies exist', () => {
+  const answers = [
+    [anna, 'held'],
+    [ben, 'held'],
+  ]
+  const scene = { copies: 3, possible: 2, named: [anna], target: [anna, ben], answers }
+  assert.deepEqual(states(scene), [`${anna} held`, `${ben} fetching`])
+})

@@ -70,3 +70,14 @@ test('a member that does not answer makes the answer doubtful', async () => {
   world.away('c', 'suspect')
   assert.equal((await world.run(world.peer('a').pins.waiting())).doubt, 'silence')
 })
+
+test('lost content that is added again is copied at once', async () => {
+  const { world, dag } = await heldTwice()
+  await using _world = world
+  for (const name of ['a', 'b']) await world.run(world.peer(name).store.verify())
+  await world.clock.advance(15 * 60_000)
+  assert.equal((await world.status(dag)).held, 0)
+  await world.pin('a', dag)
+  await world.clock.advance(5_000)
+  assert.equal((await world.status(dag)).held, 2)
+})

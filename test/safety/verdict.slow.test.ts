@@ -30,6 +30,7 @@ test('a machine that has joined is not safe before it has met its cluster, nor w
   b.settings.capacity = 1_000
   await b.start()
   assert.partialDeepStrictEqual((await b.peer.status()).safety, { ok: false, unknown: true })
+  assert.equal((await b.peer.overview.risk()).verdict, 'unknown')
   await a.start()
   await a.peer.connect((await b.peer.status()).addresses[0])
   await eventually('b knows of the pin', async () => {
@@ -90,6 +91,7 @@ for (const [kind, sizeBytes] of [
       await a.stop()
       await a.start()
       assert.partialDeepStrictEqual((await a.peer.status()).safety, { ok: false })
+      assert.equal((await a.peer.overview.risk()).verdict, 'unknown')
       const checks = await Array.fromAsync(a.peer.doctor())
       assert.ok(checks.some(({ check, ok }) => check === 'catalog' && !ok))
     }
@@ -98,3 +100,13 @@ for (const [kind, sizeBytes] of [
     assert.deepEqual(a.blockFiles(), [])
     assert.ok(isSafe(await a.peer.status()))
   })
+
+test('wait goes on while the machine that shared a folder is still reading it', async () => {
+  await using machines = await clusterOf([{}, {}])
+  const [a, b] = machines
+  const count = 3_000
+  for (let at = 0; at < count; at++) a.write(`tree/${at % 30}/${at}`, `file ${at}`)
+  await a.peer.folders.share(a.at('tree'))
+  await b.peer.folders.open('tree', b.at('tree'))
+  assert.equal((await b.peer.wait({ folder: 'tree' })).folders[0].files, count)
+})

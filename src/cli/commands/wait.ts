@@ -18,8 +18,8 @@ export const registerWait: Register = (parent) =>
       const folder = typed !== undefined && /^\.\.?(\/|$)/.test(typed) ? resolve(typed) : typed
       const settled = await peer.wait({ folder, timeoutMs, signal, onProgress: output.progress })
       const lines = settled.folders.map(
-        ({ name, files, copies }) =>
-          `${name}: ${count(files, 'file')}${files + copies > 0 ? `, ${copies} proven ${copies === 1 ? 'copy' : 'copies'}` : ''}`,
+        ({ name, path, files, copies }) =>
+          `${name}${path === null ? ' (no directory here)' : ''}: ${count(files, 'file')}${files + copies > 0 ? `, ${copies} proven ${copies === 1 ? 'copy' : 'copies'}` : ''}`,
       )
       if (settled.pins > 0) lines.push(`${count(settled.pins, 'pin')} with all possible copies`)
       await output.result(settled, ['done', ...lines].join('\n  '))

@@ -56,10 +56,16 @@ export class Overview implements PeerOverview, Worker {
   }
 
   risk: PeerOverview['risk'] = (machine, options = {}) => {
-    const { operations, clock, config, needOnline } = this.#deps
+    const { operations, clock, config, needOnline, store } = this.#deps
     return operations.run(options, async (signal) => {
       if (machine !== undefined) await learnMachines(needOnline(), [machine], { clock, signal })
-      return await riskReport(needOnline(), { machine, copies: config().copies, clock, signal })
+      return await riskReport(needOnline(), {
+        machine,
+        copies: config().copies,
+        hasLostCatalog: store.hasLostCatalog,
+        clock,
+        signal,
+      })
     })
   }
 

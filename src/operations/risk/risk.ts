@@ -9,11 +9,12 @@ import { times } from '../../core/times.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { readersOf } from '../../folders/private/access.ts'
 import type { Components } from '../../node/assemble.ts'
-import { memberNamed, requireMember } from '../../node/membership.ts'
+import { hasMetNobody, memberNamed, requireMember } from '../../node/membership.ts'
 import type { Online } from '../../node/online.ts'
 import { groupPrefix, isOfPin, keysOfSet, setOfKey } from '../../pins/group-keys.ts'
 import { type Pin, pinKey, pinPrefix } from '../../pins/pin.ts'
 import { type Exposure, levels, worstOf } from '../../pins/safety/exposure.ts'
+import { lostCatalog, unmetText } from '../safety.ts'
 import { absentHeirs, conclude, exposureOfRecord, findingOf, repeats, Tally, untracked } from './decide.ts'
 import { type Check, exposureOfState, recordsBelow, statesOf, wantedPin } from './evidence.ts'
 import { contentRisk, diskRisk, type FolderCheck } from './folder-risk.ts'
@@ -39,9 +40,10 @@ export async function riskReport(
   {
     machine,
     copies,
+    hasLostCatalog,
     clock,
     signal,
-  }: { machine: string | undefined; copies: number; clock: Clock; signal: AbortSignal },
+  }: { machine: string | undefined; copies: number; hasLostCatalog: boolean; clock: Clock; signal: AbortSignal },
 ): Promise<RiskReport> {
   const components = requireMember(online.components)
   const { members, ledger, pins } = components
@@ -66,12 +68,14 @@ export async function riskReport(
   const sets = new Map([...plain, ...(vault ? await folderSets(vault, check) : [])])
   const folders = await folderRisk(online, sets, check)
   const obstacles = hidden.map((peerId) => ({ reason: 'offline', peerId }) as const)
+  const ignorance = hasLostCatalog ? [lostCatalog.what] : hasMetNobody(components) ? [unmetText] : []
   const isRemote = target !== self && ledger.roleOf(target) !== 'storage'
   const content = [...folders.findings, ...pinned.findings, ...named.findings]
   const { verdict, findings } = conclude([
     ...content,
     ...records.findings.filter((finding) => !repeats(finding, content)),
     ...(hidden.length > 0 ? [findingOf('unchecked', 'unknown', { obstacles })] : []),
+    ...ignorance.map((why) => findingOf('unchecked', 'unknown', { why })),
     ...(isRemote ? [findingOf('remote', 'unknown')] : []),
     ...adminRisk(components, check),
   ])

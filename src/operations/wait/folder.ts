@@ -47,7 +47,14 @@ export class FolderWork {
     if (reasons.length > 0) return reasons
     // The disk and the copies must have been checked for the same state.
     if (folder.state.root !== root) return [{ kind: 'merging' }]
-    this.settled = { name, cid: top?.picture.toString() ?? null, files: top?.files ?? 0, copies: replication.copies }
+    const path = folder.options.path ?? null
+    this.settled = {
+      name,
+      path,
+      cid: top?.picture.toString() ?? null,
+      files: top?.files ?? 0,
+      copies: replication.copies,
+    }
     return []
   }
 
@@ -55,11 +62,15 @@ export class FolderWork {
     onStep({ kind: 'merging' })
     await this.#folders.requireCurrent(this.folder, signal)
     const { unreached, unmerged } = await this.folder.mergeHeads(signal)
-    this.#isMerged = unreached.length + unmerged.length === 0
+    const scanning = this.folder.others.flatMap(({ peer, isScanning }) =>
+      isScanning && this.#membership.member(peer)?.liveness === 'alive' ? [peer] : [],
+    )
+    this.#isMerged = unreached.length + unmerged.length + scanning.length === 0
     // Merged ignore rules may uncover local files.
     if (this.#isMerged) this.#isScanned = false
     if (unreached.length > 0) return [{ kind: 'unreached', peers: unreached }]
-    return unmerged.length > 0 ? [{ kind: 'unmerged', peers: unmerged }] : []
+    if (unmerged.length > 0) return [{ kind: 'unmerged', peers: unmerged }]
+    return scanning.length > 0 ? [{ kind: 'scanning', peers: scanning }] : []
   }
 
   async #scan(signal: AbortSignal, onStep: (reason: WaitReason) => void): Promise<WaitReason[]> {

@@ -21,7 +21,8 @@ const sentences: Record<WaitReason['kind'], (reason: WaitReason) => string> = {
   arriving: () => 'its file list has not arrived',
   merging: () => 'fetching the changes of other machines',
   unmerged: (reason) => `the latest changes of ${peersOf(reason)} cannot be fetched`,
-  scanning: () => 'reading local changes',
+  scanning: (reason) =>
+    reason.peers ? `its directory is still being read on ${peersOf(reason)}` : 'reading local changes',
   changing: () => 'a program is still writing to its files',
   unshareable: (reason) => `${filesOf(reason)} cannot be shared`,
   localChanges: (reason) => `it is receive-only, and has local changes to ${filesOf(reason)}`,
