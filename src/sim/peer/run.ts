@@ -2,6 +2,7 @@
 // healed, the cluster must come to rest, and the checks compare what it says with its disks.
 import { type Random, seededRandom } from '../../base/random.ts'
 import { times } from '../../core/times.ts'
+import { custodyTimes } from '../../pins/custody/limits.ts'
 import type { MachinePorts } from '../cluster.ts'
 import { Faults } from '../faults.ts'
 import { type Finding, storyOf } from '../history.ts'
@@ -163,7 +164,8 @@ class PeerModel extends Model<PeerProgram, Operation> {
     for (let count = 1; count <= round.most; count++) {
       // Groups of an interrupted add or a lost writer are given up after days. Versions expire too, so most runs end earlier,
       // and with roles what has expired stays in custody for another period.
-      restless = await this.#round(round.long.includes(count) ? times.folderAwayMs + dayMs : round.skipMs)
+      const longMs = times.folderAwayMs + dayMs + (count === round.long.at(-1) ? this.#defaultCustodyMs() : 0)
+      restless = await this.#round(round.long.includes(count) ? longMs : round.skipMs)
       const isCalm = restless.length === 0 && this.clients.isIdle && (shape.rights?.expels || this.agree())
       if (!this.faults.areAllUp || (count < round.most && !(isCalm && (!pool || ledger.isAllNoticeable)))) continue
       ending = await this.#check('atRest', new Judged())
@@ -176,6 +178,13 @@ class PeerModel extends Model<PeerProgram, Operation> {
     if (this.faults.areAllUp) await this.#check('last', this.judged)
     const changing = restless.map((sentence) => ({ checker: atRest, sentence }))
     return [...this.judged.findings, ...ending.findings, ...unfinished, ...changing]
+  }
+
+  /** Holders disregard the retention period of an admin that has lost its role, and keep what has expired for their default period. */
+  #defaultCustodyMs(): number {
+    const founder = this.cluster.peers[0]!.peer
+    const isDemoted = this.members().some((peer) => programOf(peer).components.ledger.roleOf(founder) !== 'admin')
+    return isDemoted ? custodyTimes.folderMs : 0
   }
 
   async #check(moment: keyof typeof checks, judged: Judged): Promise<Judged> {
