@@ -42,6 +42,8 @@ export interface MergeGaps {
   unreached: PeerId[]
   /** Members whose state could not be fetched. */
   unmerged: PeerId[]
+  /** Machines that are here and have not read all of their directory yet. */
+  scanning: PeerId[]
 }
 
 export class HeadSubscriber implements Worker {
@@ -146,6 +148,7 @@ export class HeadSubscriber implements Worker {
     const gaps = {
       unreached: [...silent].filter((peer) => membership.member(peer)?.liveness !== 'dead'),
       unmerged: heads.filter(isMissed).map(({ peer }) => peer),
+      scanning: heads.flatMap(({ peer, isScanning }) => (isScanning && !this.#isAway(peer) ? [peer] : [])),
     }
     if (!hasFailed && heads.length > 0) return gaps
     const kept = await records.kept(this.#ids, { signal }).catch(() => [])

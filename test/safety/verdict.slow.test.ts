@@ -108,5 +108,6 @@ test('wait goes on while the machine that shared a folder is still reading it', 
   for (let at = 0; at < count; at++) a.write(`tree/${at % 30}/${at}`, `file ${at}`)
   await a.peer.folders.share(a.at('tree'))
   await b.peer.folders.open('tree', b.at('tree'))
+  await eventually('the first files are shared', async () => (await b.folder('tree')).files > 0)
   assert.equal((await b.peer.wait({ folder: 'tree' })).folders[0].files, count)
 })

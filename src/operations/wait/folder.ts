@@ -32,6 +32,7 @@ export class FolderWork {
     const { name, isPaused, isView } = folder.options
     if (folder.access === 'none') return [{ kind: 'revoked' }]
     if (isPaused) return [{ kind: 'paused' }]
+    this.#isMerged &&= !this.#isReadElsewhere
     const merging = this.#isMerged ? [] : await this.#merge(signal, onStep)
     if (!isView && !folder.isKnown) return [{ kind: 'foreign' }]
     if (!isView && !folder.arrival.isComplete) return merging.length > 0 ? merging : [{ kind: 'arriving' }]
@@ -46,7 +47,7 @@ export class FolderWork {
     if (!isView) await folder.publishNow(signal)
     if (reasons.length > 0) return reasons
     // The disk and the copies must have been checked for the same state.
-    if (folder.state.root !== root) return [{ kind: 'merging' }]
+    if (folder.state.root !== root || this.#isReadElsewhere) return [{ kind: 'merging' }]
     const path = folder.options.path ?? null
     this.settled = {
       name,
@@ -61,10 +62,7 @@ export class FolderWork {
   async #merge(signal: AbortSignal, onStep: (reason: WaitReason) => void): Promise<WaitReason[]> {
     onStep({ kind: 'merging' })
     await this.#folders.requireCurrent(this.folder, signal)
-    const { unreached, unmerged } = await this.folder.mergeHeads(signal)
-    const scanning = this.folder.others.flatMap(({ peer, isScanning }) =>
-      isScanning && this.#membership.member(peer)?.liveness === 'alive' ? [peer] : [],
-    )
+    const { unreached, unmerged, scanning } = await this.folder.mergeHeads(signal)
     this.#isMerged = unreached.length + unmerged.length + scanning.length === 0
     // Merged ignore rules may uncover local files.
     if (this.#isMerged) this.#isScanned = false
@@ -95,6 +93,13 @@ export class FolderWork {
     const replication = await this.folder.replication.status({ signal })
     const isHopeless = replication.state === 'unavailable' && files <= (replication.lost?.files ?? 0)
     return isHopeless ? replicationReasons(replication, { hasHolder: true }) : [writing]
+  }
+
+  /** The first head of a machine that has just shared the folder may arrive after the merge. */
+  get #isReadElsewhere(): boolean {
+    return this.folder.others.some(
+      ({ peer, isScanning }) => isScanning && this.#membership.member(peer)?.liveness === 'alive',
+    )
   }
 
   /** A lean or partial directory is no copy, and its machine is not asked to hold one. */
