@@ -2,7 +2,7 @@
 // record that it wrote at its first start does. A member of which neither is known counts as not upgraded.
 import { type Abortable, abortable, withDeadline } from '../base/abort.ts'
 import { backOffMs } from '../base/backoff.ts'
-import type { Clock } from '../base/clock.ts'
+import { type Clock, sleep } from '../base/clock.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
 import type { Member } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
@@ -72,7 +72,7 @@ export class Upgrades implements Worker {
   /** The same after asking those that have not answered since their last start. */
   async check({ signal }: Abortable = {}): Promise<PeerId[]> {
     const unknown = this.#pendingMembers().filter(({ peer, incarnation }) => this.#outdated.get(peer) !== incarnation)
-    await Promise.all(unknown.map((member) => this.#ask(member, signal)))
+    await Promise.all(unknown.map((member) => this.#askPatiently(member, signal)))
     return this.pending()
   }
 
@@ -84,7 +84,7 @@ export class Upgrades implements Worker {
 
   /** The same for roles and private folders. */
   async requireRoles(feature: string, { signal }: Abortable = {}): Promise<void> {
-    await Promise.all(this.#pendingMembers(levels.roles).map((member) => this.#ask(member, signal)))
+    await Promise.all(this.#pendingMembers(levels.roles).map((member) => this.#askPatiently(member, signal)))
     const pending = this.#pendingMembers(levels.roles).map(({ peer }) => peer)
     if (pending.length > 0) throw new PinsError('UPGRADE_NEEDED', upgradeText(feature, pending))
   }
@@ -116,7 +116,16 @@ export class Upgrades implements Worker {
       )
   }
 
-  async #ask({ peer, incarnation }: Member, signal: AbortSignal | undefined): Promise<void> {
+  /** A member that has only just appeared refuses requests until its handshake with this peer has ended. */
+  async #askPatiently(member: Member, signal: AbortSignal | undefined): Promise<void> {
+    const { presence, clock } = this.#deps
+    const untilMs = clock.monotonicMs() + groupTimes.handshakeMs
+    while (!(await this.#ask(member, signal)) && presence.seesPeer(member.peer) && clock.monotonicMs() < untilMs)
+      await sleep(clock, groupTimes.handshakeMs / 20, signal)
+  }
+
+  /** False if nothing was learned. */
+  async #ask({ peer, incarnation }: Member, signal: AbortSignal | undefined): Promise<boolean> {
     const { peers, presence, records, table, clock } = this.#deps
     const within = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T | undefined> =>
       withDeadline(clock, groupTimes.probeMs, `asking for the release of ${peer}`, work, { signal }).catch(
@@ -132,6 +141,7 @@ export class Upgrades implements Worker {
       this.#outdated.delete(peer)
       await table.write([{ put: prefix + peer, value: Uint8Array.of(level) }])
     } else if (answer) this.#outdated.set(peer, incarnation)
+    return level > 0 || answer !== undefined
   }
 }
 

@@ -60,6 +60,8 @@ export const groupTimes = {
   upgradesMostMs: 600_000,
   /** How long a member may take to say which blocks it has. */
   probeMs: 10_000,
+  /** A member of unknown release that is here and does not answer is asked again for this long. */
+  handshakeMs: 3_000,
   /** The machines that confirmed a commit count for this long while its groups are being proven. */
   recentCopiesMs: 10_000,
   /** The same for its free space; a member that is slower is assumed to have room. */

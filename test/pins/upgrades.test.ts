@@ -1,0 +1,27 @@
+// Finding out which release a member runs.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { poolLevel, Upgrades } from '../../src/pins/upgrades.ts'
+import { VirtualClock } from '../twins/clock.ts'
+import { MemoryTable } from '../twins/table.ts'
+
+/** The other member refuses so many requests, as it does until its handshake with this one has ended. */
+function besideMember(refusals) {
+  const clock = new VirtualClock()
+  const ask = async () => (refusals-- > 0 ? Promise.reject(new Error('not proven yet')) : { level: poolLevel })
+  const upgrades = new Upgrades({
+    membership: { self: 'a', members: () => [{ peer: 'b', state: 'joined', incarnation: 1 }] },
+    presence: { seesPeer: () => true },
+    peers: { ask },
+    records: { get: async () => ({ siblings: [] }) },
+    table: new MemoryTable(),
+    clock,
+  })
+  return (method) => clock.until(upgrades[method]('a feature'))
+}
+
+for (const method of ['require', 'requireRoles'])
+  test(`${method} does not take a member that has only just appeared for an earlier release`, async () => {
+    await besideMember(3)(method)
+    await assert.rejects(besideMember(Number.POSITIVE_INFINITY)(method), { code: 'UPGRADE_NEEDED' })
+  })
