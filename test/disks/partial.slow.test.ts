@@ -12,7 +12,9 @@ lab('partial and lean folders', { stopWith: 'SIGKILL' }, (scenario) => {
     await b.sh('echo mine > years/2026/g; echo stray > stray')
     await a.prints('cat years/2026/g', 'mine')
     await b.reports(/stray.*outside the part/)
-    await b.sh('rm -r years')
+    // FUSE keeps a deleted file under a hidden name while a peer reads it. A file that came back would make rmdir fail for good.
+    await b.sh('rm years/2026/f years/2026/g')
+    await eventually(() => b.sh('rmdir years/2026 years'))
     await a.has({ 'years/2025/f': 'old', top: 'top' })
     await b.folders.select(b.name, { only: ['top'] })
     await b.has({ stray: 'stray', top: 'top' })

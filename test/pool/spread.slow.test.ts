@@ -43,7 +43,8 @@ test('after too many losses the status names the files that are gone, and the ot
   // By chance a member may have got no group.
   holders.sort((a, b) => b.blockBytes() - a.blockBytes())
   await holders[0].stop()
-  await sees(adder, 4)
+  // Each member detects the failure by itself, and any of them may drive the groups that are gone.
+  for (const machine of [adder, ...holders.slice(1)]) await sees(machine, 4)
   await eventually('the loss is noticed', async () => (await adder.peer.status(cid)).lost !== undefined)
   const status = await adder.peer.status(cid)
   assert.equal(status.held, 0)
@@ -53,7 +54,7 @@ test('after too many losses the status names the files that are gone, and the ot
   for (const name of readable)
     assert.equal(digest(await adder.cat(`${cid}/${name}`)), digest(bytesOf(1.5 * MiB, names.indexOf(name) + 1)))
   const { safety, lost } = await adder.peer.status()
-  assert.equal(safety.ok, false)
+  assert.equal(safety.ok, false, safety.message)
   assert.ok(safety.message.includes(status.lost.paths[0]), safety.message)
   assert.deepEqual(lost, [{ name: 'photos', ...status.lost }])
 })
