@@ -80,6 +80,7 @@ export const doubts: Record<Doubt, string> = {
   records: 'the machines are still exchanging their lists of folders and pins',
   damage: 'a machine has found damaged blocks, and is checking which copies they affect',
   silence: 'a machine does not answer, so its copies cannot be checked',
+  presence: 'a machine has just gone away, and the others are still counting the copies without it',
 }
 
 export function safetyOf(facts: SafetyFacts): CheckResult {

@@ -152,7 +152,10 @@ export class DriverWorker implements Worker {
   /** True if it has fewer copies than wanted, or something about it is still to be done. */
   isShort(driven: DrivenPin): boolean {
     if (driven.pin.set) return false
-    const held = [...driven.answers.keys()].filter((peer) => this.confirms(driven, peer)).length
+    const { presence } = this.#deps
+    const held = [...driven.answers.keys()].filter(
+      (peer) => this.confirms(driven, peer) && presence.seesPeer(peer),
+    ).length
     return (!isTrash(driven.pin) && held < copiesOf(driven.pin)) || this.#unsettled.has(driven.key)
   }
 

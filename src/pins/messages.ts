@@ -101,7 +101,7 @@ const cause = word('cause', ['members', 'away', 'room', 'failing'])
 export type Cause = TypeOf<typeof cause>
 
 /** `records`: they are still being exchanged. `damage`: a member is checking its copies after a loss. `silence`: one did not answer. */
-const doubt = word('doubt', ['records', 'damage', 'silence'])
+const doubt = word('doubt', ['records', 'damage', 'silence', 'presence'])
 export type Doubt = TypeOf<typeof doubt>
 
 const driverReport = row('status', {
@@ -137,7 +137,12 @@ const request = rows('request', 'kind', {
   /** Answered with the bytes that the other holds and is about to hold. */
   used: {},
   /** Answered with what the other drives that has too few copies and gets no more. Refused by older members. */
-  waiting: { /** Sets to leave out. */ except: maybe(list('list of sets', key, limits.membersMax)) },
+  waiting: {
+    /** Sets to leave out. */
+    except: maybe(list('list of sets', key, limits.membersMax)),
+    /** Members that the sender knows to be away. */
+    away: maybe(list('list of members', peerId, limits.membersMax)),
+  },
   /** Answered with which of them the other can serve, without reading them. Refused by older members. */
   has: { blocks: list('list of blocks', cid, groupLimits.blocksProbed) },
   /** Answered with the states that the other saw in a folder's groups at a time. Only admins may ask. */

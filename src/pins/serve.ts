@@ -14,7 +14,7 @@ import { reportOn } from './driver-report.ts'
 import { PinsError } from './errors.ts'
 import type { PinSets } from './groups/pin-sets.ts'
 import type { HolderWorker } from './holder.ts'
-import { type Answer, answers, type Request, requests } from './messages.ts'
+import { type Answer, answers, type Doubt, type Request, requests } from './messages.ts'
 import { pinKey } from './pin.ts'
 import type { PinRecords } from './ports.ts'
 import type { Presence } from './presence.ts'
@@ -104,9 +104,14 @@ export async function act(deps: ServeDeps, request: Request, from: PeerId): Prom
     case 'custody':
       requireRight(deps.rights, from, 'readCustody')
       return { ...head(), kind: 'custody', ...custodyOf(deps.custody, request.key) }
-    case 'waiting': {
-      const doubt = holder.losses.isRunning ? 'damage' : deps.records.isInformed() ? undefined : 'records'
-      return { ...head(), kind: 'waiting', ...waitingHere(deps, request.except), doubt }
-    }
+    case 'waiting':
+      return { ...head(), kind: 'waiting', ...waitingHere(deps, request.except), doubt: doubtOf(deps, request.away) }
   }
+}
+
+/** Why this member's account of the copies may be too good. `away`: members whose failure the asker has noticed. */
+function doubtOf({ holder, records, presence }: ServeDeps, away: readonly PeerId[] = []): Doubt | undefined {
+  if (holder.losses.isRunning) return 'damage'
+  if (!records.isInformed()) return 'records'
+  return away.some((peer) => presence.seesPeer(peer)) ? 'presence' : undefined
 }

@@ -59,12 +59,15 @@ export async function waitingAnywhere(
   { except = [], signal }: Abortable & { except?: readonly string[] },
 ): Promise<Shortage> {
   const { membership, presence, peers, clock, log } = deps
+  const members = membership.members().filter(({ state }) => state !== 'left')
+  const absent = members.filter((member) => !presence.isHere(member)).map(({ peer }) => peer)
   const unreached: PeerId[] = []
   const found: Reason[] = []
   let pins = 0
   const progress: Pick<Shortage, 'isCopying' | 'doubt'> = {}
   const ask = async (peer: PeerId): Promise<void> => {
-    const question = (signal: AbortSignal) => peers.ask(peer, { kind: 'waiting', except }, 'waiting', { signal })
+    const question = (signal: AbortSignal) =>
+      peers.ask(peer, { kind: 'waiting', except, away: absent }, 'waiting', { signal })
     try {
       const waiting = await withDeadline(clock, times.waitingAskedMs, 'asking for its pins', question, { signal })
       pins += waiting.pins
@@ -79,8 +82,7 @@ export async function waitingAnywhere(
       if (!deps.upgrades.isOutdated(peer)) progress.doubt ??= 'silence'
     }
   }
-  const there = membership.members().filter((member) => member.state !== 'left' && presence.isHere(member))
-  await Promise.all(there.map(({ peer }) => ask(peer)))
+  await Promise.all(members.filter((member) => presence.isHere(member)).map(({ peer }) => ask(peer)))
   const combined = await withCauses(deps, combine(found), signal)
   const counted = new Set<string>()
   const reasons = combined.map(({ why, cause, copies, pins, sets = [] }) => {

@@ -67,6 +67,7 @@ export class World implements AsyncDisposable {
   readonly peers = new Map<string, Peer>()
   readonly #members = new Map<PeerId, Member>()
   readonly #skews = new Map<string, number>()
+  readonly #lagging = new Map()
   readonly #sleptMs = new Map<string, number>()
   readonly #answers = new Map<PeerId, AnswerCall>()
   readonly #listeners = new Set<(change: { view: boolean }) => void>()
@@ -294,11 +295,21 @@ export class World implements AsyncDisposable {
     return { store, exchange, pins, loops }
   }
 
+  /** The member hears of no change to the others until the returned function is called. */
+  lag(name: string): () => void {
+    this.#lagging.set(name, new Map(this.#members))
+    return () => {
+      this.#lagging.delete(name)
+      this.changed()
+    }
+  }
+
   #membershipOf(self: PeerId): Membership {
+    const known = () => this.#lagging.get(self) ?? this.#members
     return {
       self,
-      members: () => [...this.#members.values()].sort((a, b) => (a.peer < b.peer ? -1 : 1)),
-      member: (peer) => this.#members.get(peer),
+      members: () => [...known().values()].sort((a, b) => (a.peer < b.peer ? -1 : 1)),
+      member: (peer) => known().get(peer),
       view: () => this.#view,
       proven: (peer) => this.#members.has(peer),
       claims: () => [],

@@ -43,8 +43,13 @@ test('after too many losses the status names the files that are gone, and the ot
   // By chance a member may have got no group.
   holders.sort((a, b) => b.blockBytes() - a.blockBytes())
   await holders[0].stop()
-  // Each member detects the failure by itself, and any of them may drive the groups that are gone.
-  for (const machine of [adder, ...holders.slice(1)]) await sees(machine, 4)
+  await sees(adder, 4)
+  // Any member may drive the groups that are gone. Until it has noticed the failure too, the verdict is open, and never "safe".
+  await eventually('the verdict is known', async () => {
+    const { ok, copying, message } = (await adder.peer.status()).safety
+    assert.ok(!ok || copying, message)
+    return !ok
+  })
   await eventually('the loss is noticed', async () => (await adder.peer.status(cid)).lost !== undefined)
   const status = await adder.peer.status(cid)
   assert.equal(status.held, 0)

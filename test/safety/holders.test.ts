@@ -71,6 +71,21 @@ test('a member that does not answer makes the answer doubtful', async () => {
   assert.equal((await world.run(world.peer('a').pins.waiting())).doubt, 'silence')
 })
 
+test('the copies of a failed member are not counted while their driver has not noticed the failure', async () => {
+  await using world = await World.of(['a', 'b', 'c'])
+  let dag = world.dag()
+  for (let leaves = 4; world.walk(dag)[0] !== 'b'; leaves++) dag = world.dag(leaves)
+  await world.pin('a', dag)
+  await world.run(world.peer('a').pins.wait(dag.root, 3))
+  await world.clock.advance(60_000)
+  const catchUp = world.lag('b')
+  world.away('c')
+  assert.equal((await world.run(world.peer('a').pins.waiting())).doubt, 'presence')
+  catchUp()
+  const { pins, doubt } = await world.peer('b').pins.waiting()
+  assert.deepEqual({ pins, doubt }, { pins: 1, doubt: undefined })
+})
+
 test('lost content that is added again is copied at once', async () => {
   const { world, dag } = await heldTwice()
   await using _world = world

@@ -66,6 +66,7 @@ export async function holdingReasons(
   const doubtReasons: Record<Doubt, WaitReason> = {
     records: { kind: 'untracked', why: doubts.records },
     damage: { kind: 'asking' },
+    presence: { kind: 'asking' },
     silence: { kind: 'unreached', peers: unreached },
   }
   return [
