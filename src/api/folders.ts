@@ -2,6 +2,7 @@
 import type { PeerId } from '../core/peer.ts'
 import { accessOperations, readers } from './folder-access.ts'
 import { aFile, byName, fileOperations, inFolder } from './folder-files.ts'
+import { held, heldOperations } from './folder-held.ts'
 import { readOperations } from './folder-reads.ts'
 import { uploadOperations } from './folder-uploads.ts'
 import { operation, positional } from './operation.ts'
@@ -134,7 +135,7 @@ export const folderStatus = object({
   ),
   problems: list(
     object({ path: text(), why: text() }),
-    'local entries that cannot be shared, such as unreadable files and names that are not UTF-8',
+    'local entries that cannot be shared, such as unreadable files and names that are not UTF-8, and held files',
   ),
   warnings: optional(
     list(
@@ -148,6 +149,7 @@ export const folderStatus = object({
       'local changes in a receive-only folder; at most 1,000',
     ),
   ),
+  held: optional(held),
   lastScan: optional(nullable(text(), 'ISO 8601: when the size and time of every file were last checked')),
   lastRehash: optional(nullable(text(), 'ISO 8601: when the last pass over the content of every file ended')),
   fileSystems: optional(list(volume, 'what the disks of this folder can store')),
@@ -263,18 +265,7 @@ export const folderOperations = {
     options: { quick: optional(flag('compare sizes and times only, without reading unchanged files')) },
     result: folderStatus,
   }),
-  revert: operation({
-    path: 'folder/revert',
-    summary: 'Undo the local changes of a receive-only folder; changed and added files are moved out of it',
-    allows: 'write',
-    positional: byName,
-    result: object({
-      name: text(),
-      files: count('paths that were reverted'),
-      savedIn: list(text(), 'the directories that hold the local files now'),
-      skipped: list(object({ path: text(), why: text() }), 'what could not be reverted'),
-    }),
-  }),
+  ...heldOperations,
   versions: operation({
     path: 'folder/versions',
     summary: 'List the history of a folder or a path in it, newest first',

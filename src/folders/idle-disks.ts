@@ -25,6 +25,7 @@ export function pausedDisk(disk: FolderDisk, why = pausedReason): FolderDisk {
       return { ...idle, state: 'paused', why, extraBytes, referencedBytes }
     },
     scan: refuse,
+    accept: refuse,
     revert: refuse,
     forget: () => disk.forget(),
   }

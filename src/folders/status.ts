@@ -4,6 +4,7 @@ import type { Replication } from '../api/pins.ts'
 import type { Abortable } from '../base/abort.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
+import { heldProblems, heldSummary } from './held-text.ts'
 import type { Change } from './map/changes.ts'
 import { wantedBetween } from './map/differences.ts'
 import { changesIn, copiesIn } from './map/history.ts'
@@ -74,7 +75,7 @@ export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}
         ? 'paused'
         : !isCalm
           ? 'syncing'
-          : conflicts.length > 0
+          : conflicts.length > 0 || on.held
             ? 'conflicts'
             : 'in step',
     why:
@@ -84,7 +85,7 @@ export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}
         ? unknown
         : on.pending
           ? 'files that changed here are still being written or read'
-          : undefined),
+          : on.held && heldSummary(opened.name, on.held)),
     files: top?.files ?? 0,
     bytes: top?.bytes ?? 0,
     extraBytes: on.extraBytes,
@@ -94,7 +95,7 @@ export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}
       ...others.flatMap(({ peer, keeps }) => (keeps === 'files' || isBehind(peer) ? [] : [peer])),
     ],
     behind,
-    problems: on.problems,
+    problems: [...on.problems, ...heldProblems(on.held)],
     checks: on,
     conflicts,
     changes: await changesIn(state.nodes, top, { most: limits.folderChangesShown }),

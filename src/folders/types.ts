@@ -158,6 +158,7 @@ export interface DiskStatus {
   pending?: number
   /** Of a receive-only disk. */
   localChanges?: readonly LocalChange[]
+  held?: Held | undefined
   /** When every file was last checked by `stat`, and by its hash. */
   scannedAtMs?: number | undefined
   rehashedAtMs?: number | undefined
@@ -197,6 +198,19 @@ export interface LocalChange {
   change: 'added' | 'changed' | 'deleted'
 }
 
+export const holdReasons = ['deleted', 'outdated', 'suspect', 'rolledBack'] as const
+export type HoldReason = (typeof holdReasons)[number]
+
+/** Paths that wait for the user's decision. `paths` has the first of them. */
+export interface Held {
+  files: number
+  reasons: { reason: HoldReason; files: number }[]
+  paths: { path: string; reason: HoldReason }[]
+}
+
+/** `paths`: only at or below these. */
+export type Choice = Abortable & { paths?: readonly string[] | undefined }
+
 export interface Reverted {
   files: number
   /** The directories that hold the local content now: one for each disk. */
@@ -221,8 +235,10 @@ export interface FolderDisk extends AsyncDisposable {
   scan(options?: Abortable & { rehash?: boolean }): Promise<void>
   /** Resolves when every file of the state is on the disk or has failed to get there, or when the disk cannot be used. */
   untilWritten?(options?: Abortable): Promise<void>
-  /** Undoes the local changes of a receive-only disk. */
-  revert?(options?: Abortable): Promise<Reverted>
+  /** Shares held files as they are on this disk. Returns how many there were. */
+  accept?(options?: Choice): Promise<number>
+  /** Undoes held files, and the local changes of a receive-only disk. */
+  revert?(options?: Choice): Promise<Reverted>
   /** True if the folder itself has been deleted, and is not merely on a disk that is away. */
   wasRemoved?(): Promise<boolean>
   /** After it was closed: nothing is known any more of what lies there. The files stay. */

@@ -2,7 +2,7 @@
 import type { Random } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
 import { describe, futurePath, realPath } from '../files/system/disk.ts'
-import { openDisk } from '../folders/disk/disk.ts'
+import { openDisk } from '../folders/disk/open-disk.ts'
 import { bootstrapAddresses } from '../home/bootstrap.ts'
 import type { Config } from '../home/config.ts'
 import { noticeCopy } from '../home/copied.ts'

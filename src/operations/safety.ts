@@ -46,7 +46,7 @@ export interface FolderCopies {
   /** It is plain, and all other machines with space are storage machines. */
   hasOnlyStorage?: boolean
   /** What does not get from this disk into the folder has no copies at all. */
-  disk?: Pick<DiskStatus, 'state' | 'failure' | 'problems' | 'pending' | 'localChanges'>
+  disk?: Pick<DiskStatus, 'state' | 'failure' | 'problems' | 'pending' | 'localChanges' | 'held'>
 }
 
 /** Pure. `isExpected`: a machine that has the folder open is away, and not for long yet. */
@@ -112,6 +112,7 @@ export function safetyOf(facts: SafetyFacts): CheckResult {
   const exceptions = facts.folders.flatMap(({ name, disk, lostVersions }) => {
     if (lostVersions) return `some earlier versions in ${name} cannot be read`
     if (disk?.state === 'paused') return `${name} is paused here`
+    if (disk?.held) return `held files in ${name} wait for 'potluck folder accept' or 'revert'`
     if (disk?.problems.length) return `not all in ${name} can be shared`
     if (disk?.localChanges?.length) return `local changes in ${name} have no copies`
     return disk?.pending ? `the latest changes in ${name} have no copies yet` : []

@@ -1,4 +1,4 @@
-// `potluck folder scan` and `folder revert`, and the lines of `folder status` about the checks of the local disk.
+// `potluck folder scan`, `accept` and `revert`, and the lines of `folder status` about the checks of the local disk.
 import type { FolderInfo } from '../../api/folders.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { FilesError } from '../../files/errors.ts'
@@ -22,12 +22,22 @@ export function registerFolderChecks(folder: Parameters<Register>[0], statusText
     }),
   })
   define(folder, {
+    name: 'accept',
+    args: '<name> [path...]',
+    summary: "make the held files on this disk the folder's current versions",
+    examples: ['potluck folder accept photos', 'potluck folder accept photos 2026/beach.jpg'],
+    action: onPeer(async ({ peer, output, signal }, [name = '', ...paths]) => {
+      const accepted = await peer.folders.accept(name, { ...(paths.length > 0 && { paths }), signal })
+      await output.result(accepted, `${accepted.name}  ${count(accepted.files, 'held file')} accepted`)
+    }),
+  })
+  define(folder, {
     name: 'revert',
-    args: '<name>',
-    summary: 'undo the local changes of a receive-only folder; changed and added files are moved out of it',
-    examples: ['potluck folder revert photos'],
-    action: onPeer(async ({ peer, output, signal }, [name = '']) => {
-      const reverted = await peer.folders.revert(name, { signal })
+    args: '<name> [path...]',
+    summary: 'undo held files and the local changes of a receive-only folder; the local files are moved out of it',
+    examples: ['potluck folder revert photos', 'potluck folder revert photos 2026/beach.jpg'],
+    action: onPeer(async ({ peer, output, signal }, [name = '', ...paths]) => {
+      const reverted = await peer.folders.revert(name, { ...(paths.length > 0 && { paths }), signal })
       await output.result(reverted, `${reverted.name}  ${count(reverted.files, 'local change')} reverted`)
       for (const directory of reverted.savedIn) output.say(`the local files are kept in ${directory}`)
       for (const { path, why } of reverted.skipped.slice(0, linesMost))
@@ -38,22 +48,29 @@ export function registerFolderChecks(folder: Parameters<Register>[0], statusText
   })
 }
 
-type Checks = Pick<FolderInfo, 'warnings' | 'localChanges' | 'lastScan' | 'lastRehash' | 'fileSystems'>
+type Checks = Pick<FolderInfo, 'warnings' | 'localChanges' | 'held' | 'lastScan' | 'lastRehash' | 'fileSystems'>
 
 export function checkLines(
   name: string,
-  { warnings = [], localChanges = [], fileSystems = [], lastScan, lastRehash }: Checks,
+  { warnings = [], localChanges = [], held, fileSystems = [], lastScan, lastRehash }: Checks,
 ): string[] {
   const lines = [
     ...(lastScan
       ? [`last full scan: ${localTime(lastScan)}; last rehash: ${lastRehash ? localTime(lastRehash) : 'not yet'}`]
       : []),
     ...fileSystems.flatMap(limitLine),
+    ...heldLines(held),
     ...first(warnings.map(({ path, why }) => `warning: ${path}: ${why}`)),
     ...first(localChanges.map(({ path, change }) => `${change} locally: ${path}`)),
     ...(localChanges.length > 0 ? [`to undo local changes: potluck folder revert ${shellWord(name)}`] : []),
   ]
   return lines.map((line) => `  ${line}`)
+}
+
+export function heldLines(held: FolderInfo['held']): string[] {
+  if (!held) return []
+  const whys = new Map(held.reasons.map(({ reason, why }) => [reason, why]))
+  return first(held.paths.map(({ path, reason }) => `held: ${path}: ${whys.get(reason)}`))
 }
 
 function limitLine({ path, probed, modes, symlinks, foldsCase }: NonNullable<Checks['fileSystems']>[number]): string[] {

@@ -234,7 +234,10 @@ function text({
       const lacks = files === null ? 'may lack something' : `lacks ${amount}`
       return `  ${machine} ${lacks}: ${why}`
     }),
-    ...problems.map(({ path, why }) => `  not shared: ${path}: ${why}`),
+    // Held files end the list, and have lines of their own.
+    ...problems
+      .slice(0, problems.length - (checks.held?.paths.length ?? 0))
+      .map(({ path, why }) => `  not shared: ${path}: ${why}`),
     ...checkLines(name, checks),
     ...conflicts.map(({ path }) => `  conflict: ${path}`),
     ...changes.map((change) => `  ${line(change)}`),

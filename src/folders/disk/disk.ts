@@ -2,24 +2,23 @@
 // what others did. The files are their owner's: nothing that has changed since it was looked at is ever overwritten, and nothing is
 // taken for deleted that merely cannot be seen.
 
-import { join, resolve } from 'node:path'
 import type { Abortable } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { Turns } from '../../base/turns.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import { times } from '../../core/times.ts'
-import { makeFolders, realPath } from '../../files/system/disk.ts'
 import { ruleFileNames } from '../ignore/patterns.ts'
-import type { DiskOptions, DiskStatus, FolderDisk, Reverted } from '../types.ts'
+import type { Choice, DiskOptions, DiskStatus, FolderDisk, Reverted } from '../types.ts'
 import { Asides, timeInName } from './asides.ts'
 import { Baseline } from './baseline.ts'
 import { Deselection, recordSelection } from './deselection.ts'
 import { Finding } from './finding.ts'
+import { pathsWithin } from './held.ts'
 import { Memory } from './known.ts'
 import type { LeftOut } from './left-out.ts'
 import { Origins } from './origins.ts'
-import { type DiskDeps, type PartsDeps, type Shared, sharedParts } from './parts.ts'
+import { type PartsDeps, type Shared, sharedParts } from './parts.ts'
 import { Placing } from './placing.ts'
 import { Rehash } from './rehash.ts'
 import type { Root } from './root.ts'
@@ -27,20 +26,8 @@ import { Scanning } from './scanning.ts'
 import { rehashPauseMs } from './schedule.ts'
 import { Selection } from './selection.ts'
 import { isLean } from './storage.ts'
-import { userFiles } from './user-files.ts'
 import { Watching } from './watching.ts'
 import { Writing } from './writing.ts'
-
-/** Opens a folder on the disk; makes it the first time. Throws what the disk throws. */
-export async function openDisk(deps: DiskDeps, options: DiskOptions): Promise<FolderDisk> {
-  // One that was there and is not now is missing, and not empty.
-  if (!new Memory(deps.table, options.id).opening) await makeFolders(options.path)
-  const asides = join(deps.home, 'replaced', options.id)
-  await makeFolders(asides)
-  const path = await realPath(options.path).catch(() => resolve(options.path))
-  const parts = { files: userFiles(deps), asides, home: await realPath(deps.home) }
-  return await Disk.open({ ...deps, ...parts }, { ...options, path })
-}
 
 const alteredReason =
   "they were changed or deleted on a receive-only machine; 'potluck folder revert' there undoes that"
@@ -217,6 +204,7 @@ export class Disk implements FolderDisk {
       ...reports.shown,
       pending: this.#finding.pending,
       localChanges: localChanges.shown,
+      held: this.#deps.held.shown,
       scannedAtMs: this.#scanning.last?.atMs,
       rehashedAtMs: this.#memory.rehash.doneAtMs,
       volumes: volumes.all,
@@ -245,12 +233,22 @@ export class Disk implements FolderDisk {
     this.#wakeWriter()
   }
 
-  async revert(options: Abortable = {}): Promise<Reverted> {
+  async accept({ paths, ...options }: Choice = {}): Promise<number> {
+    const { held } = this.#deps
+    const signal = this.#untilClosed(options)
+    await this.scan({ signal })
+    const accepted = pathsWithin(held.paths, paths)
+    await this.#passes.run(() => held.accept(accepted))
+    await this.scan({ signal })
+    return accepted.length
+  }
+
+  async revert({ paths, ...options }: Choice = {}): Promise<Reverted> {
     const { localChanges, clock, random } = this.#deps
     const signal = this.#untilClosed(options)
     await this.scan({ signal })
     const name = `reverted ${timeInName(clock.nowMs())} ${Buffer.from(random.bytes(4)).toString('hex')}`
-    const reverted = await this.#passes.run(() => localChanges.revert(name))
+    const reverted = await this.#passes.run(() => localChanges.revert(name, paths))
     this.#wakeWriter()
     while (this.#writing.isBusy && this.#paused === undefined) await sleep(clock, times.folderDiskLookMs, signal)
     return reverted

@@ -14,6 +14,7 @@ import type { Damage } from './damage.ts'
 import { databaseOf, hasDatabaseSize, journalPaths } from './databases.ts'
 import { isRacy, isSameContent, isSameItem, isSameLook, isUntouched } from './decide.ts'
 import { Growing } from './growing.ts'
+import { type HeldFiles, isStillHeld } from './held.ts'
 import { type Change, folderOf, type Known } from './known.ts'
 import { diskLimits } from './limits.ts'
 import type { LocalChanges } from './local-changes.ts'
@@ -30,6 +31,7 @@ export interface FindingDeps extends WalkDeps, ReadingDeps {
   mode: FolderMode
   damage: Damage
   localChanges: LocalChanges
+  held: HeldFiles
   /** Looking and writing take turns. */
   turns: Turns
   clock: Clock
@@ -65,6 +67,7 @@ export class Finding {
     const walk = new Walk(this.#deps, await files.mountPoints(), { makeWay, checksStorage })
     for (const findings of [reports.problems, localChanges.found]) findings.beginScan()
     await this.#takeAll(walk.all(), { ...options, makeWay })
+    await this.lookAtHeld(this.#deps.held.paths, options)
     for (const findings of [reports.problems, localChanges.found]) findings.endScan()
     return { files: walk.files, tookMs: clock.monotonicMs() - this.#readMs - beganMs }
   }
@@ -77,9 +80,14 @@ export class Finding {
     for (const path of stale) this.again.delete(path)
   }
 
+  /** A walk passes over a path that is as the index has it, or that is neither known nor there. A hold on it may have ended. */
+  async lookAtHeld(paths: readonly string[], options: Abortable): Promise<void> {
+    if (paths.length > 0) await this.#takeAll(paths.toSorted().reverse(), options)
+  }
+
   /** Removes from `unseen` each path that it takes. */
   async #takeAll(
-    paths: AsyncIterable<string>,
+    paths: AsyncIterable<string> | string[],
     { makeWay, ...options }: Abortable & WalkOptions,
     unseen?: Set<string>,
   ): Promise<void> {
@@ -150,13 +158,17 @@ export class Finding {
 
   /** Those of the paths that have to be read or told. */
   async #changedAt(paths: readonly string[]): Promise<Looked[]> {
-    const { looking, reports, localChanges, leftOut, mode, files, root, memory } = this.#deps
+    const { looking, reports, localChanges, leftOut, mode, files, root, memory, held } = this.#deps
     const changed: Looked[] = []
+    const released: Change[] = []
     for (const each of await looking.at(paths)) {
       const { path } = each
       if (isHidden(each)) reports.problems.set(path, each.why)
-      else if (leftOut.has(path, each.now?.kind === 'folder')) continue
-      else if (each.isJournal) {
+      else if (leftOut.has(path, each.now?.kind === 'folder')) {
+        if (held.has(path) && leftOut.ignores(path, each.now?.kind === 'folder')) released.push({ released: path })
+      } else if (held.has(path)) {
+        if (!isSameLook(held.get(path)!.seen, each.now) && !each.journals.isHot) changed.push(each)
+      } else if (each.isJournal) {
         if (each.now && !(await files.look(root.at(databaseOf(path)!))))
           reports.problems.set(path, 'it is the journal of a SQLite database that is not there')
       } else if (!differs(each)) localChanges.found.delete(path)
@@ -175,6 +187,7 @@ export class Finding {
       else if (mode === 'receive' && each.known?.tag === undefined) localChanges.record(each)
       else if (!localChanges.confirms(each)) changed.push(each)
     }
+    if (released.length > 0) await memory.write(released)
     return changed
   }
 
@@ -190,7 +203,7 @@ export class Finding {
     await writer.flush({ signal })
     const [edited, changes, damaged]: [Read[], Change[], string[]] = [[], [], []]
     const { hasWanted } = memory
-    for (const one of read) {
+    for (const one of this.#withoutHeld(read, changes)) {
       const { looked, item } = one
       const { path, known } = looked
       if (item && known?.tag !== undefined && isSameItem(known.item, item)) {
@@ -242,6 +255,16 @@ export class Finding {
     for (const path of damaged) onDamaged(path)
   }
 
+  /** Adds to `changes` what becomes of the holds on these paths. */
+  #withoutHeld(read: readonly Read[], changes: Change[]): Read[] {
+    return read.filter(({ looked: { path, now }, item }) => {
+      const hold = this.#deps.held.get(path)
+      const stays = hold !== undefined && isStillHeld(hold, now, item)
+      if (hold) changes.push(stays ? { hold: { ...hold, seen: now } } : { released: path })
+      return !stays
+    })
+  }
+
   #storedOf(changes: readonly Change[]): Stored[] {
     const known = changes.flatMap((change) => ('known' in change ? [change.known] : []))
     return known.map(({ path, item, seen }) => this.#deps.storage.at(path, item, seen))
@@ -291,7 +314,10 @@ export class Finding {
   }
 }
 
-async function* newLast(paths: AsyncIterable<string>, isNew: (path: string) => boolean): AsyncGenerator<string> {
+async function* newLast(
+  paths: AsyncIterable<string> | string[],
+  isNew: (path: string) => boolean,
+): AsyncGenerator<string> {
   const held: string[] = []
   for await (const path of paths) {
     if (isNew(path)) held.push(path)

@@ -2,13 +2,14 @@
 // there, and which files were moved out of the way. Rows are found by their folder, so that one look gives all that should be in it,
 // and nothing is kept in memory.
 import type { CID } from 'multiformats/cid'
-import { sha256Text } from '../../core/block.ts'
-import { limits } from '../../core/limits.ts'
 import type { Table, TableOperation } from '../../core/ports.ts'
 import type { Wanted } from '../types.ts'
+import { endOf, hashOf } from './keys.ts'
 import {
   type Aside,
   asideRows,
+  type Hold,
+  holdRows,
   type Known,
   knownRows,
   type LastWrite,
@@ -107,6 +108,15 @@ export class Memory {
 
   *allComing(): Generator<Wanted> {
     for (const value of this.#below('wanted/1/')) yield wantedRows.decode(value)
+  }
+
+  hold(path: string): Hold | undefined {
+    const value = this.#table.get(`${this.#prefix}held/${placeOf(path)}`)
+    return value && holdRows.decode(value)
+  }
+
+  *holds(): Generator<Hold> {
+    for (const value of this.#below('held/')) yield holdRows.decode(value)
   }
 
   *asides(): Generator<Aside> {
@@ -232,7 +242,7 @@ export class Memory {
   /** Forgets everything but the files that were moved out of the way. */
   async clear(): Promise<void> {
     const singles = ['last-write', 'rehash', 'opening', 'rules', 'rule-files', 'selection', 'lean']
-    for (const start of ['known/', 'wanted/', 'unstored/', 'unlocked/', ...singles])
+    for (const start of ['known/', 'wanted/', 'held/', 'unstored/', 'unlocked/', ...singles])
       for (;;) {
         const from = this.#prefix + start
         const to = start.endsWith('/') ? endOf(from) : `${from}!`
@@ -256,6 +266,8 @@ export class Memory {
       const put = { put: this.#wantedKey(change.wanted), value: wantedRows.encode({ path, item, tag }) }
       return [{ delete: this.#wantedKey({ path, item: item ? undefined : 'some' }) }, put]
     }
+    if ('hold' in change) return this.#set(`held/${placeOf(change.hold.path)}`, holdRows.encode(change.hold))
+    if ('released' in change) return this.#set(`held/${placeOf(change.released)}`, undefined)
     if ('aside' in change) return [{ put: this.#asideKey(change.aside.file), value: asideRows.encode(change.aside) }]
     if ('opening' in change) return [{ put: `${this.#prefix}opening`, value: openingRows.encode(change.opening) }]
     if ('rules' in change) return [{ put: `${this.#prefix}rules`, value: rulesRows.encode(change) }]
@@ -334,6 +346,8 @@ export type Change =
   | { wanted: Wanted }
   /** Nothing is to be done at this path; `was` is what was, where that is known. */
   | { done: string; was?: Wanted }
+  | { hold: Hold }
+  | { released: string }
   | { aside: Aside }
   | { dropped: string }
   | { opening: Opening }
@@ -359,28 +373,6 @@ export function nameOf(path: string): string {
   return path.slice(path.lastIndexOf('/') + 1)
 }
 
-/** A path is asked for many times while something is done there, and its folder with each path in it. The older half goes at once. */
-let hashes = new Map<string, string>()
-let olderHashes = hashes
-
 function placeOf(path: string): string {
   return `${hashOf(folderOf(path))}/${hashOf(nameOf(path))}`
-}
-
-/** Paths may be longer than the keys of a table. */
-function hashOf(text: string): string {
-  const known = hashes.get(text)
-  if (known !== undefined) return known
-  if (hashes.size >= limits.folderHashesKept / 2) {
-    olderHashes = hashes
-    hashes = new Map()
-  }
-  const hash = olderHashes.get(text) ?? Buffer.from(sha256Text(text), 'latin1').toString('base64url', 0, 16)
-  hashes.set(text, hash)
-  return hash
-}
-
-/** What follows all keys that begin so, which end in a slash. */
-function endOf(start: string): string {
-  return `${start.slice(0, -1)}0`
 }

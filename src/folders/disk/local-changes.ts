@@ -1,16 +1,20 @@
 // What was changed on a receive-only disk. Other machines do not get these changes; they are reported, and can be reverted.
+// Held files are reverted in the same way.
 
 import { sentenceOf } from '../../base/errors.ts'
 import type { Turns } from '../../base/turns.ts'
 import { limits } from '../../core/limits.ts'
-import type { DiskStatus, LocalChange, Reverted } from '../types.ts'
+import { FoldersError } from '../errors.ts'
+import type { DiskStatus, FolderMode, LocalChange, Reverted } from '../types.ts'
 import type { AsidePlaces } from './aside-places.ts'
 import { isSameLook } from './decide.ts'
+import { type HeldFiles, pathsWithin } from './held.ts'
 import { type Change, folderOf, type Memory } from './known.ts'
 import { inUse, isHidden, type Looked, type Looking } from './looking.ts'
 import type { ReadOnlyDirectories } from './read-only.ts'
 import { ScanFindings } from './reports.ts'
 import type { Root } from './root.ts'
+import { type Storage, storedNothing } from './storage.ts'
 import type { Seen, UserFiles } from './user-files.ts'
 
 interface LocalChangesDeps {
@@ -20,6 +24,9 @@ interface LocalChangesDeps {
   looking: Looking
   places: AsidePlaces
   readOnly: ReadOnlyDirectories
+  held: HeldFiles
+  storage: Storage
+  mode: FolderMode
   turns: Turns
 }
 
@@ -73,33 +80,46 @@ export class LocalChanges {
   }
 
   /** Moves local content into a directory called `name`, and has the shared versions written again. */
-  async revert(name: string): Promise<Reverted> {
-    const { memory, looking, turns } = this.#deps
+  async revert(name: string, chosen: readonly string[] | undefined): Promise<Reverted> {
+    const { memory, looking, turns, held, storage, root } = this.#deps
     const result: Reverted = { files: 0, savedIn: [], skipped: [] }
     // A directory comes after what is in it.
-    const paths = [...this.found.keys()].sort().reverse()
+    const paths = pathsWithin(new Set([...this.found.keys(), ...held.paths]), chosen)
+      .sort()
+      .reverse()
     while (paths.length > 0)
       await turns.run(async () => {
-        const batch = paths.splice(0, limits.folderEditsAtOnce).filter((path) => this.found.has(path))
+        const batch = paths.splice(0, limits.folderEditsAtOnce).filter((path) => this.found.has(path) || held.has(path))
         const looked = (await looking.at(batch)).flatMap((each) => (isHidden(each) ? [] : [each]))
         const used = await looking.inUse(looked)
+        // First, so that a crash after the move cannot turn a held file into a deletion.
+        const early = looked.filter((one) => held.has(one.path) && !used.has(one.path) && this.#isWritable(one))
+        if (early.length > 0) await memory.write(early.flatMap((one) => this.#wantedAgain(one)))
         const changes: Change[] = []
         for (const one of looked)
           try {
             if (used.has(one.path)) throw inUse(one.path)
+            if (!this.#isWritable(one)) throw new FoldersError('FOLDER_PAUSED', 'a send-only folder writes no files')
             await this.#clear(one, name, result.savedIn)
-            const { path, known } = one
-            changes.push({ forget: path })
-            if (known?.tag !== undefined && !memory.wanted(path))
-              changes.push({ wanted: { path, item: known.item, tag: known.tag } })
+            changes.push(...this.#wantedAgain(one), { released: one.path })
             result.files++
           } catch (error) {
             if (result.skipped.length < limits.folderProblemsShown)
               result.skipped.push({ path: one.path, why: sentenceOf(error) })
           }
+        await storage.record(changes.flatMap((each) => ('forget' in each ? [storedNothing(root.at(each.forget))] : [])))
         await memory.write(changes)
       })
     return result
+  }
+
+  #wantedAgain({ path, known }: Looked): Change[] {
+    const isMissed = known?.tag !== undefined && !this.#deps.memory.wanted(path)
+    return [{ forget: path }, ...(isMissed ? [{ wanted: { path, item: known.item, tag: known.tag } }] : [])]
+  }
+
+  #isWritable({ known }: Looked): boolean {
+    return this.#deps.mode !== 'send' || known?.tag === undefined
   }
 
   async #clear({ path, known, now, parent, journals }: Looked, name: string, savedIn: string[]): Promise<void> {

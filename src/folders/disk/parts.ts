@@ -8,6 +8,7 @@ import type { DiskOptions, FolderState } from '../types.ts'
 import { AsidePlaces } from './aside-places.ts'
 import { Damage } from './damage.ts'
 import { Databases } from './databases.ts'
+import { HeldFiles } from './held.ts'
 import type { Memory } from './known.ts'
 import { LeftOut } from './left-out.ts'
 import { LocalChanges } from './local-changes.ts'
@@ -49,6 +50,7 @@ export interface Shared extends PartsDeps, Pick<DiskOptions, 'mode'> {
   storage: Storage
   damage: Damage
   reports: Reports
+  held: HeldFiles
   looking: Looking
   localChanges: LocalChanges
 }
@@ -67,6 +69,7 @@ export function sharedParts(deps: PartsDeps, options: DiskOptions, memory: Memor
     leftOut: new LeftOut({ ...base, shared }),
     damage: new Damage(base),
     reports: new Reports(memory),
+    held: new HeldFiles(base),
   }
   const looking = new Looking(parts)
   return { ...parts, looking, localChanges: new LocalChanges({ ...parts, looking }) }

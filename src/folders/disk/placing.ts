@@ -12,6 +12,7 @@ import type { FolderState, Wanted } from '../types.ts'
 import type { Damage } from './damage.ts'
 import { databaseOf, hasDatabaseSize } from './databases.ts'
 import { stepTo } from './decide.ts'
+import { type HeldFiles, heldHere } from './held.ts'
 import { type Aside, type Change, folderOf } from './known.ts'
 import { inUse, isHidden, type Looked, type Looking } from './looking.ts'
 import { changedHere, type Placement, Steps, type StepsDeps, seenOfGone, type Temporary } from './steps.ts'
@@ -19,6 +20,7 @@ import { type Storage, type Stored, storedAside, storedNothing } from './storage
 
 export interface PlacingDeps extends StepsDeps {
   looking: Looking
+  held: HeldFiles
   damage: Damage
   storage: Storage
   state: Pick<FolderState, 'root'>
@@ -97,6 +99,7 @@ export class Placing {
       const latest = memory.wanted(one.wanted.path)
       if (!latest || latest.tag !== one.wanted.tag) one.settled.resolve(false)
       else if (isHidden(seen)) one.settled.reject(new FoldersError('FOLDER_PAUSED', seen.why))
+      else if (this.#deps.held.has(seen.path)) one.settled.reject(heldHere(seen.path))
       else if (!seen.parent && one.wanted.item) one.settled.reject(changedHere(seen.path))
       else if (seen.isTaken && one.wanted.item) one.settled.reject(nameTaken(seen.path))
       else if (one.wanted.item?.type === 'link' && seen.volume.probed && !seen.volume.symlinks)

@@ -16,7 +16,7 @@ import {
 } from '../../core/shapes.ts'
 import { invalid } from '../errors.ts'
 import { item } from '../map/encoding.ts'
-import { type Item, type Loss, unappliedKinds, unsentKinds } from '../types.ts'
+import { type HoldReason, holdReasons, type Item, type Loss, unappliedKinds, unsentKinds } from '../types.ts'
 import type { Seen } from './user-files.ts'
 
 const any = Number.POSITIVE_INFINITY
@@ -84,6 +84,15 @@ export const wantedRows = message(
     refuse: invalid,
   },
 )
+/** What was at a held path: without `seen`, nothing. `cid` is that of a file or link, if it has been read. */
+const hold = row('held file', {
+  path: text('path', any),
+  reason: word<HoldReason>('reason', [...holdReasons]),
+  seen: maybe(seen),
+  cid: maybe(cid('CID')),
+})
+export type Hold = TypeOf<typeof hold>
+export const holdRows = message(hold, { refuse: invalid })
 export const asideRows = message(aside, { refuse: invalid })
 const opening = row('row', { device: time, mark: text('mark', any) })
 /** The folder's root as it was seen last. */

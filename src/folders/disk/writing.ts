@@ -15,6 +15,7 @@ import { requirePath } from '../../files/write/names.ts'
 import type { DiskStatus, FolderMode, Wanted } from '../types.ts'
 import type { Asides } from './asides.ts'
 import { ownersMode, stepTo } from './decide.ts'
+import type { HeldFiles } from './held.ts'
 import { type Change, folderOf, versionOf } from './known.ts'
 import type { LeftOut } from './left-out.ts'
 import { inUse, isHidden } from './looking.ts'
@@ -28,6 +29,7 @@ import { groupsOf } from './walk.ts'
 
 export interface WritingDeps extends ParentsDeps, ReceivingDeps {
   setAside: Asides
+  held: HeldFiles
   leftOut: LeftOut
   mode: FolderMode
   /** Is told of paths that somebody has changed, which must be looked at before anything can be written there. */
@@ -67,6 +69,7 @@ export class Writing implements AsyncDisposable {
     this.#receiving = new Receiving(deps)
     deps.memory.onWrite((change) => {
       if ('done' in change) this.#postponed.delete(change.done)
+      else if ('released' in change && this.#postponed.delete(change.released)) deps.onFree()
     })
   }
 
@@ -237,7 +240,7 @@ export class Writing implements AsyncDisposable {
 
   #comesAnew(wanted: Wanted): boolean {
     const { path } = wanted
-    if (this.#deps.setAside.sourceOf(wanted)) return false
+    if (this.#deps.setAside.sourceOf(wanted) || this.#deps.held.has(path)) return false
     return this.#deps.mode !== 'receive' && !this.#alone.has(path) && !this.#deps.memory.get(path)
   }
 
@@ -293,8 +296,9 @@ export class Writing implements AsyncDisposable {
   }
 
   async #bringAbout(wanted: Wanted, signal: AbortSignal, onWritten: () => void): Promise<void> {
-    const { files, root, memory, state, mode } = this.#deps
+    const { files, root, memory, state, mode, held, onChanged } = this.#deps
     const { path, item } = wanted
+    if (held.has(path)) await held.admit(wanted).then(() => onChanged(path))
     const known = memory.get(path)
     // Where nothing was known to be nothing is, nearly always, and it is looked at again before anything is put there.
     const now = known || mode === 'receive' ? await files.look(root.at(path)) : undefined

@@ -47,7 +47,7 @@ function openFolders(needFolders: () => AllFolders): { name: string; path: strin
 }
 
 /** Accepts a file's full path on disk, unless the same text could also be a path from the top of the folder. */
-function relativeFile(file: unknown, root: string | undefined): unknown {
+export function relativeFile(file: unknown, root: string | undefined): unknown {
   if (typeof file !== 'string') return file
   // A folder separates names by `/` on every system.
   const path = file.replaceAll(sep, '/')

@@ -1,16 +1,20 @@
 // Scanning and reverting a folder's disk on request, and the results of its checks as the API shows them.
+import type { HeldInfo } from '../../api/folder-held.ts'
 import type { FolderInfo } from '../../api/folders.ts'
 import type { PeerFolders } from '../../api/operations.ts'
+import { FoldersError } from '../../folders/errors.ts'
+import { holdExplanations } from '../../folders/held-text.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
-import type { DiskStatus, Loss } from '../../folders/types.ts'
+import type { DiskStatus, Held, Loss } from '../../folders/types.ts'
 import { NodeError } from '../../home/errors.ts'
+import { relativeFile } from './arguments.ts'
 import type { FolderFilesDeps } from './files.ts'
-import { withDirectory } from './local-options.ts'
+import { readSelection, withDirectory } from './local-options.ts'
 
 export function folderChecks(
   { operations, needFolders }: FolderFilesDeps,
   statusOf: (folder: OpenFolder, signal: AbortSignal) => Promise<FolderInfo>,
-): Pick<PeerFolders, 'scan' | 'revert'> {
+): Pick<PeerFolders, 'scan' | 'accept' | 'revert'> {
   return {
     scan: (name, { quick = false, ...options } = {}) =>
       operations.run(options, async (signal) => {
@@ -18,17 +22,53 @@ export function folderChecks(
         await folder.disk.scan({ rehash: !quick, signal })
         return await statusOf(folder, signal)
       }),
-    revert: (name, options = {}) =>
+    accept: (name, { paths, ...options } = {}) =>
       operations.run(options, async (signal) => {
-        const { disk, options: opened } = needFolders().need(name)
-        if (opened.mode !== 'receive' || !disk.revert)
+        const folder = withDirectory(needFolders().need(name))
+        folder.requireRunning()
+        if (folder.options.mode === 'receive')
+          throw new NodeError('REQUEST_INVALID', `'${name}' is receive-only here, and shares no local files`)
+        const files = await folder.disk.accept!({ paths: chosenPaths(folder, paths), signal })
+        requireMatch(files, paths)
+        await folder.publish()
+        return { name: folder.options.name, files }
+      }),
+    revert: (name, { paths, ...options } = {}) =>
+      operations.run(options, async (signal) => {
+        const folder = needFolders().need(name)
+        const { disk, options: opened } = folder
+        const { held, state } = disk.status()
+        const isOneWay = opened.mode === 'receive' || folder.access === 'read'
+        if (!(isOneWay || held || state === 'paused') || !disk.revert)
           throw new NodeError(
             'REQUEST_INVALID',
-            `'${name}' is not receive-only here; 'potluck folder restore' undoes changes that were shared`,
+            `'${name}' is not receive-only here, and has no held files; 'potluck folder restore' undoes changes that were shared`,
           )
-        return { name: opened.name, ...(await disk.revert({ signal })) }
+        const reverted = await disk.revert({ paths: chosenPaths(folder, paths), signal })
+        requireMatch(reverted.files + reverted.skipped.length, paths)
+        return { name: opened.name, ...reverted }
       }),
   }
+}
+
+/** Also accepts the full paths of files on the disk. Undefined stands for all. Throws SELECTION_INVALID. */
+function chosenPaths({ options }: OpenFolder, paths: readonly string[] | undefined): string[] | undefined {
+  if (paths === undefined) return undefined
+  if (!Array.isArray(paths) || paths.length === 0)
+    throw new NodeError('REQUEST_INVALID', 'paths must list at least one path')
+  return readSelection(paths.map((path) => relativeFile(path, options.path) as string))
+}
+
+function requireMatch(files: number, paths: readonly string[] | undefined): void {
+  if (files === 0 && paths)
+    throw new FoldersError(
+      'FOLDER_PATH_UNKNOWN',
+      "nothing at these paths waits for a decision; see 'potluck folder status'",
+    )
+}
+
+export function shownHeld({ reasons, ...held }: Held): HeldInfo {
+  return { ...held, reasons: reasons.map((one) => ({ ...one, why: holdExplanations[one.reason] })) }
 }
 
 const explanations: Record<Loss, string> = {
@@ -48,10 +88,11 @@ const explanations: Record<Loss, string> = {
 export function shownChecks({
   warnings = [],
   localChanges = [],
+  held,
   volumes = [],
   scannedAtMs,
   rehashedAtMs,
-}: DiskStatus): Pick<FolderInfo, 'warnings' | 'localChanges' | 'fileSystems' | 'lastScan' | 'lastRehash'> {
+}: DiskStatus): Pick<FolderInfo, 'warnings' | 'localChanges' | 'held' | 'fileSystems' | 'lastScan' | 'lastRehash'> {
   const iso = (atMs: number | undefined): string | null => (atMs === undefined ? null : new Date(atMs).toISOString())
   return {
     warnings: warnings.map(({ path, losses }) => ({
@@ -60,6 +101,7 @@ export function shownChecks({
       why: losses.map((loss) => explanations[loss]).join('; '),
     })),
     localChanges: [...localChanges],
+    ...(held && { held: shownHeld(held) }),
     fileSystems: [...volumes],
     lastScan: iso(scannedAtMs),
     lastRehash: iso(rehashedAtMs),

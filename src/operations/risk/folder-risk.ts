@@ -47,7 +47,7 @@ export async function diskRisk({ disk, options }: OpenFolder, { clock, signal }:
   const { problems, localChanges = [], pending = 0, state, ...status } = disk.status()
   const [unshareable, unsent] = [new Tally('unshareable'), new Tally('localChanges')]
   const lost = { level: levels.loss, obstacles: [] }
-  for (const { path } of problems) unshareable.add(lost, path)
+  for (const { path } of [...problems, ...(status.held?.paths ?? [])]) unshareable.add(lost, path)
   for (const { path, change } of localChanges) if (change !== 'deleted') unsent.add(lost, path)
   const why = failure ?? status.failure ?? status.why
   const isComplete = isScanned && pending === 0 && why === undefined && state !== 'scanning'

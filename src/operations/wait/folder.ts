@@ -113,7 +113,7 @@ export class FolderWork {
 
 /** Pure. */
 export function diskReasons(disk: DiskStatus): WaitReason[] {
-  const { missing, problems, localChanges = [], deselecting } = disk
+  const { missing, problems, localChanges = [], deselecting, held } = disk
   const { files, bytes, cause, why } = missing
   if (disk.state === 'paused') return [{ kind: 'directory', why: disk.why }]
   if (disk.failure !== undefined) return [{ kind: 'failed', why: disk.failure }]
@@ -125,6 +125,7 @@ export function diskReasons(disk: DiskStatus): WaitReason[] {
     paths: all.slice(0, waitLimits.pathsNamed).map(({ path }) => path),
   })
   const reasons: WaitReason[] = []
+  if (held) reasons.push({ kind: 'held', ...named(held.paths), files: held.files })
   if (cause) reasons.push({ kind: cause === 'full' ? 'full' : 'unwritten', files, bytes, why })
   if (problems[0]) reasons.push({ kind: 'unshareable', ...named(problems), why: problems[0].why })
   if (localChanges.length > 0) reasons.push({ kind: 'localChanges', ...named(localChanges) })

@@ -34,6 +34,7 @@ export const patienceMs: Record<WaitReason['kind'], number> = {
   revoked: final,
   unshareable: final,
   localChanges: final,
+  held: final,
   excluded: brief,
   directory: brief,
   unwritten: brief,

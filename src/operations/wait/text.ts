@@ -26,6 +26,7 @@ const sentences: Record<WaitReason['kind'], (reason: WaitReason) => string> = {
   changing: () => 'a program is still writing to its files',
   unshareable: (reason) => `${filesOf(reason)} cannot be shared`,
   localChanges: (reason) => `it is receive-only, and has local changes to ${filesOf(reason)}`,
+  held: (reason) => `'potluck folder accept' or 'potluck folder revert' has to decide about ${filesOf(reason)}`,
   writing: (reason) =>
     reason.files
       ? `${filesOf(reason)} (${formatSize(reason.bytes ?? 0)}) still to be written`

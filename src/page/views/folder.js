@@ -129,13 +129,15 @@ function Unwritten({ files, cause, why }) {
 }
 
 const LocalState = ({ folder, isTop }) => html`
-  ${folder.problems?.length > 0 && html`<${Problems} problems=${folder.problems} />`}
+  <${Problems} problems=${folder.problems?.slice(0, folder.problems.length - (folder.held?.paths.length ?? 0)) ?? []} />
   ${folder.only && html`<p class="quiet">This machine keeps only ${counted(folder.only.length, 'path')}: ${folder.only.slice(0, 5).join(', ')}${folder.only.length > 5 && ' …'}</p>`}
   ${isTop && folder.path !== '' && !folder.paused && html`<${FolderChecks} folder=${folder} />`}
 `
 
 /** What lies in the folder on this machine and the others cannot have. */
-const Problems = ({ problems }) => html`
+const Problems = ({ problems }) =>
+  problems.length > 0 &&
+  html`
   <details class="banner care">
     <summary>${counted(problems.length, 'file')} here cannot be shared with your other machines</summary>
     <${Findings} findings=${problems} />

@@ -10,6 +10,7 @@ import { walkDag } from '../../../src/files/read/dag.ts'
 import { linksOf } from '../../../src/files/unixfs/links.ts'
 import { isOutOfTheWay } from '../../../src/folders/disk/aside-places.ts'
 import { Disk } from '../../../src/folders/disk/disk.ts'
+import { Memory } from '../../../src/folders/disk/known.ts'
 import { MemoryFiles } from '../../../src/folders/disk/memory-files.ts'
 import type { FolderMode, Item } from '../../../src/folders/types.ts'
 import { isClone } from '../../../src/store/block-files.ts'
@@ -86,6 +87,11 @@ export class World {
     }))
     const textsOf = (shares: boolean) => files.filter((file) => isClone(file) === shares).map(({ text }) => text)
     return { own: textsOf(false), shared: textsOf(true) }
+  }
+
+  /** The index, for use while no process runs. */
+  get memory() {
+    return new Memory(this.#table, 'id')
   }
 
   get store() {

@@ -91,6 +91,7 @@ const rows: Record<string, Row> = {
   'folders.resume': ['members', folder],
   'folders.set': ['members', ({ own }) => [own, { lean: false }]],
   'folders.scan': ['members', folder],
+  'folders.accept': ['members', folder],
   'folders.revert': ['members', folder, 'REQUEST_INVALID'],
   'folders.list': ['listed'],
   'folders.status': ['listed', () => [undefined]],

@@ -1,0 +1,43 @@
+// Held files, and the two operations that decide about them. Declarations only: src/folders/disk/held.ts says what
+// a hold is and when it ends.
+import { byName } from './folder-files.ts'
+import { operation } from './operation.ts'
+import { count, list, object, optional, type TypeOf, text, word } from './schema.ts'
+
+const reason = word(['deleted', 'outdated', 'suspect', 'rolledBack'], 'docs/FOLDERS.md describes each')
+
+export const held = object(
+  {
+    files: count('directories included'),
+    reasons: list(object({ reason, files: count(), why: text() })),
+    paths: list(object({ path: text(), reason }), 'at most 1,000'),
+  },
+  'local files that are neither shared, overwritten nor removed until `folder/accept` or `folder/revert`',
+)
+export type HeldInfo = TypeOf<typeof held>
+
+const paths = optional(list(text(), 'files or directories from the top of the folder, at most 1,000; default: all'))
+
+export const heldOperations = {
+  accept: operation({
+    path: 'folder/accept',
+    summary: "Make the held files on this disk the folder's current versions",
+    allows: 'write',
+    positional: byName,
+    options: { paths },
+    result: object({ name: text(), files: count('paths that were accepted') }),
+  }),
+  revert: operation({
+    path: 'folder/revert',
+    summary: 'Undo held files and the local changes of a receive-only folder; the local files are moved out of it',
+    allows: 'write',
+    positional: byName,
+    options: { paths },
+    result: object({
+      name: text(),
+      files: count('paths that were reverted'),
+      savedIn: list(text(), 'the directories that hold the local files now'),
+      skipped: list(object({ path: text(), why: text() }), 'what could not be reverted'),
+    }),
+  }),
+}
