@@ -64,6 +64,8 @@ export class SharedState implements FolderState {
   #committed: State | undefined
   /** True while every member can read the newer form of the map. */
   mayUpgrade: () => boolean = () => false
+  /** Throws UPGRADE_NEEDED unless every member can read form 3. */
+  requireUpgraded: (feature: string, options: Abortable) => Promise<void> = async () => {}
   readonly told = new Told()
   #state: State
   #cid: CID | undefined
@@ -213,6 +215,13 @@ export class SharedState implements FolderState {
       await this.roots.adapt()
       return { state: await this.#upgraded(deps, 0), result: undefined }
     })
+  }
+
+  /** Upgrades the state for a feature that 0.2.0 would destroy. Throws UPGRADE_NEEDED, which names the members. */
+  async requireForm3(feature: string, options: Abortable = {}): Promise<void> {
+    if (this.#state.form >= 3) return
+    await this.requireUpgraded(feature, options)
+    await this.#change(options, async (to) => ({ state: await upgradeState(to, this.#state, 3), result: undefined }))
   }
 
   /** Writes the block of the present state again, if it has rotted. */

@@ -14,8 +14,8 @@ import type { PinRecords } from './ports.ts'
 import type { Presence } from './presence.ts'
 
 /** What a release understands; later releases raise it. */
-const levels = { groups: 1, roles: 2 }
-export const poolLevel = levels.roles
+const levels = { groups: 1, roles: 2, form3: 3 }
+export const poolLevel = levels.form3
 /** Of a member's record, and of the local row that remembers it. */
 const prefix = 'level/'
 
@@ -83,9 +83,18 @@ export class Upgrades implements Worker {
   }
 
   /** The same for roles and private folders. */
-  async requireRoles(feature: string, { signal }: Abortable = {}): Promise<void> {
-    await Promise.all(this.#pendingMembers(levels.roles).map((member) => this.#askPatiently(member, signal)))
-    const pending = this.#pendingMembers(levels.roles).map(({ peer }) => peer)
+  requireRoles(feature: string, options: Abortable = {}): Promise<void> {
+    return this.#requireLevel(levels.roles, feature, options)
+  }
+
+  /** The same for what needs form 3 of a folder. */
+  requireForm3(feature: string, options: Abortable = {}): Promise<void> {
+    return this.#requireLevel(levels.form3, feature, options)
+  }
+
+  async #requireLevel(level: number, feature: string, { signal }: Abortable): Promise<void> {
+    await Promise.all(this.#pendingMembers(level).map((member) => this.#askPatiently(member, signal)))
+    const pending = this.#pendingMembers(level).map(({ peer }) => peer)
     if (pending.length > 0) throw new PinsError('UPGRADE_NEEDED', upgradeText(feature, pending))
   }
 

@@ -184,7 +184,7 @@ test('rows that differ only in what form 2 adds are different, and an oversized 
 })
 
 test('a state of a later form is refused', () => {
-  assert.throws(() => decodeState(encodeState({ ...emptyState, form: 3 as never })), /update potluck/)
+  assert.throws(() => decodeState(encodeState({ ...emptyState, form: 4 as never })), /update potluck/)
 })
 
 test('directories that a disk does not enter are listed without their contents', async () => {

@@ -32,11 +32,13 @@ export async function joinStates(deps: DirectoriesDeps, one: State, other: State
 }
 
 /**
- * The same content in a later form; the state itself if it has that form already. Reads the whole map. Releases that know only
- * form 1 refuse the result, and every state that is joined with it.
+ * The same content in a later form; the state itself if it has that form already. Leaving form 1 reads the whole map. Releases
+ * that do not know the form refuse the result, and every state that is joined with it.
  */
 export async function upgradeState(deps: DirectoriesDeps, state: State, form: Form = 2): Promise<State> {
   if (state.form >= form) return state
+  // Form 3 only adds optional fields to form 2.
+  if (state.form === 2) return { ...state, form }
   return { ...state, form, top: await rewriteDirectory({ nodes: deps.nodes, form }, state.top) }
 }
 
