@@ -4,11 +4,9 @@
 // its part in few messages.
 import { abortable } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
-import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
-import type { Member } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
@@ -24,7 +22,7 @@ import {
   noteAnswer,
   noteRevision,
 } from './driven-pin.ts'
-import { hasExpiredWish, mayBeRemoved } from './expiry.ts'
+import { hasExpiredWish, mayBeRemoved, mayEndWishes } from './expiry.ts'
 import { isGroupKey } from './group-keys.ts'
 import type { HolderProgress } from './messages.ts'
 import type { Peers } from './peers.ts'
@@ -152,10 +150,8 @@ export class DriverWorker implements Worker {
   /** True if it has fewer copies than wanted, or something about it is still to be done. */
   isShort(driven: DrivenPin): boolean {
     if (driven.pin.set) return false
-    const { presence } = this.#deps
-    const held = [...driven.answers.keys()].filter(
-      (peer) => this.confirms(driven, peer) && presence.seesPeer(peer),
-    ).length
+    const counts = (peer: PeerId) => this.confirms(driven, peer) && this.#deps.presence.seesPeer(peer)
+    const held = [...driven.answers.keys()].filter(counts).length
     return (!isTrash(driven.pin) && held < copiesOf(driven.pin)) || this.#unsettled.has(driven.key)
   }
 
@@ -201,7 +197,7 @@ export class DriverWorker implements Worker {
     if (sinceMs >= times.driverSleptMs) for (const driven of this.#pins.values()) excuse(driven, sinceMs)
     await presence.update()
     this.#noticeMembers()
-    const mayEnd = await this.#hearTime(signal)
+    const mayEnd = await mayEndWishes(this.#deps, this.copies, signal)
     // By a clock that nobody confirms, ends would be noticed that are still to come.
     if (mayEnd) this.#noticeEnds()
     const nowMs = clock.monotonicMs()
@@ -237,18 +233,6 @@ export class DriverWorker implements Worker {
   #changed(key: string): void {
     this.#due.add(key)
     this.#unsettledEveryMs = times.pinsUnsettledMs
-  }
-
-  /** True if pins may be ended: most members are seen, and if there are others, it is not this clock alone that says so. */
-  async #hearTime(signal: AbortSignal): Promise<boolean> {
-    const { membership, presence, peers, time, log } = this.#deps
-    const others = membership.members().filter(({ peer }) => peer !== membership.self && presence.seesPeer(peer))
-    const ask = ({ peer }: Member) =>
-      peers.ask(peer, { kind: 'used' }, 'noted', { signal }).catch((error: unknown) => {
-        log.debug(`${peer} did not say what time it is: ${sentenceOf(error)}`)
-      })
-    if (!time.isHeard) await abortable(Promise.all(others.slice(0, this.copies).map(ask)), signal)
-    return presence.seesMost && (time.isHeard || others.length === 0)
   }
 
   // A pin that is held as it should be is looked at seldom, and what ends shall not stay until then.

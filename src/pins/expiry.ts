@@ -1,9 +1,14 @@
 // When a driver may end a wish whose time is over, and remove the record of an ended pin. Both wait for absent members, which
 // may have written something that has not arrived yet.
+import { abortable } from '../base/abort.ts'
+import { sentenceOf } from '../base/errors.ts'
+import type { Log } from '../base/log.ts'
+import type { Member } from '../core/member.ts'
 import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import type { ClusterTime } from './cluster-time.ts'
 import { stagedWishId } from './groups/record.ts'
+import type { Peers } from './peers.ts'
 import type { Pin } from './pin.ts'
 import type { Presence } from './presence.ts'
 
@@ -25,4 +30,20 @@ export function hasExpiredWish({ presence }: Deps, { wishes }: Pin, nowMs: numbe
 export function mayBeRemoved({ membership, presence, time }: Deps, { ended }: Pin): boolean {
   const isOld = ended.every(({ atMs }) => time.nowMs() - atMs > times.removalsKeptMs)
   return isOld && membership.members().every(({ peer }) => presence.isCaughtUp(peer))
+}
+
+/** True if most members are seen, and another clock has been heard unless there is none. Asks up to `most` members. */
+export async function mayEndWishes(
+  deps: { membership: Membership; presence: Presence; peers: Peers; time: ClusterTime; log: Log },
+  most: number,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { membership, presence, peers, time, log } = deps
+  const others = membership.members().filter(({ peer }) => peer !== membership.self && presence.seesPeer(peer))
+  const ask = ({ peer }: Member) =>
+    peers.ask(peer, { kind: 'used' }, 'noted', { signal }).catch((error: unknown) => {
+      log.debug(`${peer} did not say what time it is: ${sentenceOf(error)}`)
+    })
+  if (!time.isHeard) await abortable(Promise.all(others.slice(0, most).map(ask)), signal)
+  return presence.seesMost && (time.isHeard || others.length === 0)
 }
