@@ -20,15 +20,13 @@ export interface UpdateDeps extends DirectoriesDeps {
   form: Form
 }
 
-const profiles: Record<Form, Profile> = {
-  1: unixfsV1,
-  2: {
-    ...unixfsV1,
-    shardBy: 'links-bytes',
-    shardAboveBytes: mapLimits.shardAboveBytes,
-    shardBits: mapLimits.shardBits,
-  },
+const laterProfile: Profile = {
+  ...unixfsV1,
+  shardBy: 'links-bytes',
+  shardAboveBytes: mapLimits.shardAboveBytes,
+  shardBits: mapLimits.shardBits,
 }
+const profiles: Record<Form, Profile> = { 1: unixfsV1, 2: laterProfile, 3: laterProfile }
 
 type Totals = Pick<Directory, 'items' | 'files' | 'bytes' | 'odd'>
 const noTotals: Totals = { items: 0, files: 0, bytes: 0, odd: 0 }

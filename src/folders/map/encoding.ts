@@ -162,6 +162,7 @@ export function encodeState({ form, vector, forgottenMs, top }: State): Uint8Arr
 /** Throws FOLDER_INVALID. */
 export function decodeState(bytes: Uint8Array): State {
   const { form, vector, forgottenMs, top } = states.decode(bytes)
-  if (form !== 1 && form !== 2 && form !== 3) throw invalid('a state of another version, perhaps a newer one: update potluck here')
+  if (form !== 1 && form !== 2 && form !== 3)
+    throw invalid('a state of another version, perhaps a newer one: update potluck here')
   return { form, vector: new Map(vector), forgottenMs, top }
 }
