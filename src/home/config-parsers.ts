@@ -1,6 +1,8 @@
 // Parsers for the values of settings, which come from the command line as text and from config.json as JSON. Each throws an error
 // whose message completes the sentence "the key must be".
+
 import { isAbsolute } from 'node:path'
+import { domainToASCII } from 'node:url'
 import { CoreError } from '../core/block.ts'
 import { normalizeValue } from '../core/input/text.ts'
 import { limits } from '../core/limits.ts'
@@ -30,6 +32,14 @@ export function httpsOrigin(value: unknown): string {
   const url = typeof value === 'string' ? URL.parse(value) : null
   if (value === '' || (url?.protocol === 'https:' && url.href === `${url.origin}/`)) return url?.origin ?? ''
   throw invalid('an https URL without a path, such as https://nas.lan:8443')
+}
+
+/** In lowercase and Punycode, as clients send it. */
+export function domainName(value: unknown): string {
+  if (value === '') return value
+  const name = typeof value === 'string' && !/[/:?#\\]/.test(value) ? domainToASCII(value.replace(/\.$/, '')) : ''
+  if (name.length <= 253 && /^([\w-]{1,63}\.)*(?!\d+$)[\w-]{1,63}$/.test(name)) return name
+  throw invalid('a host name without a scheme, port or wildcard, such as s3.example.org')
 }
 
 /** A relative path would mean another file to the peer than to the command that sets it. */

@@ -12,6 +12,7 @@ import {
   absolutePath,
   amount,
   countTo,
+  domainName,
   flag,
   hostPort,
   httpsOrigin,
@@ -37,6 +38,7 @@ export interface Config extends WebConfig {
   readonly gateway: string
   /** HOST:PORT each; empty: off. */
   readonly s3: string
+  readonly 's3.domain': string
   readonly webdav: string
   readonly devices: string
   readonly 'devices.url': string
@@ -133,6 +135,12 @@ export const configKeys: KeyDocs = {
     fallback: '',
     explain: 'HOST:PORT at which folders are served as S3 buckets; empty: off',
     parse: listener(9000),
+  },
+  's3.domain': {
+    atOnce: true,
+    fallback: '',
+    explain: 'host name of the S3 server, such as s3.example.org, below which BUCKET.s3.example.org names a bucket',
+    parse: domainName,
   },
   webdav: {
     fallback: '',

@@ -26,7 +26,7 @@ export async function createBucket(call: Call): Promise<Reply> {
   const configuration = await readDocument(call.body(), 'CreateBucketConfiguration')
   for (const { name } of childrenOf(configuration))
     if (name !== 'LocationConstraint') throw notImplemented(`a bucket with ${name}`)
-  const created = { headers: { location: request.rawPath } }
+  const created = { headers: { location: request.hostBucket ? `/${request.hostBucket}` : request.rawPath } }
   try {
     // rclone creates a bucket before it uploads. That must work for every existing folder, whatever its name.
     await served.open(grant, request.bucket, 'write', { signal })

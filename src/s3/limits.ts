@@ -24,4 +24,6 @@ export const s3Limits = {
   discardedBytesMax: 64 * 1024 * 1024,
   /** Clients give up on a silent connection after 30 to 60 s. */
   keepAliveMs: 10_000,
+  /** Host names of this server that are remembered to recognize `BUCKET.HOST`. */
+  endpointsKept: 64,
 } as const

@@ -1,4 +1,4 @@
-// Parses the line and headers of a path-style request. Paths are never normalized: `a//b` and `../x` are keys like any other.
+// Parses the line and headers of a request. Paths are never normalized: `a//b` and `../x` are keys like any other.
 import { S3Error } from './errors.ts'
 import { s3Limits } from './limits.ts'
 
@@ -8,6 +8,8 @@ export interface S3Request {
   readonly rawPath: string
   /** Empty if the request names none. */
   readonly bucket: string
+  /** The same, if the host names it and the whole path is the key. */
+  readonly hostBucket?: string | undefined
   readonly key: string
   readonly query: ReadonlyMap<string, string>
   /** By lowercase name, with one character for each byte of the value. Includes the `x-amz-` parameters of a presigned URL. */
@@ -18,7 +20,12 @@ export interface S3Request {
 
 const signatureParameter = /^X-Amz-(Algorithm|Credential|Date|Expires|SignedHeaders|Signature)$/
 
-export function parseRequest(method: string, url: string, rawHeaders: readonly string[]): S3Request {
+export function parseRequest(
+  method: string,
+  url: string,
+  rawHeaders: readonly string[],
+  bucketOfHost?: (host: string) => string | undefined,
+): S3Request {
   const [rawPath, rawQuery] = splitOnce(url, '?')
   if (!rawPath.startsWith('/') || /[^\x21-\x7e]/.test(url)) throw invalidUri()
   const sentHeaders = new Map<string, string>()
@@ -33,7 +40,11 @@ export function parseRequest(method: string, url: string, rawHeaders: readonly s
       if (!isHeaderName(name.toLowerCase())) throw invalidUri()
       headers.set(name.toLowerCase(), headerValueOf(value))
     }
-  return { method, rawPath, ...parseObjectPath(rawPath.slice(1)), query, headers, sentHeaders }
+  const hostBucket = bucketOfHost?.(sentHeaders.get('host') ?? '')
+  if (hostBucket !== undefined && !/^[\w-][\w.-]*$/.test(hostBucket))
+    throw new S3Error('InvalidBucketName', 'the host does not begin with the name of a bucket')
+  const target = parseObjectPath(hostBucket === undefined ? rawPath.slice(1) : hostBucket + rawPath)
+  return { method, rawPath, hostBucket, ...target, query, headers, sentHeaders }
 }
 
 /** `bucket/key`, percent-encoded. */

@@ -7,6 +7,7 @@ import { NodeError } from '../home/errors.ts'
 import { type Exposed, FailedLogins, openExposed } from '../http/exposed.ts'
 import { dropBody } from '../http/replies.ts'
 import type { LocalPeer } from '../operations/local-peer.ts'
+import { Addressing } from './addressing.ts'
 import { authenticate } from './authenticate.ts'
 import { Call, sendError, sendReply } from './call.ts'
 import { s3ErrorOf } from './errors.ts'
@@ -22,6 +23,7 @@ export interface S3Options {
 }
 
 interface ServerDeps extends Pick<LocalPeer, 'keys' | 'served' | 'uploads'> {
+  addressing: Addressing
   logins: FailedLogins
   clock: Clock
   log: Log
@@ -29,10 +31,12 @@ interface ServerDeps extends Pick<LocalPeer, 'keys' | 'served' | 'uploads'> {
 
 /** Throws CONFIG_INVALID and API_FAILED. */
 export function openS3(
-  { keys, served, uploads, settings }: Pick<LocalPeer, 'keys' | 'served' | 'uploads' | 'settings'>,
+  peer: Pick<LocalPeer, 'keys' | 'served' | 'uploads' | 'settings'>,
   { address, log = silentLog, clock = systemClock }: S3Options,
 ): Promise<Exposed> {
-  const deps = { keys, served, uploads, log, clock, logins: new FailedLogins(clock) }
+  const { keys, served, uploads, settings } = peer
+  const addressing = new Addressing(() => peer.settings)
+  const deps = { keys, served, uploads, addressing, log, clock, logins: new FailedLogins(clock) }
   return openExposed((incoming, response) => void respond(deps, incoming, response).catch(() => response.destroy()), {
     address,
     what: 'S3',
@@ -44,17 +48,20 @@ export function openS3(
 }
 
 async function respond(deps: ServerDeps, incoming: IncomingMessage, response: ServerResponse): Promise<void> {
-  const { served, uploads, clock, log } = deps
+  const { served, uploads, addressing, clock, log } = deps
   const gone = new AbortController()
   response.once('close', () => {
     if (!response.writableFinished) gone.abort(new NodeError('CLIENT_GONE', 'the client closed the connection'))
   })
   try {
-    const request = parseRequest(incoming.method ?? '', incoming.url ?? '', incoming.rawHeaders)
+    const request = parseRequest(incoming.method ?? '', incoming.url ?? '', incoming.rawHeaders, (host) =>
+      addressing.bucketOf(host),
+    )
     const caller = await authenticate(deps, incoming, request)
     using _revocation = deps.keys.onRevoked(caller.grant.id, () => response.destroy())
     const operation = operationOf(request)
     await served.run(gone, async (signal) => {
+      await addressing.requireUnambiguous(request, () => served.names(caller.grant, { signal }))
       const reply = await operation(new Call({ served, uploads, clock, incoming, response, request, caller, signal }))
       await sendReply(response, reply, signal)
     })

@@ -42,7 +42,8 @@ export function queryClaimV2(request: S3Request): Claim {
 }
 
 function verify(request: S3Request, time: string, secret: string, signature: string): undefined {
-  const { method, rawPath, key, headers, query } = request
+  const { method, hostBucket, key, headers, query } = request
+  const rawPath = hostBucket === undefined ? request.rawPath : `/${hostBucket}${request.rawPath}`
   const amzNames = [...headers.keys()].filter((name) => name.startsWith('x-amz-')).sort()
   const lines = [method, headers.get('content-md5') ?? '', headers.get('content-type') ?? '', time]
   const head = Buffer.from(
