@@ -43,10 +43,10 @@ lab('files in use', {}, (scenario) => {
     assert.equal(await b.sh(query(rows)), 'ok 1,2,4\nok 1,3')
   })
 
-  for (const mode of ['wal', 'delete', 'persist'])
+  for (const mode of ['wal', 'delete', 'persist', 'memory'])
     scenario(
       `every version of a busy database is sound (${mode})`,
-      { ...sqlite, on: ['ext4', mode === 'wal' ? 'bindfs' : 'exFAT'] },
+      { ...sqlite, on: mode === 'memory' ? ['ext4'] : ['ext4', mode === 'wal' ? 'bindfs' : 'exFAT'] },
       async ({ a, b, share, synced }) => {
         await share(`${create(mode)}; sqlite3 app.db 'create table pad(x); create index i on pad(x)'`)
         const app = connect(b)

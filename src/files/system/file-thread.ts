@@ -4,7 +4,7 @@
 import fs from 'node:fs'
 import { parentPort } from 'node:worker_threads'
 import { Block, codecs } from '../../core/block.ts'
-import { areInUse } from './in-use.ts'
+import { areInUse, areLockedBySqlite } from './in-use.ts'
 import { isAttributeRefusal } from './refusals.ts'
 
 /** What is at a path, a link not followed. */
@@ -33,6 +33,7 @@ export interface NewSmallFile {
 export type Task =
   | { do: 'look'; paths: string[] }
   | { do: 'check use'; paths: string[] }
+  | { do: 'check locks'; paths: string[] }
   /** `hashes`: the CID of each as a raw leaf is wanted too. */
   | { do: 'read'; paths: string[]; mostBytes: number; hashes: boolean }
   | { do: 'write'; files: NewSmallFile[]; bytes: Uint8Array }
@@ -150,6 +151,7 @@ function each<T>(items: readonly T[], work: (item: T, at: number) => Result): Re
 function carryOut(task: Task): Done {
   if (task.do === 'look') return { results: each(task.paths, describe) }
   if (task.do === 'check use') return { results: areInUse(task.paths) }
+  if (task.do === 'check locks') return { results: areLockedBySqlite(task.paths) }
   if (task.do === 'move') return { results: each(task.moves, ({ from, to }) => move(from, to, task.replaces)) }
   if (task.do === 'read') return readAll(task)
   let start = 0

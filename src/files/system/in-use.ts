@@ -33,14 +33,31 @@ function usedByProc(candidates: Candidate[]): Set<string> {
   }
   // The list is read in pieces, and skips entries if locks come and go meanwhile.
   for (const identity of locked()) held.add(identity)
-  // /proc names the device of the mount, which on btrfs is not the one that `stat` reports.
   const mounts = parseMounts(readText('/proc/self/mountinfo'))
-  for (const { path, stats } of candidates) {
-    let point = path
-    while (!mounts.has(point) && point !== dirname(point)) point = dirname(point)
-    if (held.has(`${mounts.get(point)} ${stats.ino}`)) used.add(path)
-  }
+  for (const { path, stats } of candidates) if (held.has(identityOf(mounts, path, stats))) used.add(path)
   return used
+}
+
+/** /proc names the device of the mount, which on btrfs is not the one that `stat` reports. */
+function identityOf(mounts: ReadonlyMap<string, string>, path: string, { ino }: fs.BigIntStats): string {
+  let point = path
+  while (!mounts.has(point) && point !== dirname(point)) point = dirname(point)
+  return `${mounts.get(point)} ${ino}`
+}
+
+/** SQLite's exclusive lock, without which it never writes to a database file: a write lock that ends with its range for readers. */
+const sqliteWriteLock = /^\d+: (?:POSIX|OFDLCK) +\w+ +WRITE .* (\w+):(\w+):(\d+) \d+ 1073742335$/gm
+
+/** True for each database to which SQLite may be writing. All false where the system does not list locks. */
+export function areLockedBySqlite(paths: readonly string[]): boolean[] {
+  // Twice, since one reading can skip entries.
+  const held = new Set(identitiesIn(readText('/proc/locks') + readText('/proc/locks'), sqliteWriteLock))
+  if (held.size === 0) return paths.map(() => false)
+  const mounts = parseMounts(readText('/proc/self/mountinfo'))
+  return paths.map((path) => {
+    const stats = attempt(() => fs.lstatSync(path, { bigint: true }))
+    return stats !== undefined && held.has(identityOf(mounts, path, stats))
+  })
 }
 
 function locked(): Generator<string> {

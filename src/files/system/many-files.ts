@@ -68,9 +68,18 @@ export async function describeAll(paths: string[]): Promise<(Described | undefin
 }
 
 /** Those of the files that a program has open for writing or locked, as far as the system tells. */
-export async function filesInUse(paths: string[]): Promise<ReadonlySet<string>> {
+export function filesInUse(paths: string[]): Promise<ReadonlySet<string>> {
+  return checked('check use', paths)
+}
+
+/** Those of the files on which SQLite holds its exclusive lock, as far as the system tells. */
+export function filesLockedBySqlite(paths: string[]): Promise<ReadonlySet<string>> {
+  return checked('check locks', paths)
+}
+
+async function checked(check: 'check use' | 'check locks', paths: string[]): Promise<ReadonlySet<string>> {
   if (paths.length === 0) return new Set()
-  const { results } = await perform({ do: 'check use', paths })
+  const { results } = await perform({ do: check, paths })
   return new Set(paths.filter((_, at) => results[at] === true))
 }
 

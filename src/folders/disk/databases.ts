@@ -96,6 +96,26 @@ export class Databases {
     return found
   }
 
+  /**
+   * The databases whose files may have uncommitted pages although no journal says so, as with `journal_mode=MEMORY` or `OFF`. The
+   * answer holds for as long as a file stays as it was seen.
+   */
+  async inTransaction(all: readonly { path: string; now: Seen | undefined }[]): Promise<Set<string>> {
+    const { files, root } = this.#deps
+    const sized = all.filter(({ now }) => now?.kind === 'file' && now.sizeBytes > 0 && hasDatabaseSize(now))
+    const locked = await files.lockedBySqlite(sized.map(({ path }) => root.at(path)))
+    const found = new Set<string>()
+    for (const { path, now } of sized) {
+      const place = root.at(path)
+      if (!locked.has(place)) continue
+      // With `locking_mode=EXCLUSIVE` the lock outlasts transactions, and so does the journal, whose header each commit clears.
+      const [wal, journal] = await files.lookAll([`${place}-wal`, `${place}-journal`])
+      const isCleared = journal && !(journal instanceof Error) && journal.mtimeMs >= now!.mtimeMs
+      if (!wal && !isCleared) found.add(path)
+    }
+    return found
+  }
+
   /** Adds a file as `seen`, with the commits of its log if it has one. Throws FILE_CHANGED, and what reading throws. */
   async add(run: AddRun, path: string, seen: Seen): Promise<Part> {
     const { files, root } = this.#deps

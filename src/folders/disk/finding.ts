@@ -11,7 +11,7 @@ import { discardingWriter } from '../../files/add/add.ts'
 import { Lanes } from '../../files/lanes.ts'
 import { type Edit, type FolderMode, type FolderState, unappliedKinds } from '../types.ts'
 import type { Damage } from './damage.ts'
-import { databaseOf, hasDatabaseSize, journalPaths } from './databases.ts'
+import { databaseOf } from './databases.ts'
 import { isRacy, isSameContent, isSameItem, isSameLook, isUntouched } from './decide.ts'
 import { Growing } from './growing.ts'
 import { type HeldFiles, isStillHeld } from './held.ts'
@@ -22,6 +22,7 @@ import { isHidden, type Looked } from './looking.ts'
 import { type Read, type ReadingDeps, readChanged } from './reading.ts'
 import type { ScanCost } from './schedule.ts'
 import type { DiskStore, Stored } from './storage.ts'
+import { StoredJournals } from './stored-journals.ts'
 import type { Seen, UserFiles } from './user-files.ts'
 import { hasOtherInode, Walk, type WalkDeps, type WalkOptions } from './walk.ts'
 
@@ -42,6 +43,7 @@ export interface FindingDeps extends WalkDeps, ReadingDeps {
 export class Finding {
   readonly #deps: FindingDeps
   readonly #growing = new Growing()
+  readonly #journals: StoredJournals
   /** Paths to look at again soon. `busy`: somebody is writing there. `racy`: it has been taken in, and may change unseen. */
   readonly again = new Map<string, 'busy' | 'racy'>()
   /** Edits given to the state so far. */
@@ -53,6 +55,7 @@ export class Finding {
 
   constructor(deps: FindingDeps) {
     this.#deps = deps
+    this.#journals = new StoredJournals(deps)
   }
 
   /** Changes that have been noticed and are not in the folder yet. */
@@ -234,7 +237,7 @@ export class Finding {
       before: item?.type !== 'folder' && this.#isSharedParent(looked) ? undefined : looked.known?.tag,
       now: item,
     }))
-    edits.push(...(await this.#outdatedJournals(edited)))
+    edits.push(...(await this.#journals.editsFor(edited)))
     // What seemed to be gone may have been on a disk that was just taken away.
     await root.require()
     this.reported += edits.length
@@ -246,7 +249,9 @@ export class Finding {
     await storage.record(kept)
     const tags = edits.length > 0 ? await state.edit(edits, { signal }) : []
     for (const [at, { path, now }] of edits.entries())
-      changes.push(now ? { known: this.#knownOf(edited[at]!, { tag: tags[at] }, lookedAtMs) } : { forget: path })
+      changes.push(
+        now && edited[at] ? { known: this.#knownOf(edited[at], { tag: tags[at] }, lookedAtMs) } : { forget: path },
+      )
     // A deselected file that has changed is not removed until that change is safe too.
     for (const { path } of hasWanted ? edits : []) if (!leftOut.selected.has(path)) changes.push({ done: path })
     // A file that came back empty after a loss of power would seem to have been emptied by somebody.
@@ -286,19 +291,6 @@ export class Finding {
     const all = [...unappliedKinds.filter((kind) => losses.includes(kind)), ...unsent]
     const seen = isUnsure ? { ...now!, changedMs: 0 } : now!
     return { path, tag, item: item!, seen, isMount, receivedAtMs, losses: all.length > 0 ? all : undefined }
-  }
-
-  /** Release 0.1 shared journals. They must leave the folder together with the version of the database that they belong to. */
-  async #outdatedJournals(edited: readonly Read[]): Promise<Edit[]> {
-    const { memory, databases } = this.#deps
-    const edits: Edit[] = []
-    for (const { looked } of edited)
-      for (const path of looked.known && hasDatabaseSize(looked.known.seen) ? journalPaths(looked.path) : []) {
-        const known = memory.get(path)
-        if (known && (known.losses?.includes('journal') || (await databases.isJournal(path))))
-          edits.push({ path, before: known.tag, now: undefined })
-      }
-    return edits
   }
 
   async #sync(changes: readonly Change[], files: UserFiles): Promise<void> {

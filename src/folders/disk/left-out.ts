@@ -10,6 +10,7 @@ import { Turns } from '../../base/turns.ts'
 import { sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
+import { isTemporary } from '../../files/write/temporary.ts'
 import { isGitTransient } from '../git/transient.ts'
 import { rulesInForce, unreadableRules } from '../ignore/in-force.ts'
 import { matcherOf, ruleFileNames } from '../ignore/patterns.ts'
@@ -21,7 +22,7 @@ import { Selection } from './selection.ts'
 import type { UserFiles } from './user-files.ts'
 
 /** The names under which FUSE, NFS and SMB keep a deleted file until the last program has closed it. */
-const deletedButOpen = /(^|\/)\.(fuse_hidden[0-9a-f]{16}|nfs[0-9a-f]{24}|smbdelete[A-Z]{3}[0-9a-f.]+)$/
+const deletedButOpen = /(^|\/)\.(fuse_hidden[0-9a-f]{16}|nfs[0-9a-f]{24}|smbdelete[A-Z]{3}[0-9a-f.]+)(\/|$)/
 
 export interface LeftOutDeps {
   files: UserFiles
@@ -77,6 +78,8 @@ export class LeftOut {
     const { root, home } = this.#deps
     if (isOutOfTheWay(path) || `${root.at(path)}${sep}`.startsWith(`${home}${sep}`)) return true
     if (isGitTransient(path) || deletedButOpen.test(path)) return true
+    // An uploaded file with such a name would be cleaned up as a leftover, and then be reported as deleted.
+    if (path.includes('.potluck-') && path.split('/').some(isTemporary)) return true
     return this.#rules?.(isFolder ? `${path}/` : path) ?? false
   }
 

@@ -26,4 +26,10 @@ export const diskLimits = {
   originsKept: 100_000,
   /** A database that changes all the time is read at about this average rate. */
   databaseBytesPerMs: 5_000,
+  /** A database that is locked this long after its last write is reported, and left to the next change or scan. */
+  databaseLockWaitMs: 10_000,
+  /** Databases whose old or new path is remembered, so that their stored journals can follow a rename. */
+  databaseMovesKept: 10_000,
+  /** Levels that are searched for something to share in a directory that has only directories and ignored files. */
+  leftoverLevelsMax: 16,
 } as const

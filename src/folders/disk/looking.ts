@@ -170,8 +170,7 @@ export class Looking {
     const volume = mounted ? await volumes.at(path, mounted) : above.volume
     const isJournal =
       databaseOf(path) !== undefined &&
-      parent !== undefined &&
-      ((!now && known?.losses?.includes('journal')) || (await databases.isJournal(path)))
+      ((!now && known?.losses?.includes('journal')) || (parent !== undefined && (await databases.isJournal(path))))
     return { path, known, now, isMount, isTaken, parent, volume, journals: noJournals, isJournal }
   }
 

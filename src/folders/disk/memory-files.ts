@@ -47,6 +47,7 @@ export const fatDisk: Capabilities = {
 export class MemoryFiles implements MemoryTree {
   readonly capabilities: Capabilities
   readonly openFiles = new Set<string>()
+  readonly sqliteLocks = new Set<string>()
   readonly bindMounts = new Set<string>()
   readonly watchers = new Set<(path: string) => void>()
   capacityBytes = Number.POSITIVE_INFINITY

@@ -27,6 +27,7 @@ export interface MemoryTree {
   readonly capacityBytes: number
   /** Paths that a program has open for writing. */
   readonly openFiles: ReadonlySet<string>
+  readonly sqliteLocks: ReadonlySet<string>
   readonly bindMounts: ReadonlySet<string>
   readonly watchers: Set<(path: string) => void>
   readonly nodes: ReadonlyMap<string, MemoryNode>
@@ -60,6 +61,7 @@ export function processOf(tree: MemoryTree, gate: Gate): UserFiles {
     },
     mountPoints: async () => new Set(tree.bindMounts),
     inUse: async (paths) => tree.openFiles.intersection(new Set(paths)),
+    lockedBySqlite: async (paths) => tree.sqliteLocks.intersection(new Set(paths)),
     hasExtendedAttributes: async () => false,
     inherit: async () => [],
     look: async (path) => tree.seenAt(path),

@@ -1,6 +1,7 @@
 // Reads what is at changed paths, and describes it as items of the folder. Blocks go to the caller's writer; nothing here
 // changes the folder's state.
 import type { Abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockWriter } from '../../core/ports.ts'
@@ -10,8 +11,9 @@ import { defaultProfile } from '../../files/unixfs/profiles.ts'
 import { type Part, partOf, symlinkBlock } from '../../files/unixfs/unixfs.ts'
 import { ruleFileNames } from '../ignore/patterns.ts'
 import type { Item, Loss } from '../types.ts'
-import type { Databases } from './databases.ts'
-import { type Content, itemOf } from './decide.ts'
+import { type Databases, hasDatabaseSize } from './databases.ts'
+import { type Content, hasSameBytes, itemOf } from './decide.ts'
+import { diskLimits } from './limits.ts'
 import type { Looked } from './looking.ts'
 import type { Origins } from './origins.ts'
 import type { Reports } from './reports.ts'
@@ -27,6 +29,7 @@ export interface ReadingDeps {
   databases: Databases
   origins: Origins
   reports: Reports
+  clock: Clock
 }
 
 export interface Read {
@@ -39,11 +42,12 @@ export interface Read {
 /** `busy`: paths that changed meanwhile. Unreadable ones are reported, and are in neither list. */
 export async function readChanged(
   deps: ReadingDeps,
-  changed: readonly Looked[],
+  all: readonly Looked[],
   { writer, signal }: Abortable & { writer: BlockWriter },
 ): Promise<{ read: Read[]; busy: string[] }> {
   const { problems } = deps.reports
-  const [read, busy]: [Read[], string[]] = [[], []]
+  const read: Read[] = []
+  const { changed, busy } = await withoutTransactions(deps, all)
   await using lanes = new Lanes(limits.filesInFlightMax, { signal })
   const options = { profile: defaultProfile, signal: lanes.signal }
   const [locating, copying] = [new AddRun(deps.storage.writerFor(writer), options), new AddRun(writer, options)]
@@ -71,6 +75,24 @@ export async function readChanged(
   }
   await lanes.idle()
   return { read, busy }
+}
+
+/** A database that SQLite is writing is `busy` at first, since a commit releases its lock without an event, and a problem later. */
+async function withoutTransactions(
+  { databases, reports, clock }: ReadingDeps,
+  all: readonly Looked[],
+): Promise<{ changed: Looked[]; busy: string[] }> {
+  const locked = await databases.inTransaction(all)
+  const busy: string[] = []
+  for (const { path, now } of all.filter(({ path }) => locked.has(path))) {
+    if (Math.abs(clock.nowMs() - now!.changedMs) < diskLimits.databaseLockWaitMs) busy.push(path)
+    else
+      reports.problems.set(
+        path,
+        'the database may be in the middle of a transaction; it is shared once its program releases the lock',
+      )
+  }
+  return { changed: all.filter(({ path }) => !locked.has(path)), busy }
 }
 
 async function describe(
@@ -108,6 +130,13 @@ async function addSmall(
       paths.map((path) => root.at(path)),
     )
     for (const [at, part] of parts.entries()) if (part) found.set(paths[at]!, contentOf(part))
+  }
+  // A transaction may have begun since a database was looked at.
+  const sized = changed.filter(({ path, now }) => found.has(path) && hasDatabaseSize(now!))
+  const after = await files.lookAll(sized.map(({ path }) => root.at(path)))
+  for (const [at, { path, now }] of sized.entries()) {
+    const seen = after[at]
+    if (!seen || seen instanceof Error || !hasSameBytes(now!, seen)) found.delete(path)
   }
   return found
 }

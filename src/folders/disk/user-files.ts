@@ -36,6 +36,7 @@ import {
   type Described,
   describeAll,
   filesInUse,
+  filesLockedBySqlite,
   moveAll,
   type SmallFile,
   writeAll,
@@ -93,6 +94,8 @@ export interface UserFiles {
   mountPoints(): Promise<{ has(path: string): boolean }>
   /** Those of the files that a program has open for writing or locked, as far as the system tells. */
   inUse(paths: string[]): Promise<ReadonlySet<string>>
+  /** Those on which SQLite holds its exclusive lock, as far as the system tells. */
+  lockedBySqlite(paths: string[]): Promise<ReadonlySet<string>>
   open(path: string): Promise<OpenFile>
   hasExtendedAttributes(path: string): Promise<boolean>
   /** Gives a new file the owner, group and extended attributes of an old one; returns those that could not be set. */
@@ -219,6 +222,7 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
     },
     mountPoints: readMounts,
     inUse: filesInUse,
+    lockedBySqlite: filesLockedBySqlite,
     open: openFile,
     hasExtendedAttributes,
     inherit: inheritAttributes,

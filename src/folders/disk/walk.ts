@@ -7,6 +7,7 @@ import { databaseOf } from './databases.ts'
 import { isUntouched } from './decide.ts'
 import { type Known, type Memory, nameOf } from './known.ts'
 import type { LeftOut } from './left-out.ts'
+import { diskLimits } from './limits.ts'
 import { isHidden, type Looking, looksAtOnce, pathIn } from './looking.ts'
 import type { Reports } from './reports.ts'
 import type { Root } from './root.ts'
@@ -93,7 +94,7 @@ export class Walk {
     if (now?.kind === 'folder') {
       // What happens in a folder that is known is told by itself.
       if (path !== '' && known?.tag !== undefined && isUntouched(known.seen, now)) return
-      if (path !== '') yield path
+      if (path !== '' && (!isLeftBehind(known, now) || (await this.#isWorthIt(path, now)))) yield path
       yield* this.#differingIn(path, { isDeep: path !== '' && known?.seen.mark !== now.mark })
     } else if (known?.item.type === 'folder') yield* this.#allKnown(lainOf(known))
     else if (!(known?.tag !== undefined && now && isUntouched(known.seen, now)) || hasOtherInode(known.seen, now))
@@ -164,7 +165,8 @@ export class Walk {
       if (known && !known.isMount && this.#mounts.has(root.at(path))) yield path
       if (now?.kind === 'other') this.#deps.reports.problems.set(path, 'it is neither a file, nor a folder, nor a link')
       if (now?.kind === 'folder') {
-        if (!(known?.tag && isUntouched(known.seen, now)) && (known?.tag || (await this.#isWorthIt(path)))) yield path
+        if (!(known?.tag && isUntouched(known.seen, now)) && (known?.tag || (await this.#isWorthIt(path, now))))
+          yield path
         if ((isDeep || known?.item.type !== 'folder') && (await this.#mayEnter(path, known)))
           yield* this.#differingIn(path, { isDeep: true })
       } else if (known?.item.type === 'folder') yield* this.#allKnown(lainOf(known))
@@ -192,11 +194,23 @@ export class Walk {
     return false
   }
 
-  /** A folder in which there is only what is left out is none of the folder's: it stayed because of that. */
-  async #isWorthIt(folder: string): Promise<boolean> {
-    const { files, root, leftOut } = this.#deps
-    const { names } = await files.list(root.at(folder)).catch(() => ({ names: [] }))
-    return names.length === 0 || names.some((name) => !leftOut.has(`${folder}/${name}`, false) && !isTemporary(name))
+  /**
+   * False for a directory that may have stayed behind when it was deleted elsewhere: it has only what is left out, or it is known to
+   * have stayed and has been emptied since.
+   */
+  async #isWorthIt(folder: string, now: Seen, level = 0): Promise<boolean> {
+    const { files, root, leftOut, memory } = this.#deps
+    const listed = await files.list(root.at(folder)).catch(() => undefined)
+    if (!listed || level >= diskLimits.leftoverLevelsMax) return true
+    if (listed.names.length === 0) return !isLeftBehind(memory.get(folder), now)
+    for (const name of listed.names) {
+      const path = pathIn(folder, name)
+      if (leftOut.has(path, false)) continue
+      const [seen] = await files.lookAll([root.at(path)])
+      if (seen instanceof Error || seen?.kind !== 'folder') return true
+      if (!leftOut.has(path, true) && (await this.#isWorthIt(path, seen, level + 1))) return true
+    }
+    return false
   }
 
   /** What lay at and below a path, the deepest first: who forgets a folder must have forgotten what was in it. */
@@ -227,6 +241,11 @@ export class Walk {
  */
 export function hasOtherInode(before: Seen, now: Seen): boolean {
   return now.kind === 'file' && before.inode !== undefined && before.inode !== now.inode
+}
+
+/** The folder no longer has this directory, which could not be removed. */
+function isLeftBehind(known: Known | undefined, now: Seen): boolean {
+  return known?.item.type === 'folder' && known.tag === undefined && known.seen.mark === now.mark
 }
 
 export function* groupsOf<T>(items: Iterable<T>, size: number): Generator<T[]> {

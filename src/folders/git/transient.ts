@@ -4,9 +4,9 @@ const gitDirectory = String.raw`\.git/((modules|worktrees)/.+/)?`
 
 const transient = new RegExp(
   [
-    String.raw`${gitDirectory}((index|config|shallow|gc\.pid|gc\.log|next-index-\d+|(refs|logs|objects)/.+)\.lock|gc\.pid)$`,
+    String.raw`${gitDirectory}((index|config|shallow|gc\.pid|gc\.log|next-index-\d+|(refs|logs|objects)/.+)\.lock|gc\.pid)(/|$)`,
     // A bare repository can have any name, so these are recognized anywhere.
-    String.raw`(^|/)(([A-Z_]+_)?HEAD\.lock|packed-refs\.(lock|new)|refs/(heads|tags|remotes)/.+\.lock)$`,
+    String.raw`(^|/)(([A-Z_]+_)?HEAD\.lock|packed-refs\.(lock|new)|refs/(heads|tags|remotes)/.+\.lock)(/|$)`,
     String.raw`(^|/)objects/(tmp_objdir-|[0-9a-f]{2}/tmp_obj_|pack/(tmp_(pack|idx|rev)_|\.tmp-\d+-pack))`,
   ].join('|'),
 )

@@ -1,6 +1,6 @@
 // Real SQLite databases: what is shared is the file that SQLite's own checkpoint makes, and journals are told from files with such names.
 import assert from 'node:assert/strict'
-import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
+import { copyFileSync, existsSync, readFileSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { test } from 'node:test'
@@ -62,6 +62,34 @@ test('a snapshot equals a checkpoint, also of a log that is reused, torn or ends
     { seed: 1, numRuns: 15 },
   )
 })
+
+for (const [pragmas, afterCommit] of [
+  ['journal_mode=memory', false],
+  ['journal_mode=off', false],
+  ['journal_mode=persist; create table old(a); pragma journal_mode=memory', false],
+  ['locking_mode=exclusive; pragma journal_mode=memory', true],
+])
+  test(`the lock shows a transaction with ${pragmas}`, { skip: process.platform !== 'linux' }, async (context) => {
+    const { databases, at } = await folderOf(context)
+    const isLocked = async () =>
+      (await databases.inTransaction([{ path: 'db', now: await files.look(at('db')) }])).has('db')
+    using database = new DatabaseSync(at('db'), { defensive: false })
+    database.exec(`pragma synchronous=off; pragma ${pragmas}; pragma cache_size=1; create table t(a)`)
+    if (existsSync(at('db-journal'))) utimesSync(at('db-journal'), 1, 1)
+    database.exec('begin; insert into t values (zeroblob(300000))')
+    assert.equal(await isLocked(), true)
+    database.exec('commit')
+    assert.equal(await isLocked(), afterCommit)
+  })
+
+for (const mode of ['wal', 'delete', 'truncate', 'persist'])
+  test(`a lock that outlasts its transactions does not hold up a database with journal_mode=${mode}`, async (context) => {
+    const { databases, at } = await folderOf(context)
+    using database = new DatabaseSync(at('db'))
+    database.exec(`pragma synchronous=off; pragma locking_mode=exclusive; pragma journal_mode=${mode}`)
+    database.exec('create table t(a); insert into t values (1)')
+    assert.equal((await databases.inTransaction([{ path: 'db', now: await files.look(at('db')) }])).size, 0)
+  })
 
 test('journals are recognized by content, and an open transaction by its journal', async (context) => {
   const { databases, at } = await folderOf(context)
