@@ -2,7 +2,6 @@
 // whose message completes the sentence "the key must be".
 
 import { isAbsolute } from 'node:path'
-import { domainToASCII } from 'node:url'
 import { CoreError } from '../core/block.ts'
 import { normalizeValue } from '../core/input/text.ts'
 import { limits } from '../core/limits.ts'
@@ -37,7 +36,8 @@ export function httpsOrigin(value: unknown): string {
 /** In lowercase and Punycode, as clients send it. */
 export function domainName(value: unknown): string {
   if (value === '') return value
-  const name = typeof value === 'string' && !/[/:?#\\]/.test(value) ? domainToASCII(value.replace(/\.$/, '')) : ''
+  const url = typeof value === 'string' && !/[/:?#@\\]/.test(value) ? URL.parse(`http://${value}`) : null
+  const name = url?.hostname.replace(/\.$/, '') ?? ''
   if (name.length <= 253 && /^([\w-]{1,63}\.)*(?!\d+$)[\w-]{1,63}$/.test(name)) return name
   throw invalid('a host name without a scheme, port or wildcard, such as s3.example.org')
 }
