@@ -50,6 +50,7 @@ const changed = object({
   machine: text(),
   size: count('bytes'),
   cid: nullable(text(), 'CID of the new content; null for a deletion'),
+  renamedFrom: optional(text('the earlier path; only in the versions of one file')),
 })
 export type FolderChange = TypeOf<typeof changed>
 

@@ -12,7 +12,7 @@ type Names = readonly string[]
 
 /**
  * The puts of a move, to be applied in one change, and how many files they move. Each removes only the write that it copies, so
- * an edit that arrives in between survives under the old name. Throws FOLDER_PATH_UNKNOWN, TARGET_EXISTS, OPTION_CONFLICT
+ * an edit that arrives in between is not lost. Throws FOLDER_PATH_UNKNOWN, TARGET_EXISTS, OPTION_CONFLICT
  * and NAME_INVALID.
  */
 export async function planMove(
@@ -39,8 +39,15 @@ export async function planMove(
     if (to.length > from.length) requireDepth(to.length + below.length)
     // A conflict copy that is given another name is an ordinary file.
     const copyOfMs = shown.isCopy && shown.name === (below.at(-1) ?? to.at(-1)) ? shown.entries[0]?.atMs : undefined
-    puts.push({ names: [...from, ...below], item: undefined, before: tagOf(shown) })
-    puts.push({ names: [...to, ...below], item: shown.item, before: null, copyOfMs })
+    const [names, tag] = [[...from, ...below], tagOf(shown)]
+    puts.push({ names, item: undefined, before: tag })
+    puts.push({
+      names: [...to, ...below],
+      item: shown.item,
+      before: null,
+      copyOfMs,
+      from: { path: names.join('/'), tag },
+    })
     for (const child of shown.below ? shownIn(await nodes.rows(shown.below.names)) : [])
       waiting.push([[...below, child.name], child])
   }

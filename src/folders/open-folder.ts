@@ -25,6 +25,7 @@ import type { Head } from './records.ts'
 import type { ReplicationDeps } from './replication/types.ts'
 import { FolderReplication } from './replication.ts'
 import { Retention, type RetentionDeps } from './retention.ts'
+import { selectionKeeper } from './selection-keeper.ts'
 import { SharedState, type StateDeps } from './state.ts'
 import { StateLookup } from './state-lookup.ts'
 import { keptState } from './state-roots.ts'
@@ -113,10 +114,12 @@ export class OpenFolder implements AsyncDisposable {
     const shared = new StateLookup(state, options.id, arrival)
     const { path, isPaused } = options
     const mode = (deps.access ?? 'write') === 'write' ? options.mode : 'receive'
+    const keeper = selectionKeeper(deps, state, options)
+    state.followsRenames = mode !== 'receive' && !options.isView
     const opened =
       path === undefined
         ? noDisk
-        : scope.use(await deps.openDisk(state, { ...options, mode, path, id: options.writer, shared }))
+        : scope.use(await deps.openDisk(state, { ...options, mode, path, id: options.writer, shared, keeper }))
     const disk = deps.access === 'none' ? pausedDisk(opened, revokedText) : isPaused ? pausedDisk(opened) : opened
     const parts = { state, disk, heads, arrival, scope: scope.move() }
     folder = new OpenFolder(deps, options, parts)

@@ -4,8 +4,8 @@ import type { Keeps } from '../pins/folder-set.ts'
 import { FoldersError } from './errors.ts'
 import type { DiskOptions } from './types.ts'
 
-/** They never change on an open folder: it is closed, and opened with the new ones. */
-export interface OpenFolderOptions extends Omit<DiskOptions, 'id' | 'path' | 'shared'> {
+/** They never change on an open folder: it is closed, and opened with the new ones. Only `only` grows when a selected path is renamed. */
+export interface OpenFolderOptions extends Omit<DiskOptions, 'id' | 'path' | 'shared' | 'keeper'> {
   name: string
   /** Of the folder. */
   id: string

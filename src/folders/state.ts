@@ -5,44 +5,32 @@
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import { Breaks } from '../base/breaks.ts'
-import type { Clock } from '../base/clock.ts'
 import { Listeners } from '../base/listeners.ts'
-import type { Log } from '../base/log.ts'
 import { Turns } from '../base/turns.ts'
 import { Block, codecs } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
-import type { PeerInfo } from '../core/peer.ts'
-import type { BlockReader, BlockStore, BlockWriter, DagOptions, Fetcher } from '../core/ports.ts'
-import type { GcRoots } from '../store/gc-roots.ts'
+import type { BlockReader, BlockWriter, DagOptions } from '../core/ports.ts'
 import { Bringing } from './bringing.ts'
-import { type Cost, type CostStore, costOf } from './cost.ts'
+import { type Cost, costOf } from './cost.ts'
 import { DiskProgress } from './disk-progress.ts'
 import { type Draft, makeDraft } from './draft.ts'
 import { FoldersError, nothingThen } from './errors.ts'
 import { type ChangeOptions, requirePermitted, requireSameRules } from './ignore/protection.ts'
-import { type Author, editState } from './map/edits.ts'
+import type { Author } from './map/edits.ts'
 import { decodeState, encodeState } from './map/encoding.ts'
 import { fetchMap } from './map/fetch.ts'
 import { emptyState, forgetVersions, joinStates, upgradeState } from './map/join.ts'
 import { Nodes } from './map/nodes.ts'
 import { type Put, putState } from './map/put.ts'
 import { purgeState, type RestoreOptions, restoreState } from './map/restore.ts'
+import { editAndFollow, joinAndFollow } from './map/stranded.ts'
 import type { Directory, State } from './map/types.ts'
+import type { StateDeps } from './state-deps.ts'
 import { type RootsOptions, StateRoots } from './state-roots.ts'
 import { Told, unusedWriter, withoutFuture } from './told.ts'
 import type { Changes, ChangesOptions, Edit, FolderState, Item } from './types.ts'
 
-export interface StateDeps {
-  store: BlockStore &
-    CostStore & { readonly pins: Pick<GcRoots, 'keep' | 'kept' | 'names'>; readonly readable?: BlockStore }
-  fetcher: Fetcher
-  /** Machines that may have what is not here. */
-  sources: () => PeerInfo[]
-  /** True if as many other machines as were asked for have all that this state has seen. */
-  isSafe: (state: State) => Promise<boolean>
-  clock: Clock
-  log: Log
-}
+export type { StateDeps }
 
 export interface StateOptions extends RootsOptions {
   /** Under which this machine writes; nobody else does. Undefined: `writer`. */
@@ -66,6 +54,8 @@ export class SharedState implements FolderState {
   mayUpgrade: () => boolean = () => false
   /** Throws UPGRADE_NEEDED unless every member can read form 3. */
   requireUpgraded: (feature: string, options: Abortable) => Promise<void> = async () => {}
+  /** Whether edits that crossed a rename are moved to the new name, which is a write of this machine. */
+  followsRenames = true
   readonly told = new Told()
   #state: State
   #cid: CID | undefined
@@ -144,7 +134,8 @@ export class SharedState implements FolderState {
 
   edit(edits: readonly Edit[], options: Abortable = {}): Promise<(string | undefined)[]> {
     return this.#change(options, async (deps) => {
-      const { state, tags } = await editState(deps, await this.#upgraded(deps, edits.length), edits, this.#writing())
+      const authors = { author: this.#writing(), mover: this.#mover }
+      const { state, tags } = await editAndFollow(deps, await this.#upgraded(deps, edits.length), edits, authors)
       for (const { path } of edits) this.#progress.noteEdited(path)
       return { state, result: tags, items: edits.map(({ now }) => now) }
     })
@@ -278,6 +269,10 @@ export class SharedState implements FolderState {
     return { writer: unusedWriter(this.#state.vector, this.#author() + how), nowMs }
   }
 
+  get #mover(): (() => Author) | undefined {
+    return this.followsRenames ? () => this.#writing('r') : undefined
+  }
+
   /** Takes in what another machine knows. Throws FOLDER_INVALID, and what fetching throws; then nothing has changed. */
   join(root: CID, options: Abortable = {}): Promise<void> {
     return this.told.once(root, () => this.#join(root, options))
@@ -288,7 +283,7 @@ export class SharedState implements FolderState {
     // Before its turn: edits of the disk do not wait for others.
     await fetchMap({ reader: this.#bringing, store: this.#deps.store, nodes: this.nodes }, other.top, { signal })
     await this.#change({ signal, joined: root }, async (deps) => ({
-      state: await joinStates(deps, this.#state, other),
+      state: await joinAndFollow(deps, [this.#state, other], this.#mover),
       result: undefined,
     }))
   }

@@ -42,6 +42,8 @@ export interface Edit {
   now: Item | undefined
   /** Marks `now` as a conflict copy of content that was written at this time. */
   copyOfMs?: number | undefined
+  /** `now` was renamed from there. Another edit, in this batch or an earlier one, removes or replaces it at that path. */
+  from?: { path: string; tag: string } | undefined
 }
 
 /** What a disk has to do. */
@@ -117,6 +119,14 @@ export interface SharedLookup {
   hasSeen(tag: string): boolean
 }
 
+/** What a partial disk needs to follow renames of its selected paths. */
+export interface SelectionKeeper {
+  /** The new paths of those that were renamed since the state that the disk has. */
+  renamed(paths: readonly string[]): Promise<string[]>
+  /** Durable when it resolves. */
+  keep(only: readonly string[]): Promise<void>
+}
+
 /** `send`: nothing is written to this disk. `receive`: what is done on this disk is not told to others. */
 export type FolderMode = 'both' | 'send' | 'receive'
 
@@ -132,6 +142,8 @@ export interface DiskOptions {
   lean?: boolean | undefined
   /** Without it only local ignore files apply, and all existing files count as new. */
   shared?: SharedLookup | undefined
+  /** Without it the selection does not follow renames. */
+  keeper?: SelectionKeeper | undefined
 }
 
 /** How a disk is doing. */

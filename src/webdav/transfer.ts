@@ -74,7 +74,11 @@ function withinFolder(asked: Transfer): Promise<boolean> {
     const puts: Put[] = isDirectoryMove
       ? (await planMove(state.nodes, state.state.top, paths)).puts
       : found.map(([below, { item }]) => ({ names: [...target.names, ...below], item }))
-    if (isMove && !isDirectoryMove) puts.unshift({ names: source.names, item: undefined })
+    if (isMove && !isDirectoryMove) {
+      const shown = await state.nodes.shownAt(state.state.top, source.names)
+      puts[0]!.from = shown && { path: source.names.join('/'), tag: tagOf(shown) }
+      puts.unshift({ names: source.names, item: undefined })
+    }
     await state.put([...(isMove ? keepingParent(source) : []), ...puts], { signal: call.signal })
     if (isMove) locks.releaseBelow(placeOf(source), { andOwn: true })
     await writeProperties()

@@ -130,8 +130,9 @@ async function beforeDeletions(peer: Peer, name: string, signal: AbortSignal): P
   }
 }
 
-export function line({ at, machine, change, path, size }: FolderChange): string {
-  return `${shownTime(Date.parse(at))}  ${machine}  ${change}  ${oneLine(path)}${change === 'deleted' ? '' : `  ${formatSize(size)}`}`
+export function line({ at, machine, change, path, size, renamedFrom }: FolderChange): string {
+  const note = renamedFrom === undefined ? '' : `  (renamed from ${oneLine(renamedFrom)})`
+  return `${shownTime(Date.parse(at))}  ${machine}  ${change}  ${oneLine(path)}${change === 'deleted' ? '' : `  ${formatSize(size)}`}${note}`
 }
 
 /** As the clock on the wall of whoever reads it says. */

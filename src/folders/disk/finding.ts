@@ -20,7 +20,9 @@ import { diskLimits } from './limits.ts'
 import type { LocalChanges } from './local-changes.ts'
 import { isHidden, type Looked } from './looking.ts'
 import { type Read, type ReadingDeps, readChanged } from './reading.ts'
+import type { Origin } from './renames.ts'
 import type { ScanCost } from './schedule.ts'
+import type { SelectionMoves } from './selection-moves.ts'
 import type { DiskStore, Stored } from './storage.ts'
 import { StoredJournals } from './stored-journals.ts'
 import type { Seen, UserFiles } from './user-files.ts'
@@ -33,6 +35,7 @@ export interface FindingDeps extends WalkDeps, ReadingDeps {
   damage: Damage
   localChanges: LocalChanges
   held: HeldFiles
+  selectionMoves: SelectionMoves
   /** Looking and writing take turns. */
   turns: Turns
   clock: Clock
@@ -151,6 +154,7 @@ export class Finding {
         !isQuiet(before.get(each.path), each) || this.#growing.waits(each, clock.nowMs()) ? 'busy' : 'resting',
       )
       for (const { path } of busy) this.again.set(path, 'busy')
+      for (const path of await this.#deps.selectionMoves.followDisk(resting)) this.again.set(path, 'busy')
       if (resting.length > 0) await this.#tell(resting, lookedAtMs, { signal })
       return resting.reduce((sum, { now }) => sum + (now?.sizeBytes ?? 0), 0)
     } finally {
@@ -206,6 +210,7 @@ export class Finding {
     await writer.flush({ signal })
     const [edited, changes, damaged]: [Read[], Change[], string[]] = [[], [], []]
     const { hasWanted } = memory
+    const renamed = await this.#deps.origins.renames.claim(read)
     for (const one of this.#withoutHeld(read, changes)) {
       const { looked, item } = one
       const { path, known } = looked
@@ -232,12 +237,7 @@ export class Finding {
           changes.push({ wanted: { path, item: known.item, tag: known.tag } })
       } else edited.push(one)
     }
-    const edits: Edit[] = edited.map(({ looked, item }) => ({
-      path: looked.path,
-      before: item?.type !== 'folder' && this.#isSharedParent(looked) ? undefined : looked.known?.tag,
-      now: item,
-    }))
-    edits.push(...(await this.#journals.editsFor(edited)))
+    const edits = [...this.#editsOf(edited, renamed), ...(await this.#journals.editsFor(edited))]
     // What seemed to be gone may have been on a disk that was just taken away.
     await root.require()
     this.reported += edits.length
@@ -260,6 +260,20 @@ export class Finding {
     for (const path of damaged) onDamaged(path)
   }
 
+  /** One for each path, in order, and then those that end the old names of shared parents. */
+  #editsOf(edited: readonly Read[], renamed: ReadonlyMap<string, Origin>): Edit[] {
+    const parents: Edit[] = []
+    const edits = edited.map(({ looked, item }): Edit => {
+      const old = renamed.get(looked.path)?.known
+      // What this disk lacks of a renamed directory then moves with it.
+      if (old && this.#isSharedParent({ path: old.path, known: old }) && renamed.get(looked.path)!.isVacated)
+        parents.push({ path: old.path, before: old.tag, now: undefined })
+      const before = item?.type !== 'folder' && this.#isSharedParent(looked) ? undefined : looked.known?.tag
+      return { path: looked.path, before, now: item, from: old && { path: old.path, tag: old.tag! } }
+    })
+    return [...edits, ...parents]
+  }
+
   /** Adds to `changes` what becomes of the holds on these paths. */
   #withoutHeld(read: readonly Read[], changes: Change[]): Read[] {
     return read.filter(({ looked: { path, now }, item }) => {
@@ -276,7 +290,7 @@ export class Finding {
   }
 
   /** A directory that may contain unselected paths is not this disk's to delete. */
-  #isSharedParent({ path, known }: Looked): boolean {
+  #isSharedParent({ path, known }: Pick<Looked, 'path' | 'known'>): boolean {
     return known?.item.type === 'folder' && this.#deps.leftOut.tracked.relation(path) === 'ancestor'
   }
 

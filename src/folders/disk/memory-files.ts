@@ -175,6 +175,8 @@ export class MemoryFiles implements MemoryTree {
     // FAT has no change time.
     return {
       ...seen,
+      // No number is used twice.
+      bornMs: birthTimes ? 0 : undefined,
       mark: `${stableInodes ? number : '-'} ${mtimeMs}`,
       changedMs: timeStepMs > 1 ? mtimeMs : node.changedMs,
     }

@@ -8,21 +8,32 @@ import { times } from '../../core/times.ts'
 import { type Content, isUntouched } from './decide.ts'
 import { type Known, type Memory, nameOf } from './known.ts'
 import { diskLimits } from './limits.ts'
-import type { Looked } from './looking.ts'
+import type { Looked, Looking } from './looking.ts'
+import { Renames } from './renames.ts'
 import type { Seen } from './user-files.ts'
 
+interface OriginsDeps {
+  memory: Memory
+  looking: Looking
+  clock: Clock
+}
+
 export class Origins {
-  readonly #deps: { memory: Memory; clock: Clock }
+  renames: Renames
+  readonly #deps: OriginsDeps
   #departed = new Lru<string, Known>(diskLimits.originsKept)
   #notedAtMs = 0
 
-  constructor(deps: { memory: Memory; clock: Clock }) {
+  constructor(deps: OriginsDeps) {
+    this.renames = new Renames(deps)
     this.#deps = deps
   }
 
   /** What was at this path may have moved. */
-  note({ path, known, volume }: Looked): void {
+  note(looked: Looked): void {
+    const { path, known, volume } = looked
     if (known?.tag === undefined) return
+    this.renames.note(looked)
     const { item, seen } = known
     const keys = [inodeKey(seen)]
     if (item.type !== 'link' && (!volume.modes || item.mode !== seen.mode || volume.timeStepMs > 1)) {
@@ -75,8 +86,9 @@ export class Origins {
 
   /** To be called between passes. */
   expire(): void {
-    if (this.#deps.clock.monotonicMs() - this.#notedAtMs > times.folderOriginsMs)
-      this.#departed = new Lru(diskLimits.originsKept)
+    if (this.#deps.clock.monotonicMs() - this.#notedAtMs <= times.folderOriginsMs) return
+    this.#departed = new Lru(diskLimits.originsKept)
+    this.renames = new Renames(this.#deps)
   }
 }
 

@@ -16,6 +16,7 @@ import { Looking } from './looking.ts'
 import { ReadOnlyDirectories } from './read-only.ts'
 import { Reports } from './reports.ts'
 import { Root } from './root.ts'
+import { SelectionMoves } from './selection-moves.ts'
 import { type DiskStore, Storage } from './storage.ts'
 import type { UserFiles, UserFilesDeps } from './user-files.ts'
 import { Volumes } from './volumes.ts'
@@ -53,6 +54,7 @@ export interface Shared extends PartsDeps, Pick<DiskOptions, 'mode'> {
   held: HeldFiles
   looking: Looking
   localChanges: LocalChanges
+  selectionMoves: SelectionMoves
 }
 
 export function sharedParts(deps: PartsDeps, options: DiskOptions, memory: Memory): Shared {
@@ -72,5 +74,6 @@ export function sharedParts(deps: PartsDeps, options: DiskOptions, memory: Memor
     held: new HeldFiles(base),
   }
   const looking = new Looking(parts)
-  return { ...parts, looking, localChanges: new LocalChanges({ ...parts, looking }) }
+  const selectionMoves = new SelectionMoves({ ...parts, looking }, options.keeper)
+  return { ...parts, looking, selectionMoves, localChanges: new LocalChanges({ ...parts, looking }) }
 }

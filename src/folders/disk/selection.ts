@@ -19,14 +19,29 @@ interface TreeNode {
 const characterBytesMax = 4
 
 export class Selection {
-  readonly subpaths: Subpaths
+  subpaths: Subpaths
   readonly #top: TreeNode
 
   constructor(subpaths: Subpaths) {
     this.subpaths = subpaths
     this.#top = { isSelected: subpaths === undefined, children: new Map() }
     // Ignore rules apply on every machine, so every machine can read and edit them.
-    for (const path of [...(subpaths ?? []), ...ruleFileNames]) {
+    this.#mark([...(subpaths ?? []), ...ruleFileNames])
+  }
+
+  /** The subpaths together with more, sorted and without nested ones. */
+  with(added: readonly string[]): string[] {
+    const all = new Selection([...new Set([...this.subpaths!, ...added])])
+    return all.subpaths!.filter((path) => all.#follow(path).depth === namesOf(path).length - 1).sort()
+  }
+
+  add(added: readonly string[]): void {
+    this.subpaths &&= this.with(added)
+    this.#mark(added)
+  }
+
+  #mark(paths: readonly string[]): void {
+    for (const path of paths) {
       let node = this.#top
       for (const name of namesOf(path))
         node = node.children.get(name) ?? node.children.set(name, { isSelected: false, children: new Map() }).get(name)!

@@ -68,6 +68,8 @@ export interface Seen {
   device: number
   /** A hint only: not every disk keeps it. */
   inode?: number | undefined
+  /** Of a file, where the disk tells when it was created. Not stored. */
+  bornMs?: number | undefined
   /** Of a database: identifies the state of its write-ahead log. */
   journal?: string | undefined
   /** Of a directory without a birth time: another one may have the same mark, and this one may get another. Not stored. */
@@ -175,6 +177,7 @@ function seenOf(stats: Described, hasStableInode: boolean): Seen {
     changedMs: kind === 'folder' ? 0 : ctimeMs,
     device: dev,
     inode: ino,
+    bornMs: kind === 'file' && hasBirthTime(stats) ? stats.birthtimeMs : undefined,
     isMarkWeak: kind === 'folder' && !hasBirthTime(stats),
     unsent: kind === 'file' ? unsentOf(stats) : kind === 'folder' && mode & 0o7000 ? ['special mode'] : undefined,
   }

@@ -12,7 +12,7 @@ import { discardingWriter } from '../../files/add/add.ts'
 import { AddRun } from '../../files/add/add-file.ts'
 import { defaultProfile } from '../../files/unixfs/profiles.ts'
 import { requirePath } from '../../files/write/names.ts'
-import type { DiskStatus, FolderMode, Wanted } from '../types.ts'
+import type { Changes, DiskStatus, FolderMode, Wanted } from '../types.ts'
 import type { Asides } from './asides.ts'
 import { ownersMode, stepTo } from './decide.ts'
 import type { HeldFiles } from './held.ts'
@@ -23,6 +23,7 @@ import { Parents, type ParentsDeps } from './parents.ts'
 import { PathSet } from './path-set.ts'
 import { Postponed } from './postponed.ts'
 import { Receiving, type ReceivingDeps } from './receiving.ts'
+import type { SelectionMoves } from './selection-moves.ts'
 import { bringTogether, isSmall, type SmallWanted } from './together.ts'
 import type { Seen } from './user-files.ts'
 import { groupsOf } from './walk.ts'
@@ -31,6 +32,7 @@ export interface WritingDeps extends ParentsDeps, ReceivingDeps {
   setAside: Asides
   held: HeldFiles
   leftOut: LeftOut
+  selectionMoves: SelectionMoves
   mode: FolderMode
   /** Is told of paths that somebody has changed, which must be looked at before anything can be written there. */
   onChanged: (path: string) => void
@@ -99,7 +101,10 @@ export class Writing implements AsyncDisposable {
     const { state, memory, turns, leftOut } = this.#deps
     const enters = (directory: string): boolean => leftOut.selected.has(directory)
     await turns.run(async () => {
-      const { root, isAll, wanted: all } = state.changes({ signal, isAll: leftOut.areNew, enters })
+      let listed: Changes
+      do listed = state.changes({ signal, isAll: leftOut.areNew, enters })
+      while (await this.#deps.selectionMoves.followFolder())
+      const { root, isAll, wanted: all } = listed
       if (root === '' || (root === state.done && !isAll)) return await leftOut.settled()
       // Nearly always nothing is on the list, and of all there is nearly all is there: it is not looked for one by one.
       const hasWanted = memory.hasWanted

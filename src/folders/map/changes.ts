@@ -1,8 +1,9 @@
 // What happened at one path, as its row tells it. Pure.
 import type { CID } from 'multiformats/cid'
 import { machineOfCopy } from './conflict-names.ts'
-import { compareTexts, isSameDot, machineOf } from './entries.ts'
-import type { Dot, Entry, Row, Version } from './types.ts'
+import { compareTexts, keyOfDot, machineOf } from './entries.ts'
+import { successorOf } from './renames.ts'
+import type { Dot, Row } from './types.ts'
 
 export interface Change {
   path: string
@@ -13,31 +14,37 @@ export interface Change {
   /** What was put there; undefined for a deletion. */
   cid: CID | undefined
   sizeBytes: number
+  renamedFrom?: string
 }
 
-export function changesOf(path: string, { live, past }: Row): Change[] {
+/** `origins`: by the key of an entry's dot, the path from which it was renamed. */
+export function changesOf(path: string, row: Row, origins?: ReadonlyMap<string, string>): Change[] {
+  const { live, past } = row
   const all = [...live, ...past].filter(({ item }) => item.type !== 'folder')
-  const isReplacement = (dot: Dot) => past.some(({ by }) => by && isSameDot(by, dot))
+  const successors = past.map((version) => successorOf(row, version))
+  const isReplacement = (dot: Dot) => successors.some((entry) => entry?.dot === dot)
   const written = all.map(({ dot, atMs, item, isCopy }): Change => {
     const what = isReplacement(dot) ? 'changed' : 'added'
     const content = item.type === 'folder' ? { cid: undefined, sizeBytes: 0 } : item
     const machine = (isCopy && machineOfCopy(path)) || machineOf(dot)
-    return { path, what, atMs, machine, cid: content.cid, sizeBytes: content.sizeBytes }
+    const renamedFrom = origins?.get(keyOfDot(dot))
+    return {
+      path,
+      what,
+      atMs,
+      machine,
+      cid: content.cid,
+      sizeBytes: content.sizeBytes,
+      ...(renamedFrom && { renamedFrom }),
+    }
   })
   const deleted = past
-    .filter((version) => !wasMovedToCopy(version, all))
+    .filter((_, at) => !successors[at] || successors[at].item.type === 'folder')
     .flatMap(({ by, untilMs, item }): Change[] => {
-      if (!by || item.type === 'folder' || all.some(({ dot }) => isSameDot(dot, by))) return []
+      if (!by || item.type === 'folder') return []
       return [{ path, what: 'deleted', atMs: untilMs, machine: machineOf(by), cid: undefined, sizeBytes: 0 }]
     })
   return [...written, ...deleted]
-}
-
-/** An edit of a file in conflict ends the other versions with its next dots, and keeps them under their conflict names. */
-function wasMovedToCopy({ dot: own, by, untilMs }: Version, all: readonly Entry[]): boolean {
-  return all.some(
-    ({ dot, atMs }) => atMs === untilMs && dot.writer === by?.writer && !isSameDot(dot, own) && dot.count < by.count,
-  )
 }
 
 export function newestFirst(changes: readonly Change[]): Change[] {

@@ -5,6 +5,7 @@ import { sameBytes } from '../../base/bytes.ts'
 import type { Edit } from '../types.ts'
 import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './directories.ts'
 import { addEntry, emptyRow, endEntries, isSameContent, keyOfDot } from './entries.ts'
+import { departureOf, lastOf, linkRenames, type Rename, type Stranded } from './renames.ts'
 import { hasConflict, isShown, shownOf } from './shown.ts'
 import { parseTag, type Tag, tagOf } from './tags.ts'
 import type { Directory, Dot, Entry, Row, State, StoredItem } from './types.ts'
@@ -14,19 +15,23 @@ export interface Author {
   nowMs: number
 }
 
-/** The state after the edits, and the tags of what they put there, in their order. Throws what reading and writing blocks throw. */
+/**
+ * The state after the edits, the tags of what they put there, in their order, and the paths at which they may have crossed a rename.
+ * Throws what reading and writing blocks throw.
+ */
 export async function editState(
   deps: DirectoriesDeps,
   state: State,
   edits: readonly Edit[],
   author: Author,
-): Promise<{ state: State; tags: (string | undefined)[] }> {
+): Promise<{ state: State; tags: (string | undefined)[]; stranded: Stranded[] }> {
   const editing = new Editing({ ...deps, form: state.form }, author, state.vector.get(author.writer) ?? 0)
   const all = edits.map((edit, index) => ({ ...edit, index, names: edit.path.split('/') }))
-  const top = await editing.directory(state.top, all, 0)
+  const top = await editing.link(await editing.directory(state.top, all, 0))
   const tags = edits.map((_, index) => editing.tags.get(index))
-  if (!editing.count) return { state, tags }
-  return { state: { ...state, vector: new Map(state.vector).set(author.writer, editing.count), top }, tags }
+  const { stranded } = editing
+  if (!editing.count) return { state, tags, stranded }
+  return { state: { ...state, vector: new Map(state.vector).set(author.writer, editing.count), top }, tags, stranded }
 }
 
 interface Placed extends Edit {
@@ -39,6 +44,8 @@ type Rows = Map<string, Row>
 
 class Editing {
   readonly tags = new Map<number, string>()
+  stranded: Stranded[] = []
+  readonly #renames: Rename[] = []
   /** Writes of this author, with those of before; 0 while there is none of now. */
   count = 0
   readonly #deps: UpdateDeps
@@ -49,6 +56,13 @@ class Editing {
     this.#deps = deps
     this.#author = author
     this.#before = before
+  }
+
+  async link(edited: Directory | undefined): Promise<Directory | undefined> {
+    const how = { nowMs: this.#author.nowMs, earlier: this.#before, next: () => this.#next() }
+    const { top, stranded } = await linkRenames(this.#deps, edited, this.#renames, how)
+    this.stranded = this.stranded.concat(stranded)
+    return top
   }
 
   async directory(directory: Directory | undefined, edits: Placed[], level: number): Promise<Directory | undefined> {
@@ -86,6 +100,9 @@ class Editing {
     const deeper = edits.filter((edit) => !isHere(edit))
     for (const [name, some] of Map.groupBy(deeper, ({ names }) => names[level]!)) {
       const row = rows.get(name)!
+      const [last] = row.past
+      if (last?.item.type === 'folder' && !isShown(row) && some.some(({ now }) => now))
+        this.#noteStranded(some[0]!.names.slice(0, level + 1).join('/'), row, last)
       rows.set(name, { ...row, below: await this.directory(row.below, some, level + 1) })
     }
     const changes = new DirectoryUpdate(this.#deps, directory)
@@ -93,7 +110,12 @@ class Editing {
     return await changes.finish()
   }
 
-  #edit(rows: Rows, name: string, tag: Tag | undefined, { now, copyOfMs }: Edit): string | undefined {
+  #edit(
+    rows: Rows,
+    name: string,
+    tag: Tag | undefined,
+    { path, now, copyOfMs, from: origin }: Edit,
+  ): string | undefined {
     const from = tag?.row ?? name
     const both = [rows.get(name)!, ...(from === name ? [] : [rows.get(from)!])]
     const gone = tag ? writtenSince(both, tag.dots, this.#author.writer) : new Set<string>()
@@ -105,12 +127,20 @@ class Editing {
     const isThere = same.some(({ dot, item }) => gone.has(keyOfDot(dot)) && isSameItem(item, now))
     // Another machine has added the same, or this edit has come before, or nothing has changed.
     if (isThere || (same.length > 0 && gone.size === 0)) return tagOf({ entries: same, row: name })
+    const base = both[0]!.live.length === 0 && both[0]!.past.find((one) => tag?.dots.has(keyOfDot(one.dot)))
+    if (base && base.item.type !== 'folder') this.#noteStranded(path, both[0]!, base)
     const dot = this.#next()
     if (tag && from === name && now.type !== 'folder') this.#giveNames(rows, name, gone)
     this.#end(rows, [from, name], gone, dot)
     const entry = { dot, item: now, atMs: copyOfMs ?? this.#author.nowMs, isCopy: copyOfMs !== undefined }
     rows.set(name, addEntry(rows.get(name)!, entry))
+    if (origin) this.#renames.push({ from: origin, entry })
     return tagOf({ entries: rows.get(name)!.live.filter(({ item }) => isSameContent(item, now)), row: name })
+  }
+
+  #noteStranded(path: string, row: Row, base: Entry): void {
+    const departure = departureOf(row, lastOf(row, base))
+    if (departure) this.stranded.push({ path, ...departure, base: base.item.type === 'folder' ? undefined : base })
   }
 
   /** Other contents of a name are moved to the names by which they are shown. */

@@ -4,6 +4,7 @@ import { FoldersError } from '../errors.ts'
 import { type Change, changesOf, newestFirst } from './changes.ts'
 import { type ConflictCopy, conflictCopiesIn } from './copies.ts'
 import { compareTexts, contentKey, entriesAt } from './entries.ts'
+import { changesOfStay, lineageOf } from './lineage.ts'
 import type { Nodes } from './nodes.ts'
 import { type Place, recentIn } from './recent.ts'
 import type { Directory, Entry, NamedRow, Row } from './types.ts'
@@ -17,6 +18,27 @@ export async function changesIn(
   const { row, place } = await rowAt(nodes, top, names)
   const own = newestFirst(row ? changesOf(names.join('/'), row) : []).slice(0, most)
   return place ? await recentIn(nodes, place, own, most) : own
+}
+
+/** The same with the changes from before renames, under the paths of that time. */
+export async function historyOf(
+  nodes: Nodes,
+  top: Directory | undefined,
+  { most, names }: { most: number; names: readonly string[] },
+): Promise<Change[]> {
+  const stays = names.length === 0 ? [] : await lineageOf(nodes, top, names.join('/'))
+  if (stays.length === 0) return await changesIn(nodes, top, { most, names })
+  const changes = new Map<string, Change>()
+  for (const stay of stays) {
+    const { below: directory } = stay.row
+    const below = directory ? await recentIn(nodes, { path: `${stay.path}/`, directory }, [], most) : []
+    // A file may have had one name twice.
+    for (const one of [...changesOfStay(stay), ...below.filter(({ atMs }) => atMs < stay.untilMs)]) {
+      const key = `${one.atMs} ${one.machine} ${one.cid} ${one.path}`
+      if (!changes.has(key)) changes.set(key, one)
+    }
+  }
+  return newestFirst([...changes.values()]).slice(0, most)
 }
 
 async function rowAt(

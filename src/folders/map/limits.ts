@@ -20,4 +20,8 @@ export const mapLimits = {
   longConflictListsCached: 16,
   /** Rows that are read only to order changes with equal times by path. One scan can give thousands of files the same time. */
   tiedRowsMax: 200,
+  /** Renames of one file that a query follows. Each takes a search. */
+  renamesFollowedMax: 100,
+  /** A version ends no earlier than it began, so after a write by a fast clock its end is later than the rename that ended it. */
+  renameSkewMs: 60_000,
 } as const

@@ -1,7 +1,7 @@
 // Changing a folder without a disk: somebody puts content at a path or takes away what is there, and the disks follow, as they do when
 // another machine has changed it. What was there becomes a version.
 
-import type { Item } from '../types.ts'
+import type { Edit, Item } from '../types.ts'
 import type { DirectoriesDeps } from './directories.ts'
 import { type Author, editState } from './edits.ts'
 import type { Nodes } from './nodes.ts'
@@ -17,6 +17,7 @@ export interface Put {
   before?: string | null | undefined
   /** Marks the item as a conflict copy of content that was written at this time. */
   copyOfMs?: number | undefined
+  from?: Edit['from']
 }
 
 export async function putState(
@@ -27,10 +28,10 @@ export async function putState(
 ): Promise<State> {
   const unknown = puts.filter(({ before }) => before === undefined).map(({ names }) => names.join('/'))
   const shown = await deps.nodes.shownAtAll(state.top, unknown)
-  const edits = puts.map(({ names, item, before, copyOfMs }) => {
+  const edits = puts.map(({ names, item, before, copyOfMs, from }) => {
     const path = names.join('/')
     const replaced = before === undefined ? shown.get(path) : undefined
-    return { path, before: replaced ? tagOf(replaced) : (before ?? undefined), now: item, copyOfMs }
+    return { path, before: replaced ? tagOf(replaced) : (before ?? undefined), now: item, copyOfMs, from }
   })
   return (await editState(deps, state, edits, author)).state
 }

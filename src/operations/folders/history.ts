@@ -12,7 +12,7 @@ import type { AllFolders } from '../../folders/all-folders.ts'
 import type { ChangeOptions } from '../../folders/ignore/protection.ts'
 import { attributesBelow } from '../../folders/map/attributes.ts'
 import type { Change } from '../../folders/map/changes.ts'
-import { changedSince, changesIn } from '../../folders/map/history.ts'
+import { changedSince, historyOf } from '../../folders/map/history.ts'
 import type { RestoreOptions } from '../../folders/map/restore.ts'
 import type { Directory } from '../../folders/map/types.ts'
 import { requireTime } from './arguments.ts'
@@ -31,7 +31,7 @@ export function folderHistory({
       operations.stream(options, async function* (signal) {
         using handle = await needFolders().read(name, signal)
         const { nodes, state } = handle.folder.state
-        const found = await changesIn(nodes, state.top, { most, names: namesOf(file) })
+        const found = await historyOf(nodes, state.top, { most, names: namesOf(file) })
         yield* found.map(changeOf)
       }),
     diff: (name, sinceMs, options = {}) =>

@@ -1,0 +1,72 @@
+// The history of a file or directory under the names that it had before. It follows the links of renames.ts backwards, for as
+// long as the versions that carry them are kept. Nothing here changes the map.
+import { type Change, changesOf } from './changes.ts'
+import { entriesAt, keyOfDot } from './entries.ts'
+import { mapLimits } from './limits.ts'
+import type { Nodes } from './nodes.ts'
+import { rowsAt } from './paths.ts'
+import { originsOf } from './renames.ts'
+import type { Directory, Entry, Row } from './types.ts'
+
+/** A path, and its row as it was until the file or directory left. */
+export interface Stay {
+  path: string
+  row: Row
+  untilMs: number
+  /** By the key of an entry's dot, the path from which it was renamed. */
+  renamedFrom: ReadonlyMap<string, string>
+}
+
+/** The path itself if it has a row, then its earlier names, nearest first. Renames up to `sinceMs` are not followed. */
+export async function lineageOf(nodes: Nodes, top: Directory | undefined, path: string, sinceMs = -1): Promise<Stay[]> {
+  const row = (await rowsAt(nodes, top, [path])).get(path)
+  if (!row) return await underFormerParent(nodes, top, path, sinceMs)
+  const stays: Stay[] = []
+  const waiting = [{ path, row, untilMs: Number.POSITIVE_INFINITY }]
+  const searched = new Set<string>()
+  const isNew = ({ dot, atMs }: Entry): boolean => atMs > sinceMs && !searched.has(keyOfDot(dot))
+  for (const stay of waiting.values().take(mapLimits.renamesFollowedMax)) {
+    const entries = [...stay.row.live, ...stay.row.past].filter(isNew)
+    for (const { dot } of entries) searched.add(keyOfDot(dot))
+    const origins = await originsOf(nodes, top, stay.path, entries)
+    stays.push({ ...stay, renamedFrom: new Map(origins.entries().map(([key, origin]) => [key, origin.path])) })
+    for (const { path, row, found } of [...origins.values()].sort((a, b) => b.found.untilMs - a.found.untilMs)) {
+      const past = row.past.filter((one) => one === found || (one.atMs <= found.atMs && one.untilMs <= found.untilMs))
+      waiting.push({ path, row: { ...row, live: [], past }, untilMs: found.untilMs })
+    }
+  }
+  return stays
+}
+
+/** For something that was deleted before a directory above it was renamed. */
+async function underFormerParent(
+  nodes: Nodes,
+  top: Directory | undefined,
+  path: string,
+  sinceMs: number,
+): Promise<Stay[]> {
+  const at = path.lastIndexOf('/')
+  const parents = at < 0 ? [] : await lineageOf(nodes, top, path.slice(0, at), sinceMs)
+  const paths = parents.map((parent) => parent.path + path.slice(at))
+  const rows = await rowsAt(nodes, top, paths)
+  const former = paths.find((one) => rows.has(one))
+  return former === undefined ? [] : await lineageOf(nodes, top, former, sinceMs)
+}
+
+/** The changes of one stay. A rename is listed once, under the new name. */
+export function changesOfStay({ path, row, untilMs, renamedFrom }: Stay): Change[] {
+  return changesOf(path, row, renamedFrom).filter(({ what, atMs }) => what !== 'deleted' || atMs < untilMs)
+}
+
+/** The path that had, at a time, what is at this path now. A path that had something of its own then stands for itself. */
+export async function formerPath(
+  nodes: Nodes,
+  top: Directory | undefined,
+  names: readonly string[],
+  atMs: number,
+): Promise<readonly string[]> {
+  const stays = names.length === 0 ? [] : await lineageOf(nodes, top, names.join('/'), atMs)
+  // A directory may have existed through its contents alone.
+  const stay = stays.find(({ row }) => entriesAt(row, atMs).length > 0) ?? stays.findLast(({ row }) => row.below)
+  return stay?.path.split('/') ?? names
+}

@@ -1,0 +1,82 @@
+// Reads, changes and searches rows by their paths, including rows that have only versions.
+import { DirectoryUpdate, type UpdateDeps } from './directories.ts'
+import { emptyRow } from './entries.ts'
+import type { Nodes } from './nodes.ts'
+import type { Directory, Row, Summary } from './types.ts'
+
+interface Split {
+  path: string
+  names: string[]
+}
+
+const split = (paths: Iterable<string>): Split[] => Array.from(paths, (path) => ({ path, names: path.split('/') }))
+
+/** Paths without a row are left out. */
+export async function rowsAt(
+  nodes: Nodes,
+  top: Directory | undefined,
+  paths: Iterable<string>,
+): Promise<Map<string, Row>> {
+  const found = new Map<string, Row>()
+  const find = async (directory: Directory | undefined, some: Split[], level: number): Promise<void> => {
+    const byName = Map.groupBy(some, ({ names }) => names[level]!)
+    for (const [name, row] of await nodes.rowsOf(directory?.names, byName.keys())) {
+      const { here = [], deeper } = Object.groupBy(byName.get(name)!, (one) => depthOf(one, level))
+      for (const { path } of here) found.set(path, row)
+      if (deeper) await find(row.below, deeper, level + 1)
+    }
+  }
+  await find(top, split(paths), 0)
+  return found
+}
+
+/** The top directory after each of these rows was passed through `change`. */
+export function changeRows(
+  deps: UpdateDeps,
+  top: Directory | undefined,
+  paths: Iterable<string>,
+  change: (path: string, row: Row) => Row,
+): Promise<Directory | undefined> {
+  const visit = async (directory: Directory | undefined, some: Split[], level: number): Promise<typeof top> => {
+    const byName = Map.groupBy(some, ({ names }) => names[level]!)
+    const rows = await deps.nodes.rowsOf(directory?.names, byName.keys())
+    const update = new DirectoryUpdate(deps, directory)
+    for (const [name, few] of byName) {
+      const before = rows.get(name) ?? emptyRow
+      const { here, deeper } = Object.groupBy(few, (one) => depthOf(one, level))
+      const own = here ? change(here[0]!.path, before) : before
+      const below = deeper ? await visit(before.below, deeper, level + 1) : before.below
+      if (own !== before || below !== before.below) update.set(name, before, { ...own, below })
+    }
+    return await update.finish()
+  }
+  return visit(top, split(paths), 0)
+}
+
+function depthOf({ names }: Split, level: number): 'here' | 'deeper' {
+  return names.length === level + 1 ? 'here' : 'deeper'
+}
+
+/**
+ * The rows of the nodes whose summaries pass a test, upper directories first; some come twice. The ends of `likely` are tried in
+ * each directory before its rows are read, so a file whose directory was renamed is found without reading the other files.
+ */
+export async function* searchRows(
+  nodes: Nodes,
+  top: Directory | undefined,
+  isWanted: (summary: Summary) => boolean,
+  likely: string,
+): AsyncGenerator<[path: string, row: Row]> {
+  const ends = likely.split('/').map((_, at, names) => names.slice(at).join('/'))
+  const waiting: [above: string, Directory][] = top ? [['', top]] : []
+  for (const [above, directory] of waiting) {
+    if (!isWanted(directory)) continue
+    for await (const rows of nodes.groupsWhere(directory.names, isWanted))
+      for (const [name, row] of rows) {
+        yield [above + name, row]
+        if (!row.below || !isWanted(row.below)) continue
+        for (const [end, found] of await rowsAt(nodes, row.below, ends)) yield [`${above}${name}/${end}`, found]
+        waiting.push([`${above}${name}/`, row.below])
+      }
+  }
+}

@@ -1,0 +1,150 @@
+// A rename is one write that ends a version in one row and adds an entry to another: the version's `by` is the entry's dot. This
+// file records such links and follows them in both directions. A search reads only nodes that changed around or after the rename.
+import type { Edit } from '../types.ts'
+import type { UpdateDeps } from './directories.ts'
+import { addEntry, endEntries, isSameDot, keyOfDot } from './entries.ts'
+import { mapLimits } from './limits.ts'
+import type { Nodes } from './nodes.ts'
+import { changeRows, searchRows } from './paths.ts'
+import { isShown } from './shown.ts'
+import { parseTag } from './tags.ts'
+import type { Directory, Dot, Entry, Row, Summary, Version } from './types.ts'
+
+/** An edit with `from`, and the entry that it added. */
+export interface Rename {
+  from: NonNullable<Edit['from']>
+  entry: Entry
+}
+
+/** What was written at a path without knowledge of its rename. */
+export interface Stranded {
+  path: string
+  /** The write that renamed the file or directory, unless it deleted it. */
+  by: Dot
+  atMs: number
+  /** The version that was edited. Undefined for a directory, all of whose contents are stranded. */
+  base: Entry | undefined
+}
+
+export interface Located<T> {
+  path: string
+  row: Row
+  found: T
+}
+
+/** Links the versions that this writer has ended to their new entries. `earlier`: its count before the present change. */
+export async function linkRenames(
+  deps: UpdateDeps,
+  top: Directory | undefined,
+  renames: readonly Rename[],
+  { nowMs, earlier, next }: { nowMs: number; earlier: number; next: () => Dot },
+): Promise<{ top: Directory | undefined; stranded: Stranded[] }> {
+  const stranded: Stranded[] = []
+  const link = (path: string, row: Row, { from, entry: { dot, item } }: Rename): Row => {
+    const { dots } = parseTag(from.tag)
+    const versions = row.past.filter((version) => dots.has(keyOfDot(version.dot)))
+    const isEnded = (one: Entry): boolean => versions.some((version) => isSameDot(version.dot, one.dot))
+    const isFolder = item.type === 'folder'
+    if (isFolder && row.live.length > 0) return row
+    if (isFolder && isShown(row)) stranded.push({ path, by: dot, atMs: nowMs, base: undefined })
+    if (isFolder && versions.length === 0) {
+      // It existed through its contents alone, and needs a version to carry the link.
+      const own: Entry = { dot: next(), item, atMs: nowMs, isCopy: false }
+      return endEntries(addEntry(row, own), (one) => one === own, dot, nowMs)
+    }
+    const [first] = versions
+    if (!first?.by) return row
+    const isNew = first.by.writer === dot.writer && first.by.count > earlier
+    if (!isNew && successorOf(row, first)) {
+      const isOthers = row.live.length > 0 && row.live.every((one) => one.dot.writer !== dot.writer)
+      if (isOthers && !isFolder) stranded.push({ path, by: dot, atMs: nowMs, base: first })
+      return row
+    }
+    // Others may have the deletion already. Of two ends of one version, the later one is kept.
+    const untilMs = isNew ? nowMs : Math.max(nowMs, first.untilMs + 1)
+    const revived = { ...row, live: [...row.live, ...versions], past: row.past.filter((one) => !isEnded(one)) }
+    return endEntries(revived, isEnded, dot, untilMs)
+  }
+  const byPath = Map.groupBy(renames, ({ from }) => from.path.replace(/[^/]*$/, () => parseTag(from.tag).row))
+  const linkAll = (path: string, row: Row): Row => byPath.get(path)!.reduce((now, one) => link(path, now, one), row)
+  return { top: await changeRows(deps, top, byPath.keys(), linkAll), stranded }
+}
+
+function entryOf({ live, past }: Row, dot: Dot): Entry | Version | undefined {
+  return live.find((one) => isSameDot(one.dot, dot)) ?? past.find((one) => isSameDot(one.dot, dot))
+}
+
+/** What took a version's place in its row, also if the version was moved away in the same change, as editors do with backups. */
+export function successorOf(row: Row, { dot: own, by, untilMs }: Version): Entry | undefined {
+  if (!by) return undefined
+  const isAtOnce = ({ dot, atMs }: Entry): boolean =>
+    atMs === untilMs && dot.writer === by.writer && !(dot.writer === own.writer && dot.count <= own.count)
+  return entryOf(row, by) ?? row.live.find(isAtOnce) ?? row.past.find(isAtOnce)
+}
+
+/** Follows the edits of an entry within its row, to one that is live, deleted or renamed. */
+export function lastOf(row: Row, entry: Entry | Version): Entry | Version {
+  let last = entry
+  // Others may claim a cycle.
+  for (let left = row.past.length; left > 0 && 'by' in last && last.by; left--) {
+    const next = entryOf(row, last.by)
+    if (!next) break
+    last = next
+  }
+  return last
+}
+
+/** The write that took a version out of its row: a deletion or a rename. */
+export function departureOf(row: Row, entry: Entry | Version): Pick<Stranded, 'by' | 'atMs'> | undefined {
+  return 'by' in entry && entry.by && !entryOf(row, entry.by) ? { by: entry.by, atMs: entry.untilMs } : undefined
+}
+
+/** The versions that some entries of one path were renamed from, by the keys of those entries' dots. */
+export async function originsOf(
+  nodes: Nodes,
+  top: Directory | undefined,
+  path: string,
+  entries: readonly Entry[],
+): Promise<Map<string, Located<Version>>> {
+  const pending = new Map(entries.map(({ dot, atMs }) => [keyOfDot(dot), atMs]))
+  const isWanted = ({ oldestMs, latestMs }: Summary): boolean =>
+    oldestMs !== undefined &&
+    pending.values().some((atMs) => latestMs >= atMs && oldestMs <= atMs + mapLimits.renameSkewMs)
+  const origins = new Map<string, Located<Version>>()
+  for await (const [other, row] of searchRows(nodes, top, isWanted, path)) {
+    for (const found of other === path ? [] : row.past)
+      if (found.by && pending.delete(keyOfDot(found.by))) origins.set(keyOfDot(found.by), { path: other, row, found })
+    if (pending.size === 0) break
+  }
+  return origins
+}
+
+/** Where departed files and directories are now, after any number of renames and edits. Deleted ones are left out. */
+export async function destinationsOf<T extends Pick<Stranded, 'path' | 'by' | 'atMs'>>(
+  nodes: Nodes,
+  top: Directory | undefined,
+  departures: readonly T[],
+): Promise<Map<T, Located<Entry>>> {
+  const destinations = new Map<T, Located<Entry>>()
+  let steps = departures.map((first) => ({ first, path: first.path, by: first.by, atMs: first.atMs }))
+  for (let hop = 0; steps.length > 0 && hop < mapLimits.renamesFollowedMax; hop++) {
+    const pending = Map.groupBy(steps, ({ by }) => keyOfDot(by))
+    const sinceMs = steps.reduce((least, { atMs }) => Math.min(least, atMs), Number.POSITIVE_INFINITY)
+    const isWanted = ({ latestMs }: Summary): boolean => latestMs >= sinceMs - mapLimits.renameSkewMs
+    const search = searchRows(nodes, top, isWanted, steps[0]!.path)
+    steps = []
+    for await (const [path, row] of search) {
+      for (const entry of [...row.live, ...row.past]) {
+        for (const { first } of pending.get(keyOfDot(entry.dot)) ?? []) {
+          const found = lastOf(row, entry)
+          const further = departureOf(row, found)
+          if (further) steps.push({ first, path, ...further })
+          else if (row.live.includes(found)) destinations.set(first, { path, row, found })
+        }
+        pending.delete(keyOfDot(entry.dot))
+      }
+      if (pending.size === 0) break
+    }
+  }
+  return destinations
+}

@@ -1,0 +1,129 @@
+// Moves what was written under an old name, without knowledge of the rename, to the new name. The moves are ordinary edits, so
+// every release merges them, and two machines that make the same move add the same content.
+import { limits } from '../../core/limits.ts'
+import type { Edit } from '../types.ts'
+import type { DirectoriesDeps } from './directories.ts'
+import { type Author, editState } from './edits.ts'
+import { hasSeen, isSameContent, isSameDot } from './entries.ts'
+import { includes, joinStates } from './join.ts'
+import type { Nodes } from './nodes.ts'
+import { rowsAt } from './paths.ts'
+import { departureOf, destinationsOf, lastOf, type Stranded, successorOf } from './renames.ts'
+import { isShown } from './shown.ts'
+import { tagOf } from './tags.ts'
+import type { Directory, Entry, Row, State, Vector } from './types.ts'
+
+/** Undefined on a machine that must not change the folder by itself. */
+type Mover = (() => Author) | undefined
+
+interface Side {
+  row: Row
+  vector: Vector
+}
+
+/** `joinStates`, then the moves. Without a `mover` there are none. */
+export async function joinAndFollow(deps: DirectoriesDeps, [one, other]: [State, State], mover: Mover): Promise<State> {
+  const joined = await joinStates(deps, one, other)
+  if (!mover || includes(one, other)) return joined
+  return await followRenames(deps, joined, await strandedBetween(deps.nodes, one, other), mover)
+}
+
+/** `editState`, then the moves. The tags are those from before the moves, since the disk has yet to make them. */
+export async function editAndFollow(
+  deps: DirectoriesDeps,
+  state: State,
+  edits: readonly Edit[],
+  { author, mover }: { author: Author; mover: Mover },
+): Promise<{ state: State; tags: (string | undefined)[] }> {
+  const edited = await editState(deps, state, edits, author)
+  return mover ? { ...edited, state: await followRenames(deps, edited.state, edited.stranded, mover) } : edited
+}
+
+/** What one of two states has renamed or deleted while the other wrote there. Their join no longer shows that. */
+async function strandedBetween(nodes: Nodes, one: State, other: State): Promise<Stranded[]> {
+  const stranded: Stranded[] = []
+  const compare = async (above: string, a: Directory | undefined, b: Directory | undefined): Promise<void> => {
+    if (!a || !b) return
+    for await (const some of nodes.differencesIn(a.names, b.names))
+      for (const [name, left, right] of some) {
+        if (!left || !right) continue
+        const [path, own, its] = [above + name, { row: left, vector: one.vector }, { row: right, vector: other.vector }]
+        const found = strandedIn(path, own, its) ?? strandedIn(path, its, own)
+        if (found) stranded.push(found)
+        await compare(`${path}/`, left.below, right.below)
+      }
+  }
+  await compare('', one.top, other.top)
+  return stranded
+}
+
+function strandedIn(path: string, renamer: Side, editor: Side): Stranded | undefined {
+  const [last] = renamer.row.past
+  if (!last || !isShown(editor.row)) return undefined
+  if (last.item.type === 'folder') {
+    const departure = isShown(renamer.row) ? undefined : departureOf(renamer.row, last)
+    return departure && !hasSeen(editor.vector, departure.by) ? { path, ...departure, base: undefined } : undefined
+  }
+  const isEditors = ({ dot }: Entry): boolean => editor.row.live.some((one) => isSameDot(one.dot, dot))
+  if (!renamer.row.live.every(isEditors)) return undefined
+  for (const edited of editor.row.past) {
+    const base = renamer.row.past.find(({ dot }) => isSameDot(dot, edited.dot))
+    if (!base?.by || !edited.by || isSameDot(base.by, edited.by) || !successorOf(editor.row, edited)) continue
+    // A machine that does not follow renames may have merged the two already.
+    const departure = departureOf(renamer.row, renamer.row.live.length > 0 ? base : lastOf(renamer.row, base))
+    if (departure) return { path, ...departure, base }
+  }
+  return undefined
+}
+
+/** The state with stranded entries under their new names. One that meets other new content there becomes a conflict copy. */
+async function followRenames(
+  deps: DirectoriesDeps,
+  state: State,
+  stranded: readonly Stranded[],
+  mover: () => Author,
+): Promise<State> {
+  if (stranded.length === 0) return state
+  const { nodes } = deps
+  const rows = await rowsAt(nodes, state.top, new Set(stranded.map(({ path }) => path)))
+  const left = stranded.filter(({ path, base }) => isShown(rows.get(path)) && (base || !rows.get(path)!.live.length))
+  const sources = new Set(left.map(({ path }) => path))
+  const edits: Edit[] = []
+  const handled = new Set<string>()
+  const move = (path: string, to: string, entries: readonly Entry[], replaced?: Entry): void => {
+    if (handled.has(path) || to.split('/').length > limits.folderLevelsMax) return
+    handled.add(path)
+    for (const [at, entry] of entries.entries()) {
+      const [tag, before] = [tagAt(path, entry), replaced && at === 0 ? tagAt(to, replaced) : undefined]
+      const copyOfMs = entry.isCopy ? entry.atMs : undefined
+      edits.push({ path, before: tag, now: undefined })
+      edits.push({ path: to, before, now: entry.item, copyOfMs, from: { path, tag } })
+    }
+  }
+  // A file's own rename says more than that of a directory above it.
+  const deepestFirst = [...(await destinationsOf(nodes, state.top, left))].sort(
+    ([a], [b]) => b.path.length - a.path.length,
+  )
+  for (const [{ path, base }, { path: to, found }] of deepestFirst) {
+    // Two machines could move such entries back and forth for ever.
+    if (sources.has(to) || to.startsWith(`${path}/`)) continue
+    const { live, below } = rows.get(path)!
+    const files = live.filter(({ item }) => item.type !== 'folder')
+    if (base) move(path, to, files, isSameContent(found.item, base.item) ? found : undefined)
+    else if (found.item.type === 'folder')
+      for await (const [end, row] of shownBelow(nodes, below)) move(path + end, to + end, row.live)
+  }
+  return edits.length === 0 ? state : (await editState(deps, state, edits, mover())).state
+}
+
+function tagAt(path: string, entry: Entry): string {
+  return tagOf({ entries: [entry], row: path.slice(path.lastIndexOf('/') + 1) })
+}
+
+async function* shownBelow(nodes: Nodes, directory: Directory | undefined, above = ''): AsyncGenerator<[string, Row]> {
+  for await (const rows of nodes.groups(directory?.items ? directory.names : undefined))
+    for (const [name, row] of rows) {
+      if (row.live.length > 0) yield [`${above}/${name}`, row]
+      yield* shownBelow(nodes, row.below, `${above}/${name}`)
+    }
+}

@@ -1,0 +1,21 @@
+// What the shared state of a folder needs from the rest of the peer. Types only; the state itself is in state.ts, and the parts
+// that work on its store use the same type for it.
+import type { Clock } from '../base/clock.ts'
+import type { Log } from '../base/log.ts'
+import type { PeerInfo } from '../core/peer.ts'
+import type { BlockStore, Fetcher } from '../core/ports.ts'
+import type { GcRoots } from '../store/gc-roots.ts'
+import type { CostStore } from './cost.ts'
+import type { State } from './map/types.ts'
+
+export interface StateDeps {
+  store: BlockStore &
+    CostStore & { readonly pins: Pick<GcRoots, 'keep' | 'kept' | 'names'>; readonly readable?: BlockStore }
+  fetcher: Fetcher
+  /** Machines that may have what is not here. */
+  sources: () => PeerInfo[]
+  /** True if as many other machines as were asked for have all that this state has seen. */
+  isSafe: (state: State) => Promise<boolean>
+  clock: Clock
+  log: Log
+}
