@@ -2,9 +2,9 @@
 // a hold is and when it ends.
 import { byName } from './folder-files.ts'
 import { operation } from './operation.ts'
-import { count, list, object, optional, type TypeOf, text, word } from './schema.ts'
+import { count, flag, list, object, optional, type TypeOf, text, word } from './schema.ts'
 
-const reason = word(['deleted', 'outdated', 'suspect', 'rolledBack'], 'docs/FOLDERS.md describes each')
+const reason = word(['deleted', 'outdated', 'different', 'suspect', 'rolledBack'], 'docs/FOLDERS.md describes each')
 
 export const held = object(
   {
@@ -15,6 +15,27 @@ export const held = object(
   'local files that are neither shared, overwritten nor removed until `folder/accept` or `folder/revert`',
 )
 export type HeldInfo = TypeOf<typeof held>
+
+/** What became of the files that were in a directory before. */
+export const existingFiles = {
+  held: optional(held),
+  conflictCopies: optional(count('local files that differed from the folder, and were renamed')),
+  comparing: optional(flag('true if the comparison is still going on; `folder/status` will have its result')),
+}
+const existing = object(existingFiles)
+export type ExistingFiles = TypeOf<typeof existing>
+
+export const relocated = object(
+  {
+    path: text('the new directory'),
+    from: text('the previous one'),
+    moved: flag('false if the folder was looked for at the new path instead'),
+    left: optional(flag('true if something is still in the previous directory')),
+    ...existingFiles,
+  },
+  'if `path` was given',
+)
+export type Relocated = TypeOf<typeof relocated>
 
 const paths = optional(list(text(), 'files or directories from the top of the folder, at most 1,000; default: all'))
 

@@ -2,7 +2,7 @@
 import type { PeerId } from '../core/peer.ts'
 import { accessOperations, readers } from './folder-access.ts'
 import { aFile, byName, fileOperations, inFolder } from './folder-files.ts'
-import { held, heldOperations } from './folder-held.ts'
+import { existingFiles, held, heldOperations, relocated } from './folder-held.ts'
 import { readOperations } from './folder-reads.ts'
 import { uploadOperations } from './folder-uploads.ts'
 import { operation, positional } from './operation.ts'
@@ -232,15 +232,19 @@ export const folderOperations = {
       path: path('local directory; existing files are merged into the folder'),
     }),
     options: { mode, only, lean },
-    result: object({ ...located, missing: optional(missing) }),
+    result: object({ ...located, missing: optional(missing), ...existingFiles }),
   }),
   set: operation({
     path: 'folder/set',
-    summary: 'Change the retention period of a folder on all machines, or lean mode on this one',
+    summary: 'Change the retention period of a folder on all machines, or lean mode and its directory on this one',
     allows: 'write',
     positional: byName,
-    options: { keepMs: optional(quantity('duration', 'how long earlier versions are kept, milliseconds')), lean },
-    result: object({ name: text(), ...retention, lean }),
+    options: {
+      keepMs: optional(quantity('duration', 'how long earlier versions are kept, milliseconds')),
+      lean,
+      path: optional(path('move the folder there, or find it there')),
+    },
+    result: object({ name: text(), ...retention, lean, directory: optional(relocated) }),
   }),
   list: operation({
     path: 'folder/ls',

@@ -53,6 +53,7 @@ export class AllFolders implements AsyncDisposable {
   readonly attach: Folders['attach'] = (name, signal) => this.#on(name, { signal }, 'attach', [signal])
   readonly configure: Folders['configure'] = (name, changes, options = {}) =>
     this.#on(name, options, 'configure', [changes, options])
+  readonly relocate: Folders['relocate'] = (name, ...rest) => this.#on(name, {}, 'relocate', rest)
   readonly picture: Folders['picture'] = (name, options = {}) => this.#on(name, options, 'picture', [options])
   readonly top: Folders['top'] = (name, options = {}) => this.#on(name, options, 'top', [options])
   readonly close: Folders['close'] = (name, options) => this.#on(name, {}, 'close', [options])
@@ -160,7 +161,7 @@ export class AllFolders implements AsyncDisposable {
     await this.plain[Symbol.asyncDispose]()
   }
 
-  async #on<K extends 'read' | 'requireNotClosed' | 'attach' | 'configure' | 'picture' | 'top' | 'close'>(
+  async #on<K extends 'read' | 'requireNotClosed' | 'attach' | 'configure' | 'relocate' | 'picture' | 'top' | 'close'>(
     typed: string,
     options: Abortable,
     method: K,

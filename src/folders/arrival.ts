@@ -1,8 +1,11 @@
 // Holds back the first scan of a newly opened folder until its shared state has arrived. The scan needs that state to know what
 // to ignore, and which existing files are merely out of date.
-import type { Clock } from '../base/clock.ts'
+import type { Abortable } from '../base/abort.ts'
+import { type Clock, sleep } from '../base/clock.ts'
 import type { Worker } from '../base/worker.ts'
+import type { PeerId } from '../core/peer.ts'
 import { times } from '../core/times.ts'
+import type { FolderRecords } from './records.ts'
 
 export class Arrival {
   readonly #clock: Clock
@@ -49,5 +52,29 @@ export class Arrival {
 
   get #waitedMs(): number {
     return this.#clock.monotonicMs() - this.#sinceMs
+  }
+}
+
+interface Listing {
+  readonly self: PeerId
+  readonly options: { name: string }
+  mergeHeads(signal: AbortSignal): Promise<{ scanning: PeerId[] }>
+}
+
+/**
+ * Existing files must not be compared with half a file list. Only the machine that shared the folder is waited for, and it waits
+ * for nobody, so two machines never wait for each other.
+ */
+export async function untilListed(
+  { records, clock }: { records: FolderRecords; clock: Clock },
+  folder: Listing,
+  { signal = new AbortController().signal }: Abortable,
+): Promise<void> {
+  const unlessAborted = (): undefined => void signal.throwIfAborted()
+  const { authors = [] } = (await records.get(folder.options.name, { signal }).catch(unlessAborted)) ?? {}
+  for (;;) {
+    const gaps = await folder.mergeHeads(signal).catch(unlessAborted)
+    if (authors.includes(folder.self) || !gaps?.scanning.some((peer) => authors.includes(peer))) return
+    await sleep(clock, times.folderBusyMs, signal)
   }
 }

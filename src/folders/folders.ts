@@ -6,12 +6,12 @@ import type { Abortable } from '../base/abort.ts'
 import { sentenceOf } from '../base/errors.ts'
 import type { Random } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
-import { shellWord } from '../base/shell-word.ts'
 import { Turns, TurnsByKey } from '../base/turns.ts'
 import { runWorkers, WorkerLoop } from '../base/worker.ts'
 import type { Table, TableOperation } from '../core/ports.ts'
 import type { Pins } from '../pins/types.ts'
 import { DefinitionPoller } from './definition-poller.ts'
+import { type Relocation, setRelocation } from './disk/closed-index.ts'
 import { type EndedDeps, EndedFolders } from './ended.ts'
 import { FoldersError, unknownFolder } from './errors.ts'
 import { FolderGuard } from './guard.ts'
@@ -22,8 +22,10 @@ import { MapRepair, type MapRepairDeps } from './map-repair.ts'
 import { OpenFolder, type OpenFolderDeps } from './open-folder.ts'
 import {
   type LocalOptions,
+  nameTaken,
   type OpenFolderOptions,
   requireApart,
+  requireUpgraded,
   sameLocalOptions,
   type Wish,
   whereIs,
@@ -130,7 +132,7 @@ export class Folders implements AsyncDisposable {
 
   async #view(name: string, signal: AbortSignal): Promise<FolderHandle> {
     const known = await this.#definition(name, { signal })
-    await this.#requireUpgraded({ path: undefined }, { signal })
+    await requireUpgraded(this.#deps.pins, { path: undefined }, { signal })
     return await this.#views.acquire(known)
   }
 
@@ -161,11 +163,25 @@ export class Folders implements AsyncDisposable {
 
   /** Stores other options for a folder that is open here, and applies them. Throws FOLDER_UNKNOWN and UPGRADE_NEEDED. */
   async configure(name: string, changes: LocalOptions, options: Abortable = {}): Promise<OpenFolder> {
-    await this.#requireUpgraded({ path: '', ...changes }, options)
+    await requireUpgraded(this.#deps.pins, { path: '', ...changes }, options)
     return await this.#exclusively(name, async () => {
       const folder = this.need(name)
       const next = { ...folder.options, ...changes }
       return sameLocalOptions(folder.options, next) ? folder : await this.#reopen(folder, next)
+    })
+  }
+
+  /** Gives a folder another directory. `whileClosed` runs before anything is recorded; if it throws, nothing changes. */
+  relocate(name: string, move: Omit<Relocation, 'step'>, whileClosed?: () => Promise<void>): Promise<OpenFolder> {
+    return this.#exclusively(name, async () => {
+      const folder = this.need(name)
+      if (folder.options.path !== move.from) throw unknownFolder(name)
+      this.#requireFree({ ...folder.options, path: move.to }, folder)
+      return await this.#reopen(folder, { ...folder.options, path: move.to }, async () => {
+        await whileClosed?.()
+        await folder.state.leaveDisk()
+        return [setRelocation(folder.options.writer, { ...move, step: 'save' })]
+      })
     })
   }
 
@@ -185,18 +201,11 @@ export class Folders implements AsyncDisposable {
 
   /** Throws FOLDER_EXISTS, and what writing a record throws. */
   share({ keepMs, id: given, signal, ...wish }: ShareOptions): Promise<OpenFolder> {
-    const { name, path } = wish
-    const { records, random } = this.#deps
+    const [{ name }, { records, random }] = [wish, this.#deps]
     return this.#turns.run(async () => {
-      await this.#requireUpgraded(wish, { signal })
+      await requireUpgraded(this.#deps.pins, wish, { signal })
       const known = await records.get(name, { signal })
-      if (known && !known.isEnded) {
-        if (path === undefined) throw new FoldersError('FOLDER_EXISTS', `the folder '${name}' exists already`)
-        const here = this.get(name)?.options.path
-        const joining = `potluck folder open ${shellWord(name)} ${shellWord(path)}`
-        const why = here ? `is open here already, at ${here}` : `is there already: '${joining}' joins it`
-        throw new FoldersError('FOLDER_EXISTS', `the folder '${name}' ${why}; --name takes another name`)
-      }
+      if (known && !known.isEnded) throw nameTaken(wish, this.get(name)?.options.path)
       // Before others hear of it.
       this.#requireFree(wish)
       const id = given ?? Buffer.from(random.bytes(12)).toString('base64url')
@@ -211,7 +220,7 @@ export class Folders implements AsyncDisposable {
     return this.#exclusively(wish.name, async () => {
       const open = this.get(wish.name)
       if (!open || open.options.path !== undefined) return await this.#join(wish, { signal })
-      await this.#requireUpgraded(wish, { signal })
+      await requireUpgraded(this.#deps.pins, wish, { signal })
       this.#requireFree(wish, open)
       // A new writer starts with an empty record of its disk, also after a failed attempt at another path.
       const { name, writer, author = writer } = open.options
@@ -222,7 +231,7 @@ export class Folders implements AsyncDisposable {
 
   async #join(wish: Wish, options: Abortable): Promise<OpenFolder> {
     const { ids, keepMs } = await this.#definition(wish.name, options)
-    await this.#requireUpgraded(wish, options)
+    await requireUpgraded(this.#deps.pins, wish, options)
     return await this.#begin({ ...wish, id: ids[0]!, keepMs }, ids)
   }
 
@@ -351,8 +360,12 @@ export class Folders implements AsyncDisposable {
     return this.#writes.run(name.normalize('NFC'), () => this.#turns.run(work))
   }
 
-  /** If the folder cannot be opened with the new options, it keeps the old ones. */
-  async #reopen(folder: OpenFolder, next: OpenFolderOptions): Promise<OpenFolder> {
+  /** If the folder cannot be opened with the new options, it keeps the old ones. `between` gives rows to write with them. */
+  async #reopen(
+    folder: OpenFolder,
+    next: OpenFolderOptions,
+    between?: () => Promise<TableOperation[]>,
+  ): Promise<OpenFolder> {
     this.#requireRunning()
     const open = async (options: OpenFolderOptions): Promise<OpenFolder> => {
       const opened = await OpenFolder.open(this.#deps, options, folder.ids, { before: folder })
@@ -360,9 +373,10 @@ export class Folders implements AsyncDisposable {
       return opened
     }
     await folder.state.storeRoot()
-    await this.#deps.table.write([putOpenRow(next)])
+    if (!between) await this.#deps.table.write([putOpenRow(next)])
     try {
       await folder[Symbol.asyncDispose]()
+      if (between) await this.#deps.table.write([...(await between()), putOpenRow(next)])
       return await open(next)
     } catch (error) {
       this.#open.delete(next.name)
@@ -374,13 +388,6 @@ export class Folders implements AsyncDisposable {
 
   #requireRunning(): void {
     if (this.#isClosed) throw new FoldersError('FOLDER_PAUSED', 'this peer has stopped, or left its cluster, meanwhile')
-  }
-
-  async #requireUpgraded({ path, only, lean }: Omit<Wish, 'name' | 'mode'>, options: Abortable): Promise<void> {
-    const { pins } = this.#deps
-    if (path === undefined) await pins.requireUpgraded('using a folder without a local directory', options)
-    if (only) await pins.requireUpgraded('keeping part of a folder', options)
-    if (lean) await pins.requireUpgraded('lean mode', options)
   }
 
   #nowLeft({ id, name }: Pick<OpenFolderOptions, 'id' | 'name'>, hasEnded: boolean): TableOperation {

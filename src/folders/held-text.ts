@@ -6,6 +6,7 @@ import type { Held, HoldReason, Problem } from './types.ts'
 export const holdExplanations: Record<HoldReason, string> = {
   deleted: 'it was deleted from the folder, and was already in this directory',
   outdated: 'it is an earlier version, and was already in this directory',
+  different: 'it differs from the folder, and was already in this directory',
   suspect: 'its content changed although its size and times did not, so it may be damaged',
   rolledBack: 'this disk is older than when it was last synchronized',
 }

@@ -27,6 +27,7 @@ export function pausedDisk(disk: FolderDisk, why = pausedReason): FolderDisk {
     scan: refuse,
     accept: refuse,
     revert: refuse,
+    hasRoot: async () => (await disk.hasRoot?.()) ?? false,
     forget: () => disk.forget(),
   }
 }

@@ -23,4 +23,6 @@ export const folderLimits = {
   snapshotLagMs: 60_000,
   /** Snapshots from one kind of source that are read for a restore. Most are included in the newest. */
   snapshotsRead: 64,
+  /** How long opening a folder waits for the comparison with existing files, so that it can report the result. */
+  comparisonMs: 10_000,
 } as const

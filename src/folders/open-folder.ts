@@ -11,7 +11,7 @@ import { CoreError } from '../core/block.ts'
 import type { PeerId, PeerInfo } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import { isPrivateId } from '../rights/statement.ts'
-import { Arrival } from './arrival.ts'
+import { Arrival, untilListed } from './arrival.ts'
 import { FoldersError } from './errors.ts'
 import { GitRepairer } from './git/repairer.ts'
 import { HeadPublisher } from './head-publisher.ts'
@@ -111,7 +111,9 @@ export class OpenFolder implements AsyncDisposable {
     const hasScanned = state.done !== undefined || state.state.vector.has(author())
     const hasArrived = before !== undefined && before.options.path !== undefined && before.arrival.isComplete
     const arrival = new Arrival(deps.clock, isNew || hasScanned || hasArrived)
-    const shared = new StateLookup(state, options.id, arrival)
+    const shared = new StateLookup(state, options.id, arrival, async (how) =>
+      isNew ? undefined : untilListed(deps, folder!, how),
+    )
     const { path, isPaused } = options
     const mode = (deps.access ?? 'write') === 'write' ? options.mode : 'receive'
     const keeper = selectionKeeper(deps, state, options)

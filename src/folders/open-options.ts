@@ -1,6 +1,9 @@
-// The options with which a folder is open on this machine, and the checks between them. Pure.
+// The options with which a folder is open on this machine, and the checks between them.
 import { join, resolve } from 'node:path'
+import type { Abortable } from '../base/abort.ts'
+import { shellWord } from '../base/shell-word.ts'
 import type { Keeps } from '../pins/folder-set.ts'
+import type { Pins } from '../pins/types.ts'
 import { FoldersError } from './errors.ts'
 import type { DiskOptions } from './types.ts'
 
@@ -57,4 +60,23 @@ function isWithin(path: string, folder: string): boolean {
 /** For messages; it starts with a space. */
 export function whereIs({ path }: Pick<Wish, 'path'>): string {
   return path === undefined ? ' without a directory' : ` at ${path}`
+}
+
+/** `here`: the directory that the existing folder has on this machine. */
+export function nameTaken({ name, path }: Wish, here: string | undefined): FoldersError {
+  if (path === undefined) return new FoldersError('FOLDER_EXISTS', `the folder '${name}' exists already`)
+  const joining = `potluck folder open ${shellWord(name)} ${shellWord(path)}`
+  const why = here ? `is open here already, at ${here}` : `is there already: '${joining}' joins it`
+  return new FoldersError('FOLDER_EXISTS', `the folder '${name}' ${why}; --name takes another name`)
+}
+
+/** Throws UPGRADE_NEEDED. */
+export async function requireUpgraded(
+  pins: Pick<Pins, 'requireUpgraded'>,
+  { path, only, lean }: Omit<Wish, 'name' | 'mode'>,
+  options: Abortable,
+): Promise<void> {
+  if (path === undefined) await pins.requireUpgraded('using a folder without a local directory', options)
+  if (only) await pins.requireUpgraded('keeping part of a folder', options)
+  if (lean) await pins.requireUpgraded('lean mode', options)
 }

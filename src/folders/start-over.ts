@@ -4,7 +4,7 @@ import { codeOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import type { Table } from '../core/ports.ts'
-import { saveIndex } from './disk/baseline.ts'
+import { baselineOver, saveIndex } from './disk/closed-index.ts'
 import { Memory } from './disk/known.ts'
 import type { OpenFolderOptions } from './open-options.ts'
 import { newWriter, putOpenRow } from './open-rows.ts'
@@ -48,6 +48,7 @@ export async function withoutState(
 async function forgetUnopened(table: Table, { id, writer }: OpenFolderOptions, next: string): Promise<void> {
   const memory = new Memory(table, writer)
   await saveIndex({ table, memory }, writer, id)
+  await table.write(baselineOver(writer))
   if (memory.lastWrite) await new Memory(table, next).write([{ lastWrite: memory.lastWrite }])
   await memory.clear()
 }

@@ -10,9 +10,9 @@ import { ruleFileNames } from './ignore/patterns.ts'
 import { machineOfCopy, originalOf } from './map/conflict-names.ts'
 import { hasSeen, machineOf } from './map/entries.ts'
 import type { Nodes } from './map/nodes.ts'
-import { shownIn } from './map/shown.ts'
+import { mayBeCopyName, shownIn } from './map/shown.ts'
 import { parseTag, tagOf } from './map/tags.ts'
-import type { Directory, Row, State } from './map/types.ts'
+import type { Directory, Entry, Row, State, Version } from './map/types.ts'
 import type { FolderState, Item, PathVersion, SharedLookup, SharedRuleFile } from './types.ts'
 
 type Source = Pick<FolderState, 'reader' | 'bring'> & { readonly nodes: Nodes; readonly state: State }
@@ -23,11 +23,18 @@ type SavedContent = (cid: CID) => Uint8Array | undefined
 export class StateLookup implements SharedLookup {
   readonly folderId: string
   readonly #arrival: Pick<Arrival, 'isComplete'>
+  readonly untilListed: SharedLookup['untilListed']
   readonly #source: Source
   /** The rows of ignore files and of their conflict copies, as of one top directory. */
   #ruleRows: { names: CID; rows: ReadonlyMap<string, Row> } | undefined
 
-  constructor(source: Source, folderId: string, arrival: Pick<Arrival, 'isComplete'>) {
+  constructor(
+    source: Source,
+    folderId: string,
+    arrival: Pick<Arrival, 'isComplete'>,
+    untilListed: SharedLookup['untilListed'] = async () => {},
+  ) {
+    this.untilListed = untilListed
     this.#arrival = arrival
     this.#source = source
     this.folderId = folderId
@@ -87,7 +94,13 @@ export class StateLookup implements SharedLookup {
     // A conflict copy is stored in the row of its original until one of the two is edited.
     const rowNames = (name: string): string[] => [...new Set([name, originalOf(name) ?? name])]
     const rows = await nodes.rowsOf(below?.names, new Set(names.flatMap(rowNames)))
-    return new Map(names.map((name) => [name, rowNames(name).flatMap((row) => versionsOf(row, rows.get(row), name))]))
+    const copies = await nodes.shownAtAll(below, names.filter(mayBeCopyName))
+    const versions = (name: string): PathVersion[] => {
+      const copy = copies.get(name)
+      const shown = copy ? [{ item: copy.item, tag: tagOf(copy), isCurrent: true }] : []
+      return [...shown, ...rowNames(name).flatMap((row) => versionsOf(row, rows.get(row), name))]
+    }
+    return new Map(names.map((name) => [name, versions(name)]))
   }
 
   hasSeen(tag: string): boolean {
@@ -100,10 +113,11 @@ export class StateLookup implements SharedLookup {
 
 function versionsOf(rowName: string, row: Row | undefined, name: string): PathVersion[] {
   if (!row) return []
-  const versions = [...row.live, ...row.past].map((entry, index) => ({
+  const versions = [...row.live, ...row.past].map((entry: Entry | Version, index) => ({
     item: entry.item,
     tag: tagOf({ entries: [entry], row: rowName }),
     isCurrent: index < row.live.length && rowName === name,
+    ended: 'by' in entry && entry.by ? { machine: machineOf(entry.by), atMs: entry.untilMs } : undefined,
   }))
   if (!row.below) return versions
   // A directory can exist through its contents alone.

@@ -106,6 +106,8 @@ export interface PathVersion {
   item: Item
   tag: string
   isCurrent: boolean
+  /** Who replaced or deleted it, if that is known. */
+  ended?: { machine: string; atMs: number } | undefined
 }
 
 /** What a disk looks up in the shared state before it reports anything. */
@@ -113,6 +115,8 @@ export interface SharedLookup {
   readonly folderId: string
   /** Throws FOLDER_PAUSED until the state and these files have arrived. `saved` gives content that need not be read. */
   ruleFiles(options: Abortable & { saved?: (cid: CID) => Uint8Array | undefined }): Promise<SharedRuleFile[]>
+  /** Resolves when the states that can be reached are merged, and the machine that shares the folder has listed its files. */
+  untilListed(options: Abortable): Promise<void>
   /** The retained versions of some names in a directory, newest first. */
   versionsIn(directory: string, names: readonly string[]): Promise<Map<string, PathVersion[]>>
   /** True if the state includes the writes that a tag names, even if they were replaced since. */
@@ -171,6 +175,7 @@ export interface DiskStatus {
   /** Of a receive-only disk. */
   localChanges?: readonly LocalChange[]
   held?: Held | undefined
+  comparison?: Comparison
   /** When every file was last checked by `stat`, and by its hash. */
   scannedAtMs?: number | undefined
   rehashedAtMs?: number | undefined
@@ -210,7 +215,7 @@ export interface LocalChange {
   change: 'added' | 'changed' | 'deleted'
 }
 
-export const holdReasons = ['deleted', 'outdated', 'suspect', 'rolledBack'] as const
+export const holdReasons = ['deleted', 'outdated', 'different', 'suspect', 'rolledBack'] as const
 export type HoldReason = (typeof holdReasons)[number]
 
 /** Paths that wait for the user's decision. `paths` has the first of them. */
@@ -218,6 +223,13 @@ export interface Held {
   files: number
   reasons: { reason: HoldReason; files: number }[]
   paths: { path: string; reason: HoldReason }[]
+}
+
+/** Of the files that were in the directory before the folder was opened there. */
+export interface Comparison {
+  isPending: boolean
+  /** Made since the peer started. */
+  conflictCopies: number
 }
 
 /** `paths`: only at or below these. */
@@ -251,6 +263,8 @@ export interface FolderDisk extends AsyncDisposable {
   accept?(options?: Choice): Promise<number>
   /** Undoes held files, and the local changes of a receive-only disk. */
   revert?(options?: Choice): Promise<Reverted>
+  /** True if the directory is the one that has been synchronized. */
+  hasRoot?(): Promise<boolean>
   /** True if the folder itself has been deleted, and is not merely on a disk that is away. */
   wasRemoved?(): Promise<boolean>
   /** After it was closed: nothing is known any more of what lies there. The files stay. */

@@ -11,6 +11,9 @@ const rules = '.potluckignore'
 const everShared = async (name: string) => [...new Set((await anna.history(name)).map(({ path }) => path))].sort()
 const put = (name: string, text: string) => anna.peer.folders.put(name, rules, new Blob([text]).stream())
 
+const plainly = (files) =>
+  Object.fromEntries(Object.entries(files).map(([path, text]) => [path.replace(/\(.*\)/, '(copy)'), text]))
+
 async function shareWithBen(name: string, files: Parameters<typeof anna.writeAll>[1], options = {}) {
   anna.writeAll(name, files)
   await anna.peer.folders.share(anna.at(name))
@@ -96,7 +99,7 @@ describe('reopening after missed changes', { concurrency: true }, () => {
     })
 
   for (const mode of ['both', 'receive'] as const)
-    test(`a stale copy on a new machine is brought up to date (${mode})`, async () => {
+    test(`opening over a stale copy deletes and overwrites nothing (${mode})`, async () => {
       const name = `copy-${mode}`
       anna.writeAll(name, before)
       await anna.peer.folders.share(anna.at(name))
@@ -104,10 +107,54 @@ describe('reopening after missed changes', { concurrency: true }, () => {
       cpSync(anna.at(name), ben.at(name), { recursive: true })
       await missChanges(name)
       ben.writeAll(name, { rescued: 'v3' })
+      const opened = await ben.peer.folders.open(name, ben.at(name), { mode })
+      await settle(cluster, { folder: name, despite: ['localChanges', 'held'] })
+      const { held } = await ben.folder(name)
+      assert.ok(opened.comparing || opened.held?.files === held?.files)
+      const kept = { 'old/gone': 'gone', outdated: 'v2', 'outdated (copy)': 'v1', rescued: 'v3', mine: 'v1' }
+      assert.deepEqual(plainly(ben.readAll(name)), kept)
+      const shared = { outdated: 'v2', mine: 'v1', ...(mode === 'both' && { rescued: 'v3' }) }
+      assert.deepEqual([anna.readAll(name), held?.files], [shared, mode === 'both' ? 3 : undefined])
+      await ben.peer.folders.revert(name)
+      await synced(cluster, name)
+      assert.deepEqual([ben.readAll(name), existsSync(ben.at(name, 'old'))], [shared, false])
+    })
+
+  test('a backup of deleted files comes back with accept, or with a restore', async () => {
+    await shareWithBen('backup', { a: 'a', 'd/b': 'b', c: 'c' })
+    await ben.peer.folders.close('backup')
+    cpSync(anna.at('backup'), ben.at('elsewhere'), { recursive: true })
+    anna.writeAll('backup', { a: null, d: null })
+    await anna.peer.wait({ folder: 'backup' })
+    await ben.peer.folders.open('backup', ben.at('elsewhere'))
+    await settle(cluster, { folder: 'backup', despite: ['held'] })
+    const { state, problems } = await ben.folder('backup')
+    assert.notEqual(state, 'in step')
+    assert.deepEqual(problems.map(({ path }) => path).sort(), ['a', 'd', 'd/b'])
+    await ben.peer.folders.accept('backup', { paths: ['d/b'] })
+    await anna.peer.folders.put('backup', 'a', new Blob(['a']).stream())
+    await eventually('no file is held', async () => !(await ben.folder('backup')).held)
+    await settle(cluster, { folder: 'backup' })
+    assert.deepEqual(anna.readAll('backup'), { a: 'a', 'd/b': 'b', c: 'c' })
+  })
+
+  for (const mode of ['both', 'send'] as const)
+    test(`differing local files never take the names of current ones (${mode})`, async () => {
+      const name = `differing-${mode}`
+      const files = (text: string) => Object.fromEntries([...'abcdefgh'].map((path) => [path, `${text} ${path}`]))
+      const current = { ...files('new'), file: 'file' }
+      anna.writeAll(name, current)
+      ben.writeAll(name, { ...files('old'), 'file/inside': 'inside' })
+      await anna.peer.folders.share(anna.at(name))
+      await anna.peer.wait({ folder: name })
       await ben.peer.folders.open(name, ben.at(name), { mode })
-      await settle(cluster, { folder: name, despite: mode === 'receive' ? ['localChanges'] : [] })
-      assert.deepEqual([existsSync(ben.at(name, 'old')), (await ben.folder(name)).behind], [false, []])
-      assert.deepEqual(ben.readAll(name), { outdated: 'v2', rescued: 'v3', mine: 'v1' })
+      await settle(cluster, { folder: name, despite: ['held', 'unwritten'] })
+      assert.partialDeepStrictEqual(anna.readAll(name), current)
+      const { held, conflicts } = await ben.folder(name)
+      assert.deepEqual([held?.files, conflicts.length], mode === 'both' ? [2, 8] : [10, 0])
+      await ben.peer.folders.accept(name)
+      await settle(cluster, { folder: name })
+      assert.deepEqual(anna.readAll(name), ben.readAll(name))
     })
 
   test('going back to an earlier version while closed is an edit', async () => {

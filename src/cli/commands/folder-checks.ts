@@ -1,9 +1,10 @@
 // `potluck folder scan`, `accept` and `revert`, and the lines of `folder status` about the checks of the local disk.
+import type { ExistingFiles } from '../../api/folder-held.ts'
 import type { FolderInfo } from '../../api/folders.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { FilesError } from '../../files/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
-import { oneLine } from '../output.ts'
+import { type Output, oneLine } from '../output.ts'
 import { count } from './folder-versions.ts'
 
 /** Lines of one kind in a status; `--json` has more. */
@@ -67,7 +68,25 @@ export function checkLines(
   return lines.map((line) => `  ${line}`)
 }
 
-export function heldLines(held: FolderInfo['held']): string[] {
+/** Reports what became of the files that were in a directory before. */
+export function sayExisting(
+  output: Pick<Output, 'say'>,
+  name: string,
+  { held, conflictCopies, comparing }: ExistingFiles,
+): void {
+  const folder = shellWord(name)
+  if (conflictCopies)
+    output.say(`${count(conflictCopies, 'file')} differed from the folder; each is kept as a conflict copy`)
+  for (const line of heldLines(held)) output.say(oneLine(line))
+  if (held)
+    output.say(
+      `held files stay on this disk: 'potluck folder accept ${folder}' shares them, 'potluck folder revert ${folder}' removes them from the directory`,
+    )
+  if (comparing)
+    output.say(`existing files are still being compared, and none is deleted; see 'potluck folder status ${folder}'`)
+}
+
+function heldLines(held: FolderInfo['held']): string[] {
   if (!held) return []
   const whys = new Map(held.reasons.map(({ reason, why }) => [reason, why]))
   return first(held.paths.map(({ path, reason }) => `held: ${path}: ${whys.get(reason)}`))

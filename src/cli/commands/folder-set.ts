@@ -1,8 +1,10 @@
-// `potluck folder set`: changes the settings of a shared folder. Retention applies to all machines, lean mode to this one.
+// `potluck folder set`: changes the settings of a shared folder. Retention applies to all machines, lean mode and the path to this one.
+import { resolve } from 'node:path'
 import type { FolderInfo } from '../../api/folders.ts'
 import { NodeError } from '../../home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { durationFlag } from '../typed-flags.ts'
+import { sayExisting } from './folder-checks.ts'
 
 export const leanFlag: [string, string] = [
   '--lean',
@@ -16,6 +18,7 @@ export const registerFolderSet: Register = (folder) =>
     summary: 'change the settings of a folder',
     flags: [
       ['--keep <time>', 'how long all machines keep earlier versions; older ones are deleted permanently'],
+      ['--path <directory>', 'move the folder on this machine, or find it where you have moved it'],
       leanFlag,
       ['--no-lean', 'store a copy of the files on this machine again'],
     ],
@@ -23,18 +26,24 @@ export const registerFolderSet: Register = (folder) =>
       'potluck folder set photos --keep 90d',
       "potluck folder set photos --keep '1 year'",
       'potluck folder set photos --lean',
+      'potluck folder set photos --path /mnt/big/photos',
     ],
     action: onPeer(async ({ peer, output, signal }, [name = ''], flags) => {
       const keepMs = durationFlag(output, '--keep', flags.keep)
       const lean = flags.lean as boolean | undefined
-      if (keepMs === undefined && lean === undefined)
+      const path = flags.path ? resolve(flags.path as string) : undefined
+      if (keepMs === undefined && lean === undefined && path === undefined)
         throw new NodeError('REQUEST_INVALID', 'nothing to change; give a setting such as --keep 90d')
-      const settings = await peer.folders.set(name, { keepMs, lean, signal })
+      const settings = await peer.folders.set(name, { keepMs, lean, path, signal })
+      const { directory } = settings
       const changed = [
         keepMs !== undefined && retentionText(settings),
         lean !== undefined && `lean mode is ${lean ? 'on' : 'off'} here`,
+        directory && `${directory.moved ? 'moved to' : 'is at'} ${directory.path}`,
       ]
       await output.result(settings, `${settings.name}  ${changed.filter(Boolean).join('; ')}`)
+      if (directory?.left) output.say(`${directory.from} is no longer synchronized, and still has files`)
+      if (directory) sayExisting(output, settings.name, directory)
     }),
   })
 

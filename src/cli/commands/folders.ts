@@ -11,7 +11,7 @@ import { define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { durationFlag } from '../typed-flags.ts'
 import { keyAdvice, readerLines, registerFolderAccess } from './folder-access.ts'
-import { checkLines, registerFolderChecks } from './folder-checks.ts'
+import { checkLines, registerFolderChecks, sayExisting } from './folder-checks.ts'
 import { copyLines } from './folder-copies.ts'
 import { registerFolderFiles } from './folder-files.ts'
 import { registerFolderLocal, warnMissing } from './folder-local.ts'
@@ -89,7 +89,8 @@ const registerOpenings: Register = (folder) => {
   define(folder, {
     name: 'open',
     args: '<name> [path]',
-    summary: 'synchronize a shared folder to this machine; existing files at the path are merged into it',
+    summary:
+      'synchronize a shared folder to this machine; existing files at the path are merged into it, and none is deleted',
     flags: [['--only <subpath...>', "keep only these paths here; 'folder select' changes them"], leanFlag, ...oneWay],
     examples: [
       'potluck folder open photos',
@@ -101,6 +102,7 @@ const registerOpenings: Register = (folder) => {
       const opened = await peer.folders.open(name, resolve(path), { only, lean, mode: modeOf(flags), signal })
       await output.result(opened, `${opened.name}  ${opened.path}`)
       warnMissing(output, opened.missing)
+      sayExisting(output, opened.name, opened)
     }),
   })
   define(folder, {

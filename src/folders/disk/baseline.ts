@@ -1,22 +1,33 @@
-// Works out which version of the folder each existing file is based on when a folder is opened over existing files. Without that,
-// the first scan would report stale files as new: deleted files would return and outdated ones would become conflicts. This only
-// fills the disk's index; scanning and writing then proceed as on a machine that was offline.
+// Compares the files that are already in a directory with the folder, before the first scan. Without that, deleted files would
+// return and old copies would displace current ones. It fills the disk's index, holds files and renames conflict copies as
+// existing.ts decides. It deletes nothing, and can be repeated after a crash.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
 import type { Turns } from '../../base/turns.ts'
-import { limits } from '../../core/limits.ts'
 import type { Table } from '../../core/ports.ts'
 import { discardingWriter } from '../../files/add/add.ts'
 import { AddRun } from '../../files/add/add-file.ts'
 import { defaultProfile } from '../../files/unixfs/profiles.ts'
 import { symlinkBlock } from '../../files/unixfs/unixfs.ts'
-import type { DiskOptions, Item, PathVersion, SharedLookup } from '../types.ts'
+import { ruleFileNames } from '../ignore/patterns.ts'
+import { machineOf } from '../map/entries.ts'
+import { nameBeside } from '../map/shown.ts'
+import { parseTag } from '../map/tags.ts'
+import type { Comparison, DiskOptions, HoldReason, PathVersion, SharedLookup } from '../types.ts'
+import { timeInName } from './asides.ts'
+import { baselineOver, closedIndex, pendingKey, type Relocation, relocationOf, saveIndex } from './closed-index.ts'
 import type { Damage } from './damage.ts'
-import { type Known, Memory, nameOf } from './known.ts'
+import { isUntouched } from './decide.ts'
+import { type Existing, fateOf, needsHash } from './existing.ts'
+import { type HeldFiles, unseen } from './held.ts'
+import { type Change, folderOf, type Known, type Memory, nameOf } from './known.ts'
 import type { LeftOut } from './left-out.ts'
-import { isHidden, type Looked, type Looking, looksAtOnce } from './looking.ts'
+import { diskLimits } from './limits.ts'
+import { isHidden, type Looked, type Looking, looksAtOnce, pathIn } from './looking.ts'
 import type { Root } from './root.ts'
 import type { Seen, UserFiles } from './user-files.ts'
+import { groupsOf } from './walk.ts'
 
 export interface BaselineDeps {
   files: UserFiles
@@ -26,7 +37,9 @@ export interface BaselineDeps {
   looking: Looking
   leftOut: LeftOut
   damage: Damage
+  held: HeldFiles
   turns: Turns
+  clock: Clock
 }
 
 interface Walk extends Abortable {
@@ -34,34 +47,17 @@ interface Walk extends Abortable {
   closed: Memory
   /** The index from before the folder was closed describes this very directory. */
   isSameRoot: boolean
+  /** Set if the user has said that the folder is here now. */
+  relocation: Relocation | undefined
 }
 
-const pendingKey = (diskId: string): string => `baseline/${diskId}`
-
-/** The index that a folder had on this machine when it was closed. */
-export function closedIndex(table: Table, folderId: string): Memory {
-  return new Memory(table, `closed.${folderId}`)
-}
-
-/** Keeps the index of a disk for the next baseline. One whose own baseline is unfinished leaves the earlier index in place. */
-export async function saveIndex(
-  { table, memory }: Pick<BaselineDeps, 'table' | 'memory'>,
-  diskId: string,
-  folderId: string,
-): Promise<void> {
-  if (table.get(pendingKey(diskId))) return await table.write([{ delete: pendingKey(diskId) }])
-  if (!memory.opening) return
-  const closed = closedIndex(table, folderId)
-  await closed.clear()
-  const batch: { known: Known }[] = []
-  for (const known of memory.all())
-    if (batch.push({ known }) >= limits.folderSmallEditsAtOnce) await closed.write(batch.splice(0))
-  await closed.write([...batch, { opening: memory.opening }])
-}
+/** `cid` is undefined if it was not needed, or the file cannot be read. */
+type Found = Looked & Existing & { cid: CID | undefined }
 
 export class Baseline {
   readonly #deps: BaselineDeps
   readonly #options: DiskOptions
+  #conflictCopies = 0
 
   constructor(deps: BaselineDeps, options: DiskOptions) {
     this.#deps = deps
@@ -69,22 +65,30 @@ export class Baseline {
   }
 
   /** Records durably that a newly opened disk needs a baseline. */
-  static async request(table: Table, { id, shared }: DiskOptions): Promise<void> {
-    if (shared) await table.write([{ put: pendingKey(id), value: Uint8Array.of(1) }])
+  static async request({ table, files }: Pick<BaselineDeps, 'table' | 'files'>, options: DiskOptions): Promise<void> {
+    if (!options.shared) return
+    const isEmpty = (await files.list(options.path).catch(() => undefined))?.names.length === 0
+    await table.write([{ put: pendingKey(options.id), value: Uint8Array.of(isEmpty ? 2 : 1) }])
+  }
+
+  get status(): Comparison {
+    return { isPending: this.#pending?.[0] === 1, conflictCopies: this.#conflictCopies }
   }
 
   /** Must finish before anything is scanned. Does nothing after it has finished once. */
   async establish({ signal }: Abortable): Promise<void> {
     const { table, memory, turns } = this.#deps
     const { id, shared } = this.#options
-    if (!shared || !this.#isPending) return
+    if (!shared || !this.#pending) return
+    if (this.status.isPending) await shared.untilListed({ signal })
     await turns.run(async () => {
-      if (!this.#isPending) return
+      if (!this.#pending) return
       await this.#deps.root.require()
-      const closed = closedIndex(table, shared.folderId)
-      const isSameRoot = Boolean(closed.opening?.mark) && closed.opening?.mark === memory.opening?.mark
-      await this.#walk('', { shared, closed, isSameRoot, signal })
-      await table.write([{ delete: pendingKey(id) }])
+      const [closed, relocation] = [closedIndex(table, shared.folderId), relocationOf(table, id)]
+      const hasSameMark = Boolean(closed.opening?.mark) && closed.opening?.mark === memory.opening?.mark
+      const isSameRoot = hasSameMark || relocation?.way === 'copy' || relocation?.way === 'rename'
+      await this.#walk('', { shared, closed, isSameRoot, relocation, signal })
+      await table.write(baselineOver(id))
       await closed.clear()
     })
   }
@@ -93,79 +97,129 @@ export class Baseline {
   async save(): Promise<void> {
     const { id, shared } = this.#options
     if (shared) await saveIndex(this.#deps, id, shared.folderId)
+    await this.#deps.table.write(baselineOver(id))
   }
 
-  get #isPending(): boolean {
-    return this.#deps.table.get(pendingKey(this.#options.id)) !== undefined
+  get #pending(): Uint8Array | undefined {
+    return this.#deps.table.get(pendingKey(this.#options.id))
   }
 
-  async #walk(directory: string, walk: Walk): Promise<void> {
-    const { files, root, looking, leftOut, memory } = this.#deps
+  /** Returns true if everything in the directory is held or left out. */
+  async #walk(directory: string, walk: Walk): Promise<boolean> {
+    const { files, root, looking, leftOut, memory, held } = this.#deps
     // The scan reports directories that cannot be read.
     const { names } = await files.list(root.at(directory)).catch(() => ({ names: [] as string[] }))
-    for (let from = 0; from < names.length; from += looksAtOnce) {
-      const some = names.slice(from, from + looksAtOnce)
+    for (const some of groupsOf(names, looksAtOnce)) {
       const versions = await walk.shared.versionsIn(directory, some)
-      const paths = some.map((name) => (directory === '' ? name : `${directory}/${name}`))
-      const familiar = paths.filter((path) => versions.get(nameOf(path))?.length || walk.closed.get(path))
-      const found: { known: Known }[] = []
-      const directories: string[] = []
-      for (const looked of await looking.at(familiar)) {
+      const isFamiliar = (path: string): boolean =>
+        Boolean(versions.get(nameOf(path))?.length || walk.closed.get(path) || walk.closed.hold(path))
+      const changes: Change[] = []
+      for (const looked of await looking.at(some.map((name) => pathIn(directory, name)).filter(isFamiliar))) {
         walk.signal?.throwIfAborted()
         if (isHidden(looked) || !looked.now || leftOut.has(looked.path, looked.now.kind === 'folder')) continue
-        if (looked.now.kind === 'folder') directories.push(looked.path)
-        const known = !looked.known && (await this.#baseOf(looked, versions.get(nameOf(looked.path))!, walk))
-        if (known) found.push({ known: this.#toBeRead(known) })
+        const isAllHeld = looked.now.kind !== 'folder' || (await this.#walk(looked.path, walk))
+        if (looked.known || held.has(looked.path)) continue
+        changes.push(...(await this.#changesFor(looked, versions.get(nameOf(looked.path))!, walk, isAllHeld)))
       }
-      if (found.length > 0) await memory.write(found)
-      for (const path of directories) await this.#walk(path, walk)
+      if (changes.length > 0) await memory.write(changes)
     }
+    return names.every((name) => held.has(pathIn(directory, name)) || leftOut.has(pathIn(directory, name), false))
+  }
+
+  async #changesFor(looked: Looked, retained: PathVersion[], walk: Walk, isAllHeld: boolean): Promise<Change[]> {
+    const { path, isMount, isJournal } = looked
+    const now = looked.now!
+    const last = walk.closed.get(path)
+    // A write that the shared state has never seen is missing there without having been deleted.
+    const closed = last?.tag !== undefined && last.seen.kind === now.kind && walk.shared.hasSeen(last.tag) && last
+    const hold = walk.isSameRoot || walk.relocation ? walk.closed.hold(path) : undefined
+    if (hold) return [{ hold }, ...(closed ? [{ known: closed }] : [])]
+    if (closed && walk.isSameRoot && !closed.isMount && !isMount)
+      return [walk.relocation && isUntouched(closed.seen, now) ? { known: closed } : this.#toBeRead(closed)]
+    // Some disks give their directories new marks after a power cut.
+    if (closed && (await this.#deps.damage.isRemnantOf(closed, now))) return [this.#toBeRead(closed)]
+    if (isJournal || now.kind === 'other') return []
+    const versions = closed ? [...retained, { item: closed.item, tag: closed.tag!, isCurrent: false }] : retained
+    const existing = { now, versions, hasAppeared: walk.isSameRoot && !last }
+    const cid = needsHash(existing)
+      ? await this.#hash(path, now, walk).catch(() => void walk.signal?.throwIfAborted())
+      : undefined
+    const found = { ...looked, ...existing, cid }
+    const fate = fateOf(existing, cid)
+    if (fate.is === 'new') return []
+    if (fate.is === 'different') return await this.#displace(found, 'different')
+    const { item, tag } = fate.version
+    const known = this.#toBeRead({ path, tag, item, seen: now, isMount })
+    // A conflict copy may be stored in the row of its original, where the scan would not find it.
+    if (fate.is === 'current') return parseTag(tag).row === nameOf(path) ? [] : [known]
+    if (fate.is === 'deleted')
+      return isAllHeld && !this.#wasMovedHere(fate.version, walk) ? this.#hold(found, 'deleted') : []
+    // The file has moved with its folder, and the version that replaces it here keeps it in the history.
+    const isLastSynchronized = closed && closed.item.type !== 'folder' && closed.item.cid.equals(cid)
+    if (walk.relocation && isLastSynchronized && retained.includes(fate.version)) return [known]
+    return await this.#displace(found, 'outdated')
+  }
+
+  /** Moving the files out of a running folder has deleted them everywhere. */
+  #wasMovedHere({ ended, item }: PathVersion, { relocation }: Walk): boolean {
+    if (relocation?.way !== 'find' || item.type === 'folder') return relocation?.way === 'find'
+    const isRecent = ended !== undefined && this.#deps.clock.nowMs() - ended.atMs < diskLimits.movedOutMs
+    return isRecent && ended.machine === machineOf({ writer: this.#options.id })
+  }
+
+  /** A receive-only disk lists the file as a local change. Without a writer, only the index can say what accepting replaces. */
+  #hold({ path, now, cid, versions, isMount }: Found, reason: HoldReason): Change[] {
+    const { mode } = this.#options
+    const hold = { path, reason, seen: now, cid }
+    const current = mode === 'send' ? versions.find(({ isCurrent }) => isCurrent) : undefined
+    if (!current) return mode === 'receive' ? [] : [{ hold }]
+    const { item, tag } = current
+    return [{ hold }, { known: { path, tag, item, seen: { ...unseen, kind: item.type }, isMount } }]
+  }
+
+  /** Frees a path for the folder's version, or holds the file where it cannot be renamed safely. */
+  async #displace(found: Found, reason: 'outdated' | 'different'): Promise<Change[]> {
+    const { files, root, memory, looking, leftOut, clock } = this.#deps
+    const { path, now, cid } = found
+    // Under another name, ignore rules would not apply until they are shared.
+    if (this.#options.mode === 'receive' || ruleFileNames.includes(path)) return []
+    if (now.kind === 'folder') await this.#holdBelow(path)
+    const tail = `conflict of ${machineOf({ writer: this.#options.id })}, ${timeInName(clock.nowMs())}`
+    const copy = pathIn(folderOf(path), nameBeside(nameOf(path), tail))
+    const isMovable = this.#options.mode === 'both' && now.kind !== 'folder' && found.journals.paths.length === 0
+    if (!isMovable || !leftOut.tracked.has(copy) || (await looking.inUse([found])).size > 0)
+      return this.#hold(found, reason)
+    // The folder has an outdated file's content already. Git cannot use a conflict copy before it is shared and repaired.
+    const isShared = reason === 'different' || path.split('/').includes('.git')
+    if (!isShared) await memory.write([{ hold: { path: copy, reason, seen: now, cid } }])
+    if (!(await files.move(root.at(path), root.at(copy)).catch(() => false)))
+      return [{ released: copy }, ...this.#hold(found, reason)]
+    if (isShared) this.#conflictCopies++
+    return []
+  }
+
+  /** Sharing anything below a directory would take its name from the folder's file. */
+  async #holdBelow(directory: string): Promise<void> {
+    const { files, root, looking, leftOut, memory } = this.#deps
+    const { names } = await files.list(root.at(directory)).catch(() => ({ names: [] as string[] }))
+    const holds: Change[] = []
+    for (const looked of await looking.at(names.map((name) => pathIn(directory, name)))) {
+      if (isHidden(looked) || !looked.now || leftOut.has(looked.path, looked.now.kind === 'folder')) continue
+      if (looked.now.kind === 'folder') await this.#holdBelow(looked.path)
+      holds.push({ hold: { path: looked.path, reason: 'different', seen: looked.now, cid: undefined } })
+    }
+    if (holds.length > 0) await memory.write(holds)
   }
 
   /** Makes the scan read a file, because its blocks may be in no store. A receive-only disk stores nothing it finds. */
-  #toBeRead(known: Known): Known {
-    if (this.#options.mode === 'receive' || known.seen.kind === 'folder') return known
-    return { ...known, seen: { ...known.seen, changedMs: 0 } }
+  #toBeRead(known: Known): Change {
+    if (this.#options.mode === 'receive' || known.seen.kind === 'folder') return { known }
+    return { known: { ...known, seen: { ...known.seen, changedMs: 0 } } }
   }
 
-  async #baseOf(looked: Looked, versions: readonly PathVersion[], walk: Walk): Promise<Known | undefined> {
-    const { path, isMount } = looked
-    const now = looked.now!
-    const closed = walk.closed.get(path)
-    const all = [...versions]
-    // A write that the shared state has never seen is missing there without having been deleted.
-    if (closed?.tag !== undefined && closed.seen.kind === now.kind && walk.shared.hasSeen(closed.tag)) {
-      if (walk.isSameRoot && !closed.isMount && !isMount) return closed
-      // Some disks give their directories new marks after a power cut.
-      if (await this.#deps.damage.isRemnantOf(closed, now)) return closed
-      all.push({ item: closed.item, tag: closed.tag, isCurrent: false })
-    }
-    const candidates = all.filter(({ item }) => mayBeCopyOf(item, now, walk.isSameRoot))
-    if (candidates.every(({ isCurrent }) => isCurrent)) return undefined
-    // The scan reports files that cannot be read, and one that is being written is not stale.
-    const cid = await this.#hash(path, now, walk).catch(() => walk.signal?.throwIfAborted())
-    const matches = candidates.filter(({ item }) => item.type === 'folder' || item.cid.equals(cid))
-    if (!matches[0] || matches.some(({ isCurrent }) => isCurrent)) return undefined
-    return { path, tag: matches[0].tag, item: matches[0].item, seen: now, isMount }
-  }
-
-  async #hash(path: string, { kind }: Seen, { signal }: Abortable): Promise<CID | undefined> {
+  async #hash(path: string, { kind }: Seen, { signal }: Abortable): Promise<CID> {
     const { files, root } = this.#deps
-    if (kind === 'folder') return undefined
     if (kind === 'link') return symlinkBlock(defaultProfile, await files.readLink(root.at(path))).cid
     return (await files.add(new AddRun(discardingWriter, { profile: defaultProfile, signal }), root.at(path))).cid
   }
-}
-
-/**
- * Copying often resets modification times, so equal content normally suffices. It proves nothing for an empty file, or for one
- * that is known to have appeared while the folder was closed.
- */
-function mayBeCopyOf(item: Item, now: Seen, hasAppeared: boolean): boolean {
-  if (item.type !== now.kind) return false
-  if (item.type !== 'file') return !hasAppeared
-  if (item.sizeBytes !== now.sizeBytes) return false
-  if (hasAppeared) return item.mtimeMs === now.mtimeMs
-  // FAT and archives round times to two seconds.
-  return item.sizeBytes > 0 || Math.abs(item.mtimeMs - now.mtimeMs) < 2_000
 }

@@ -69,7 +69,7 @@ export class Disk implements FolderDisk {
     await memory.migrate()
     const now = memory.opening ? undefined : await deps.files.look(options.path)
     if (now || !new Selection(memory.selection.tracked).includes(new Selection(options.only)))
-      await Baseline.request(deps.table, options)
+      await Baseline.request(deps, options)
     if (isLean(options)) await memory.setLean(true)
     await recordSelection(memory, options.only)
     if (now) await memory.write([{ opening: { device: now.device, mark: now.mark } }])
@@ -205,6 +205,7 @@ export class Disk implements FolderDisk {
       pending: this.#finding.pending,
       localChanges: localChanges.shown,
       held: this.#deps.held.shown,
+      comparison: this.#baseline.status,
       scannedAtMs: this.#scanning.last?.atMs,
       rehashedAtMs: this.#memory.rehash.doneAtMs,
       volumes: volumes.all,
@@ -259,6 +260,10 @@ export class Disk implements FolderDisk {
     const signal = this.#untilClosed(options)
     const isBusy = (): boolean => !this.#scanning.isScanned || state.done !== state.root || this.#writing.isBusy
     while (isBusy() && (this.#paused ?? this.#failure) === undefined) await sleep(clock, times.folderDiskLookMs, signal)
+  }
+
+  async hasRoot(): Promise<boolean> {
+    return !this.#baseline.status.isPending && (await this.#root.require().then(Boolean, () => false))
   }
 
   wasRemoved(): Promise<boolean> {

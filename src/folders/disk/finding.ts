@@ -13,6 +13,7 @@ import { type Edit, type FolderMode, type FolderState, unappliedKinds } from '..
 import type { Damage } from './damage.ts'
 import { databaseOf } from './databases.ts'
 import { isRacy, isSameContent, isSameItem, isSameLook, isUntouched } from './decide.ts'
+import { isOwnConflictCopy } from './existing.ts'
 import { Growing } from './growing.ts'
 import { type HeldFiles, isStillHeld } from './held.ts'
 import { type Change, folderOf, type Known } from './known.ts'
@@ -32,6 +33,7 @@ export interface FindingDeps extends WalkDeps, ReadingDeps {
   state: FolderState
   store: DiskStore
   mode: FolderMode
+  writer: string
   damage: Damage
   localChanges: LocalChanges
   held: HeldFiles
@@ -269,7 +271,9 @@ export class Finding {
       if (old && this.#isSharedParent({ path: old.path, known: old }) && renamed.get(looked.path)!.isVacated)
         parents.push({ path: old.path, before: old.tag, now: undefined })
       const before = item?.type !== 'folder' && this.#isSharedParent(looked) ? undefined : looked.known?.tag
-      return { path: looked.path, before, now: item, from: old && { path: old.path, tag: old.tag! } }
+      const isCopy = !old && isOwnConflictCopy(looked, this.#deps.writer)
+      const copyOfMs = isCopy ? Math.max(0, Math.round(this.#deps.clock.nowMs())) : undefined
+      return { path: looked.path, before, now: item, copyOfMs, from: old && { path: old.path, tag: old.tag! } }
     })
     return [...edits, ...parents]
   }

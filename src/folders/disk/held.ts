@@ -59,6 +59,9 @@ export class HeldFiles {
       // The file is read again, because its blocks may be in no store.
       if (item && item.type !== 'folder')
         changes.push({ known: { path, tag, item, seen: { ...hold.seen!, changedMs: 0 }, isMount: false } })
+      // A directory that the folder has only through its contents keeps its local mode, which is then shared.
+      else if (item && tag?.startsWith('@'))
+        changes.push({ known: { path, tag, item, seen: { ...hold.seen!, mode: item.mode }, isMount: false } })
       await memory.write(changes)
     })
   }
@@ -96,7 +99,7 @@ export class HeldFiles {
 }
 
 /** Matches no real file. */
-const unseen = { sizeBytes: 0, mode: 0, mtimeMs: 0, mark: '', changedMs: 0, device: 0 }
+export const unseen = { sizeBytes: 0, mode: 0, mtimeMs: 0, mark: '', changedMs: 0, device: 0 }
 
 /** True if an item, or its absence, is known to be what was held. Pure. */
 function isHeldContent({ seen, cid }: Hold, item: Item | undefined): boolean {

@@ -32,4 +32,8 @@ export const diskLimits = {
   databaseMovesKept: 10_000,
   /** Levels that are searched for something to share in a directory that has only directories and ignored files. */
   leftoverLevelsMax: 16,
+  /** Files that this machine deleted so recently, and that are at the folder's new path, were moved there. */
+  movedOutMs: 24 * 3_600_000,
+  /** Passes over a folder that is being copied to another disk. One that changes during each of them is in use. */
+  copyPassesMax: 4,
 } as const

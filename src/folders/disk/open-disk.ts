@@ -1,15 +1,20 @@
-// Opens a folder's disk on the real file system, and makes its directory the first time. The simulator and tests
-// give `Disk.open` a file system in memory instead.
-import { join, resolve } from 'node:path'
-import { makeFolders, realPath } from '../../files/system/disk.ts'
+// Opens a folder's disk on the real file system: it finishes a move of the folder, and makes its directory the first time. The
+// simulator and tests give `Disk.open` a file system in memory instead.
+import { dirname, join, resolve } from 'node:path'
+import { limits } from '../../core/limits.ts'
+import { describe, makeFolders, realPath, rename, syncPath } from '../../files/system/disk.ts'
 import type { DiskOptions, FolderDisk } from '../types.ts'
+import { closedIndex, type Relocation, relocationOf, saveIndex, setRelocation } from './closed-index.ts'
 import { Disk } from './disk.ts'
 import { Memory } from './known.ts'
 import type { DiskDeps } from './parts.ts'
+import { finishCopy } from './tree-copy.ts'
 import { userFiles } from './user-files.ts'
+import { groupsOf } from './walk.ts'
 
-/** Opens a folder on the disk; makes it the first time. Throws what the disk throws. */
+/** Throws what the disk throws. */
 export async function openDisk(deps: DiskDeps, options: DiskOptions): Promise<FolderDisk> {
+  await finishRelocation(deps, options)
   // One that was there and is not now is missing, and not empty.
   if (!new Memory(deps.table, options.id).opening) await makeFolders(options.path)
   const asides = join(deps.home, 'replaced', options.id)
@@ -17,4 +22,43 @@ export async function openDisk(deps: DiskDeps, options: DiskOptions): Promise<Fo
   const path = await realPath(options.path).catch(() => resolve(options.path))
   const parts = { files: userFiles(deps), asides, home: await realPath(deps.home) }
   return await Disk.open({ ...deps, ...parts }, { ...options, path })
+}
+
+/**
+ * The index is given up before any file moves. Wherever the folder is opened after a crash or a failure, a missing file is then
+ * fetched, and not taken for a deletion.
+ */
+async function finishRelocation(deps: DiskDeps, { id, path, shared }: DiskOptions): Promise<void> {
+  const { table } = deps
+  const relocation = relocationOf(table, id)
+  if (!relocation || !shared) return
+  const memory = new Memory(table, id)
+  const isAt = (step: Relocation['step']): boolean => relocationOf(table, id)?.step === step
+  const goTo = (step: Relocation['step']): Promise<void> => table.write([setRelocation(id, { ...relocation, step })])
+  if (isAt('save')) await saveIndex({ table, memory }, id, shared.folderId).then(() => goTo('clear'))
+  if (isAt('clear')) await memory.clear().then(() => goTo('move'))
+  // The move has failed, and the folder is opened where it was.
+  if (relocation.to !== path) return await table.write([setRelocation(id, undefined)])
+  if (!isAt('move')) return
+  const { from, to, way } = relocation
+  if (way === 'copy') await finishCopy(from, to)
+  if (way === 'rename' && (await describe(from))) {
+    await makeFolders(dirname(to))
+    await rename(from, to)
+    await syncPath(dirname(to))
+  }
+  await moveLocations(deps, closedIndex(table, shared.folderId), relocation)
+  await goTo('compare')
+}
+
+/** A lean folder's blocks are in its files. One that is only at the old path keeps its locations, and is copied from there. */
+async function moveLocations({ store }: DiskDeps, index: Memory, { from, to }: Relocation): Promise<void> {
+  const located = index.all().filter(({ path }) => store.references.hasFile(join(from, path)))
+  for (const some of groupsOf(located, limits.folderEditsAtOnce))
+    await Promise.all(
+      some.map(async ({ path, seen }) => {
+        const now = await describe(join(to, path)).catch(() => undefined)
+        if (now?.size === seen.sizeBytes) await store.references.move(join(from, path), join(to, path))
+      }),
+    )
 }

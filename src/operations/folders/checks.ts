@@ -1,9 +1,13 @@
 // Scanning and reverting a folder's disk on request, and the results of its checks as the API shows them.
-import type { HeldInfo } from '../../api/folder-held.ts'
+import type { ExistingFiles, HeldInfo } from '../../api/folder-held.ts'
 import type { FolderInfo } from '../../api/folders.ts'
 import type { PeerFolders } from '../../api/operations.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { type Clock, sleep } from '../../base/clock.ts'
+import { times } from '../../core/times.ts'
 import { FoldersError } from '../../folders/errors.ts'
 import { holdExplanations } from '../../folders/held-text.ts'
+import { folderLimits } from '../../folders/limits.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { DiskStatus, Held, Loss } from '../../folders/types.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -67,7 +71,27 @@ function requireMatch(files: number, paths: readonly string[] | undefined): void
     )
 }
 
-export function shownHeld({ reasons, ...held }: Held): HeldInfo {
+/** Waits a moment for the comparison of a newly opened folder with the files that were in its directory. */
+export async function comparisonOf(
+  { clock }: { clock: Clock },
+  current: () => OpenFolder | undefined,
+  { signal }: Abortable,
+): Promise<ExistingFiles> {
+  const untilMs = clock.monotonicMs() + folderLimits.comparisonMs
+  for (;;) {
+    const { held, comparison, state } = current()?.disk.status() ?? {}
+    const { isPending = false, conflictCopies = 0 } = comparison ?? {}
+    if (!isPending || state === 'paused' || clock.monotonicMs() >= untilMs)
+      return {
+        ...(held && { held: shownHeld(held) }),
+        ...(conflictCopies > 0 && { conflictCopies }),
+        ...(isPending && { comparing: true }),
+      }
+    await sleep(clock, times.folderDiskLookMs, signal)
+  }
+}
+
+function shownHeld({ reasons, ...held }: Held): HeldInfo {
   return { ...held, reasons: reasons.map((one) => ({ ...one, why: holdExplanations[one.reason] })) }
 }
 

@@ -29,13 +29,14 @@ import { type AccessDeps, folderAccess, sharePrivate, shownReaders } from './acc
 import { requireChoice, requireFlag, withFolderArguments } from './arguments.ts'
 import { folderBatches } from './batches.ts'
 import { folderBrowse } from './browse.ts'
-import { folderChecks, shownChecks } from './checks.ts'
+import { comparisonOf, folderChecks, shownChecks } from './checks.ts'
 import { requireReplicated } from './copies.ts'
 import { folderFiles } from './files.ts'
 import { changeOf, folderHistory, timeOf } from './history.ts'
 import { Listings } from './listings.ts'
 import { localOptions, readSelection, selectionIn, withDirectory } from './local-options.ts'
 import { type FolderReadsDeps, folderReads } from './reads.ts'
+import { relocateIfAsked } from './relocate.ts'
 
 import { type FolderUploadsDeps, folderUploads } from './uploads.ts'
 
@@ -98,13 +99,15 @@ function openings(deps: Deps): Pick<PeerFolders, 'create' | 'share' | 'open' | '
           lean,
           signal,
         })
-        return { name: folder.options.name, path: real, ...(selection && { missing: selection.missing }) }
+        const existing = await comparisonOf(deps, () => needFolders().get(name), { signal })
+        return { name: folder.options.name, path: real, ...(selection && { missing: selection.missing }), ...existing }
       }),
-    set: (name, { keepMs: given, lean, ...options } = {}) =>
+    set: (name, { keepMs: given, lean, path, ...options } = {}) =>
       operations.run(options, async (signal) => {
         const folders = needFolders()
         requireFlag('lean', lean)
-        if (lean === undefined || given !== undefined) validKeepMs(given)
+        if ((lean ?? path) === undefined || given !== undefined) validKeepMs(given)
+        const directory = await relocateIfAsked(deps, name, path, { ...options, signal })
         if (lean !== undefined) {
           withDirectory(folders.need(name))
           await folders.configure(name, { lean }, { signal })
@@ -115,6 +118,7 @@ function openings(deps: Deps): Pick<PeerFolders, 'create' | 'share' | 'open' | '
           name,
           ...(folder ? retentionOf(folder) : period(validKeepMs(given))),
           ...(lean !== undefined && { lean }),
+          ...(directory && { directory }),
         }
       }),
   }
