@@ -667,7 +667,7 @@ export const limits = {
   /** Changes and conflicts of a folder that its status shows. */
   folderChangesShown: 10,
   folderConflictsShown: 1_000,
-  /** Writers of one folder: each machine is one, and one more after each time that its home was restored. */
+  /** Writers of one folder: each machine is one, and adds some for runs in which it could not reach all members. */
   folderWritersMax: 10_000,
   /** Changes on a disk that are taken into a folder, or written out, at a time: a commit costs as much for one as for many. */
   folderEditsAtOnce: 1_000,

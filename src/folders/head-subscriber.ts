@@ -9,12 +9,14 @@ import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import type { Arrival } from './arrival.ts'
+import { EarlierStates } from './earlier-states.ts'
 import { FoldersError } from './errors.ts'
 import { folderLimits } from './limits.ts'
 import type { OpenFolderOptions } from './open-options.ts'
 import type { FolderRecords, Head } from './records.ts'
 import type { Retention } from './retention.ts'
 import type { SharedState } from './state.ts'
+import type { Writers } from './writers.ts'
 
 interface Deps {
   records: FolderRecords
@@ -29,6 +31,9 @@ interface Folder {
   readonly arrival: Arrival
   readonly retention: Retention
   readonly others: readonly Head[]
+  readonly writers: Writers
+  readonly access: 'write' | 'read' | 'none'
+  readonly isPrivate: boolean
 }
 
 /** The heads whose states count, with those states as their roots. Of a private folder only grouped states of writers do. */
@@ -60,6 +65,7 @@ export class HeadSubscriber implements Worker {
   readonly #formerDueMs = new Map<PeerId, number>()
   /** Merges in progress, by state. */
   readonly #joining = new Map<string, SharedWork<void>>()
+  readonly #earlier: EarlierStates
   #keptAtMs = Number.NEGATIVE_INFINITY
   #isAskDue = false
   #askedAtMs = Number.NEGATIVE_INFINITY
@@ -72,6 +78,7 @@ export class HeadSubscriber implements Worker {
     this.#folder = folder
     this.#heads = heads
     this.#ids = ids
+    this.#earlier = new EarlierStates(deps.clock)
   }
 
   onWork(wake: () => void): void {
@@ -99,7 +106,7 @@ export class HeadSubscriber implements Worker {
     const { records } = this.#deps
     const silent = new Set(this.#heads.keys())
     for (const id of this.#ids)
-      for (const head of await records.heads(id, { signal, unreached })) {
+      for (const head of await records.heads(id, { signal, unreached, onAny: (head) => this.#noteOwn(head) })) {
         silent.delete(head.peer)
         this.heard(head.peer, head, wake)
       }
@@ -107,6 +114,12 @@ export class HeadSubscriber implements Worker {
     for (const peer of silent)
       for (const id of this.#ids) if (await records.hasClosed(id, peer, { signal })) this.heard(peer, undefined, wake)
     await this.#folder.retention.refresh(this.#ids, { signal })
+  }
+
+  #noteOwn({ peer, root, grouped }: Head): void {
+    const { access, isPrivate } = this.#folder
+    const state = isPrivate ? grouped : root
+    if (state && peer === this.#deps.membership.self && access === 'write') this.#earlier.note(state)
   }
 
   /** Merges the newest states that can be reached. Throws FOLDER_PAUSED if there is a state and none can be. */
@@ -209,6 +222,7 @@ export class HeadSubscriber implements Worker {
       this.#folder.others.every(
         ({ root, files, keeps }) => keeps === 'nothing' || (files === 0 && `${root}` === this.#folder.state.root),
       )
+    let unreached: Set<PeerId> | undefined
     if (
       this.#isAskDue ||
       clock.monotonicMs() - this.#askedAtMs >= (isCalm() ? times.folderHeadsEveryMs : times.folderAgainMs)
@@ -216,9 +230,11 @@ export class HeadSubscriber implements Worker {
       this.#isAskDue = false
       // A step that woke its own worker and then failed would be repeated without a pause.
       let isHeard = false
-      await this.ask(signal, () => {
+      const hear = (): void => {
         isHeard = true
-      })
+      }
+      unreached = new Set()
+      await this.ask(signal, hear, unreached)
       if (isHeard) this.#wake()
       this.#askedAtMs = clock.monotonicMs()
     }
@@ -239,7 +255,17 @@ export class HeadSubscriber implements Worker {
       }
     }
     if (this.#failure || this.#heads.size === 0 || !this.#folder.state.cid) await this.#joinKept(signal)
+    await this.#earlier.merge(this.#folder.state, signal)
+    if (unreached?.size === 0 && this.#hasMergedAll()) this.#folder.writers.confirm()
     return { next: 'later', delayMs: this.#failure || !isCalm() ? times.folderAgainMs : times.folderHeadsEveryMs }
+  }
+
+  /** A machine that is alone may have been rolled back to a time before it had a cluster. */
+  #hasMergedAll(): boolean {
+    const { membership } = this.#deps
+    const others = membership.view().members.filter(({ peer }) => peer !== membership.self)
+    const isComplete = others.length > 0 && !others.some(({ peer }) => this.#isAway(peer))
+    return isComplete && !this.#failure && this.#earlier.areMerged
   }
 
   /** A machine may be lost with its last change, or all have closed the folder: what members keep of it is there all the same. */

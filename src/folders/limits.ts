@@ -7,6 +7,12 @@ export const folderLimits = {
   absentHeadMs: 3_000,
   /** How often the last state of a former member is looked for. It may have been lost with that machine. */
   formerHeadMs: 3_600_000,
+  /** Writers that one machine adds to a folder. Each takes about 25 bytes in every state block. */
+  ownWritersMax: 256,
+  /** A jump of the clock that starts a new run. After a shorter one, the versions in the map reveal a repeated dot. */
+  writerJumpMs: 86_400_000,
+  /** States of this machine's earlier runs that wait to be merged. Each rollback leaves one. */
+  earlierStatesMax: 16,
   /** Between the heads of successive commits. Each makes every other machine merge. */
   committedHeadMs: 1_000,
   /** How long a write waits for its head to be published. The write is durable either way. */

@@ -5,6 +5,7 @@ import { withDeadline } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
+import type { Random } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
 import { WorkerLoop } from '../base/worker.ts'
 import { CoreError } from '../core/block.ts'
@@ -18,7 +19,6 @@ import { HeadPublisher } from './head-publisher.ts'
 import { HeadSubscriber, type MergeGaps } from './head-subscriber.ts'
 import { noDisk, pausedDisk } from './idle-disks.ts'
 import { folderLimits } from './limits.ts'
-import { writerPrefix } from './map/entries.ts'
 import type { State } from './map/types.ts'
 import { keepsOf, type OpenFolderOptions } from './open-options.ts'
 import type { Head } from './records.ts'
@@ -30,6 +30,7 @@ import { SharedState, type StateDeps } from './state.ts'
 import { StateLookup } from './state-lookup.ts'
 import { keptState } from './state-roots.ts'
 import type { DiskOptions, FolderDisk, FolderState } from './types.ts'
+import { isDiskWriter, Writers } from './writers.ts'
 
 export interface OpenFolderDeps extends Omit<StateDeps, 'sources' | 'isSafe'>, ReplicationDeps, RetentionDeps {
   openDisk: (state: FolderState, options: DiskOptions) => Promise<FolderDisk>
@@ -37,6 +38,7 @@ export interface OpenFolderDeps extends Omit<StateDeps, 'sources' | 'isSafe'>, R
   machine: () => string
   /** What this machine may do with the folders; default: write. It does not change while they are open. */
   access?: 'write' | 'read' | 'none'
+  random: Random
   clock: Clock
   log: Log
 }
@@ -56,6 +58,7 @@ export class OpenFolder implements AsyncDisposable {
   readonly disk: FolderDisk
   readonly retention: Retention
   readonly arrival: Arrival
+  readonly writers: Writers
   readonly replication: FolderReplication
   /** The members know the folder. Undefined while they have not been asked; in another cluster they do not. */
   isKnown: boolean | undefined
@@ -70,7 +73,7 @@ export class OpenFolder implements AsyncDisposable {
   private constructor(
     deps: OpenFolderDeps,
     options: OpenFolderOptions,
-    parts: { state: SharedState; disk: FolderDisk; heads: Map<PeerId, Head>; scope: Scope; arrival: Arrival },
+    parts: Pick<OpenFolder, 'state' | 'disk' | 'arrival' | 'writers'> & { heads: Map<PeerId, Head>; scope: Scope },
   ) {
     this.#deps = deps
     this.options = options
@@ -79,7 +82,9 @@ export class OpenFolder implements AsyncDisposable {
     this.access = deps.access ?? 'write'
     this.disk = parts.disk
     this.arrival = parts.arrival
+    this.writers = parts.writers
     this.retention = new Retention(deps, options)
+    this.state.keepMs = () => Math.min(options.keepMs, this.retention.keepMs)
     this.#heads = parts.heads
     this.#scope = parts.scope
     this.#subscriber = new HeadSubscriber(deps, this, parts.heads, this.#ids)
@@ -99,16 +104,15 @@ export class OpenFolder implements AsyncDisposable {
     const sources = () => peersOf(deps.membership, heads.values())
     let folder: OpenFolder | undefined
     const isSafe = async (state: State) => (await folder?.replication.isSafe(state)) ?? false
-    // The random tail identifies the writer; the name before it follows when the machine is renamed.
-    const tail = (options.author ?? options.writer).replace(/^.*~/, '~')
-    const author = () => writerPrefix(deps.machine()) + tail
+    const writers = before?.writers.reopened(options) ?? new Writers(deps, options)
+    if (isNew) writers.confirm()
     const id = options.isView ? viewStateId(options.id) : options.id
     const state = await SharedState.open(
       { ...deps, sources, isSafe },
-      { ...options, id, author, keeps: keepsOf(options) },
+      { ...options, id, writers, keeps: keepsOf(options) },
     )
     scope.defer(() => state.close())
-    const hasScanned = state.done !== undefined || state.state.vector.has(author())
+    const hasScanned = state.done !== undefined || state.state.vector.keys().some((one) => isDiskWriter(options, one))
     const hasArrived = before !== undefined && before.options.path !== undefined && before.arrival.isComplete
     const arrival = new Arrival(deps.clock, isNew || hasScanned || hasArrived)
     const shared = new StateLookup(state, options.id, arrival, async (how) =>
@@ -123,7 +127,7 @@ export class OpenFolder implements AsyncDisposable {
         ? noDisk
         : scope.use(await deps.openDisk(state, { ...options, mode, path, id: options.writer, shared, keeper }))
     const disk = deps.access === 'none' ? pausedDisk(opened, revokedText) : isPaused ? pausedDisk(opened) : opened
-    const parts = { state, disk, heads, arrival, scope: scope.move() }
+    const parts = { state, disk, heads, arrival, writers, scope: scope.move() }
     folder = new OpenFolder(deps, options, parts)
     folder.isKnown = before?.isKnown
     folder.follow([options.id, ...ids])

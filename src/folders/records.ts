@@ -129,6 +129,13 @@ export function keepMsIn(defined: readonly Uint8Array[], changed: readonly Uint8
   return periods.length > 0 ? Math.max(...periods.map(({ keepMs }) => keepMs)) : undefined
 }
 
+export interface HeadsOptions extends Abortable {
+  /** Members that did not answer are added. */
+  unreached?: Set<PeerId> | undefined
+  /** Also gets the heads that are not a machine's last. */
+  onAny?: (head: Head) => void
+}
+
 export type RecordAccess = Pick<Records, 'get' | 'put' | 'remove' | 'list' | 'watch'>
 
 /** The version of a record that nobody has written. */
@@ -144,6 +151,8 @@ export class FolderRecords {
   readonly #records: RecordAccess
   /** By key, the version that this peer wrote last. */
   readonly #versions = new Map<string, string>()
+  /** By key, heads of this peer that `tell` has replaced without having written them, until `heads` reports them. */
+  readonly #replaced = new Map<string, Head[]>()
 
   constructor(records: RecordAccess) {
     this.#records = records
@@ -230,13 +239,15 @@ export class FolderRecords {
     return found === 'unreached' ? undefined : !found?.ids.includes(id)
   }
 
-  /** What all machines say that have it open. Members that did not answer are added to `unreached`. */
-  async heads(
-    id: string,
-    { signal, unreached }: Abortable & { unreached?: Set<PeerId> | undefined } = {},
-  ): Promise<Head[]> {
+  /** What all machines say that have it open. */
+  async heads(id: string, { signal, unreached, onAny }: HeadsOptions = {}): Promise<Head[]> {
     const found: Head[] = []
-    for await (const record of this.#all(`${headPrefix}${id}/`, signal, unreached)) found.push(...headsIn(record))
+    for await (const record of this.#all(`${headPrefix}${id}/`, signal, unreached)) {
+      found.push(...headsIn(record).slice(0, 1))
+      if (!onAny) continue
+      for (const head of [...headsIn(record), ...(this.#replaced.get(record.key) ?? [])]) onAny(head)
+      this.#replaced.delete(record.key)
+    }
     return found
   }
 
@@ -245,7 +256,8 @@ export class FolderRecords {
     return isClosed(await this.#records.get(`${headPrefix}${id}/${peer}`, options))
   }
 
-  async tell(id: string, head: Head, options: Abortable = {}): Promise<void> {
+  /** Returns the heads of earlier runs that it has replaced. */
+  async tell(id: string, head: Head, options: Abortable = {}): Promise<Head[]> {
     const key = `${headPrefix}${id}/${head.peer}`
     const put = async (context: string | undefined) => {
       const written = await this.#records.put(key, encodeHead(head), {
@@ -255,8 +267,13 @@ export class FolderRecords {
       this.#versions.set(key, written.version)
       return written.siblings.length
     }
-    // What it said before a crash, and had not seen when it spoke again, would stand beside it for ever.
-    if ((await put(this.#versions.get(key))) > 1) await put(undefined)
+    if (this.#versions.has(key) && (await put(this.#versions.get(key))) <= 1) return []
+    // What it said before a crash or a rollback would stand beside it for ever.
+    const found = await this.#records.get(key, options)
+    const replaced = headsIn(found)
+    this.#replaced.set(key, [...replaced, ...(this.#replaced.get(key) ?? [])].slice(0, limits.recordSiblingsMax))
+    if ((await put(found.context)) > 1) this.#versions.delete(key)
+    return replaced
   }
 
   async untell(id: string, peer: PeerId, options: Abortable = {}): Promise<void> {
@@ -293,7 +310,7 @@ export class FolderRecords {
    */
   onHead(id: string, listener: (peer: PeerId, head: Head | undefined) => void): () => void {
     return this.#records.watch(`${headPrefix}${id}/`, (found) => {
-      for (const head of headsIn(found)) listener(head.peer, head)
+      for (const head of headsIn(found).slice(0, 1)) listener(head.peer, head)
       if (isClosed(found)) listener(peerOf(found), undefined)
     })
   }
@@ -337,13 +354,13 @@ function definitionOf({ key, siblings, context }: Found): Definition | undefined
   }
 }
 
-/** The last that a machine said; what another one says in its name would count as a copy that nobody has. */
+/** What a machine said, the last first; what another one says in its name would count as a copy that nobody has. */
 function headsIn(found: Found): Head[] {
   const peer = peerOf(found)
   const all = ownIn(found).flatMap(({ value }) =>
     value ? decoded(heads, value).map((head) => ({ peer, ...head })) : [],
   )
-  return all.sort((a, b) => b.atMs - a.atMs).slice(0, 1)
+  return all.sort((a, b) => b.atMs - a.atMs)
 }
 
 function isClosed(found: Found): boolean {

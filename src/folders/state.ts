@@ -27,20 +27,17 @@ import { editAndFollow, joinAndFollow } from './map/stranded.ts'
 import type { Directory, State } from './map/types.ts'
 import type { StateDeps } from './state-deps.ts'
 import { type RootsOptions, StateRoots } from './state-roots.ts'
-import { Told, unusedWriter, withoutFuture } from './told.ts'
+import { Told, withoutFuture } from './told.ts'
 import type { Changes, ChangesOptions, Edit, FolderState, Item } from './types.ts'
+import { type WriteKind, type Writers, writerOf } from './writers.ts'
 
 export type { StateDeps }
 
-export interface StateOptions extends RootsOptions {
-  /** Under which this machine writes; nobody else does. Undefined: `writer`. */
-  author?: (() => string) | undefined
-}
+export type StateOptions = RootsOptions & { writers?: Writers }
 
 export class SharedState implements FolderState {
   readonly #deps: StateDeps
-  readonly #id: string
-  readonly #author: () => string
+  readonly #options: StateOptions
   readonly #turns = new Turns()
   readonly #listeners: Listeners<void>
   readonly #bringing: Bringing
@@ -56,6 +53,8 @@ export class SharedState implements FolderState {
   requireUpgraded: (feature: string, options: Abortable) => Promise<void> = async () => {}
   /** Whether edits that crossed a rename are moved to the new name, which is a write of this machine. */
   followsRenames = true
+  /** The retention period. */
+  keepMs: () => number = () => 0
   readonly told = new Told()
   #state: State
   #cid: CID | undefined
@@ -69,12 +68,11 @@ export class SharedState implements FolderState {
   #isClosed = false
 
   private constructor(deps: StateDeps, options: StateOptions, cid: CID | undefined, state: State) {
-    const { id, writer, author = () => writer } = options
     this.#deps = deps
     this.roots = new StateRoots(deps.store.pins, options)
     this.#listeners = new Listeners(deps.log, 'a folder')
-    this.#id = id
-    this.#author = author
+    this.#options = options
+    options.writers?.opened(state.vector)
     this.#cid = cid
     this.#state = state
     if (cid) this.told.include(cid)
@@ -263,10 +261,9 @@ export class SharedState implements FolderState {
     })
   }
 
-  /** `r`: what is restored is not on the disk yet, and so not this disk's own write. `s`: a draft. */
-  #writing(how: '' | 'r' | 's' = ''): Author {
+  #writing(kind: WriteKind = ''): Author {
     const nowMs = Math.max(0, Math.round(this.#deps.clock.nowMs()))
-    return { writer: unusedWriter(this.#state.vector, this.#author() + how), nowMs }
+    return { ...writerOf(this.#options, this.#state.vector, kind), nowMs }
   }
 
   get #mover(): (() => Author) | undefined {
@@ -279,11 +276,13 @@ export class SharedState implements FolderState {
   }
 
   async #join(root: CID, { signal }: Abortable): Promise<void> {
-    const other = withoutFuture(await readState(this.#bringing, root, { signal }), this.#deps.clock.nowMs())
+    const told = await readState(this.#bringing, root, { signal })
+    const other = withoutFuture(told, this.#deps.clock.nowMs())
+    const keptSinceMs = Math.max(told.forgottenMs, this.#state.forgottenMs, this.#deps.clock.nowMs() - this.keepMs())
     // Before its turn: edits of the disk do not wait for others.
     await fetchMap({ reader: this.#bringing, store: this.#deps.store, nodes: this.nodes }, other.top, { signal })
     await this.#change({ signal, joined: root }, async (deps) => ({
-      state: await joinAndFollow(deps, [this.#state, other], this.#mover),
+      state: await joinAndFollow({ ...deps, keptSinceMs }, [this.#state, other], this.#mover),
       result: undefined,
     }))
   }
@@ -346,7 +345,7 @@ export class SharedState implements FolderState {
       if (this.#isClosed)
         throw new FoldersError('FOLDER_PAUSED', 'the folder was closed meanwhile; try again', { retryable: true })
       const { store } = this.#deps
-      using lease = store.lease(`folder ${this.#id}`)
+      using lease = store.lease(`folder ${this.#options.id}`)
       await using writer = store.writer(lease)
       this.#reader = joined || evidence ? this.#bringing : store
       this.#blocks = writer

@@ -2,7 +2,8 @@
 // written since, and must not go on counting under the same name: its writes would be taken for old ones, and lost. So where the
 // catalog lies on its disk is noted, and a home that finds itself elsewhere takes new names for its records and folders. So does one whose
 // identity, which is written once, was written again: a backup was copied over its files. A catalog alone that was written over
-// in place, or a whole disk that was set back, is not noticed. One that is taken for a copy and is none only counts anew.
+// in place, or a whole disk that was set back, is not noticed; folders/writers.ts and records/dots.ts make that harmless.
+// One that is taken for a copy and is none only counts anew.
 
 import { stat } from 'node:fs/promises'
 import type { Log } from '../base/log.ts'

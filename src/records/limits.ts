@@ -1,5 +1,14 @@
-// Limits and times of strict operations, layouts and policies, each with its reason. Those of plain records are in
+// Limits and times of the IDs of runs, strict operations, layouts and policies, each with its reason. Those of plain records are in
 // src/core/limits.ts and src/core/times.ts.
+
+export const runLimits = {
+  /** IDs that the runs of one store add to a key's version. Each takes about 25 bytes, in the record and in each write. */
+  ownIdsMax: 16,
+  /** The same for all stores together. The rest of `recordStoresMax` is left for crashes and new members. */
+  idsMax: 128,
+  /** A jump of the clock that starts a new run, because the machine may have been restored with its memory. */
+  jumpMs: 60_000,
+} as const
 
 export const strictLimits = {
   /** Policies in a cluster. They are part of the layout, which has to fit into one message. */

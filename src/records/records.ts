@@ -51,7 +51,7 @@ async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvite
   const { membership, signer, clock, random, log, rules = realRules, clusterTable = deps.table } = deps
   const table = new GroupCommitTable(deps.table)
   const rings = await Rings.open({ membership, table, rules }, { copies })
-  const dots = await Dots.open({ table, random, rules })
+  const dots = await Dots.open({ table, random, rules, clock })
   opening.defer(() =>
     dots.close().catch((error) => log.warn(`the store was not closed in order: ${sentenceOf(error)}`)),
   )

@@ -55,6 +55,19 @@ export class BlockDisk {
     return remembered(this.#sinceChange().pinned, root, look)
   }
 
+  /** Returns a function that puts the disk back to what is durable now. No store may be open on it then. */
+  snapshot(): () => void {
+    const { memory } = this
+    const [maps, files] = [copyOf(memory.maps), new Map(memory.files)]
+    return () => {
+      memory.maps.clear()
+      memory.files.clear()
+      for (const [name, map] of copyOf(maps)) memory.maps.set(name, map)
+      for (const [name, file] of files) memory.files.set(name, file)
+      memory.changes++
+    }
+  }
+
   /** One block rots. False if there is none. */
   rot(random: Random): boolean {
     const names = [...this.#map('index').keys()]
@@ -109,6 +122,14 @@ export class BlockDisk {
     if (this.#found.changes !== changes) this.#found = { changes, held: new Map(), pinned: new Map() }
     return this.#found
   }
+}
+
+/** With the bytes, since rot changes those in place. */
+function copyOf(maps: MemoryDisk['maps']): MemoryDisk['maps'] {
+  const copied = (value: unknown): unknown => (value instanceof Uint8Array ? Uint8Array.from(value) : value)
+  return new Map(
+    Array.from(maps, ([name, map]) => [name, new Map(Array.from(map, ([key, value]) => [key, copied(value)]))]),
+  )
 }
 
 function remembered(known: Map<CID, boolean>, cid: CID, look: () => boolean): boolean {

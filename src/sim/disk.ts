@@ -61,6 +61,16 @@ export class SimulatedDisk {
     apply(this.#durable, waiting.slice(0, Math.floor(this.#random.unit() * (waiting.length + 1))))
   }
 
+  /** Returns a function that puts the disk back to what is synced now. The machine must be off then. */
+  snapshot(): () => void {
+    const [tables, blocks, restoreBlocks] = [copyOf(this.#durable), this.#blocks, this.#blocks.snapshot()]
+    return () => {
+      this.#durable = copyOf(tables)
+      this.#blocks = blocks
+      restoreBlocks()
+    }
+  }
+
   /** The disk is replaced by an empty one. */
   wipe(): void {
     this.#mounted?.stop()

@@ -171,7 +171,7 @@ test('no machine tells what another one has, and garbage keeps no copies from be
       written.splice(0, 1, { key, value })
       return { version: '1', siblings: siblings() }
     },
-    get: async () => ({ siblings: siblings() }),
+    get: async (key: string) => ({ key, siblings: siblings() }),
     list: async () => ({ entries: written.map(({ key }) => ({ key, siblings: siblings(author) })), unreached: [] }),
   } as unknown as Records)
   const { cid: root } = Block.of(codecs.raw, Buffer.from('state'))

@@ -7,6 +7,7 @@ import { FolderRecords } from '../../src/folders/records.ts'
 import { folderHistory } from '../../src/operations/folders/history.ts'
 import { buildManifest, noContents } from '../../src/pins/groups/manifest.ts'
 import { withoutWishes } from '../../src/pins/pin.ts'
+import { Machine } from '../folders/machines.ts'
 import { name, restrictedWorld, trashMs } from './restricted-world.ts'
 import { dayMs, fileOf, hourMs } from './world.ts'
 
@@ -69,8 +70,17 @@ const attacks = {
   async 'publishes an empty state with an inflated vector'(member) {
     const { state } = member.folder.state
     const vector = new Map<string, number>([...state.vector].map(([writer, count]) => [writer, count + 1_000]))
-    const block = Block.of(codecs.dagCbor, encodeState({ ...state, vector, top: undefined }))
-    await member.store([block], () => member.folder.state.join(block.cid))
+    // Without markers of a purge, a join would keep the files.
+    const [forger, blocks] = [new Machine('forger'), []]
+    const put = forger.deps.writer.put.bind(forger.deps.writer)
+    forger.deps.writer.put = (block) => put(blocks[blocks.push(block) - 1])
+    for (const path of Object.keys(original)) {
+      await forger.write(path, 'forged')
+      await forger.remove(path)
+      await forger.purge(path)
+    }
+    const block = Block.of(codecs.dagCbor, encodeState({ ...state, vector, top: forger.state.top }))
+    await member.store([...blocks, block], () => member.folder.state.join(block.cid))
     await member.change(({ state }) => state.purge([]))
   },
   async 'ends the wishes of all groups'(member, world) {

@@ -20,6 +20,7 @@ async function setUp() {
         held.set(key, { key, siblings: [{ author: self, value, atMs: 0 }] })
         return held.get(key)
       },
+      get: async (key) => held.get(key) ?? { key, siblings: [] },
       list: async () => ({ entries: [...held.values()], unreached: [] }),
     }
     const deps = { records, ledger, keys, self, table, clock: { nowMs: () => 0 }, log: silentLog }

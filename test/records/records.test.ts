@@ -318,7 +318,7 @@ test('a write that others hold and its issuer lost in a crash is not taken for r
     assert.deepEqual(values(await cluster.run(cluster.records(name).get('k', { r: 'all' }))), ['2', '3'])
 })
 
-test('the same after a disk that failed for a while; a store closed in order goes on under its id', async () => {
+test('the same after a disk that failed for a while; a store closed in order goes on in its generation', async () => {
   await using cluster = await Cluster.of(['a', 'b', 'c'])
   const first = await cluster.run(cluster.records('a').put('k', bytes('1'), { w: 'all' }))
   cluster.peer('a').table.fail = new Error('the disk is full')
@@ -330,7 +330,7 @@ test('the same after a disk that failed for a while; a store closed in order goe
   await cluster.settled()
   const both = await cluster.run(cluster.records('b').get('k', { r: 'all' }))
   assert.deepEqual(values(both), ['2', '3'])
-  const seenBy = (version: string) => [...parseVersion(version).seen.keys()].sort()
+  const seenBy = (version: string) => new Set(Array.from(parseVersion(version).seen.keys(), (id) => id.split('.')[0]))
   const merged = await cluster.run(cluster.records('a').put('k', bytes('4'), { context: both.context }))
   await cluster.run(Promise.resolve(cluster.records('a')[Symbol.asyncDispose]()))
   await cluster.restart('a')

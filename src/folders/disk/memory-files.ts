@@ -232,6 +232,16 @@ export class MemoryFiles implements MemoryTree {
     this.#cached = new WeakMap()
   }
 
+  /** Returns a function that puts the whole disk back to how it is now, with its times and without events. */
+  snapshot(): () => void {
+    const nodes = this.#nodes
+    return () => {
+      this.#nodes = nodes
+      this.#unsynced = []
+      this.#cached = new WeakMap()
+    }
+  }
+
   /** The disk as one process sees it. Each of its changes waits for `gate`, and does not happen if that throws. */
   process(gate: () => Promise<void> = async () => {}): UserFiles {
     return processOf(this, gate)

@@ -13,6 +13,8 @@ import { emptySummary, mergeSummaries, summarize, summaryAfter } from './summary
 import type { Difference, Directory, Form, NamedRow, Row } from './types.ts'
 
 export interface DirectoriesDeps {
+  /** For a join: both states still have the versions that ended after this. Default: that is not known. */
+  keptSinceMs?: number
   nodes: Nodes
 }
 

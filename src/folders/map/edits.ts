@@ -13,6 +13,8 @@ import type { Directory, Dot, Entry, Row, State, StoredItem } from './types.ts'
 export interface Author {
   writer: string
   nowMs: number
+  /** Knows the disk's edits under earlier writers too. Default: all of `writer`. */
+  disk?: { isFromDisk(dot: Dot): boolean } | undefined
 }
 
 /**
@@ -118,7 +120,7 @@ class Editing {
   ): string | undefined {
     const from = tag?.row ?? name
     const both = [rows.get(name)!, ...(from === name ? [] : [rows.get(from)!])]
-    const gone = tag ? writtenSince(both, tag.dots, this.#author.writer) : new Set<string>()
+    const gone = tag ? writtenSince(both, tag.dots, this.#author) : new Set<string>()
     if (!now) {
       if (gone.size > 0) this.#end(rows, [from, name], gone, this.#next())
       return undefined
@@ -191,7 +193,8 @@ function isTakenBeside(rows: Rows, name: string): (other: string) => boolean {
  * Those of the writes that still stand, or what this disk itself wrote in their place: after a crash it may not have noted the
  * tag of its last edit.
  */
-function writtenSince(rows: readonly Row[], dots: ReadonlySet<string>, writer: string): Set<string> {
+function writtenSince(rows: readonly Row[], dots: ReadonlySet<string>, { writer, disk }: Author): Set<string> {
+  const isOwn = (dot: Dot): boolean => disk?.isFromDisk(dot) ?? dot.writer === writer
   const [live, past] = [rows.flatMap((row) => row.live), rows.flatMap((row) => row.past)]
   const standing = new Set<string>()
   const waiting = [...dots]
@@ -199,7 +202,7 @@ function writtenSince(rows: readonly Row[], dots: ReadonlySet<string>, writer: s
   for (let key = waiting.pop(); key !== undefined; key = waiting.pop()) {
     if (live.some(({ dot }) => keyOfDot(dot) === key)) standing.add(key)
     const next = past.find(({ dot }) => keyOfDot(dot) === key)?.by
-    if (next?.writer !== writer || seen.has(keyOfDot(next))) continue
+    if (!next || !isOwn(next) || seen.has(keyOfDot(next))) continue
     seen.add(keyOfDot(next))
     waiting.push(keyOfDot(next))
   }

@@ -5,6 +5,7 @@
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
 import type { Item } from '../types.ts'
+import { neverHad } from './repeated-dots.ts'
 import type { Dot, Entry, Form, Purged, Row, Vector, Version } from './types.ts'
 
 export const emptyRow: Row = { live: [], past: [], purged: [], below: undefined }
@@ -30,10 +31,14 @@ export interface Side {
 }
 
 /** All but `below`, which is joined on its own. */
-export function joinRows(a: Side, b: Side): Omit<Row, 'below'> {
+export function joinRows(a: Side, b: Side, keptSinceMs = Number.POSITIVE_INFINITY): Omit<Row, 'below'> {
   if (isNewTo(a, b.row)) return b.row
-  const stays = ({ dot }: Entry, other: Side) =>
-    other.row.live.some((entry) => isSameDot(entry.dot, dot)) || !hasSeen(other.vector, dot)
+  const stays = (entry: Entry, { row, vector }: Side): boolean => {
+    if (!hasSeen(vector, entry.dot)) return true
+    const isSame = ({ dot, item }: Entry): boolean => isSameDot(dot, entry.dot) && isSameContent(item, entry.item)
+    const hasDot = row.live.some(({ dot }) => isSameDot(dot, entry.dot))
+    return hasDot ? row.live.some(isSame) || !row.past.some(isSame) : neverHad(row, entry, keptSinceMs, isSame)
+  }
   const live = sorted([
     ...a.row.live.filter((entry) => stays(entry, b)),
     ...b.row.live.filter((entry) => stays(entry, a)),
@@ -99,9 +104,13 @@ export function forget(row: Row, beforeMs: number): Row {
 
 /** Those to keep, each once: the last ones, and one for each hour, so that a file that always changes does not fill the list. */
 function versions(all: readonly Version[], { live, purged }: Pick<Row, 'live' | 'purged'>): Version[] {
-  const gone = new Set([...live.map(({ dot }) => dot), ...purged].map(keyOfDot))
+  const gone = new Set(purged.map(keyOfDot))
+  const isLive = ({ dot, item }: Entry): boolean =>
+    live.some((one) => isSameDot(one.dot, dot) && isSameContent(one.item, item))
   const ranges = rangesOf(purged)
-  const newestFirst = all.filter(({ dot }) => !gone.has(keyOfDot(dot)) && !isInRange(ranges, dot)).sort(compareVersions)
+  const newestFirst = all
+    .filter((one) => !gone.has(keyOfDot(one.dot)) && !isInRange(ranges, one.dot) && !isLive(one))
+    .sort(compareVersions)
   const unique = uniqueBy(newestFirst, keyOfEntry)
   const hours = new Set<number>()
   return unique.filter(({ untilMs }, at) => {

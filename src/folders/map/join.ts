@@ -112,7 +112,7 @@ async function joinDirectories(joining: Joining, a: Side, b: Side, depth: number
   const roots = [a.directory?.names, b.directory?.names] as const
   for await (const some of joining.isAhead ? nodes.differencesIn(...roots) : nodes.differences(...roots)) {
     for (const [name, left = emptyRow, right = emptyRow] of some) {
-      const joined = joinRows({ row: left, vector: a.vector }, { row: right, vector: b.vector })
+      const joined = joinRows({ row: left, vector: a.vector }, { row: right, vector: b.vector }, joining.keptSinceMs)
       const below =
         (left.below ?? right.below) &&
         (await joinDirectories(

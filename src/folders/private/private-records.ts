@@ -11,7 +11,7 @@ import type { Found, Records } from '../../records/types.ts'
 import type { FolderKeys } from '../../rights/keys.ts'
 import type { Ledger } from '../../rights/ledger.ts'
 import { isAuthorIn, levelIn } from '../../rights/state.ts'
-import { decodeHead, encodeHead, FolderRecords, type Head, type RecordAccess } from '../records.ts'
+import { decodeHead, encodeHead, FolderRecords, type Head, type HeadsOptions, type RecordAccess } from '../records.ts'
 
 export interface PrivateRecordsDeps {
   records: Records
@@ -40,7 +40,7 @@ export class PrivateRecords extends FolderRecords {
       this.#newest.set(peer as PeerId, decodeHead(peer as PeerId, bytes))
   }
 
-  override async heads(id: string, options: Abortable = {}): Promise<Head[]> {
+  override async heads(id: string, options: HeadsOptions = {}): Promise<Head[]> {
     const { self, log } = this.#deps
     // A newer head may be heard while the list is read.
     const before = new Map(this.#newest)
@@ -74,13 +74,20 @@ export class PrivateRecords extends FolderRecords {
     }
   }
 
-  override async tell(id: string, head: Head, options: Abortable = {}): Promise<void> {
+  override async tell(id: string, head: Head, options: Abortable = {}): Promise<Head[]> {
     const last = this.#newest.get(head.peer)
     // The clock keeps it growing after a home was restored from a backup.
     const sequence = Math.max(sequenceOf(last) + 1, Math.round(this.#deps.clock.nowMs()))
     const told = { ...head, grouped: head.grouped ?? last?.grouped, sequence }
-    await super.tell(id, told, options)
+    const replaced = await super.tell(id, told, options)
+    const highest = Math.max(0, ...replaced.map(sequenceOf))
+    // After a rollback with a wrong clock, readers would ignore it.
+    if (highest > sequence) {
+      told.sequence = highest + 1
+      await super.tell(id, told, options)
+    }
     await this.#remember(told)
+    return replaced
   }
 
   /** The head stays, since no other record says which states a writer has made. */

@@ -10,6 +10,7 @@ import type { State } from '../map/types.ts'
 import type { OpenFolder } from '../open-folder.ts'
 import type { FolderRecords } from '../records.ts'
 import { readState } from '../state.ts'
+import { isDiskWriter } from '../writers.ts'
 import { privateLimits } from './limits.ts'
 
 export class RejectedChanges implements Worker {
@@ -49,8 +50,7 @@ export class RejectedChanges implements Worker {
     const hasSameWrites = (other: State): boolean =>
       other.forgottenMs === state.forgottenMs && includes(other, state) && includes(state, other)
     if (rejected.length === 0) return accepted.some(hasSameWrites)
-    const tail = (options.author ?? options.writer).replace(/^.*~/, '~')
-    if (!rejected.some(([writer]) => writer.endsWith(tail))) return true
+    if (!rejected.some(([writer]) => isDiskWriter(options, writer))) return true
     // Its own changes may exist nowhere else, so they must be in its directory first.
     return options.path !== undefined && !options.only && shared.done === shared.root
   }

@@ -62,7 +62,10 @@ export class Groups {
   }
 
   /** All groups of a set whose records can be reached, ended ones included. */
-  async list(set: string, { signal }: Abortable = {}): Promise<Map<string, GroupPin>> {
+  async list(
+    set: string,
+    { signal, unreached }: Abortable & { unreached?: Set<PeerId> } = {},
+  ): Promise<Map<string, GroupPin>> {
     const found = new Map<string, GroupPin>()
     for (let after: string | undefined = prefixOfSet(set); after !== undefined; ) {
       const page: Awaited<ReturnType<PinRecords['list']>> = await this.#deps.records.list(prefixOfSet(set), {
@@ -73,6 +76,7 @@ export class Groups {
         const pin = pinOf(record)
         if (isGroup(pin)) found.set(record.key, pin)
       }
+      for (const peer of page.unreached) unreached?.add(peer)
       after = page.next
     }
     return found

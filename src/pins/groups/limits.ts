@@ -39,6 +39,8 @@ export const groupLimits = {
   collectBytes: 32 * MiB,
   /** Newly grouped blocks of a lean folder that are checked after each edit, which may have destroyed them. */
   recentMax: 1_024,
+  /** Half-empty groups of one kind that a machine has in a folder before it appends to one without asking the members. */
+  openGroupsMax: 32,
   /** Superseded metadata that is not worth a compaction. */
   indexGarbageBytes: 8 * MiB,
 } as const
@@ -66,6 +68,10 @@ export const groupTimes = {
   recentCopiesMs: 10_000,
   /** The same for its free space; a member that is slower is assumed to have room. */
   roomMs: 1_000,
+  /** How long members may take to confirm the groups of an earlier run. After that a new group is begun. */
+  confirmMs: 1_000,
+  /** A jump of the clock after which they are asked again: the machine may have been restored with its memory. */
+  jumpMs: 60_000,
   /** How long a member waits before it fetches a large folder that is new to it. */
   openingMs: 10_000,
   /** A folder that changes continuously appends at most this often. */

@@ -12,7 +12,7 @@ import type { Lease, Losses, Table } from '../../core/ports.ts'
 import type { Kind, WalkDeps } from '../../core/walk.ts'
 import type { StoredSet } from '../folder-set.ts'
 import { prefixOfSet } from '../group-keys.ts'
-import { type GroupPin, isWanted, mergePins } from '../pin.ts'
+import { type GroupPin, mergePins } from '../pin.ts'
 import { byHolders } from '../safety/deletion.ts'
 import type { GroupState } from '../safety/verdict.ts'
 import type { Entry, Sealing } from '../sealing.ts'
@@ -31,6 +31,7 @@ import {
 } from './manifest.ts'
 import { compareRevisions, type Placement } from './record.ts'
 import type { SetBuilderDeps } from './set-builder.ts'
+import { Tails } from './tails.ts'
 
 export interface LiveSetDeps extends SetBuilderDeps, Omit<WalkDeps, 'readable'> {
   readable: SetBuilderDeps['store']
@@ -66,7 +67,7 @@ export class LiveSet implements StoredSet {
   /** Groups whose record is newer than the manifest that is kept here, or has ended. */
   readonly #stale = new Set<string>()
   readonly #index: LiveIndex
-  readonly #tails: Partial<Record<Kind, string>> = {}
+  readonly #tails: Tails
   /** Called when another machine has changed a manifest or a placement. */
   onChange: () => void = () => {}
 
@@ -74,6 +75,7 @@ export class LiveSet implements StoredSet {
     this.deps = deps
     this.#id = id
     this.#index = new LiveIndex(deps)
+    this.#tails = new Tails(deps, this)
     this.follow(id)
   }
 
@@ -127,7 +129,7 @@ export class LiveSet implements StoredSet {
     if (isNews && (known || !isEnded)) this.onChange()
   }
 
-  async refresh(options: Abortable): Promise<void> {
+  async refresh(options: Abortable & { unreached?: Set<PeerId> }): Promise<void> {
     for (const id of this.#stops.keys())
       for (const [key, pin] of await this.deps.groups.list(id, options)) this.note(key, pin)
   }
@@ -207,7 +209,7 @@ export class LiveSet implements StoredSet {
     const { kind, subject, label, signal } = how
     const basis = (await sealing?.sealBytes(how.basis)) ?? how.basis
     const sizeOf = ({ sizeBytes }: Entry): number => (section === 'live' ? sizeBytes : 0)
-    const tail = this.#tail(kind, sizeOf(entries[0]!))
+    const tail = await this.#tails.find(kind, sizeOf(entries[0]!), { signal })
     const before = tail ? this.records.get(tail)! : await this.#newGroup(how)
     const key = tail ?? prefixOfSet(this.#id) + Buffer.from(random.bytes(9)).toString('base64url')
     let [count, sizeBytes] = [0, before.sizeBytes]
@@ -233,7 +235,7 @@ export class LiveSet implements StoredSet {
     const stamped = { name: sealing ? undefined : label, by: self, atMs: Math.max(0, Math.round(time.nowMs())) }
     const pin = { ...before, cid: built.root.toString(), sizeBytes, proven: [], label: stamped, group }
     await this.#store(key, pin, built, { isAppend: true, signal })
-    this.#tails[kind] = key
+    this.#tails.appended(kind, key)
     this.#index.add(key, { live: [], retired: [], missing: [], [section]: taken })
     await this.#publish(key, pin, signal)
     return { key, count }
@@ -351,19 +353,6 @@ export class LiveSet implements StoredSet {
     if (isPending) return await local.set(key, pin, { isMine: false })
     await local.drop(key)
     this.#stale.add(key)
-  }
-
-  /** The group that was appended to last, or else one of this machine's that is at most half full. */
-  #tail(kind: Kind, sizeBytes: number): string | undefined {
-    const { local, groups, self } = this.deps
-    const hasRoom = (key: string | undefined, part: number): boolean => {
-      const [pin, known] = key ? [this.records.get(key), local.get(key)] : []
-      if (!pin || !known?.isMine || known.pin.cid !== pin.cid || pin.group.kind !== kind || !isWanted(pin)) return false
-      // A machine that has become lean stays the holder of what nobody else can take, but should not get more.
-      if (pin.holders.includes(self) && pin.group.placement.excluded.includes(self)) return false
-      return pin.group.blocks < groupLimits.blocksMax * part && pin.sizeBytes + sizeBytes <= groups.bytesMax * part
-    }
-    return hasRoom(this.#tails[kind], 1) ? this.#tails[kind] : [...this.records.keys()].find((key) => hasRoom(key, 0.5))
   }
 
   async #newGroup({ kind, placement }: Append): Promise<GroupPin> {

@@ -126,6 +126,15 @@ export class UserDisk {
     return true
   }
 
+  /** Returns a function that puts the disk back to how it is now. What the program had not reported is then lost by the user. */
+  snapshot(): () => void {
+    const restore = this.#files.snapshot()
+    return () => {
+      restore()
+      for (const text of this.owed.difference(this.#reported)) this.owed.delete(text)
+    }
+  }
+
   async open(deps: Pick<DiskDeps, 'state' | 'store' | 'table'>, options: DiskOptions): Promise<FolderDisk> {
     const { clock, random, log } = this.#ports
     const { state } = deps
