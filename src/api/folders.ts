@@ -51,6 +51,7 @@ const changed = object({
   size: count('bytes'),
   cid: nullable(text(), 'CID of the new content; null for a deletion'),
   renamedFrom: optional(text('the earlier path; only in the versions of one file')),
+  suspect: optional(flag('true for content that may be damaged and was never current')),
 })
 export type FolderChange = TypeOf<typeof changed>
 

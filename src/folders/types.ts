@@ -42,6 +42,8 @@ export interface Edit {
   now: Item | undefined
   /** Marks `now` as a conflict copy of content that was written at this time. */
   copyOfMs?: number | undefined
+  /** `now` may be damaged: it is kept as a version that was never current, and nothing else changes. */
+  isSuspect?: boolean | undefined
   /** `now` was renamed from there. Another edit, in this batch or an earlier one, removes or replaces it at that path. */
   from?: { path: string; tag: string } | undefined
 }

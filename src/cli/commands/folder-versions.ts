@@ -130,8 +130,9 @@ async function beforeDeletions(peer: Peer, name: string, signal: AbortSignal): P
   }
 }
 
-export function line({ at, machine, change, path, size, renamedFrom }: FolderChange): string {
-  const note = renamedFrom === undefined ? '' : `  (renamed from ${oneLine(renamedFrom)})`
+export function line({ at, machine, change, path, size, renamedFrom, suspect }: FolderChange): string {
+  const origin = renamedFrom === undefined ? '' : `  (renamed from ${oneLine(renamedFrom)})`
+  const note = suspect ? '  (may be damaged; never current)' : origin
   return `${shownTime(Date.parse(at))}  ${machine}  ${change}  ${oneLine(path)}${change === 'deleted' ? '' : `  ${formatSize(size)}`}${note}`
 }
 

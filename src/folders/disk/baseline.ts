@@ -26,6 +26,7 @@ import type { LeftOut } from './left-out.ts'
 import { diskLimits } from './limits.ts'
 import { isHidden, type Looked, type Looking, looksAtOnce, pathIn } from './looking.ts'
 import type { Root } from './root.ts'
+import { toBeRead } from './suspects.ts'
 import type { Seen, UserFiles } from './user-files.ts'
 import { groupsOf } from './walk.ts'
 
@@ -135,7 +136,7 @@ export class Baseline {
     const hold = walk.isSameRoot || walk.relocation ? walk.closed.hold(path) : undefined
     if (hold) return [{ hold }, ...(closed ? [{ known: closed }] : [])]
     if (closed && walk.isSameRoot && !closed.isMount && !isMount)
-      return [walk.relocation && isUntouched(closed.seen, now) ? { known: closed } : this.#toBeRead(closed)]
+      return [walk.relocation && isUntouched(closed.seen, now) ? { known: closed } : this.#toBeRead(closed, now)]
     // Some disks give their directories new marks after a power cut.
     if (closed && (await this.#deps.damage.isRemnantOf(closed, now))) return [this.#toBeRead(closed)]
     if (isJournal || now.kind === 'other') return []
@@ -212,9 +213,9 @@ export class Baseline {
   }
 
   /** Makes the scan read a file, because its blocks may be in no store. A receive-only disk stores nothing it finds. */
-  #toBeRead(known: Known): Change {
+  #toBeRead(known: Known, now?: Seen): Change {
     if (this.#options.mode === 'receive' || known.seen.kind === 'folder') return { known }
-    return { known: { ...known, seen: { ...known.seen, changedMs: 0 } } }
+    return { known: { ...known, seen: toBeRead(known.seen, now) } }
   }
 
   async #hash(path: string, { kind }: Seen, { signal }: Abortable): Promise<CID> {

@@ -15,6 +15,7 @@ import { type Change, folderOf, type Known, type Memory, nameOf } from './known.
 import { diskLimits } from './limits.ts'
 import type { Looked } from './looking.ts'
 import type { Root } from './root.ts'
+import { toBeRead } from './suspects.ts'
 import type { Seen, UserFiles } from './user-files.ts'
 import { groupsOf } from './walk.ts'
 
@@ -92,7 +93,7 @@ export class Damage {
             ...(tag === undefined || memory.wanted(path) ? [] : [{ wanted: { path, item, tag } }]),
           )
         else if (this.#hasCrashed && item.type === 'file')
-          changes.push({ known: { ...known, seen: { ...known.seen, changedMs: 0 } } })
+          changes.push({ known: { ...known, seen: toBeRead(known.seen, seen[at]) } })
       }
       if (changes.length > 0) await memory.write(changes)
     }

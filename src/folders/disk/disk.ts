@@ -128,7 +128,10 @@ export class Disk implements FolderDisk {
 
   #subscribe(): () => void {
     const { state, store, storage } = this.#deps
-    const stopLosses = store.onLost(() => storage.noteLoss())
+    const stopLosses = store.onLost((cid) => {
+      storage.noteLoss()
+      this.#rehash.checkFilesAt(store.references.pathsOf(cid)).catch(() => {})
+    })
     const stopChanges = state.onChange(() => {
       this.#wakeWriter()
       // The ignore rules may have changed.

@@ -26,6 +26,7 @@ import type { ScanCost } from './schedule.ts'
 import type { SelectionMoves } from './selection-moves.ts'
 import type { DiskStore, Stored } from './storage.ts'
 import { StoredJournals } from './stored-journals.ts'
+import { asBefore, marked, mayChangeUnseen, suspectEdit, suspectHold, suspectsAmong } from './suspects.ts'
 import type { Seen, UserFiles } from './user-files.ts'
 import { hasOtherInode, Walk, type WalkDeps, type WalkOptions } from './walk.ts'
 
@@ -204,6 +205,7 @@ export class Finding {
     const { store, state, memory, root, files, mode, damage, localChanges, leftOut, storage, onDamaged } = this.#deps
     using lease = store.lease('changes in a folder')
     await using writer = store.writer(lease)
+    const open = await mayChangeUnseen(this.#deps.looking, changed, lookedAtMs)
     const { read, busy } = await readChanged(this.#deps, changed, {
       writer: mode === 'receive' ? discardingWriter : writer,
       signal,
@@ -213,6 +215,8 @@ export class Finding {
     const [edited, changes, damaged]: [Read[], Change[], string[]] = [[], [], []]
     const { hasWanted } = memory
     const renamed = await this.#deps.origins.renames.claim(read)
+    const suspects = await suspectsAmong(this.#deps.looking, read, renamed)
+    const rotten: Read[] = []
     for (const one of this.#withoutHeld(read, changes)) {
       const { looked, item } = one
       const { path, known } = looked
@@ -237,6 +241,9 @@ export class Finding {
         changes.push({ forget: path })
         if (mode === 'both' && !wanted && known?.tag !== undefined && leftOut.selected.has(path))
           changes.push({ wanted: { path, item: known.item, tag: known.tag } })
+      } else if (suspects.has(path)) {
+        rotten.push(one)
+        if (renamed.has(path)) edited.push(asBefore(one, suspects.get(path)!))
       } else edited.push(one)
     }
     const edits = [...this.#editsOf(edited, renamed), ...(await this.#journals.editsFor(edited))]
@@ -244,12 +251,14 @@ export class Finding {
     await root.require()
     this.reported += edits.length
     // Before others learn of new content, and ask for it.
+    const found = [...edited.filter(({ looked }) => !suspects.has(looked.path)), ...rotten]
     const kept = [
-      ...edited.map(({ looked, item }) => storage.at(looked.path, item, looked.now)),
+      ...found.map(({ looked, item }) => storage.at(looked.path, item, looked.now)),
       ...this.#storedOf(changes),
     ]
     await storage.record(kept)
-    const tags = edits.length > 0 ? await state.edit(edits, { signal }) : []
+    const all = [...edits, ...rotten.map(suspectEdit)]
+    const tags = all.length > 0 ? await state.edit(all, { signal }) : []
     for (const [at, { path, now }] of edits.entries())
       changes.push(
         now && edited[at] ? { known: this.#knownOf(edited[at], { tag: tags[at] }, lookedAtMs) } : { forget: path },
@@ -258,7 +267,7 @@ export class Finding {
     for (const { path } of hasWanted ? edits : []) if (!leftOut.selected.has(path)) changes.push({ done: path })
     // A file that came back empty after a loss of power would seem to have been emptied by somebody.
     await this.#sync(changes, files)
-    await memory.write(changes)
+    await memory.write([...changes.map((change) => marked(change, open)), ...rotten.map(suspectHold)])
     for (const path of damaged) onDamaged(path)
   }
 

@@ -1,5 +1,6 @@
-// Reads files that look unchanged and compares their hashes. This finds what `stat` cannot show, such as writes through a memory map.
+// Reads files that look unchanged and compares their hashes. This finds what `stat` cannot show: bit rot and writes through a memory map.
 // It works in slices with long pauses, so that disks can sleep, and continues after a restart where it stopped.
+import { relative, sep } from 'node:path'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Turns } from '../../base/turns.ts'
@@ -9,10 +10,11 @@ import { discardingWriter } from '../../files/add/add.ts'
 import { AddRun } from '../../files/add/add-file.ts'
 import { defaultProfile } from '../../files/unixfs/profiles.ts'
 import type { Databases } from './databases.ts'
-import { isUntouched } from './decide.ts'
+import { isSameLook, isUntouched } from './decide.ts'
 import type { Known, Memory } from './known.ts'
-import { isHidden, type Looking } from './looking.ts'
+import { type Hidden, isHidden, type Looked, type Looking } from './looking.ts'
 import type { Root } from './root.ts'
+import { mayChangeUnseen, unverified } from './suspects.ts'
 import type { UserFiles } from './user-files.ts'
 import { groupsOf } from './walk.ts'
 
@@ -48,17 +50,30 @@ export class Rehash {
     await this.#check(undefined, Number.POSITIVE_INFINITY, options)
   }
 
+  /** The store has lost a block. A file that shares its bytes with the store may be damaged too. */
+  async checkFilesAt(places: readonly string[]): Promise<void> {
+    const { memory, root } = this.#deps
+    const paths = places.map((place) => relative(root.path, place).replaceAll(sep, '/'))
+    const verified = paths.flatMap((path) => memory.get(path) ?? []).filter(({ seen }) => seen.changedMs > 0)
+    const looked = verified.length > 0 ? await this.#deps.looking.at(verified.map(({ path }) => path)) : []
+    const isAsBefore = (each: Looked | Hidden, { seen }: Known): boolean =>
+      !isHidden(each) && isSameLook(seen, each.now)
+    await this.#distrust(verified.filter((known, at) => isAsBefore(looked[at]!, known)))
+  }
+
   /** Records how far it has come. */
   async #check(after: string | undefined, untilMs: number, { signal }: Abortable): Promise<void> {
     const { files, memory, root, looking, databases, clock } = this.#deps
     const rows = memory.all(after).filter(({ item }) => item.type === 'file')
     for (const group of groupsOf(rows, filesAtOnce)) {
       const run = new AddRun(discardingWriter, { profile: defaultProfile, signal })
-      const untouched = (await looking.at(group.map(({ path }) => path))).flatMap((each) =>
+      const looked = (await looking.at(group.map(({ path }) => path))).flatMap((each) =>
         !isHidden(each) && each.known && each.now && !each.isJournal && isUntouched(each.known.seen, each.now)
-          ? [each.known]
+          ? [each]
           : [],
       )
+      const untouched = looked.map(({ known }) => known!)
+      const closed = await this.#closedAmong(looked)
       const small = untouched.filter(
         ({ seen }) => seen.sizeBytes <= limits.inlineBytesMax && seen.journal === undefined,
       )
@@ -66,7 +81,7 @@ export class Rehash {
         run,
         small.map(({ path }) => root.at(path)),
       )
-      const changed: Known[] = []
+      const [changed, settled]: [Known[], Known[]] = [[], []]
       let stoppedAt: string | undefined
       for (const known of untouched) {
         const { path, item, seen } = known
@@ -74,26 +89,42 @@ export class Rehash {
         const part = parts[small.indexOf(known)] ?? (await databases.add(run, path, seen).catch(() => undefined))
         signal?.throwIfAborted()
         if (item.type === 'file' && !part?.cid.equals(item.cid)) changed.push(known)
+        else if (closed.has(path)) settled.push(known)
         if (clock.monotonicMs() < untilMs) continue
         stoppedAt = path
         break
       }
-      if (changed.length > 0) await this.#distrust(changed)
+      await this.#update(settled, (known) => ({ ...known, mayChangeUnseen: undefined }))
+      await this.#distrust(changed)
       if (stoppedAt !== undefined) return await memory.write([{ rehash: { ...memory.rehash, after: stoppedAt } }])
     }
     await memory.sweepUnstored()
     await memory.write([{ rehash: { after: undefined, doneAtMs: clock.nowMs() } }])
   }
 
+  /** Files that could change unseen when they were last read, and no longer can. */
+  async #closedAmong(looked: readonly Looked[]): Promise<Set<string>> {
+    const { looking, clock } = this.#deps
+    const marked = looked.filter(({ known }) => known!.mayChangeUnseen)
+    return new Set(marked.map(({ path }) => path)).difference(await mayChangeUnseen(looking, marked, clock.nowMs()))
+  }
+
   /** Together, so that two files that were swapped are recognized as each other. */
   async #distrust(changed: readonly Known[]): Promise<void> {
-    const { memory, turns, onChanged } = this.#deps
+    await this.#update(changed, (known) => ({ ...known, seen: unverified(known.seen) }))
+    for (const { path } of changed) this.#deps.onChanged(path)
+  }
+
+  /** Leaves out those that have been read again meanwhile. */
+  async #update(all: readonly Known[], change: (known: Known) => Known): Promise<void> {
+    const { memory, turns } = this.#deps
+    if (all.length === 0) return
     await turns.run(async () => {
-      const current = changed.flatMap(({ path, tag }) =>
-        memory.get(path)?.tag === tag ? (memory.get(path) ?? []) : [],
-      )
-      await memory.write(current.map((known) => ({ known: { ...known, seen: { ...known.seen, changedMs: 0 } } })))
+      const current = all.flatMap(({ path, tag, seen }) => {
+        const known = memory.get(path)
+        return known && known.tag === tag && isUntouched(known.seen, seen) ? [known] : []
+      })
+      await memory.write(current.map((known) => ({ known: change(known) })))
     })
-    for (const { path } of changed) onChanged(path)
   }
 }

@@ -48,6 +48,8 @@ export interface Known {
   /** When this program wrote it; undefined for a user's own file. */
   receivedAtMs?: number | undefined
   losses?: readonly Loss[] | undefined
+  /** It was open for writing, or had just changed, when it was last read. */
+  mayChangeUnseen?: boolean | undefined
 }
 
 /** A file that was moved out of the way: it is the only one of its kind if somebody was writing to it just then. */
@@ -75,6 +77,7 @@ export const knownRows = message(
     isMount: flag,
     receivedAtMs: maybe(time),
     losses: maybe(losses),
+    mayChangeUnseen: maybe(flag),
   }) as Shape<Known>,
   { refuse: invalid },
 )

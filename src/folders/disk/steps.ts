@@ -17,6 +17,7 @@ import type { LocalChanges } from './local-changes.ts'
 import { type Looked, pathIn } from './looking.ts'
 import type { ReadOnlyDirectories } from './read-only.ts'
 import type { Root } from './root.ts'
+import { unverified } from './suspects.ts'
 import type { Seen, UserFiles } from './user-files.ts'
 
 export interface StepsDeps {
@@ -236,7 +237,7 @@ export class Steps {
     if (item.type === 'file') await files.setAttributes(place, { mode: ownersMode(item), mtimeMs: item.mtimeMs })
     const after = (await files.look(place)) ?? now!
     // Somebody may have written to the file just before it got its old time: it is read again.
-    const seen = item.type === 'file' ? { ...after, changedMs: 0, journal: now!.journal } : readOnly.shown(path, after)
+    const seen = item.type === 'file' ? { ...unverified(after), journal: now!.journal } : readOnly.shown(path, after)
     return {
       path,
       tag,
@@ -245,6 +246,7 @@ export class Steps {
       isMount,
       receivedAtMs: known?.receivedAtMs,
       losses: unappliedOf(item, after, volume),
+      mayChangeUnseen: known?.mayChangeUnseen,
     }
   }
 

@@ -1,9 +1,9 @@
 // What happened at one path, as its row tells it. Pure.
 import type { CID } from 'multiformats/cid'
 import { machineOfCopy } from './conflict-names.ts'
-import { compareTexts, keyOfDot, machineOf } from './entries.ts'
+import { compareTexts, isSameDot, keyOfDot, machineOf } from './entries.ts'
 import { successorOf } from './renames.ts'
-import type { Dot, Row } from './types.ts'
+import type { Dot, Entry, Row, Version } from './types.ts'
 
 export interface Change {
   path: string
@@ -15,6 +15,7 @@ export interface Change {
   cid: CID | undefined
   sizeBytes: number
   renamedFrom?: string
+  suspect?: true
 }
 
 /** `origins`: by the key of an entry's dot, the path from which it was renamed. */
@@ -23,7 +24,8 @@ export function changesOf(path: string, row: Row, origins?: ReadonlyMap<string, 
   const all = [...live, ...past].filter(({ item }) => item.type !== 'folder')
   const successors = past.map((version) => successorOf(row, version))
   const isReplacement = (dot: Dot) => successors.some((entry) => entry?.dot === dot)
-  const written = all.map(({ dot, atMs, item, isCopy }): Change => {
+  const written = all.map((entry): Change => {
+    const { dot, atMs, item, isCopy } = entry
     const what = isReplacement(dot) ? 'changed' : 'added'
     const content = item.type === 'folder' ? { cid: undefined, sizeBytes: 0 } : item
     const machine = (isCopy && machineOfCopy(path)) || machineOf(dot)
@@ -36,6 +38,7 @@ export function changesOf(path: string, row: Row, origins?: ReadonlyMap<string, 
       cid: content.cid,
       sizeBytes: content.sizeBytes,
       ...(renamedFrom && { renamedFrom }),
+      ...(isSuspect(entry) && { suspect: true as const }),
     }
   })
   const deleted = past
@@ -45,6 +48,11 @@ export function changesOf(path: string, row: Row, origins?: ReadonlyMap<string, 
       return [{ path, what: 'deleted', atMs: untilMs, machine: machineOf(by), cid: undefined, sizeBytes: 0 }]
     })
   return [...written, ...deleted]
+}
+
+/** True for content that a disk found changed without an edit. It was never current. */
+export function isSuspect(entry: Entry | Version): boolean {
+  return 'by' in entry && entry.by !== undefined && isSameDot(entry.by, entry.dot)
 }
 
 export function newestFirst(changes: readonly Change[]): Change[] {

@@ -3,6 +3,7 @@
 // they are shown.
 import { sameBytes } from '../../base/bytes.ts'
 import type { Edit } from '../types.ts'
+import { isSuspect } from './changes.ts'
 import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './directories.ts'
 import { addEntry, emptyRow, endEntries, isSameContent, keyOfDot } from './entries.ts'
 import { departureOf, lastOf, linkRenames, type Rename, type Stranded } from './renames.ts'
@@ -61,7 +62,9 @@ class Editing {
   }
 
   async link(edited: Directory | undefined): Promise<Directory | undefined> {
-    const how = { nowMs: this.#author.nowMs, earlier: this.#before, next: () => this.#next() }
+    const { nowMs, writer, disk } = this.#author
+    const isOwn = (dot: Dot): boolean => disk?.isFromDisk(dot) ?? dot.writer === writer
+    const how = { nowMs, earlier: this.#before, next: () => this.#next(), isOwn }
     const { top, stranded } = await linkRenames(this.#deps, edited, this.#renames, how)
     this.stranded = this.stranded.concat(stranded)
     return top
@@ -96,7 +99,7 @@ class Editing {
     for (const { edit, name, tag } of here) {
       // Earlier edits of this batch may have changed the answer.
       if (hasConflict(rows.get(name)!)) await takeCopyNames([name])
-      const result = this.#edit(rows, name, tag, edit)
+      const result = edit.isSuspect ? this.#addSuspect(rows, name, edit.now!) : this.#edit(rows, name, tag, edit)
       if (result !== undefined) this.tags.set(edit.index, result)
     }
     const deeper = edits.filter((edit) => !isHere(edit))
@@ -138,6 +141,14 @@ class Editing {
     rows.set(name, addEntry(rows.get(name)!, entry))
     if (origin) this.#renames.push({ from: origin, entry })
     return tagOf({ entries: rows.get(name)!.live.filter(({ item }) => isSameContent(item, now)), row: name })
+  }
+
+  /** A version that its own write has ended. */
+  #addSuspect(rows: Rows, name: string, item: StoredItem): undefined {
+    if (rows.get(name)!.past.some((version) => isSuspect(version) && isSameContent(version.item, item))) return
+    const dot = this.#next()
+    rows.set(name, addEntry(rows.get(name)!, { dot, item, atMs: this.#author.nowMs, isCopy: false }))
+    this.#end(rows, [name], new Set([keyOfDot(dot)]), dot)
   }
 
   #noteStranded(path: string, row: Row, base: Entry): void {

@@ -76,7 +76,7 @@ export async function* changedSince(
         .sort()
         .join()
     const [then, now] = [contents(entriesAt(row, sinceMs)), contents(row.live)]
-    const last = newestFirst(changesOf(path, row))[0]
+    const last = newestFirst(changesOf(path, row)).find(({ suspect }) => !suspect)
     if (then !== now && last) yield { ...last, what: then === '' ? 'added' : now === '' ? 'deleted' : 'changed' }
     yield* changedSince(nodes, row.below, sinceMs, `${path}/`)
   }

@@ -32,12 +32,20 @@ export interface Located<T> {
   found: T
 }
 
-/** Links the versions that this writer has ended to their new entries. `earlier`: its count before the present change. */
+interface Linking {
+  nowMs: number
+  /** The writer's count before the present change. */
+  earlier: number
+  next: () => Dot
+  isOwn: (dot: Dot) => boolean
+}
+
+/** Links the versions that have ended at the old paths to their new entries. */
 export async function linkRenames(
   deps: UpdateDeps,
   top: Directory | undefined,
   renames: readonly Rename[],
-  { nowMs, earlier, next }: { nowMs: number; earlier: number; next: () => Dot },
+  { nowMs, earlier, next, isOwn }: Linking,
 ): Promise<{ top: Directory | undefined; stranded: Stranded[] }> {
   const stranded: Stranded[] = []
   const link = (path: string, row: Row, { from, entry: { dot, item } }: Rename): Row => {
@@ -49,14 +57,14 @@ export async function linkRenames(
     if (isFolder && isShown(row)) stranded.push({ path, by: dot, atMs: nowMs, base: undefined })
     if (isFolder && versions.length === 0) {
       // It existed through its contents alone, and needs a version to carry the link.
-      const own: Entry = { dot: next(), item, atMs: nowMs, isCopy: false }
+      const own: Entry = { dot: next(), item, atMs: Math.max(0, nowMs - 1), isCopy: false }
       return endEntries(addEntry(row, own), (one) => one === own, dot, nowMs)
     }
     const [first] = versions
     if (!first?.by) return row
     const isNew = first.by.writer === dot.writer && first.by.count > earlier
     if (!isNew && successorOf(row, first)) {
-      const isOthers = row.live.length > 0 && row.live.every((one) => one.dot.writer !== dot.writer)
+      const isOthers = row.live.length > 0 && row.live.every((one) => !isOwn(one.dot))
       if (isOthers && !isFolder) stranded.push({ path, by: dot, atMs: nowMs, base: first })
       return row
     }

@@ -2,6 +2,7 @@
 import { silentLog } from '../../../src/base/log.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { WorkerLoop } from '../../../src/base/worker.ts'
+import { walkDag } from '../../../src/files/read/dag.ts'
 import { linksOf } from '../../../src/files/unixfs/links.ts'
 import { Disk } from '../../../src/folders/disk/disk.ts'
 import { MemoryFiles } from '../../../src/folders/disk/memory-files.ts'
@@ -35,7 +36,16 @@ class Member {
     const { store, clock, files } = this.#world
     if (!this.state) await this.table.write([putOpenRow(this.options)])
     const [options] = openRows(this.table)
-    const fetcher = { session: () => ({ get: (cid) => store.get(cid), [Symbol.asyncDispose]: async () => {} }) }
+    const bringAll = async (cids, { isKept = true, onLeaf }) => {
+      using lease = store.lease('fetch')
+      await using writer = store.writer(lease)
+      for await (const block of walkDag(store.readable, cids))
+        await (isKept ? writer.put(block) : onLeaf?.(block.cid, block))
+      await writer.flush()
+    }
+    const fetcher = {
+      session: () => ({ get: (cid) => store.get(cid), bringAll, [Symbol.asyncDispose]: async () => {} }),
+    }
     const deps = {
       store,
       fetcher,

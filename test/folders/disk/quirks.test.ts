@@ -122,6 +122,8 @@ test('without events, a scan finds a change within a minute, and a rehash one th
   await world.rest()
   world.files.losesEvent = () => true
   world.save('a', 'one')
+  // A program has it mapped.
+  world.files.openFiles.add(`${root}/a`)
   await world.clock.advance(60_000)
   assert.ok(world.isInStep)
   world.files.putUnseen(`${root}/a`, Buffer.from('two'))
@@ -130,6 +132,7 @@ test('without events, a scan finds a change within a minute, and a rehash one th
   await world.clock.advance(600_000)
   assert.ok(world.isInStep)
   world.files.putUnseen(`${root}/a`, Buffer.from('six'))
+  world.files.openFiles.clear()
   await world.clock.until(world.disk.scan({ rehash: true }))
   assert.deepEqual([world.isInStep, textAt(world, 'a')], [true, 'six'])
 })
