@@ -38,7 +38,7 @@ export function uploadTo([folder, ...names], files) {
       // A phone's picker may give the same photo another name each time. The files of a directory keep their names.
       const isMedia = /^(image|video)\//.test(file.type) || ['image', 'video'].includes(kindOf(path))
       const anyName = isMedia && !path.includes('/')
-      return { folder, path: [...names, path].join('/'), file, anyName, offset: 0, restarts: 0 }
+      return { folder, path: [...names, path].join('/'), file, isMedia, anyName, offset: 0, restarts: 0 }
     }),
   )
 }

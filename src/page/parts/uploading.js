@@ -3,6 +3,7 @@ import { html } from 'htm/preact'
 import { useMemo, useState } from 'preact/hooks'
 import { nowMs } from '../clock.js'
 import { ask } from '../peer.js'
+import { originalsWarning } from '../upload/originals.js'
 import { dismissUploads, useUploads } from '../uploads.js'
 import { counted, sentence, sizeText, spanText } from '../words.js'
 import { Act } from './act.js'
@@ -21,6 +22,7 @@ export function Uploading() {
   const left = isConnected && elapsedMs > 3_000 && sentBytes > 0 ? `, ${spanText(leftMs)} left` : ''
   const added = isOver ? placed.filter(({ outcome }) => outcome !== 'skipped').length : 0
   const result = added === 0 ? 'Nothing was added' : `${counted(added, 'file')} added`
+  const warning = queue.hasMedia && originalsWarning(navigator)
   return html`
     <section class="uploading" aria-label="Uploads">
       <p>
@@ -32,6 +34,7 @@ export function Uploading() {
       </p>
       ${!isOver && html`<progress value=${bytes > 0 ? arrivedBytes / bytes : placed.length / files} max="1" aria-label="Uploaded"></progress>`}
       ${!isOver && !isConnected && html`<p class="interrupted" role="status">The connection is interrupted. The upload continues when it is back; keep this page open.</p>`}
+      ${warning && html`<p class="interrupted" role="note">${warning}</p>`}
       ${isOver && html`<${Outcomes} queue=${queue} />`}
       ${failed.length > 0 && html`<${Failures} failed=${failed} onRetry=${() => queue.retry()} />`}
     </section>

@@ -16,6 +16,8 @@ export class UploadQueue {
   arrivedBytes = 0
   sentBytes = 0
   isConnected = true
+  /** A photo or video is among the files. */
+  hasMedia = false
   /** @type {Placed[]} */
   placed = []
   /** @type {{ upload: Upload, why: string, code?: string | undefined }[]} */
@@ -51,6 +53,7 @@ export class UploadQueue {
   /** @param {Upload[]} uploads */
   add(uploads) {
     this.files += uploads.length
+    this.hasMedia ||= uploads.some(({ isMedia }) => isMedia)
     this.bytes += uploads.reduce((sum, { file }) => sum + file.size, 0)
     this.#waiting = [...uploads.toReversed(), ...this.#waiting]
     this.#advance()

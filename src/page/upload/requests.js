@@ -12,6 +12,7 @@ import { patienceMs, pauseMs, reactionTo, uploadLimits } from './policy.js'
  * @property {string} folder
  * @property {string} path
  * @property {File} file
+ * @property {boolean} [isMedia]
  * @property {boolean} anyName
  * @property {number} offset How much of it the peer has, or is about to have.
  * @property {number} restarts
@@ -88,7 +89,7 @@ async function explain(failure, body) {
 export function finish(name, uploads, context) {
   const { signal, replace } = context
   const files = uploads.map(({ path, cid, file, anyName }) => {
-    return { file: path, cid, size: file.size, modifiedMs: Math.max(0, Math.round(file.lastModified)), anyName }
+    return { file: path, cid, size: file.size, modifiedMs: Math.round(file.lastModified), anyName }
   })
   return withRetries(context, async (attempts) => {
     // The peer writes a whole batch to its disk before it answers.

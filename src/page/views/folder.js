@@ -165,7 +165,10 @@ const Missing = ({ name }) => html`
   </div>
 `
 
-/** One button for files and one for whole folders: a browser asks for the one or the other. */
+/**
+ * One button for files and one for whole folders: a browser asks for the one or the other. An input without `accept` and `capture`
+ * asks for originals: with them, phones convert more photos and offer only pickers that remove the location.
+ */
 function AddFiles({ add }) {
   const [files, folder] = [useRef(), useRef()]
   const chosen = ({ target }) => {

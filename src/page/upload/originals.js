@@ -1,0 +1,19 @@
+// Phones hand a page converted or stripped copies of photos, and a page can neither prevent nor detect that. Pure.
+
+const advice = {
+  ios: 'An iPhone or iPad may upload a converted copy of a photo or video, and only the still picture of a Live Photo. For originals, choose "Export Unmodified Original" in Photos, save to Files, and add them here with "Choose Files".',
+  android:
+    'Android may remove the location from a photo or video before it is uploaded. To keep it, copy the files to a computer by cable, or use a backup app with WebDAV.',
+}
+
+/**
+ * What to tell a user who uploads photos or videos from this device; undefined if it sends files unchanged.
+ * @param {{ userAgent: string, maxTouchPoints: number }} device
+ * @returns {string | undefined}
+ */
+export function originalsWarning({ userAgent, maxTouchPoints }) {
+  // An iPad calls itself a Mac.
+  const isIos = /iPhone|iPad|iPod/.test(userAgent) || (userAgent.includes('Macintosh') && maxTouchPoints > 1)
+  const system = isIos ? 'ios' : userAgent.includes('Android') ? 'android' : undefined
+  return system && `Keep the originals until you have checked the uploads. ${advice[system]}`
+}
