@@ -17,7 +17,7 @@ export type Item =
       dagBytes: number
       /** Permission bits. */
       mode: number
-      /** Whole milliseconds since 1970. */
+      /** Whole milliseconds since 1970; negative before. */
       mtimeMs: number
     }
   /** A symbolic link; its target is in its UnixFS node. */
@@ -82,6 +82,8 @@ export interface FolderState {
    * resolves; then they are kept. Gives the tags of what is at these paths now, in order; undefined where nothing is.
    */
   edit(edits: readonly Edit[], options?: Abortable): Promise<(string | undefined)[]>
+  /** Makes the state able to store dates before 1970; false while a member's release would drop them. */
+  admitEarlyDates?(options: Abortable): Promise<boolean>
   /** Gives blocks of content from the store, or from others. Throws what fetching throws. */
   readonly reader: BlockReader
   /** Fetches all blocks of content that is not here. Throws what fetching throws. */
@@ -209,7 +211,8 @@ export type Loss = (typeof unsentKinds)[number] | (typeof unappliedKinds)[number
 
 export interface Warning {
   path: string
-  losses: readonly Loss[]
+  /** `syncthing rules`: it is an ignore file that applies on this disk only. */
+  losses: readonly (Loss | 'syncthing rules')[]
 }
 
 export interface LocalChange {

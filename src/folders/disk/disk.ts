@@ -205,6 +205,7 @@ export class Disk implements FolderDisk {
       extraBytes: this.#asides.bytes,
       referencedBytes: this.#memory.leanBytes,
       ...reports.shown,
+      warnings: [...this.#leftOut.warnings, ...reports.shown.warnings],
       pending: this.#finding.pending,
       localChanges: localChanges.shown,
       held: this.#deps.held.shown,

@@ -1,11 +1,12 @@
 // What is not part of a shared folder: this peer's home, set-aside files, git's lock files, and whatever an ignore file names, on
 // this disk or in the shared state. Changes there are not reported, and remote changes are not written there.
 // The same holds for the unselected paths of a partial disk.
-import { sep } from 'node:path'
+import { dirname, resolve, sep } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
+import { platform } from '../../base/platform.ts'
 import { Turns } from '../../base/turns.ts'
 import { sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
@@ -14,7 +15,8 @@ import { isTemporary } from '../../files/write/temporary.ts'
 import { isGitTransient } from '../git/transient.ts'
 import { rulesInForce, unreadableRules } from '../ignore/in-force.ts'
 import { matcherOf, ruleFileNames } from '../ignore/patterns.ts'
-import type { SharedLookup, SharedRuleFile } from '../types.ts'
+import { readSyncthingRules, syncthingMatcher, syncthingRulesName } from '../ignore/syncthing.ts'
+import type { SharedLookup, SharedRuleFile, Warning } from '../types.ts'
 import { isOutOfTheWay } from './aside-places.ts'
 import type { Memory } from './known.ts'
 import type { Root } from './root.ts'
@@ -23,6 +25,9 @@ import type { UserFiles } from './user-files.ts'
 
 /** The names under which FUSE, NFS and SMB keep a deleted file until the last program has closed it. */
 const deletedButOpen = /(^|\/)\.(fuse_hidden[0-9a-f]{16}|nfs[0-9a-f]{24}|smbdelete[A-Z]{3}[0-9a-f.]+)(\/|$)/
+
+/** It is never received: it would decide what this disk shares. */
+const syncthingRulesPath = /^\.stignore(\/|$)/i
 
 export interface LeftOutDeps {
   files: UserFiles
@@ -41,9 +46,10 @@ export class LeftOut {
   readonly #reads = new Turns()
   /** Set when the rules change; whoever starts a full scan clears it. */
   needsScan = false
-  /** The rules of all files, separated by empty lines. Undefined until they have been read. */
+  /** The rules of all files, separated by empty lines; Syncthing's follow a NUL, as JSON. Undefined until they have been read. */
   #text: string | undefined
   #rules: ((path: string) => boolean) | undefined
+  #syncthingRules: ((path: string, isFolder: boolean) => boolean) | undefined
   /** The paths to which remote changes are written. */
   readonly selected: Selection
   #tracked: Selection
@@ -63,6 +69,10 @@ export class LeftOut {
     return !this.selected.includes(this.#tracked)
   }
 
+  get warnings(): Warning[] {
+    return this.#syncthingRules ? [{ path: syncthingRulesName, losses: ['syncthing rules'] }] : []
+  }
+
   stopTrackingDeselected(): void {
     this.#tracked = this.selected
     this.needsScan = true
@@ -80,6 +90,7 @@ export class LeftOut {
     if (isGitTransient(path) || deletedButOpen.test(path)) return true
     // An uploaded file with such a name would be cleaned up as a leftover, and then be reported as deleted.
     if (path.includes('.potluck-') && path.split('/').some(isTemporary)) return true
+    if (syncthingRulesPath.test(path) || this.#syncthingRules?.(path, isFolder)) return true
     return this.#rules?.(isFolder ? `${path}/` : path) ?? false
   }
 
@@ -103,7 +114,9 @@ export class LeftOut {
     if (text === this.#text) return
     await this.#deps.turns.run(async () => {
       this.#text = text
-      this.#rules = text === '' ? undefined : matcherOf(text.split('\n\n'))
+      const [own, syncthing] = text.split('\0')
+      this.#rules = own ? matcherOf(own.split('\n\n')) : undefined
+      this.#syncthingRules = syncthing ? syncthingMatcher(JSON.parse(syncthing)) : undefined
       this.needsScan = true
       if (this.areNew) await this.#forget()
     })
@@ -130,7 +143,23 @@ export class LeftOut {
       const local = seen && (await this.#readLocal(path))
       rules.push(...rulesInForce({ path, local, synced, shared: sharedFiles.get(name) }))
     }
-    return [...new Set(rules)].filter(Boolean).sort().join('\n\n')
+    return [...new Set(rules)].filter(Boolean).sort().join('\n\n') + (await this.#readSyncthing())
+  }
+
+  async #readSyncthing(): Promise<string> {
+    const { files, root } = this.#deps
+    const read = async (name: string): Promise<Uint8Array> => {
+      const path = resolve(root.path, name)
+      const target = (await files.look(path))?.kind === 'link' && Buffer.from(await files.readLink(path)).toString()
+      return await files.read(target ? resolve(dirname(path), target) : path, limits.folderRulesBytesMax)
+    }
+    try {
+      const seen = await files.look(root.at(syncthingRulesName))
+      if (!seen || seen.kind === 'folder') return ''
+      return `\0${JSON.stringify(await readSyncthingRules(read, platform.name))}`
+    } catch (error) {
+      throw unreadableRules(root.at(syncthingRulesName), error)
+    }
   }
 
   /** A lean disk saves their content: an edit would destroy it, and no edit is reported before the rules have been read. */

@@ -95,8 +95,11 @@ function shownHeld({ reasons, ...held }: Held): HeldInfo {
   return { ...held, reasons: reasons.map((one) => ({ ...one, why: holdExplanations[one.reason] })) }
 }
 
-const explanations: Record<Loss, string> = {
-  'early date': 'its date is before 1970, and other machines get 1970-01-01',
+const explanations: Record<Loss | 'syncthing rules', string> = {
+  'early date':
+    'its date is before 1970, and other machines get 1970-01-01 until it changes after all members are upgraded',
+  'syncthing rules':
+    "Syncthing's ignore rules apply on this machine, and what they match is neither shared nor received; rename the file to end that",
   'special mode': 'its setuid, setgid or sticky bit is not shared',
   'hard links': 'it has hard links, and is a separate file on other machines',
   'local attributes': 'its extended attributes or ACL stay on this machine',
@@ -106,7 +109,7 @@ const explanations: Record<Loss, string> = {
   group: 'the new version could not be given the previous group',
   'extended attributes': 'the new version could not be given the previous extended attributes',
   journal:
-    'database journals are not written; its commits arrive when the machine that has the database closes it or updates potluck',
+    "database journals are not written, so the database on this disk may lack commits; 'potluck get' fetches both files",
 }
 
 export function shownChecks({

@@ -50,7 +50,7 @@ export function FolderChecks({ folder: { name, lastScan, warnings = [], localCha
     ${
       warnings.length > 0 &&
       html`<details class="banner">
-        <summary>Some attributes of ${counted(warnings.length, 'file')} are not carried over</summary>
+        <summary>${warnings.some(({ losses }) => losses.includes('syncthing rules')) ? 'Some files or attributes are not shared' : `Some attributes of ${counted(warnings.length, 'file')} are not carried over`}</summary>
         <${Findings} findings=${warnings} />
       </details>`
     }

@@ -1,0 +1,117 @@
+// Syncthing's `.stignore`. Its syntax differs from git's: the first matching pattern decides, and a pattern without a leading slash
+// matches at any depth. Like Syncthing, a disk applies only its own file. Pure apart from the reader that it is given.
+import { posix } from 'node:path'
+import { sentenceOf } from '../../base/errors.ts'
+import { decodeLines } from '../../base/text-file.ts'
+import { limits } from '../../core/limits.ts'
+
+export const syncthingRulesName = '.stignore'
+
+/** The marker, the earlier versions and the temporary files. */
+const syncthingFiles = ['/.stfolder', '/.stversions', '.syncthing.*.tmp', '~syncthing~*.tmp']
+const includedFilesMax = 32
+
+export interface SyncthingRule {
+  /** A regular expression for paths, which also matches everything below a match. */
+  source: string
+  foldsCase: boolean
+  /** Set for a `!` pattern: the text with which all its matches begin. */
+  keepsBelow?: string | undefined
+}
+
+/**
+ * The rules of `.stignore` and of the files that it includes. Those files are ignored too, so that no other machine or access key
+ * can change what this disk shares. Throws a SyntaxError that says what to correct.
+ */
+export async function readSyncthingRules(
+  read: (path: string) => Promise<Uint8Array>,
+  system: NodeJS.Platform,
+): Promise<SyncthingRule[]> {
+  const foldsCase = system === 'darwin' || system === 'win32'
+  const files = new Set<string>()
+  const rules = syncthingFiles.map((line) => ruleOf(line, { foldsCase, escape: '\\' }))
+  let bytesLeft: number = limits.folderRulesBytesMax
+  const include = async (file: string): Promise<void> => {
+    if (files.has(file)) return
+    if (files.add(file).size > includedFilesMax)
+      throw new SyntaxError(`more than ${includedFilesMax} files are included`)
+    const bytes = await read(file)
+    bytesLeft -= bytes.byteLength
+    if (bytesLeft < 0) throw new SyntaxError('the included files are too large')
+    const syntax = { foldsCase, escape: system === 'win32' ? '|' : '\\' }
+    for (const [index, { text, isGuessed }] of decodeLines(bytes).entries()) {
+      const line = text.trim().normalize('NFC')
+      const [, directive, value = ''] = /^#(include(?=\s|$)|escape\s*=)\s*(.*)/.exec(line) ?? []
+      try {
+        if (directive === 'include') await include(posix.join(posix.dirname(file), value.replaceAll('\\', '/')))
+        else if (directive) syntax.escape = value
+        else if (line !== '' && !line.startsWith('//')) rules.push(ruleOf(line, { ...syntax, isGuessed }))
+      } catch (error) {
+        throw new SyntaxError(`line ${index + 1} of '${file}': ${sentenceOf(error)}`)
+      }
+    }
+  }
+  await include(syncthingRulesName)
+  return [...Array.from(files, (file) => ({ source: `^${RegExp.escape(file)}$`, foldsCase: true })), ...rules]
+}
+
+interface Syntax {
+  foldsCase: boolean
+  /** Where it is not a backslash, a backslash separates directories. */
+  escape: string
+  /** The code page is unknown, so an accented letter may stand for any other. */
+  isGuessed?: boolean
+}
+
+function ruleOf(line: string, syntax: Syntax): SyncthingRule {
+  const [prefixes] = /^(!|\(\?[id]\))*/.exec(line)!
+  const written = line.slice(prefixes.length)
+  const glob = syntax.escape === '\\' ? written : written.replaceAll('\\', '/')
+  if (glob === '') throw new SyntaxError('the pattern is missing')
+  if (glob.includes('\ufffd')) throw new SyntaxError('a character was lost in a conversion; type it again')
+  const [isAnchored, isNegated] = [glob.startsWith('/'), prefixes.includes('!')]
+  const body = sourceOf(glob.replace(/^(\/|\*\*\/)/, ''), {
+    ...syntax,
+    isGuessed: syntax.isGuessed === true && !isNegated,
+  })
+  const source = `${isAnchored ? '^' : '(^|/)'}${body}${glob.endsWith('/') ? '' : '(/|$)'}`
+  try {
+    RegExp(source, 'su')
+  } catch {
+    throw new SyntaxError("the pattern has an unclosed '{' or a reversed range")
+  }
+  const start = isAnchored ? /^[^*?[{\\|]*/.exec(glob.slice(1))![0] : ''
+  return { source, foldsCase: syntax.foldsCase || prefixes.includes('(?i)'), keepsBelow: isNegated ? start : undefined }
+}
+
+function sourceOf(glob: string, { escape: escaping, isGuessed }: Syntax): string {
+  const tokens = new RegExp(`${RegExp.escape(escaping || '\\')}(.)|/\\*\\*/|\\*+|\\[(!?)([^\\]]+)\\]|.`, 'gsu')
+  let depth = 0
+  return glob.replace(tokens, (token, escaped?: string, negation?: string, set?: string) => {
+    if (escaped) return RegExp.escape(escaped)
+    if (set) return `[${negation ? '^/' : ''}${set.replace(/[^-]/gu, (one) => RegExp.escape(one))}]`
+    if (token === '/**/') return '/(.*/)?'
+    if (token.startsWith('*')) return token === '*' ? '[^/]*' : '.*'
+    if (token === '?' || (isGuessed && /\P{ASCII}/u.test(token))) return '[^/]'
+    if (token === '[') throw new SyntaxError("the pattern has a '[' without a ']'")
+    if (token === '{') depth++
+    else if (depth === 0 || (token !== ',' && token !== '}')) return RegExp.escape(token)
+    if (token === '}') depth--
+    return token === '{' ? '(?:' : token === ',' ? '|' : ')'
+  })
+}
+
+/** A directory is not ignored while an earlier `!` pattern may match something in it. */
+export function syncthingMatcher(rules: readonly SyncthingRule[]): (path: string, isFolder: boolean) => boolean {
+  const compiled = rules.map((rule) => ({ ...rule, pattern: new RegExp(rule.source, rule.foldsCase ? 'isu' : 'su') }))
+  return (given, isFolder) => {
+    const path = given.normalize('NFC')
+    for (const { pattern, keepsBelow } of compiled) {
+      if (pattern.test(path)) return keepsBelow === undefined
+      if (!isFolder || keepsBelow === undefined) continue
+      const [directory, start] = [`${path}/`.toLowerCase(), keepsBelow.toLowerCase()]
+      if (directory.startsWith(start) || start.startsWith(directory)) return false
+    }
+    return false
+  }
+}
