@@ -1,7 +1,7 @@
 // Operations on the files of a folder. They need no local directory.
 import { limits } from '../core/limits.ts'
 import { operation, positional } from './operation.ts'
-import { bytes, count, flag, list, nullable, object, optional, type TypeOf, text, word } from './schema.ts'
+import { bytes, count, flag, integer, list, nullable, object, optional, type TypeOf, text, word } from './schema.ts'
 
 export const byName = positional<[name: string]>({ name: text('the name of a folder') })
 export const inFolder = text('a path in the folder')
@@ -13,7 +13,7 @@ const entry = object({
   cid: nullable(text(), 'null for an empty folder'),
   size: count('bytes; for a directory, the total of its contents'),
   files: count('for a directory, the total number of files in it'),
-  changedMs: count('time of the last content change, milliseconds since 1970'),
+  changedMs: integer('time of the last content change, milliseconds since 1970'),
   conflict: flag('true for a conflict copy'),
 })
 export type FolderEntry = TypeOf<typeof entry>
@@ -116,7 +116,7 @@ export const fileOperations = {
     }),
     body: 'content',
     options: {
-      modifiedMs: optional(count('modification time, milliseconds since 1970; default: now')),
+      modifiedMs: optional(integer('modification time, milliseconds since 1970; default: now')),
       wait: optional(
         count('wait until the folder has this many proven copies; default: until it is durable on this peer', {
           minimum: 1,

@@ -2,7 +2,7 @@
 // that, and then adds any number of files to the folder in one change.
 import { byName, failure, inFolder } from './folder-files.ts'
 import { operation, positional } from './operation.ts'
-import { bytes, count, flag, list, object, optional, type TypeOf, text, word } from './schema.ts'
+import { bytes, count, flag, integer, list, object, optional, type TypeOf, text, word } from './schema.ts'
 
 const identity = {
   file: inFolder,
@@ -14,7 +14,7 @@ const upload = positional<Identity>({ ...byName.fields, ...identity })
 
 const uploaded = object({
   ...identity,
-  modifiedMs: optional(count('modification time, milliseconds since 1970; default: now')),
+  modifiedMs: optional(integer('modification time, milliseconds since 1970; default: now')),
   anyName: optional(flag('also skip the file if its directory has the same content under an unrelated name')),
 })
 export type UploadedFile = TypeOf<typeof uploaded>

@@ -7,7 +7,20 @@ import { readOperations } from './folder-reads.ts'
 import { uploadOperations } from './folder-uploads.ts'
 import { operation, positional } from './operation.ts'
 import { replication } from './pins.ts'
-import { count, flag, list, nullable, object, optional, path, quantity, type TypeOf, text, word } from './schema.ts'
+import {
+  count,
+  flag,
+  integer,
+  list,
+  nullable,
+  object,
+  optional,
+  path,
+  quantity,
+  type TypeOf,
+  text,
+  word,
+} from './schema.ts'
 
 const isPrivate = optional(flag('contents, file names and history leave its readers only encrypted'))
 
@@ -74,7 +87,7 @@ const volume = object({
   unicode: word(['distinct', 'equivalent', 'rewritten'], 'how it treats the Unicode forms of a name'),
   modes: flag('it stores permissions'),
   timeStepMs: count('the precision of modification times'),
-  earliestMs: time,
+  earliestMs: integer('milliseconds since 1970'),
   latestMs: time,
   birthTimes: flag(),
   stableInodes: flag(),

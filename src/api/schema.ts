@@ -44,6 +44,8 @@ export const number = (description?: string) => schema<number>({ type: 'number' 
 /** A whole number from 0, or within other bounds. */
 export const count = (description?: string, bounds: { minimum?: number; maximum?: number } = {}) =>
   schema<number>({ type: 'integer', minimum: 0, ...bounds }, description)
+/** A whole number that may be negative. */
+export const integer = (description?: string) => schema<number>({ type: 'integer' }, description)
 /** A whole number that an HTTP request may also give as text: `2 days`, `yesterday`, `1,5GB`. */
 export const quantity = (kind: 'duration' | 'past' | 'future' | 'size', description: string) =>
   schema<number>({ type: 'integer', minimum: 0, 'x-text': kind }, description)

@@ -33,7 +33,7 @@ export async function uploadFile(
     const content = createReadStream(source, { start, end: size - 1, highWaterMark: 1 << 20 })
     await folders.uploadWrite(name, file, cid, size, start, content, { signal })
   }
-  const files = [{ file, cid, size, modifiedMs: Math.max(0, Math.round(stats.mtimeMs)) }]
+  const files = [{ file, cid, size, modifiedMs: Math.round(stats.mtimeMs) }]
   const { placed, failed } = (await folders.uploadFinish(name, files, { replace, signal })).results[0]!
   if (!placed) throw new NodeError(failed!.code as NodeErrorCode, failed!.message)
   return { name, file: placed.storedAs, cid, size, outcome: placed.outcome, sent: size - start }

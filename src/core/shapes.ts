@@ -55,6 +55,8 @@ export const text = <T extends string = string>(what: string, charactersMax: num
 export const count = (what: string, most = Number.MAX_SAFE_INTEGER): Shape<number> =>
   plain(what, (value) => Number.isSafeInteger(value) && (value as number) >= 0 && (value as number) <= most)
 
+export const integer = (what: string): Shape<number> => plain(what, Number.isSafeInteger)
+
 export const cid = (what: string): Shape<CID> => plain(what, (value) => CID.asCID(value) !== null)
 
 export const word = <const W extends string>(what: string, words: readonly W[]): Shape<W> =>

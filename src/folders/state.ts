@@ -14,6 +14,7 @@ import { Bringing } from './bringing.ts'
 import { type Cost, costOf } from './cost.ts'
 import { DiskProgress } from './disk-progress.ts'
 import { type Draft, makeDraft } from './draft.ts'
+import { admitEarlyDates, withStorableDates } from './early-dates.ts'
 import { FoldersError, nothingThen } from './errors.ts'
 import { type ChangeOptions, requirePermitted, requireSameRules } from './ignore/protection.ts'
 import type { Author } from './map/edits.ts'
@@ -55,6 +56,7 @@ export class SharedState implements FolderState {
   followsRenames = true
   /** The retention period. */
   keepMs: () => number = () => 0
+  readonly admitEarlyDates = (options: Abortable): Promise<boolean> => admitEarlyDates(this, options)
   readonly told = new Told()
   #state: State
   #cid: CID | undefined
@@ -157,8 +159,9 @@ export class SharedState implements FolderState {
   }
 
   /** Somebody changes the folder without a disk; what was there becomes a version. Content as for `edit`. */
-  put(puts: readonly Put[], options: ChangeOptions = {}): Promise<void> {
-    return this.#change(options, async (deps) => {
+  async put(given: readonly Put[], options: ChangeOptions = {}): Promise<void> {
+    const puts = await withStorableDates(this, given, options)
+    return await this.#change(options, async (deps) => {
       requirePermitted(puts, options)
       const state = await putState(deps, await this.#upgraded(deps, puts.length), puts, this.#writing('r'))
       return { state, result: undefined, items: puts.map(({ item }) => item) }
@@ -199,10 +202,10 @@ export class SharedState implements FolderState {
   }
 
   /** Brings a state of an earlier release, or of other options, up to date: its form and what its roots keep. */
-  adapt(options: Abortable = {}): Promise<void> {
+  adapt(options: Abortable = {}, addedItems = 0): Promise<void> {
     return this.#change(options, async (deps) => {
       await this.roots.adapt()
-      return { state: await this.#upgraded(deps, 0), result: undefined }
+      return { state: await this.#upgraded(deps, addedItems), result: undefined }
     })
   }
 

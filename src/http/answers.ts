@@ -116,7 +116,8 @@ function checked(schema: Schema, given: unknown, warn: Warn): Args {
 function fromText(value: unknown, schema: Schema | undefined): unknown {
   if (schema?.type === 'array') return [value].flat()
   if (schema?.type === 'boolean' && (value === 'true' || value === 'false')) return value === 'true'
-  if (schema?.type === 'integer' && /^\d{1,15}$/.test(String(value))) return Number(value)
+  const digits = schema?.minimum === undefined ? /^-?\d{1,15}$/ : /^\d{1,15}$/
+  if (schema?.type === 'integer' && digits.test(String(value))) return Number(value)
   return value
 }
 

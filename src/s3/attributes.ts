@@ -53,7 +53,8 @@ export function attributesOf({
 }: Pick<ObjectInfo, 'extension' | 'cid' | 'mtimeMs'>): Attributes {
   try {
     const attributes = extension && stored.decode(extension)
-    if (attributes?.headers.every(({ name, value }) => isStoredHeader(name) && isHeaderValue(value))) return attributes
+    if (attributes?.headers.every(({ name, value }) => isStoredHeader(name) && isHeaderValue(value)))
+      return { ...attributes, headers: withTime(attributes.headers, mtimeMs) }
   } catch {
     // Treated like no extension.
   }
@@ -64,6 +65,13 @@ export function attributesOf({
     checksum: undefined,
     multipart: { uploadId: '', count: 1, isComposite: false, runs: undefined, digests: undefined },
   }
+}
+
+/** The file's time may have been changed since the upload. Release 0.2.0 did not apply times of other forms, so those stay. */
+function withTime(headers: StoredHeaders, mtimeMs: number): StoredHeaders {
+  const isOutdated = ({ name, value }: StoredHeaders[number]): boolean =>
+    name === mtimeHeader && /^\d{1,11}(\.\d+)?$/.test(value) && mtimeOf(headers) !== mtimeMs
+  return headers.map((header) => (isOutdated(header) ? { ...header, value: (mtimeMs / 1000).toFixed(3) } : header))
 }
 
 /** With its quotes. */
@@ -151,6 +159,6 @@ function withoutChunking(encodings: string): string {
 /** The modification time that rclone and s3fs send, in seconds since 1970. */
 export function mtimeOf(headers: StoredHeaders): number | undefined {
   const value = headers.find(({ name }) => name === mtimeHeader)?.value ?? ''
-  const [, seconds, fraction = ''] = /^(\d{1,11})(?:\.(\d+))?$/.exec(value) ?? []
+  const [, seconds, fraction = ''] = /^(-?\d{1,12})(?:\.(\d+))?$/.exec(value) ?? []
   return seconds === undefined ? undefined : Number(seconds + fraction.padEnd(3, '0').slice(0, 3))
 }

@@ -1,6 +1,8 @@
 // The entries of a folder as WebDAV resources. Symbolic links are left out.
+
 import { platform } from '../base/platform.ts'
 import { requireEntryName } from '../files/write/names.ts'
+import { fileTimeOf } from '../folders/map/dates.ts'
 import type { Put } from '../folders/map/put.ts'
 import { isEntangled } from '../folders/map/related.ts'
 import { type Shown, shownIn } from '../folders/map/shown.ts'
@@ -64,13 +66,13 @@ export function etagOf({ item, below }: Entry): string {
 /** In whole seconds, as in HTTP. */
 export function modifiedOf({ item, below, entries }: Entry): Date {
   const atMs = item.type === 'file' ? item.mtimeMs : Math.max(below?.latestMs ?? 0, ...entries.map((one) => one.atMs))
-  return new Date(Math.min(atMs - (atMs % 1000), lastMs))
+  return new Date(Math.min(Math.floor(atMs / 1000) * 1000, lastMs))
 }
 
-/** Milliseconds of a time given in seconds since 1970 or as an HTTP date. Earlier times become 1970. */
+/** Milliseconds of a time given in seconds since 1970 or as an HTTP date. */
 export function parseTime(text: string): number | undefined {
   const atMs = /^-?\d+(\.\d+)?$/.test(text) ? Math.round(Number(text) * 1000) : Date.parse(text)
-  return atMs <= lastMs ? Math.max(0, atMs) : undefined
+  return atMs <= lastMs ? fileTimeOf(atMs) : undefined
 }
 
 export function requireEntry({ entry }: Resource): Entry {

@@ -119,9 +119,9 @@ lab('names, attributes and space', {}, (scenario) => {
 
   scenario('unusual dates are carried over or reported', { on: everyDisk }, async ({ a, b, disk, share }) => {
     await share('echo 1 | tee early zero > late; touch -d 1965-01-01 early; touch -d @0 zero; touch -d 2150-01-01 late')
-    await a.reports(/"early","losses":\["early date"/)
     assert.equal(await a.sh('for f in early zero late; do date -r $f +%Y; done | xargs'), '1965 1970 2150')
-    if (disk.isPosix) assert.equal(await b.sh('date -r zero +%Y; date -r late +%Y'), '1970\n2150')
+    if (disk.isPosix)
+      assert.equal(await b.sh('for f in early zero late; do date -r $f +%Y; done | xargs'), '1965 1970 2150')
     else await b.reports(/"late","losses":\["date"/)
   })
 

@@ -166,3 +166,14 @@ test('one of several conditional writes wins, and only the current version can b
   assert.equal(await client.outcome('GET', '/main/lock'), '404 NoSuchKey')
   assert.equal((await client.send('GET', earlier)).headers.etag, first.etag)
 })
+
+test('a virtual-hosted request reaches the bucket in its host', async () => {
+  const host = { host: 'other.localhost' }
+  await client.send('PUT', '/main/cat', 'original')
+  assert.equal(await client.outcome('PUT', '/main/cat', 'thumbnail', host), '200')
+  assert.deepEqual([await textOf('/main/cat'), await textOf('/other/main/cat')], ['original', 'thumbnail'])
+  assert.deepEqual((await client.send('GET', '/?prefix=main', undefined, host)).all('Key'), ['main/cat'])
+  assert.equal(await client.outcome('PUT', '/main/cat', 'x', { host: 'missing.localhost' }), '404 NoSuchBucket')
+  assert.equal(await client.outcome('PUT', '/main/cat', 'x', { host: 'other.127.0.0.1' }), '400 InvalidRequest')
+  assert.equal(await client.outcome('DELETE', '/main/cat', undefined, host), '204')
+})

@@ -38,7 +38,7 @@ const fatTimes: TimeCapabilities = {
   earliestMs: Date.UTC(1980, 0, 2),
   latestMs: Date.UTC(2107, 11, 30),
 }
-const exactTimes: TimeCapabilities = { timeStepMs: 1, earliestMs: 0, latestMs: Date.UTC(9999, 0) }
+const exactTimes: TimeCapabilities = { timeStepMs: 1, earliestMs: Date.UTC(1601, 0), latestMs: Date.UTC(9999, 0) }
 
 /** Leaves nothing behind, and writes nothing without `mayWrite`. Throws if the directory is missing. */
 export async function probeCapabilities(
@@ -132,7 +132,8 @@ async function timesOf(file: string, modes: boolean): Promise<TimeCapabilities> 
   // FAT drivers answer from their cache with times that they cannot write to the disk.
   if (timeStepMs > 1 && !modes) return { ...fatTimes, timeStepMs }
   const latestMs = Math.max(await stored(exactTimes.latestMs), 2 ** 31 * 1_000 - 1_000)
-  return { timeStepMs, earliestMs: Math.min(await stored(0), fatTimes.earliestMs), latestMs }
+  const earliestMs = Math.min(await stored(0), await stored(exactTimes.earliestMs), fatTimes.earliestMs)
+  return { timeStepMs, earliestMs, latestMs }
 }
 
 function succeeds(work: Promise<unknown>): Promise<boolean> {

@@ -23,7 +23,7 @@ export const plainDisk: Capabilities = {
   unicode: 'distinct',
   modes: true,
   timeStepMs: 1,
-  earliestMs: 0,
+  earliestMs: Date.UTC(1902, 0),
   latestMs: Number.MAX_SAFE_INTEGER,
   birthTimes: true,
   symlinks: true,

@@ -1,5 +1,5 @@
 // Reads what is at changed paths, and describes it as items of the folder. Blocks go to the caller's writer; nothing here
-// changes the folder's state.
+// changes the folder's content.
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
@@ -10,7 +10,7 @@ import { Lanes } from '../../files/lanes.ts'
 import { defaultProfile } from '../../files/unixfs/profiles.ts'
 import { type Part, partOf, symlinkBlock } from '../../files/unixfs/unixfs.ts'
 import { ruleFileNames } from '../ignore/patterns.ts'
-import type { Item, Loss } from '../types.ts'
+import type { FolderMode, FolderState, Item, Loss } from '../types.ts'
 import { type Databases, hasDatabaseSize } from './databases.ts'
 import { type Content, hasSameBytes, itemOf } from './decide.ts'
 import { diskLimits } from './limits.ts'
@@ -30,6 +30,8 @@ export interface ReadingDeps {
   origins: Origins
   reports: Reports
   clock: Clock
+  state: Pick<FolderState, 'admitEarlyDates'>
+  mode: FolderMode
 }
 
 export interface Read {
@@ -74,7 +76,20 @@ export async function readChanged(
     else await lanes.start(() => readOne(looked, now))
   }
   await lanes.idle()
-  return { read, busy }
+  return { read: await withEarlyDates(deps, read, { signal }), busy }
+}
+
+/** Dates before 1970 become 1970 while the state cannot store them. One that did is shared with the next change of its file. */
+async function withEarlyDates({ state, mode }: ReadingDeps, all: Read[], options: Abortable): Promise<Read[]> {
+  const isEarly = ({ looked, item }: Read): boolean =>
+    item?.type === 'file' && item.mtimeMs <= 0 && looked.now!.mtimeMs < 0
+  if (mode === 'receive' || !all.some(isEarly)) return all
+  const isAdmitted = (await state.admitEarlyDates?.(options)) ?? true
+  return all.map((one) => {
+    if (one.item?.type !== 'file' || !isEarly(one)) return one
+    if (isAdmitted) return { ...one, item: { ...one.item, mtimeMs: one.item.mtimeMs || one.looked.now!.mtimeMs } }
+    return { ...one, item: { ...one.item, mtimeMs: 0 }, unsent: ['early date', ...one.unsent] }
+  })
 }
 
 /** A database that SQLite is writing is `busy` at first, since a commit releases its lock without an event, and a problem later. */

@@ -5,6 +5,7 @@ import {
   cid,
   count,
   flag,
+  integer,
   list,
   maybe,
   message,
@@ -26,7 +27,7 @@ const seen = row('look', {
   kind: word<Seen['kind']>('kind', ['file', 'link', 'folder', 'other']),
   sizeBytes: count('size'),
   mode: count('mode'),
-  mtimeMs: count('time'),
+  mtimeMs: integer('time'),
   mark: text('mark', any),
   changedMs: time,
   device: time,
@@ -64,7 +65,7 @@ const aside = row('replaced file', {
   /** Of what the folder had there; undefined if a version before this field wrote it. */
   cid: maybe(cid('CID')),
   /** Its time in the folder, which a rename keeps. */
-  mtimeMs: maybe(count('time')),
+  mtimeMs: maybe(integer('time')),
 })
 export type Aside = TypeOf<typeof aside>
 

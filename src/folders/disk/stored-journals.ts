@@ -91,8 +91,7 @@ export class StoredJournals {
         if (memory.get(journal.path)?.tag === journal.tag) edits.push(...moved(journal, path))
       }
       // It was written as an ordinary file before its database arrived. The scan reports only its deletion.
-      else if (!hasPages(journal) && (await databases.isJournal(path)))
-        edits.push({ path, before: undefined, now: journal.item })
+      else if (!hasPages(journal) && (await databases.isJournal(path))) edits.push(moved(journal, path)[1])
     }
     return edits
   }
@@ -113,10 +112,10 @@ export class StoredJournals {
   }
 }
 
-function moved({ path, tag, item }: Known, to: string): Edit[] {
+function moved({ path, tag, item }: Known, to: string): [Edit, Edit] {
   return [
     { path, before: tag, now: undefined },
-    { path: to, before: undefined, now: item },
+    { path: to, before: undefined, now: item, from: { path, tag: tag! } },
   ]
 }
 

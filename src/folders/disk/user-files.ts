@@ -46,6 +46,7 @@ import { syncTogether } from '../../files/system/sync-together.ts'
 import type { Part } from '../../files/unixfs/unixfs.ts'
 import { fillFrom } from '../../files/write/fill.ts'
 import { fillWhole, removeLeftovers } from '../../files/write/temporary.ts'
+import { fileTimeOf } from '../map/dates.ts'
 import type { Loss } from '../types.ts'
 import { type Watcher, watchTree } from './watch-tree.ts'
 
@@ -172,7 +173,7 @@ function seenOf(stats: Described, hasStableInode: boolean): Seen {
     // The size and the time of a folder change with what is in it, and that is looked at by itself.
     sizeBytes: kind === 'folder' ? 0 : size,
     mode: mode & 0o777,
-    mtimeMs: Math.max(0, Math.round(mtimeMs)),
+    mtimeMs: fileTimeOf(mtimeMs),
     mark: kind === 'folder' ? markOfFolder(stats) : `${hasStableInode ? ino : '-'} ${mtimeMs}`,
     changedMs: kind === 'folder' ? 0 : ctimeMs,
     device: dev,
@@ -183,9 +184,8 @@ function seenOf(stats: Described, hasStableInode: boolean): Seen {
   }
 }
 
-function unsentOf({ mtimeMs, mode, nlink }: Described): Loss[] {
+function unsentOf({ mode, nlink }: Described): Loss[] {
   const unsent: Loss[] = []
-  if (mtimeMs < 0) unsent.push('early date')
   if (mode & 0o7000) unsent.push('special mode')
   if (nlink > 1) unsent.push('hard links')
   return unsent

@@ -6,6 +6,7 @@ import type { Edit } from '../types.ts'
 import { isSuspect } from './changes.ts'
 import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './directories.ts'
 import { addEntry, emptyRow, endEntries, isSameContent, keyOfDot } from './entries.ts'
+import { withExtensions } from './extensions.ts'
 import { departureOf, lastOf, linkRenames, type Rename, type Stranded } from './renames.ts'
 import { hasConflict, isShown, shownOf } from './shown.ts'
 import { parseTag, type Tag, tagOf } from './tags.ts'
@@ -29,7 +30,8 @@ export async function editState(
   author: Author,
 ): Promise<{ state: State; tags: (string | undefined)[]; stranded: Stranded[] }> {
   const editing = new Editing({ ...deps, form: state.form }, author, state.vector.get(author.writer) ?? 0)
-  const all = edits.map((edit, index) => ({ ...edit, index, names: edit.path.split('/') }))
+  const extended = await withExtensions(deps.nodes, state, edits)
+  const all = extended.map((edit, index) => ({ ...edit, index, names: edit.path.split('/') }))
   const top = await editing.link(await editing.directory(state.top, all, 0))
   const tags = edits.map((_, index) => editing.tags.get(index))
   const { stranded } = editing

@@ -7,6 +7,7 @@ import {
   cid,
   count,
   flag,
+  integer,
   list,
   map,
   maybe,
@@ -19,6 +20,7 @@ import {
 } from '../../core/shapes.ts'
 import { invalid } from '../errors.ts'
 import type { Item } from '../types.ts'
+import { hasEarlyDate, packDate, unpackDate } from './dates.ts'
 import { mapLimits } from './limits.ts'
 import type { Directory, Node, Part, Purged, Row, State, StoredItem, Summary } from './types.ts'
 
@@ -26,7 +28,7 @@ const content = { cid: cid('CID'), sizeBytes: count('size'), dagBytes: count('si
 const mode = count('mode', 0o7777)
 
 export const item: Shape<Item> = rows('item', 'type', {
-  file: { ...content, mode, mtimeMs: count('time') },
+  file: { ...content, mode, mtimeMs: integer('time') },
   link: content,
   folder: { mode },
 })
@@ -53,11 +55,20 @@ function extended<T extends object, K extends keyof T>(
 }
 
 // Only files have six values.
-const storedItem = extended<StoredItem, 'extension'>(item, {
+const extendedItem = extended<StoredItem, 'extension'>(item, {
   key: 'extension',
   width: 6,
   shape: bytes('extension', mapLimits.extensionBytesMax),
 })
+
+const storedItem: Shape<StoredItem> = {
+  pack: (value) => extendedItem.pack(packDate(value)),
+  read(packed, refuse) {
+    const value = extendedItem.read(packed, refuse)
+    if (hasEarlyDate(value)) throw refuse('a bad time')
+    return unpackDate(value)
+  },
+}
 
 const anyWriter = text('writer', limits.folderWriterCharactersMax)
 /** Copies have names that are made from it, and so it becomes a part of paths too. */

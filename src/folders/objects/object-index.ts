@@ -8,7 +8,7 @@ import { sha256Text } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { Table, TableOperation } from '../../core/ports.ts'
 import { prefixed } from '../../core/prefixed.ts'
-import { bytes, count, maybe, message, row, text } from '../../core/shapes.ts'
+import { bytes, count, integer, maybe, message, row, text } from '../../core/shapes.ts'
 import type { GcRoots } from '../../store/gc-roots.ts'
 import { FoldersError } from '../errors.ts'
 import { mapLimits } from '../map/limits.ts'
@@ -28,7 +28,7 @@ const entries = message(
         sizeBytes: count('size'),
         versionId: text('version', 64),
         writtenMs: count('time'),
-        mtimeMs: count('time'),
+        mtimeMs: integer('time'),
         extension: maybe(bytes('extension', mapLimits.extensionBytesMax)),
       }),
     ),

@@ -1,7 +1,9 @@
 // What a row of a folder's map is as an object, and the puts that write one. A row can have a file and a directory at once, as the keys
 // `a` and `a/b` need. Conflict copies and links are no objects.
+
 import type { CID } from 'multiformats/cid'
 import { sha256Text } from '../../core/block.ts'
+import { modeAfter } from '../map/attributes.ts'
 import { keyOfDot } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
 import type { Put } from '../map/put.ts'
@@ -70,7 +72,8 @@ export async function putsFor(
 ): Promise<Put[]> {
   const name = names.at(-1)!
   const [first, ...others] = filesIn(name, row)
-  const put: Put = { names, item, before: first ? tagOf(first) : null }
+  const stored = item?.type === 'file' && first ? { ...item, mode: modeAfter(first.item) } : item
+  const put: Put = { names, item: stored, before: first ? tagOf(first) : null }
   if (item || others.length === 0) return item || objectIn(name, row) ? [put] : []
   // The loser of a conflict would take over the name, and the object would still be there.
   const losers = new Set(others.map(tagOf))

@@ -18,10 +18,13 @@ import { foldedName, requireEntryName } from '../../files/write/names.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import { FoldersError } from '../../folders/errors.ts'
 import type { ChangeOptions } from '../../folders/ignore/protection.ts'
+import { modeAfter } from '../../folders/map/attributes.ts'
 import { originalOf } from '../../folders/map/conflict-names.ts'
+import { fileTimeOf } from '../../folders/map/dates.ts'
 import { listShown } from '../../folders/map/put.ts'
 import { planMove, requireDepth, requireParents } from '../../folders/move.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
+import type { Item } from '../../folders/types.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Home } from '../../home/home.ts'
 import type { Operations } from '../operations.ts'
@@ -158,12 +161,11 @@ async function putFile(
     throw error
   })
   await writer.flush({ signal })
-  const mtimeMs = Math.max(0, Math.round(modifiedMs ?? clock.nowMs()))
-  const item = { type: 'file' as const, cid, sizeBytes, dagBytes, mode: 0o644, mtimeMs }
+  const mtimeMs = fileTimeOf(modifiedMs ?? clock.nowMs())
   await folders.write(name, signal, async (folder) => {
     // Somebody may have put a folder there meanwhile.
-    await requireFile(writable(folder), names)
-    await folder.state.put([{ names, item }], { signal })
+    const mode = modeAfter(await requireFile(writable(folder), names))
+    await folder.state.put([{ names, item: { type: 'file', cid, sizeBytes, dagBytes, mode, mtimeMs } }], { signal })
   })
   const put = { name, file: names.join('/'), cid: cid.toString(), size: sizeBytes }
   if (wait === undefined) return put
@@ -209,10 +211,11 @@ export function newPath(file: string, levelsMax?: number): string[] {
 }
 
 /** Neither is there a folder in its place, nor a file where one of its folders has to be. Throws TARGET_EXISTS. */
-async function requireFile({ state }: OpenFolder, names: readonly string[]): Promise<void> {
+async function requireFile({ state }: OpenFolder, names: readonly string[]): Promise<Item | undefined> {
   await requireParents(state.nodes, state.state.top, names)
   const shown = await state.nodes.shownAt(state.state.top, names)
   if (shown?.item.type === 'folder') throw new FilesError('TARGET_EXISTS', `'${names.join('/')}' is a folder already`)
+  return shown?.item
 }
 
 /** `notes 2.txt` beside `notes.txt`. */

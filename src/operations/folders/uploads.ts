@@ -8,6 +8,8 @@ import { Scope } from '../../base/scope.ts'
 import { CoreError } from '../../core/block.ts'
 import { formatSize } from '../../core/units.ts'
 import { type ChangeOptions, requirePermitted } from '../../folders/ignore/protection.ts'
+import { modeAfter } from '../../folders/map/attributes.ts'
+import { fileTimeOf } from '../../folders/map/dates.ts'
 import type { Put } from '../../folders/map/put.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -131,10 +133,12 @@ class UploadBatch implements AsyncDisposable {
     if (outcome !== 'skipped') {
       requirePermitted([{ names }], this.#deps)
       const { cid, sizeBytes, dagBytes } = await this.#content(claim, above)
-      const mtimeMs = Math.max(0, Math.round(file.modifiedMs))
+      const mtimeMs = fileTimeOf(file.modifiedMs)
+      const { nodes, state } = this.#folder.state
+      const mode = modeAfter(outcome === 'replaced' ? (await nodes.shownAt(state.top, names))?.item : undefined)
       // Of two files that replace the same one, the second becomes a conflict copy.
       const before = outcome === 'replaced' ? undefined : null
-      this.#puts.push({ names, before, item: { type: 'file', cid, sizeBytes, dagBytes, mode: 0o644, mtimeMs } })
+      this.#puts.push({ names, before, item: { type: 'file', cid, sizeBytes, dagBytes, mode, mtimeMs } })
       contents.add(name, { type: 'file', cid: claim.cid })
     } else await this.#skip(claim)
     this.#placed.push(claim)

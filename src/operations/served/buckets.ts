@@ -2,6 +2,7 @@
 
 import type { Committer } from '../../folders/commits/committer.ts'
 import { requireOutsideRules } from '../../folders/ignore/protection.ts'
+import { fileTimeOf } from '../../folders/map/dates.ts'
 import type { State } from '../../folders/map/types.ts'
 import { requireDepth } from '../../folders/move.ts'
 import { pathOfKey } from '../../folders/objects/keys.ts'
@@ -100,7 +101,7 @@ class FolderBucket implements Bucket {
     const item = object && {
       ...{ type: 'file' as const, cid: object.content.cid, sizeBytes: object.content.sizeBytes },
       ...{ dagBytes: object.content.dagBytes, mode: 0o644, extension: object.extension },
-      mtimeMs: Math.min(Math.max(0, Math.round(object.mtimeMs) || 0), Number.MAX_SAFE_INTEGER),
+      mtimeMs: fileTimeOf(object.mtimeMs),
     }
     const decide = async (state: State): ReturnType<typeof putsFor> => {
       const place = await this.#placeOf(key, state)

@@ -1,0 +1,42 @@
+// Modification times before 1970. The format's time is unsigned, so such a file is stored with time 0, and with its real time at the
+// start of its extension, which release 0.2.0 keeps without reading it. Pure.
+import { mapLimits } from './limits.ts'
+import type { StoredItem } from './types.ts'
+
+/** The years 1 to 9999, which every protocol can express. */
+export const fileTimes = { earliestMs: -62_135_596_800_000, latestMs: 253_402_300_799_000 } as const
+
+/** No other extension begins with it: 0xff cannot start a CBOR value. */
+const marker = 0xff
+const prefixBytes = 9
+
+/** The nearest time that a file of a folder can have. */
+export function fileTimeOf(timeMs: number): number {
+  return Math.min(Math.max(Math.round(timeMs), fileTimes.earliestMs), fileTimes.latestMs) || 0
+}
+
+export function hasEarlyDate(item: StoredItem | undefined): item is StoredItem & { type: 'file' } {
+  return item?.type === 'file' && item.mtimeMs < 0
+}
+
+/** The item as it is encoded. */
+export function packDate(item: StoredItem): StoredItem {
+  if (!hasEarlyDate(item)) return item
+  const rest = item.extension ?? new Uint8Array(0)
+  if (prefixBytes + rest.byteLength > mapLimits.extensionBytesMax) return { ...item, mtimeMs: 0 }
+  const extension = new Uint8Array(prefixBytes + rest.byteLength)
+  extension[0] = marker
+  new DataView(extension.buffer).setBigInt64(1, BigInt(item.mtimeMs))
+  extension.set(rest, prefixBytes)
+  return { ...item, mtimeMs: 0, extension }
+}
+
+/** Anything that `packDate` cannot have made stays as it is, so that it is encoded with the same bytes again. */
+export function unpackDate(item: StoredItem): StoredItem {
+  const bytes = item.extension
+  if (item.type !== 'file' || item.mtimeMs !== 0 || bytes?.[0] !== marker || bytes.byteLength < prefixBytes) return item
+  const mtimeMs = Number(new DataView(bytes.buffer, bytes.byteOffset).getBigInt64(1))
+  if (mtimeMs >= 0 || mtimeMs < fileTimes.earliestMs) return item
+  const { extension: _, ...plain } = item
+  return { ...plain, mtimeMs, ...(bytes.byteLength > prefixBytes && { extension: bytes.subarray(prefixBytes) }) }
+}
