@@ -84,6 +84,8 @@ export interface FolderState {
   edit(edits: readonly Edit[], options?: Abortable): Promise<(string | undefined)[]>
   /** Makes the state able to store dates before 1970; false while a member's release would drop them. */
   admitEarlyDates?(options: Abortable): Promise<boolean>
+  /** True if that is known to succeed. */
+  mayUpgrade?(): boolean
   /** Gives blocks of content from the store, or from others. Throws what fetching throws. */
   readonly reader: BlockReader
   /** Fetches all blocks of content that is not here. Throws what fetching throws. */

@@ -63,24 +63,23 @@ for (const mayUpgrade of [true, false])
 
 test('a disk sends and receives early dates, and reports those that the folder cannot store', async (context) => {
   const world = await started(context)
-  const dates = () => Array.from(world.state.live.values(), ({ item }) => item.mtimeMs)
+  const dates = () => edited.mock.calls.flatMap((call) => call.arguments[0].map(({ now }) => now.mtimeMs))
   const rest = async () => {
     await world.rest()
     await world.reopen({})
     await world.rest()
   }
   world.state.admitEarlyDates = async () => false
+  const edited = context.mock.method(world.state, 'edit')
   world.save('here', 'here')
   world.files.setAttributes(`${root}/here`, { mtimeMs: early })
   await rest()
   assert.deepEqual([dates(), world.disk.status().warnings], [[0], [{ path: 'here', losses: ['early date'] }]])
-  world.state.admitEarlyDates = async () => true
-  world.save('here', 'changed')
-  world.files.setAttributes(`${root}/here`, { mtimeMs: early })
+  Object.assign(world.state, { admitEarlyDates: async () => true, mayUpgrade: () => true })
   await world.saveElsewhere('there', 'there', { mtimeMs: early })
   await world.saveElsewhere('ancient', 'ancient', { mtimeMs: fileTimes.earliestMs })
   await rest()
-  assert.deepEqual(dates().toSorted(), [early, early, fileTimes.earliestMs])
+  assert.deepEqual(dates(), [0, early])
   assert.equal(world.files.seenAt(`${root}/there`).mtimeMs, early)
   assert.deepEqual(world.disk.status().warnings, [{ path: 'ancient', losses: ['date'] }])
 })

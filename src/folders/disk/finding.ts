@@ -181,7 +181,7 @@ export class Finding {
       } else if (each.isJournal) {
         if (each.now && !(await files.look(root.at(databaseOf(path)!))))
           reports.problems.set(path, 'it is the journal of a SQLite database that is not there')
-      } else if (!differs(each)) localChanges.found.delete(path)
+      } else if (!differs(each) && !this.#owesDate(each)) localChanges.found.delete(path)
       // It was made for the files in it, and gets its mode in its own turn.
       else if (
         each.now?.kind === 'folder' &&
@@ -199,6 +199,13 @@ export class Finding {
     }
     if (released.length > 0) await memory.write(released)
     return changed
+  }
+
+  /** Its date before 1970 could not be shared when it was read, and now can. */
+  #owesDate({ path, known }: Looked): boolean {
+    const { state, mode, memory } = this.#deps
+    if (mode === 'receive' || !known?.losses?.includes('early date')) return false
+    return state.mayUpgrade?.() === true && !memory.wanted(path)
   }
 
   async #tell(changed: Looked[], lookedAtMs: number, { signal }: Abortable): Promise<void> {

@@ -79,7 +79,7 @@ export async function readChanged(
   return { read: await withEarlyDates(deps, read, { signal }), busy }
 }
 
-/** Dates before 1970 become 1970 while the state cannot store them. One that did is shared with the next change of its file. */
+/** Dates before 1970 become 1970 while the state cannot store them. A later scan shares them. */
 async function withEarlyDates({ state, mode }: ReadingDeps, all: Read[], options: Abortable): Promise<Read[]> {
   const isEarly = ({ looked, item }: Read): boolean =>
     item?.type === 'file' && item.mtimeMs <= 0 && looked.now!.mtimeMs < 0

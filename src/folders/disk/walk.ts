@@ -172,6 +172,7 @@ export class Walk {
       } else if (known?.item.type === 'folder') yield* this.#allKnown(lainOf(known))
       else if (now && now.kind !== 'other' && known && isUntouched(known.seen, now)) {
         if (this.#options.checksStorage) storage.check(storage.at(path, known.item, known.seen))
+        if (known.losses?.includes('early date')) yield path
       } else if (known || (now && now.kind !== 'other')) yield path
     }
   }

@@ -96,8 +96,7 @@ function shownHeld({ reasons, ...held }: Held): HeldInfo {
 }
 
 const explanations: Record<Loss | 'syncthing rules', string> = {
-  'early date':
-    'its date is before 1970, and other machines get 1970-01-01 until it changes after all members are upgraded',
+  'early date': 'its date is before 1970, and other machines get 1970-01-01 until all members are upgraded',
   'syncthing rules':
     "Syncthing's ignore rules apply on this machine, and what they match is neither shared nor received; rename the file to end that",
   'special mode': 'its setuid, setgid or sticky bit is not shared',
