@@ -4,6 +4,7 @@ import { accessOperations, readers } from './folder-access.ts'
 import { aFile, byName, fileOperations, inFolder } from './folder-files.ts'
 import { existingFiles, held, heldOperations, relocated } from './folder-held.ts'
 import { readOperations } from './folder-reads.ts'
+import { restoreOperation } from './folder-restore.ts'
 import { uploadOperations } from './folder-uploads.ts'
 import { operation, positional } from './operation.ts'
 import { replication } from './pins.ts'
@@ -302,25 +303,7 @@ export const folderOperations = {
     gives: 'many',
     result: changed,
   }),
-  restore: operation({
-    path: 'folder/restore',
-    summary: 'Restore a folder or a path in it to an earlier state, on all machines or to a separate path',
-    allows: 'write',
-    positional: positional<[name: string, atMs: number]>({ ...byName.fields, atMs: time }),
-    options: {
-      file: optional(inFolder),
-      deletedOnly: optional(
-        flag('when restoring in place, restore only deleted files and leave existing ones unchanged'),
-      ),
-      output: optional(text("restore to this path on the peer's machine and leave the folder unchanged")),
-    },
-    result: object({
-      name: text(),
-      path: text('location of the restored content; a REF if the folder has no directory here'),
-      files: count('number of files restored or removed'),
-      note: optional(text('why it is not on this disk yet')),
-    }),
-  }),
+  restore: restoreOperation,
   purge: operation({
     path: 'folder/purge',
     summary: 'Permanently delete the earlier versions of a path on all machines',

@@ -630,7 +630,7 @@ export const limits = {
 
   /** Versions of a file that a folder keeps whatever their age within its time, */
   folderVersionsLast: 100,
-  /** and one for each hour besides: 30 days of them. The list of a file that always changes stays below 100 KB. */
+  /** and so many besides, such as one for each hour of 30 days. The list of a file that always changes stays below 100 KB. */
   folderVersionsMax: 720,
   /** Names of a directory in one block of a folder's map: a change writes this much, and each block costs 50 bytes above it. */
   folderNodeBytes: 8 * KiB,
@@ -664,6 +664,8 @@ export const limits = {
   folderFetchesInFlight: 64,
   /** Changes that are listed when nobody says how many. */
   folderVersionsShown: 1_000,
+  /** Paths in each list of the report of a restore. */
+  folderRestoredListed: 10_000,
   /** Changes and conflicts of a folder that its status shows. */
   folderChangesShown: 10,
   folderConflictsShown: 1_000,

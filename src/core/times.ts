@@ -355,8 +355,8 @@ export const times = {
   scrubPollMs: 3_600_000,
   /** How often a scrub saves its position: after a crash it repeats this much reading. */
   scrubSaveMs: 60_000,
-  /** Of a file's older versions, one is kept for each such time. */
-  folderVersionEveryMs: 3_600_000,
+  /** Times of a folder's changes may contradict each other by this much before a clock counts as wrong. */
+  folderClockSlackMs: 3_600_000,
   /** Versions of a folder's files are kept for so long after they were replaced, unless somebody says otherwise. */
   folderKeepMs: 30 * 24 * 3_600_000,
   /** A retention period shorter than this deletes nothing for this long after it is set: time to correct `90` to `90d`. */

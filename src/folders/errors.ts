@@ -12,6 +12,7 @@ export type FoldersErrorCode =
   | 'RECOVERY_REFUSED'
   | 'RULES_PROTECTED'
   | 'SELECTION_INVALID'
+  | 'VERSION_UNAVAILABLE'
 
 export class FoldersError extends CodedError<FoldersErrorCode> {}
 

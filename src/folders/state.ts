@@ -145,16 +145,19 @@ export class SharedState implements FolderState {
   restore(
     names: readonly string[],
     atMs: number | undefined,
-    options: RestoreOptions & ChangeOptions = {},
+    options: RestoreOptions & ChangeOptions & { dryRun?: boolean } = {},
   ): Promise<number> {
     return this.#change(options, async (deps) => {
-      const how = { ...this.#writing('r'), atMs, deletedOnly: options.deletedOnly, evidence: options.evidence }
-      const { state, changed } = await restoreState(deps, this.#state, names, how)
+      const { state, changed } = await restoreState(deps, this.#state, names, {
+        ...options,
+        ...this.#writing('r'),
+        atMs,
+      })
       if (options.protectsRules) await requireSameRules(deps.nodes, this.#state.top, state.top)
       const had = names.length === 0 ? state.top?.files : await deps.nodes.shownAt(state.top, names)
       // Whoever goes back too far wants to have files, and not to lose them.
       if (!had && atMs !== undefined) throw nothingThen(names)
-      return { state, result: changed }
+      return { state: options.dryRun ? this.#state : state, result: changed }
     })
   }
 
@@ -233,13 +236,17 @@ export class SharedState implements FolderState {
     return isLarge && this.#state.form === 1 && this.mayUpgrade() ? await upgradeState(deps, this.#state) : this.#state
   }
 
-  /** Gives the top directory of the folder as it was at a time to whoever wants to read it. Nothing is kept of it. */
-  async picture<T>(atMs: number, read: (top: Directory) => Promise<T>, options: RestoreOptions = {}): Promise<T> {
+  /** Gives the top directory of the folder with a path as it was at a time to whoever wants to read it. Nothing is kept of it. */
+  async picture<T>(
+    names: readonly string[],
+    atMs: number,
+    read: (top: Directory) => Promise<T>,
+    options: RestoreOptions = {},
+  ): Promise<T> {
     // Until it has been read; the turn ends before.
     using _lease = this.#deps.store.lease('an earlier state of a folder')
     const root = await this.#change(options, async (deps) => {
-      const how = { ...this.#writing('r'), atMs, evidence: options.evidence }
-      const { state } = await restoreState(deps, this.#state, [], how)
+      const { state } = await restoreState(deps, this.#state, names, { ...options, ...this.#writing('r'), atMs })
       await deps.writer.flush(options)
       return { state: this.#state, result: state.top?.files ? state.top : undefined }
     })

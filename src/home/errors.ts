@@ -257,6 +257,7 @@ const meanings: Record<AnyErrorCode, Row> = {
 
   COPIES_INVALID: [usage, 400],
   COPIES_UNAVAILABLE: [unavailable, 503],
+  VERSION_UNAVAILABLE: [unavailable, 503],
   NOT_KEPT: [notFound, 404],
   PIN_INVALID: [failed, 422],
   UPGRADE_NEEDED: [failed, 409],

@@ -2,9 +2,12 @@
 // the machines that made the changes.
 
 import { resolve } from 'node:path'
+import type { RestoredFolder } from '../../api/folder-restore.ts'
 import type { FolderChange } from '../../api/folders.ts'
 import type { Peer } from '../../api/operations.ts'
 import { systemClock } from '../../base/clock.ts'
+import { codeOf } from '../../base/errors.ts'
+import { times } from '../../core/times.ts'
 import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
@@ -15,6 +18,8 @@ interface Flags {
   since?: string
   at?: string
   output?: string
+  dryRun?: boolean
+  skipUnavailable?: boolean
 }
 
 const when = "a duration ago (10m, 2h, 3d), yesterday, or a date such as '2026-12-24 18:00'"
@@ -68,30 +73,68 @@ const registerRestore: Register = (folder) =>
     flags: [
       ['--at <time>', `${when} (default: undo a file's last change, or the folder's last deletions)`],
       ['-o, --output <path>', 'restore to this path and leave the folder unchanged'],
+      ['--dry-run', 'list what would change, and change nothing'],
+      ['--skip-unavailable', 'restore the other files if no machine that is here has some of the versions'],
     ],
     examples: [
       "potluck folder restore photos     undo an accidental 'rm -rf'",
-      'potluck folder restore photos --at 10m',
+      'potluck folder restore photos --at 10m --dry-run',
       'potluck folder restore photos 2026/beach.jpg',
       'potluck folder restore photos 2026 --at 2026-12-24 -o /tmp/as-it-was',
     ],
     async action(context, [name = '', file], flags) {
       const { output: out, signal } = context
-      const { at, output } = flags as Flags
+      const { at, output, dryRun, skipUnavailable } = flags as Flags
       await using peer = await context.runningPeer()
       const atMs = at === undefined ? await beforeLast(peer, name, file, signal) : pastFlag(out, '--at', at)
       const target = output === undefined ? undefined : resolve(output)
       const undeletes = at === undefined && file === undefined && { deletedOnly: true }
-      const restored = await peer.folders.restore(name, atMs, { file, output: target, ...undeletes, signal })
-      await out.result(restored, `${restored.path}  ${count(restored.files, 'file')} as of ${shownTime(atMs)}`)
-      if (restored.note) out.say(restored.note)
+      const options = { file, output: target, ...undeletes, dryRun, skipUnavailable, signal }
+      const undo = (at === undefined && file !== undefined) || undefined
+      const restored = await peer.folders.restore(name, atMs, { ...options, undo }).catch((error: unknown) => {
+        if (!undo || codeOf(error) !== 'PEER_OUTDATED') throw error
+        return peer.folders.restore(name, atMs, options)
+      })
+      const changes = (restored.changes ?? []).map(({ change, path }) => `${change}  ${oneLine(path)}\n`)
+      const summary = `${restored.path}  ${count(restored.files, 'file')} as of ${shownTime(atMs)}`
+      await out.result(restored, changes.join('') + summary)
+      for (const note of notesOn(restored)) out.say(note)
+      if (dryRun) out.say('this was a dry run: nothing was changed')
     },
   })
+
+const gapTexts = {
+  thinned: 'the version of that time was thinned out',
+  missing: 'no version of that time is kept',
+  clock: 'it was changed on a machine whose clock was wrong',
+}
+const pathsShown = 20
+
+function notesOn({ note, gaps, unavailable }: RestoredFolder): string[] {
+  const lacking = (unavailable?.paths ?? []).map((path) => `${oneLine(path)}: no machine that is here has that version`)
+  const uncertain = (gaps?.listed ?? []).map(
+    ({ path, why, restored }) =>
+      `${oneLine(path)}: ${gapTexts[why]}, so ${restored ? 'the nearest earlier one is used' : 'it is not restored'}`,
+  )
+  const shown = [...lacking, ...uncertain].slice(0, pathsShown)
+  const more = (gaps?.files ?? 0) + (unavailable?.files ?? 0) - shown.length
+  return [
+    ...shown,
+    ...(more > 0 ? [`and ${count(more, 'more file')}; --json lists them`] : []),
+    ...(note ? [note] : []),
+  ]
+}
 
 async function beforeLast(peer: Peer, name: string, file: string | undefined, signal: AbortSignal): Promise<number> {
   const [status] = await Array.fromAsync(peer.folders.status(name, { signal }))
   if (file === undefined) {
-    const atMs = await beforeDeletions(peer, name, signal)
+    // Changes that a wrong clock has dated ahead come first in the list, and must not hide those that were made since.
+    const found = await Promise.all(
+      [Number.POSITIVE_INFINITY, systemClock.nowMs() + times.folderClockSlackMs].map((latestMs) =>
+        beforeDeletions(peer, name, latestMs, signal),
+      ),
+    )
+    const atMs = found[1] ?? found[0]
     // The folder itself may have gone before anything in it was missed.
     if (atMs !== undefined || status?.state === 'paused') return atMs ?? systemClock.nowMs()
     throw new NodeError('REQUEST_INVALID', 'the last change was no deletion; say what time to go back to: --at 10m')
@@ -109,15 +152,21 @@ async function beforeLast(peer: Peer, name: string, file: string | undefined, si
 const togetherMs = 10_000
 
 /** Undefined unless the last that happened to a folder were deletions. */
-async function beforeDeletions(peer: Peer, name: string, signal: AbortSignal): Promise<number | undefined> {
+async function beforeDeletions(
+  peer: Peer,
+  name: string,
+  latestMs: number,
+  signal: AbortSignal,
+): Promise<number | undefined> {
   for (let most = 1_000; ; most *= 10) {
     let firstMs: number | undefined
     let newestMs: number | undefined
     let seen = 0
     for await (const { at, change } of peer.folders.versions(name, undefined, { most, signal })) {
       const atMs = Date.parse(at)
-      newestMs ??= atMs
       seen++
+      if (atMs > latestMs) continue
+      newestMs ??= atMs
       // All that one look at a disk has found has one time.
       if (change !== 'deleted' && atMs === (firstMs ?? newestMs)) continue
       if (firstMs === undefined && atMs < newestMs) return undefined

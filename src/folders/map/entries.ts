@@ -2,10 +2,9 @@
 // put it there, and the versions that were there before. Two states are joined without a clock and without their common past:
 // an entry stays if both have it, or if the other has not seen its dot; otherwise somebody who had seen it ended it, and it
 // becomes a version. Whatever the order of joins, all come to the same. Pure.
-import { limits } from '../../core/limits.ts'
-import { times } from '../../core/times.ts'
 import type { Item } from '../types.ts'
 import { neverHad } from './repeated-dots.ts'
+import { thinned } from './thinning.ts'
 import type { Dot, Entry, Form, Purged, Row, Vector, Version } from './types.ts'
 
 export const emptyRow: Row = { live: [], past: [], purged: [], below: undefined }
@@ -96,13 +95,16 @@ function isInRange(ranges: Vector, dot: Dot): boolean {
   return ranges.has(dot.writer) && hasSeen(ranges, dot)
 }
 
+/** As a state's `forgottenMs`: versions were forgotten by a clock that has turned out wrong, so it is not known up to when. */
+export const unknownForgottenMs = 1
+
 /** The row without versions that ended before a time. */
 export function forget(row: Row, beforeMs: number): Row {
   const past = row.past.filter(({ untilMs }) => untilMs >= beforeMs)
   return past.length === row.past.length ? row : { ...row, past }
 }
 
-/** Those to keep, each once: the last ones, and one for each hour, so that a file that always changes does not fill the list. */
+/** Those to keep, each once. */
 function versions(all: readonly Version[], { live, purged }: Pick<Row, 'live' | 'purged'>): Version[] {
   const gone = new Set(purged.map(keyOfDot))
   const isLive = ({ dot, item }: Entry): boolean =>
@@ -111,14 +113,7 @@ function versions(all: readonly Version[], { live, purged }: Pick<Row, 'live' | 
   const newestFirst = all
     .filter((one) => !gone.has(keyOfDot(one.dot)) && !isInRange(ranges, one.dot) && !isLive(one))
     .sort(compareVersions)
-  const unique = uniqueBy(newestFirst, keyOfEntry)
-  const hours = new Set<number>()
-  return unique.filter(({ untilMs }, at) => {
-    const hour = Math.floor(untilMs / times.folderVersionEveryMs)
-    const isFirst = !hours.has(hour)
-    hours.add(hour)
-    return at < limits.folderVersionsLast || (isFirst && hours.size <= limits.folderVersionsMax)
-  })
+  return thinned(uniqueBy(newestFirst, keyOfEntry))
 }
 
 function compareVersions(a: Version, b: Version): number {

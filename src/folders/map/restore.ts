@@ -3,9 +3,11 @@
 
 import type { Abortable } from '../../base/abort.ts'
 import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './directories.ts'
-import { addEntry, contentKey, emptyRow, endEntries, entriesAt, purge } from './entries.ts'
+import { addEntry, contentKey, emptyRow, endEntries, entriesAt, purge, unknownForgottenMs } from './entries.ts'
 import { joinStates } from './join.ts'
-import { type Evidence, verifiedEntriesAt } from './tampering.ts'
+import { beforeLastChange, type Gap, type Past, pastAt } from './past.ts'
+import { type Evidence, verifiedEntriesAt, type Witness } from './tampering.ts'
+import { mayBeThinned } from './thinning.ts'
 import type { Difference, Directory, Dot, Entry, NamedRow, Row, State, Summary } from './types.ts'
 
 export interface Restoring {
@@ -13,13 +15,32 @@ export interface Restoring {
   atMs: number | undefined
   /** Only what has been deleted since comes back: all that is there stays as it is. */
   deletedOnly?: boolean | undefined
+  /** A named file gets what its last change replaced, if that is kept, whatever `atMs` says. */
+  undo?: boolean | undefined
   /** Rows that contradict it get its entries. */
   evidence?: Evidence | undefined
+  /** The folder's retention period. */
+  keepMs?: number | undefined
+  /** For a copy elsewhere: a name whose history does not cover the time is left out, instead of staying as it is. */
+  omitsUnknown?: boolean | undefined
+  /** Hears of each name that changes or has a gap. If it returns false, that name stays as it is. */
+  allows?: ((step: RestoreStep) => boolean) | undefined
   nowMs: number
   writer: string
 }
 
-export type RestoreOptions = Abortable & Pick<Restoring, 'deletedOnly' | 'evidence'>
+export interface RestoreStep {
+  path: string
+  /** What is put there, and what is there now and goes. Both are empty where a gap prevents a change. */
+  coming: readonly Entry[]
+  going: readonly Entry[]
+  gap: Gap | undefined
+  /** False if no version could be chosen. */
+  isKnown: boolean
+  isFile: boolean
+}
+
+export type RestoreOptions = Abortable & Omit<Restoring, 'atMs' | 'nowMs' | 'writer'>
 
 /** The path's directories; none: all of the folder. */
 export type Names = readonly string[]
@@ -29,37 +50,59 @@ export async function restoreState(
   deps: DirectoriesDeps,
   state: State,
   names: Names,
-  { atMs = 0, deletedOnly, evidence, nowMs, writer }: Restoring,
+  how: Restoring,
 ): Promise<{ state: State; changed: number }> {
+  const { atMs = 0, deletedOnly, evidence, allows = () => true, nowMs, writer } = how
   let count = state.vector.get(writer) ?? 0
   let changed = 0
   const next = (): Dot => ({ writer, count: ++count })
   const snapshot = evidence && (await joinAll(deps, evidence.states))
-  const restore = (row: Row, seen: Row) => {
+  const named = names.join('/')
+  const restore = (row: Row, path: string, seen: Row) => {
     if (deletedOnly && row.live.length > 0) return row
-    const then = snapshot
-      ? verifiedEntriesAt(row, atMs, { row: seen, vector: snapshot.vector, completeMs: evidence.completeMs })
-      : entriesAt(row, atMs)
+    const witness = snapshot && { row: seen, vector: snapshot.vector, completeMs: evidence.completeMs }
+    const { entries, gap } = targetOf(row, { ...how, state, witness, isNamed: path === named })
+    const then = entries ?? (how.omitsUnknown ? [] : row.live)
     const [wanted, present] = [then, row.live].map((entries) => new Set(entries.map(({ item }) => contentKey(item))))
-    const missing = then.filter(({ item }) => !present!.has(contentKey(item)))
+    const coming = then.filter(({ item }) => !present!.has(contentKey(item)))
     const isOver = ({ item }: Entry) => !wanted!.has(contentKey(item))
-    const over = row.live.filter(isOver)
-    if (missing.length + over.length === 0) return row
-    changed += Math.max(...[missing, over].map((some) => some.filter(({ item }) => item.type !== 'folder').length))
+    const going = row.live.filter(isOver)
+    const isChange = coming.length + going.length > 0
+    if (!isChange && (!gap || row.live.length === 0)) return row
+    const isFile = [...then, ...row.live].some(({ item }) => item.type !== 'folder')
+    if (!allows({ path, coming, going, gap, isKnown: entries !== undefined, isFile }) || !isChange) return row
+    changed += Math.max(...[coming, going].map((some) => some.filter(({ item }) => item.type !== 'folder').length))
     // One write ends what is there and puts the other: that is a change, and no deletion.
     const dot = next()
     let restored = endEntries(row, isOver, dot, nowMs)
-    for (const [at, { item, isCopy }] of missing.entries())
+    for (const [at, { item, isCopy }] of coming.entries())
       restored = addEntry(restored, { dot: at === 0 ? dot : next(), item, atMs: nowMs, isCopy })
     return restored
   }
   const updating = { ...deps, form: state.form }
-  const isLater = ({ latestMs }: Summary): boolean => latestMs > atMs
+  // A clock that was behind gives a later change an earlier time, so rows with versions are read too.
+  const mayDiffer = ({ latestMs, oldestMs }: Summary): boolean => latestMs > atMs || oldestMs !== undefined
   const top = snapshot
-    ? await changeBeside(updating, [state.top, snapshot.top], names, restore, isLater)
-    : await changeBelow(updating, state.top, names, (row) => restore(row, row), isLater)
+    ? await changeBeside(updating, [state.top, snapshot.top], names, restore, mayDiffer)
+    : await changeBelow(updating, state.top, names, (row, path) => restore(row, path, row), mayDiffer)
   if (count === (state.vector.get(writer) ?? 0)) return { state, changed }
   return { state: { ...state, vector: new Map(state.vector).set(writer, count), top }, changed }
+}
+
+/** What a row is to have after a restore. */
+function targetOf(row: Row, how: Restoring & { state: State; witness: Witness | undefined; isNamed: boolean }): Past {
+  const { atMs, undo, nowMs, state, witness, isNamed, keepMs = 0 } = how
+  if (atMs === undefined) return { entries: [] }
+  const undone = undo && isNamed && !row.below ? beforeLastChange(row) : []
+  if (undone.length > 0) return { entries: undone }
+  const completeSinceMs = state.forgottenMs === unknownForgottenMs ? nowMs - keepMs : state.forgottenMs
+  const past = pastAt(row, atMs, { nowMs, forgottenMs: state.forgottenMs, completeSinceMs, isNamed })
+  if (!witness) return past
+  const verified = verifiedEntriesAt(row, atMs, witness)
+  if (verified.length > 0) return { entries: verified }
+  // A snapshot shows what a purge has hidden, but not what was thinned or misdated after it was taken.
+  const isOpen = mayBeThinned(row.past, atMs) || (past.gap === 'clock' && entriesAt(row, atMs).length === 0)
+  return isOpen ? past : { entries: verified }
 }
 
 /** The state without versions of what is at a path, and how many there were. */
@@ -88,8 +131,9 @@ async function changeBelow(
   deps: UpdateDeps,
   directory: Directory | undefined,
   [first, ...others]: Names,
-  change: (row: Row) => Row,
+  change: (row: Row, path: string) => Row,
   mayHave: (summary: Summary) => boolean,
+  above = '',
 ): Promise<Directory | undefined> {
   if (!directory || !mayHave(directory)) return directory
   const { nodes } = deps
@@ -98,8 +142,8 @@ async function changeBelow(
     first === undefined ? nodes.groupsWhere(directory.names, mayHave) : [await nodes.rowsOf(directory.names, [first])]
   for await (const rows of groups) {
     for (const [name, row] of rows) {
-      const own = others.length === 0 ? change(row) : row
-      const below = await changeBelow(deps, row.below, others, change, mayHave)
+      const own = others.length === 0 ? change(row, above + name) : row
+      const below = await changeBelow(deps, row.below, others, change, mayHave, `${above}${name}/`)
       if (own !== row || below !== row.below) update.set(name, row, { ...own, below })
     }
     await update.writeIfFull()
@@ -112,17 +156,18 @@ async function changeBeside(
   deps: UpdateDeps,
   [directory, snapshot]: [Directory | undefined, Directory | undefined],
   names: Names,
-  change: (row: Row, seen: Row) => Row,
+  change: (row: Row, path: string, seen: Row) => Row,
   mayHave: (summary: Summary) => boolean,
+  above = '',
 ): Promise<Directory | undefined> {
   if (directory && snapshot ? directory.names.equals(snapshot.names) : directory === snapshot)
-    return await changeBelow(deps, directory, names, (row) => change(row, row), mayHave)
+    return await changeBelow(deps, directory, names, (row, path) => change(row, path, row), mayHave, above)
   const update = new DirectoryUpdate(deps, directory)
   const others = names.slice(1)
   for await (const rows of rowsBeside(deps, [directory, snapshot], names[0], mayHave)) {
     for (const [name, row = emptyRow, seen = emptyRow] of rows) {
-      const own = others.length === 0 ? change(row, seen) : row
-      const below = await changeBeside(deps, [row.below, seen.below], others, change, mayHave)
+      const own = others.length === 0 ? change(row, above + name, seen) : row
+      const below = await changeBeside(deps, [row.below, seen.below], others, change, mayHave, `${above}${name}/`)
       if (own !== row || below !== row.below) update.set(name, row, { ...own, below })
     }
     await update.writeIfFull()

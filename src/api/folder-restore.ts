@@ -1,0 +1,53 @@
+// The operation that restores a folder, and what it reports.
+import { byName, inFolder } from './folder-files.ts'
+import { operation, positional } from './operation.ts'
+import { count, flag, list, object, optional, quantity, type TypeOf, text, word } from './schema.ts'
+
+const gap = object({
+  path: text(),
+  why: word(
+    ['thinned', 'missing', 'clock'],
+    '`thinned`: only an earlier version is kept; `missing`: none is; `clock`: a change was made with a wrong clock',
+  ),
+  restored: flag('true if the nearest version is restored, false if the file is left as it is'),
+})
+
+const restored = object({
+  name: text(),
+  path: text('location of the restored content; a REF if the folder has no directory here'),
+  files: count('number of files restored or removed'),
+  note: optional(text('why it is not on this disk yet')),
+  changes: optional(
+    list(object({ path: text(), change: word(['added', 'changed', 'deleted']) }), 'of a dry run; at most 10,000'),
+  ),
+  gaps: optional(
+    object({ files: count(), listed: list(gap, 'at most 10,000') }, 'files whose history does not cover that time'),
+  ),
+  unavailable: optional(
+    object({ files: count(), paths: list(text(), 'at most 10,000') }, 'versions that no machine that is here has'),
+  ),
+})
+export type RestoredFolder = TypeOf<typeof restored>
+
+export const restoreOperation = operation({
+  path: 'folder/restore',
+  summary: 'Restore a folder or a path in it to an earlier state, on all machines or to a separate path',
+  allows: 'write',
+  positional: positional<[name: string, atMs: number]>({
+    ...byName.fields,
+    atMs: quantity('past', 'milliseconds since 1970'),
+  }),
+  options: {
+    file: optional(inFolder),
+    deletedOnly: optional(
+      flag('when restoring in place, restore only deleted files and leave existing ones unchanged'),
+    ),
+    output: optional(text("restore to this path on the peer's machine and leave the folder unchanged")),
+    undo: optional(
+      flag("restore what the file's last change replaced, whatever the clocks said; otherwise use `atMs`"),
+    ),
+    dryRun: optional(flag('only report what would change')),
+    skipUnavailable: optional(flag('restore the other files if no machine that is here has some of the versions')),
+  },
+  result: restored,
+})

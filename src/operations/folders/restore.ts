@@ -1,0 +1,143 @@
+// Restoring a folder or a path in it: planning, checking that the content can be had, and then changing the folder or writing a copy.
+// src/folders/map/past.ts decides what each name had at the time.
+
+import { join } from 'node:path'
+import type { CID } from 'multiformats/cid'
+import type { RestoredFolder } from '../../api/folder-restore.ts'
+import type { Random } from '../../base/random.ts'
+import { limits } from '../../core/limits.ts'
+import { incompleteFiles } from '../../files/read/incomplete.ts'
+import { resolvePath } from '../../files/read/resolve.ts'
+import { writeTo } from '../../files/write/write.ts'
+import type { AllFolders } from '../../folders/all-folders.ts'
+import { FoldersError } from '../../folders/errors.ts'
+import type { ChangeOptions } from '../../folders/ignore/protection.ts'
+import { attributesBelow } from '../../folders/map/attributes.ts'
+import type { RestoreOptions, RestoreStep } from '../../folders/map/restore.ts'
+import type { Directory, Entry } from '../../folders/map/types.ts'
+import type { OpenFolder } from '../../folders/open-folder.ts'
+import { writable } from './files.ts'
+
+export interface RestoreRequest extends ChangeOptions, Pick<RestoreOptions, 'deletedOnly' | 'undo'> {
+  names: string[]
+  atMs: number
+  dryRun?: boolean | undefined
+  skipUnavailable?: boolean | undefined
+  signal: AbortSignal
+}
+
+type Report = Omit<RestoredFolder, 'name' | 'path' | 'note'>
+
+export async function restoreInPlace(
+  folders: AllFolders,
+  typed: string,
+  request: RestoreRequest,
+): Promise<RestoredFolder> {
+  const { names, atMs, dryRun, skipUnavailable, signal } = request
+  if (dryRun) {
+    using handle = await folders.read(typed, signal)
+    const { report } = await plan(handle.folder, names, atMs, await optionsOf(folders, handle.folder, request))
+    return { ...placeOf(handle.folder, names), ...report }
+  }
+  const { folder, report } = await folders.write(typed, signal, async (folder) => {
+    const { state } = writable(folder)
+    const how = await optionsOf(folders, folder, request)
+    const { report, skipped } = await plan(folder, names, atMs, how)
+    if (skipped.size > 0 && !skipUnavailable) throw unavailable([...skipped])
+    const files = await state.restore(names, atMs, { ...how, allows: ({ path }) => !skipped.has(path) })
+    return { folder, report: { ...report, changes: undefined, files } }
+  })
+  const { changes: _, ...restored } = { ...placeOf(folder, names), ...report }
+  if (names.length === 0 && (await folder.disk.wasRemoved?.())) {
+    const { name, path, mode, only, lean } = folder.options
+    // Opened anew, it knows nothing of what lay there, and takes nothing for deleted. Nobody may interrupt it half-way.
+    await folders.close(name)
+    await folders.join({ name, path, mode, only, lean })
+    return { ...restored, files: folder.state.state.top?.files ?? 0 }
+  }
+  const { why } = folder.disk.status()
+  return why === undefined ? restored : { ...restored, note: `nothing is written here for now: ${why}` }
+}
+
+/** A file whose history does not say what it had is left out, and reported. */
+export async function restoreTo(
+  { folders, random }: { folders: AllFolders; random: Random },
+  name: string,
+  request: RestoreRequest & { output: string },
+): Promise<RestoredFolder> {
+  const { names, atMs, output, signal } = request
+  using handle = await folders.read(name, signal)
+  const { state } = handle.folder
+  const steps: RestoreStep[] = []
+  const allows = (step: RestoreStep): boolean => !step.gap || steps.push(step) > 0
+  const write = async (top: Directory): Promise<{ path: string; files: number }> => {
+    const { reader, nodes } = state
+    const { cid } = await resolvePath(reader, { root: top.picture, path: names }, { signal })
+    await state.bring(cid, { signal })
+    const asItWas = { preserveMode: true, preserveMtime: true, attributesAt: attributesBelow(nodes, top, names) }
+    return await writeTo({ reader, random }, cid, output, { ...asItWas, signal })
+  }
+  const how = { ...(await optionsOf(folders, handle.folder, request)), deletedOnly: false, omitsUnknown: true, allows }
+  const { path, files } = await state.picture(names, atMs, write, how)
+  return { name, path, files, ...gapsOf(steps) }
+}
+
+async function optionsOf(
+  folders: AllFolders,
+  folder: OpenFolder,
+  { atMs, deletedOnly, undo, protectsRules, signal }: RestoreRequest,
+): Promise<RestoreOptions & ChangeOptions> {
+  const evidence = await folders.history.evidence(folder, atMs, { signal })
+  return { deletedOnly, undo, protectsRules, evidence, keepMs: folder.retention.keepMs, signal }
+}
+
+/** `skipped`: the paths whose content no machine that is here has. */
+async function plan(
+  { state, replication }: OpenFolder,
+  names: readonly string[],
+  atMs: number,
+  how: RestoreOptions & ChangeOptions,
+): Promise<{ report: Report; skipped: Set<string> }> {
+  const steps: RestoreStep[] = []
+  const files = await state.restore(names, atMs, { ...how, dryRun: true, allows: (step) => steps.push(step) > 0 })
+  async function* contents(): AsyncGenerator<{ path: string; cid: CID }> {
+    for (const { path, coming } of steps)
+      for (const { item } of coming) if (item.type !== 'folder') yield { path, cid: item.cid }
+  }
+  const absent = async (blocks: readonly CID[]): Promise<CID[]> => (await replication.set.probe(blocks, how)).absent
+  const skipped = new Set<string>()
+  for await (const { path } of incompleteFiles({ reader: state.reader, absent }, contents(), how)) skipped.add(path)
+  const changes = steps.flatMap(({ path, coming, going }): NonNullable<Report['changes']> => {
+    if (!hasFile(coming) && !hasFile(going)) return []
+    return [{ path, change: !hasFile(coming) ? 'deleted' : hasFile(going) ? 'changed' : 'added' }]
+  })
+  const lacking = skipped.size > 0 && { unavailable: { files: skipped.size, paths: listed([...skipped].sort()) } }
+  return { report: { files, changes: listed(changes), ...gapsOf(steps), ...lacking }, skipped }
+}
+
+function gapsOf(steps: readonly RestoreStep[]): Pick<Report, 'gaps'> {
+  const gaps = steps.flatMap(({ path, gap, isKnown, isFile }) =>
+    gap && isFile ? [{ path, why: gap, restored: isKnown }] : [],
+  )
+  return gaps.length > 0 ? { gaps: { files: gaps.length, listed: listed(gaps) } } : {}
+}
+
+const hasFile = (entries: readonly Entry[]): boolean => entries.some(({ item }) => item.type !== 'folder')
+
+function listed<T>(all: readonly T[]): T[] {
+  return all.slice(0, limits.folderRestoredListed)
+}
+
+function placeOf({ options: { name, path } }: OpenFolder, names: readonly string[]): { name: string; path: string } {
+  return { name, path: path === undefined ? [name, ...names].join('/') : join(path, ...names) }
+}
+
+function unavailable(paths: string[]): FoldersError {
+  const named = paths.slice(0, 3).map((path) => JSON.stringify(path))
+  const more = paths.length > named.length ? ` and ${paths.length - named.length} more` : ''
+  return new FoldersError(
+    'VERSION_UNAVAILABLE',
+    `nothing was restored, because no machine that is here has that version of ${named.join(', ')}${more}; start the machines that are away, or restore the other files with --skip-unavailable`,
+    { retryable: true },
+  )
+}
