@@ -1,4 +1,5 @@
-// The operation that restores a folder, and what it reports.
+// The operation that restores a folder or a path in it to an earlier time. Its result reports gaps in the history, and versions
+// that cannot be had.
 import { byName, inFolder } from './folder-files.ts'
 import { operation, positional } from './operation.ts'
 import { count, flag, list, object, optional, quantity, type TypeOf, text, word } from './schema.ts'

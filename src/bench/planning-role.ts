@@ -131,7 +131,8 @@ class World {
     })
     const presence = new Presence({ membership, table: memoryTable(), clock }, { graceMs: 0 })
     const upgrades = { isOutdated: () => false, outdatedCount: 0, pending: () => [] }
-    const deps = { membership, records: this.#records(), peers, presence, upgrades, time, clock, log }
+    const passed = { expiredBeforeMs: (periodMs: number) => clock.nowMs() - periodMs }
+    const deps = { passed, membership, records: this.#records(), peers, presence, upgrades, time, clock, log }
     this.#driver = new DriverOfAll(deps, { copies })
     return this.#driver
   }

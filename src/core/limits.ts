@@ -666,6 +666,11 @@ export const limits = {
   folderVersionsShown: 1_000,
   /** Paths in each list of the report of a restore. */
   folderRestoredListed: 10_000,
+  /** Members whose clocks are read to confirm that time has passed, and whose last readings are kept. */
+  clocksAsked: 4,
+  clocksRemembered: 16,
+  /** Jumps of the clock that are kept apart. More are merged, which delays expiry by up to a fifth. */
+  clockJumpsRemembered: 64,
   /** Changes and conflicts of a folder that its status shows. */
   folderChangesShown: 10,
   folderConflictsShown: 1_000,

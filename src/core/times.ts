@@ -206,6 +206,14 @@ export const times = {
   suspicionMostMs: 7_200,
   /** A timer that fires this late means that the machine was asleep. */
   sleptMs: 30_000,
+  /** A wall clock that differs from the count of passed time by more than this has jumped. It is checked as often. */
+  clockDriftMs: 60_000,
+  /** Clocks whose measures of a gap differ by no more than this confirm it. */
+  clocksAgreeMs: 300_000,
+  /** The count of passed time is stored, and the other clocks are read, this often. */
+  clockStoredEveryMs: 3_600_000,
+  /** A member that is here and did not tell its time is asked again after this. */
+  clockAskAgainMs: 5_000,
   /** After sleep nobody is suspected for so long: connections that died meanwhile are noticed after `pingMs`. */
   suspicionAfterSleepMs: 35_000,
   /** How often a member compares what it knows with another: equal books cost one hash. */

@@ -15,7 +15,7 @@ import { keptState } from './state-roots.ts'
 export interface EndedDeps {
   records: FolderRecords
   store: StateDeps['store']
-  pins: Pick<Pins, 'restore' | 'pool' | 'history'>
+  pins: Pick<Pins, 'restore' | 'pool' | 'history' | 'passed'>
   clock: Clock
 }
 
@@ -44,9 +44,10 @@ export class EndedFolders {
 
   /** Those that can be brought back, the last one first. */
   async list(options: Abortable): Promise<Ended[]> {
-    const { records, clock } = this.#deps
+    const { records, pins } = this.#deps
     const all = await records.ended(options)
-    return all.filter(({ atMs }) => clock.nowMs() - atMs < times.trashMs).sort((a, b) => b.atMs - a.atMs)
+    const expiredMs = pins.passed.expiredBeforeMs(times.trashMs)
+    return all.filter(({ atMs }) => atMs > expiredMs).sort((a, b) => b.atMs - a.atMs)
   }
 
   /** It can be opened again. No machine does that by itself: other things may be at its path by now. Throws FOLDER_EXISTS and ROLE_REFUSED. */

@@ -24,6 +24,7 @@ import { releaseIntentKeys } from './release-intent.ts'
 import { compactionKey } from './replication/hooks.ts'
 import { readState, type StateDeps } from './state.ts'
 import { dropState, keptState } from './state-roots.ts'
+import { expiryKeys } from './version-expiry.ts'
 
 const left = row('left folder', {
   id: text('id', limits.folderWriterCharactersMax),
@@ -47,7 +48,7 @@ export interface LeftDeps {
   records: FolderRecords
   fetcher: Fetcher
   membership: Membership
-  pins: Pick<Pins, 'unpin' | 'awayMs' | 'pool'>
+  pins: Pick<Pins, 'unpin' | 'awayMs' | 'pool' | 'passed'>
   rights?: Rights | undefined
   clock: Clock
   log: Log
@@ -94,7 +95,7 @@ export class LeftFolders implements Worker {
   }
 
   async #letGo({ id, name, atMs, hasEnded: hadEnded }: Left, options: Abortable): Promise<void> {
-    const { records, pins, table, store, clock } = this.#deps
+    const { records, pins, table, store } = this.#deps
     // It may have been brought back since, and ended once more.
     const hasEnded = hadEnded && (await records.lacksId(name, id, options))
     if (hasEnded === undefined) return
@@ -104,9 +105,10 @@ export class LeftFolders implements Worker {
       if (pinned.length > 0) await records.setPinned(id, [], options)
       await pins.pool.remove(id, options)
     } else await this.#turns.run(async () => table.get(prefix + id) && (await pins.pool.resign(id, options)))
-    if (clock.nowMs() - atMs < times.trashMs) return
+    const expiredMs = pins.passed.expiredBeforeMs(times.trashMs)
+    if (atMs > expiredMs) return
     const ended = hasEnded ? (await records.ended(options)).find(({ ids }) => ids.includes(id)) : undefined
-    if (ended && clock.nowMs() - ended.atMs < times.trashMs) return
+    if (ended && ended.atMs > expiredMs) return
     const { rights = equalRights, membership } = this.#deps
     if (ended && may(rights, membership.self, 'removeFolder')) await records.forgetEnded(ended, options)
     if (!hasEnded && !(await this.#isElsewhere(id, name, options))) return
@@ -116,7 +118,8 @@ export class LeftFolders implements Worker {
       await pins.pool.forget(id)
       await dropState(store.pins, id)
       if (hasEnded) await closedIndex(table, id).clear()
-      await table.write([notLeft(id), ...[compactionKey(id), ...releaseIntentKeys(id)].map((key) => ({ delete: key }))])
+      const keys = [compactionKey(id), ...releaseIntentKeys(id), ...expiryKeys(id)]
+      await table.write([notLeft(id), ...keys.map((key) => ({ delete: key }))])
     })
   }
 

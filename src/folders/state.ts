@@ -9,7 +9,7 @@ import { Listeners } from '../base/listeners.ts'
 import { Turns } from '../base/turns.ts'
 import { Block, codecs } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
-import type { BlockReader, BlockWriter, DagOptions } from '../core/ports.ts'
+import type { BlockReader, DagOptions } from '../core/ports.ts'
 import { Bringing } from './bringing.ts'
 import { type Cost, costOf } from './cost.ts'
 import { DiskProgress } from './disk-progress.ts'
@@ -19,16 +19,18 @@ import { FoldersError, nothingThen } from './errors.ts'
 import { type ChangeOptions, requirePermitted, requireSameRules } from './ignore/protection.ts'
 import type { Author } from './map/edits.ts'
 import { decodeState, encodeState } from './map/encoding.ts'
+import { unknownForgottenMs } from './map/entries.ts'
 import { fetchMap } from './map/fetch.ts'
 import { emptyState, forgetVersions, joinStates, upgradeState } from './map/join.ts'
-import { Nodes } from './map/nodes.ts'
+import type { Nodes } from './map/nodes.ts'
 import { type Put, putState } from './map/put.ts'
 import { purgeState, type RestoreOptions, restoreState } from './map/restore.ts'
-import { editAndFollow, joinAndFollow } from './map/stranded.ts'
-import type { Directory, State } from './map/types.ts'
+import { editAndFollow } from './map/stranded.ts'
+import type { Directory, State, Version } from './map/types.ts'
+import { type Changing, StateBlocks } from './state-blocks.ts'
 import type { StateDeps } from './state-deps.ts'
 import { type RootsOptions, StateRoots } from './state-roots.ts'
-import { Told, withoutFuture } from './told.ts'
+import { type ExpiryChecks, joinChecked, Told, withoutFuture } from './told.ts'
 import type { Changes, ChangesOptions, Edit, FolderState, Item } from './types.ts'
 import { type WriteKind, type Writers, writerOf } from './writers.ts'
 
@@ -57,16 +59,13 @@ export class SharedState implements FolderState {
   /** The retention period. */
   keepMs: () => number = () => 0
   readonly admitEarlyDates = (options: Abortable): Promise<boolean> => admitEarlyDates(this, options)
+  /** Absent where this machine's state decides nothing for others. */
+  expiry: ExpiryChecks | undefined
   readonly told = new Told()
   #state: State
   #cid: CID | undefined
   readonly #progress: DiskProgress
-  /** Where blocks come from and go to in the present turn. */
-  #reader: BlockReader
-  #blocks: BlockWriter | undefined
-  /** Ends the present turn. */
-  #signal: AbortSignal | undefined
-  readonly #breaks: Breaks
+  readonly #blocks: StateBlocks
   #isClosed = false
 
   private constructor(deps: StateDeps, options: StateOptions, cid: CID | undefined, state: State) {
@@ -78,22 +77,12 @@ export class SharedState implements FolderState {
     this.#cid = cid
     this.#state = state
     if (cid) this.told.include(cid)
-    this.#reader = deps.store
     this.#bringing = new Bringing(deps)
-    this.#breaks = new Breaks(deps.clock)
-    this.nodes = new Nodes({
-      reader: { get: (cid, options) => this.#reader.get(cid, options) },
-      local: deps.store,
-      writer: {
-        flush: () => this.#blocks!.flush({ signal: this.#signal }),
-        put: async (block) => {
-          await this.#breaks.due({ signal: this.#signal })
-          await this.#blocks!.put(block)
-        },
-      },
-    })
+    const breaks = new Breaks(deps.clock)
+    this.#blocks = new StateBlocks(deps.store, breaks, options.id)
+    this.nodes = this.#blocks.nodes
     const topOf = async (root: CID): Promise<State['top']> => (await readState(deps.store, root)).top
-    this.#progress = new DiskProgress({ nodes: this.nodes, roots: this.roots, breaks: this.#breaks, topOf })
+    this.#progress = new DiskProgress({ nodes: this.nodes, roots: this.roots, breaks, topOf })
   }
 
   /** Throws FOLDER_INVALID, and what reading the store throws. */
@@ -254,19 +243,27 @@ export class SharedState implements FolderState {
     return await read(root)
   }
 
-  /** Versions that ended before a time are kept no longer. */
-  async forget(beforeMs: number, options: Abortable = {}): Promise<void> {
-    if (this.#state.forgottenMs >= beforeMs || !this.#state.top) return
-    await this.#change(options, async (deps) => ({
-      state: await forgetVersions(deps, this.#state, beforeMs),
+  /** Versions that ended before a time are kept no longer. A function chooses the time while no version can arrive. */
+  async forget(before: number | (() => Promise<number | undefined>), options: Abortable = {}): Promise<void> {
+    if (!this.#state.top) return
+    await this.#change(options, async (deps) => {
+      const beforeMs = typeof before === 'number' ? before : await before()
+      return { state: await forgetVersions(deps, this.#state, beforeMs ?? 0), result: undefined }
+    })
+  }
+
+  /** `forgottenMs` lies in the future, where it would take away versions that are still to come. */
+  distrustForgotten(options: Abortable): Promise<void> {
+    return this.#change(options, async () => ({
+      state: { ...this.#state, forgottenMs: unknownForgottenMs },
       result: undefined,
     }))
   }
 
   /** No version of what is at a path is kept any more; how many there were. */
-  purge(names: readonly string[], options: Abortable = {}): Promise<number> {
+  purge(names: readonly string[], options: Abortable & { only?: (version: Version) => boolean } = {}): Promise<number> {
     return this.#change(options, async (deps) => {
-      const { state, purged } = await purgeState(deps, this.#state, names)
+      const { state, purged } = await purgeState(deps, this.#state, names, options.only)
       return { state, result: purged }
     })
   }
@@ -292,7 +289,7 @@ export class SharedState implements FolderState {
     // Before its turn: edits of the disk do not wait for others.
     await fetchMap({ reader: this.#bringing, store: this.#deps.store, nodes: this.nodes }, other.top, { signal })
     await this.#change({ signal, joined: root }, async (deps) => ({
-      state: await joinAndFollow({ ...deps, keptSinceMs }, [this.#state, other], this.#mover),
+      state: await joinChecked({ ...deps, keptSinceMs }, [this.#state, other], this.#mover, this.expiry),
       result: undefined,
     }))
   }
@@ -344,50 +341,31 @@ export class SharedState implements FolderState {
 
   #change<T>(
     { signal, joined, evidence }: RestoreOptions & { joined?: CID },
-    work: (deps: {
-      nodes: Nodes
-      writer: BlockWriter
-    }) => Promise<{ state: State; result: T; items?: (Item | undefined)[] }>,
+    work: (deps: Changing) => Promise<{ state: State; result: T; items?: (Item | undefined)[] }>,
   ): Promise<T> {
     return this.#turns.run(async () => {
       signal?.throwIfAborted()
       // Opened anew it goes on from what it reads now, and knows nothing of what is written later.
       if (this.#isClosed)
         throw new FoldersError('FOLDER_PAUSED', 'the folder was closed meanwhile; try again', { retryable: true })
-      const { store } = this.#deps
-      using lease = store.lease(`folder ${this.#options.id}`)
-      await using writer = store.writer(lease)
-      this.#reader = joined || evidence ? this.#bringing : store
-      this.#blocks = writer
-      this.#signal = signal
-      try {
-        const { state, result, items = [] } = await work({ nodes: this.nodes, writer })
-        if (state !== this.#state) await this.#keep(state, writer, { joined, items })
+      const reader = joined || evidence ? this.#bringing : undefined
+      return await this.#blocks.during({ reader, signal }, async (changing) => {
+        const { state, result, items = [] } = await work(changing)
+        if (state !== this.#state) await this.#keep(state, { joined, items })
         return result
-      } finally {
-        this.nodes.forgetWritten()
-        this.#reader = store
-        this.#blocks = undefined
-        this.#signal = undefined
-      }
+      })
     })
   }
 
   /** `joined`: the other machine's state from which it was made. `items`: what was written here. */
   async #keep(
     state: State,
-    writer: BlockWriter,
     { joined, items }: { joined: CID | undefined; items: (Item | undefined)[] },
   ): Promise<void> {
     const block = Block.of(codecs.dagCbor, encodeState(state))
     if (this.#cid?.equals(block.cid)) return
-    // With what others have told it may be more than can be read again, and the folder could never be opened any more.
-    decodeState(block.bytes)
-    await writer.put(block)
     const written = this.roots.listOf(items.flatMap((item) => (item && item.type !== 'folder' ? [item.cid] : [])))
-    if (written) await writer.put(written)
-    await writer.flush()
-    this.nodes.flushed()
+    await this.#blocks.store(block, written)
     // The disk will say that it has come to the last state.
     const next = this.#progress.target === this.#cid ? this.#cid : undefined
     await this.roots.keepState(block.cid, { next, written: written?.cid, isOwn: !joined })

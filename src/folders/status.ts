@@ -8,6 +8,7 @@ import { heldProblems, heldSummary } from './held-text.ts'
 import type { Change } from './map/changes.ts'
 import { wantedBetween } from './map/differences.ts'
 import { changesIn, copiesIn } from './map/history.ts'
+import { includes } from './map/join.ts'
 import type { Directory } from './map/types.ts'
 import type { OpenFolder } from './open-folder.ts'
 import type { Head } from './records.ts'
@@ -126,6 +127,9 @@ async function behindOf(folder: OpenFolder, head: Head, options: Abortable): Pro
   try {
     state.told.requireSound(root)
     const its = await readState(state.reader, root, options)
+    // Releases and clocks may differ in which earlier versions they keep.
+    const hasSameWrites = includes(its, state.state) && includes(state.state, its)
+    if (hasSameWrites && files === 0) return undefined
     const lacks = await difference(state, its.top)
     return { machine, peer, ...lacks, why: why ?? 'it has not taken in the last changes yet' }
   } catch {

@@ -4,6 +4,9 @@ import type { CID } from 'multiformats/cid'
 import { codeOf } from '../base/errors.ts'
 import { Lru } from '../base/lru.ts'
 import { limits } from '../core/limits.ts'
+import type { DirectoriesDeps } from './map/directories.ts'
+import { unknownForgottenMs } from './map/entries.ts'
+import { joinAndFollow, type Mover } from './map/stranded.ts'
 import type { State, Vector } from './map/types.ts'
 
 export class Told {
@@ -38,6 +41,33 @@ export class Told {
 /** Nobody has forgotten what has not ended yet: a clock that is years ahead, or a lie, must not take away what comes. */
 export function withoutFuture(state: State, nowMs: number): State {
   return { ...state, forgottenMs: Math.min(state.forgottenMs, Math.max(0, Math.round(nowMs))) }
+}
+
+export interface ExpiryChecks {
+  /** False if another machine's `forgottenMs` would remove versions too early. */
+  accepts(forgottenMs: number): boolean
+  /** Versions with this end or a later one have arrived. It is stored before the state that has them. */
+  noteArrival(endMs: number): Promise<void>
+}
+
+/** Joins another machine's state without letting its clock shorten the life of any version. */
+export async function joinChecked(
+  deps: DirectoriesDeps,
+  [own, other]: readonly [State, State],
+  mover: Mover,
+  checks: ExpiryChecks | undefined,
+): Promise<State> {
+  if (!checks) return await joinAndFollow(deps, [own, other], mover)
+  const isAccepted = other.forgottenMs <= own.forgottenMs || checks.accepts(other.forgottenMs)
+  const forgottenMs = isAccepted ? other.forgottenMs : unknownForgottenMs
+  let endMs = Number.POSITIVE_INFINITY
+  const onArrival = (untilMs: number): void => {
+    endMs = Math.min(endMs, untilMs)
+  }
+  const joining = { ...deps, onArrival }
+  const joined = await joinAndFollow(joining, [own, { ...other, forgottenMs }], mover)
+  if (Number.isFinite(endMs)) await checks.noteArrival(endMs)
+  return joined
 }
 
 /** Who claims that a machine has written more than anybody can count uses up one of its names, and not the next. */

@@ -1,14 +1,17 @@
-// Removes versions that are older than a folder's retention period from its state, once a day.
-// The removal spreads to all machines, so it waits while the clocks of the others disagree.
+// Removes versions that are older than a folder's retention period from its state, once a day. The removal spreads to all machines,
+// so it goes only by time that has demonstrably passed here, and another machine's removal is accepted only if it is plausible.
 
-import type { Clock } from '../base/clock.ts'
+import { decode, encode } from '@ipld/dag-cbor'
 import type { StepResult, Worker } from '../base/worker.ts'
 import { may } from '../core/rights.ts'
 import { times } from '../core/times.ts'
+import { hasSeen, unknownForgottenMs } from './map/entries.ts'
+import type { State, Version } from './map/types.ts'
 import type { Head } from './records.ts'
 import { ReleaseIntent } from './release-intent.ts'
 import type { ReplicationDeps } from './replication/types.ts'
 import type { Retention } from './retention.ts'
+import { Sightings, sightingsKey } from './sightings.ts'
 import type { SharedState } from './state.ts'
 
 interface Folder {
@@ -16,27 +19,42 @@ interface Folder {
   readonly options: { name: string; id: string }
   readonly others: readonly Head[]
   readonly ids: readonly string[]
-  readonly retention: Pick<Retention, 'enforcedMs'>
+  readonly retention: Pick<Retention, 'enforcedMs' | 'keepMs'>
   refresh(signal: AbortSignal): Promise<void>
 }
+
+/** When the state first had changes that are dated in the future, and the writes that it had seen then. */
+type Misdated = [atMs: number, vector: [writer: string, count: number][]]
+
+const misdatedKey = (id: string): string => `misdated/${id}`
+export const expiryKeys = (id: string): string[] => [sightingsKey(id), misdatedKey(id)]
 
 export class VersionExpiry implements Worker {
   readonly name: string
   readonly #folder: Folder
-  readonly #clock: Clock
   readonly #deps: ReplicationDeps
   readonly #intent: ReleaseIntent
+  readonly #sightings: Sightings
   /** The period that the holders were last told. */
   #claimedMs: number | undefined
+  /** The last `forgottenMs` of another machine that was not plausible yet. */
+  #offeredMs = 0
   #wake = (): void => {}
 
   constructor(folder: Folder, deps: ReplicationDeps) {
     this.name = `versions of folder ${folder.options.name}`
     this.#folder = folder
-    this.#clock = deps.clock
     this.#deps = deps
     this.#intent = new ReleaseIntent(deps, folder.options.id)
+    this.#sightings = new Sightings({ table: deps.table, time: deps.pins.passed }, folder.options.id)
     folder.state.onChange(() => this.#wake())
+    folder.state.expiry = {
+      accepts: (forgottenMs) => this.#accepts(forgottenMs),
+      noteArrival: async (endMs) => {
+        if (endMs < deps.clock.nowMs() - times.folderClockSlackMs)
+          await this.#sightings.note(endMs, folder.retention.keepMs)
+      },
+    }
   }
 
   onWork(wake: () => void): void {
@@ -48,20 +66,54 @@ export class VersionExpiry implements Worker {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
+    const { state } = this.#folder
+    if (state.state.forgottenMs > this.#deps.clock.nowMs()) await state.distrustForgotten({ signal })
+    if (this.#offeredMs > state.state.forgottenMs && this.#accepts(this.#offeredMs))
+      await state.forget(this.#offeredMs, { signal })
     // The period may have been extended while this machine was away.
-    if (this.#expiredBeforeMs() !== undefined) {
+    if ((await this.#expiredBeforeMs()) !== undefined) {
       await this.#folder.refresh(signal)
-      const beforeMs = this.#expiredBeforeMs()
-      if (beforeMs !== undefined) await this.#folder.state.forget(beforeMs, { signal })
+      await state.forget(() => this.#expiredBeforeMs(), { signal })
     }
+    if (!this.#isLeftToAdmin) await this.#expireMisdated(signal)
     if (this.#deps.rights?.hasRoles) await this.#tellHolders(signal)
     return { next: 'later', delayMs: times.folderHeadsEveryMs }
   }
 
+  #accepts(forgottenMs: number): boolean {
+    const { state, retention } = this.#folder
+    const isAccepted = isPlausible(forgottenMs, state.state, this.#deps.clock.nowMs(), retention.keepMs)
+    if (!isAccepted) this.#offeredMs = forgottenMs
+    return isAccepted
+  }
+
+  /** Versions whose end a wrong clock has dated ahead would otherwise stay until that date. */
+  async #expireMisdated(signal: AbortSignal): Promise<void> {
+    const { table, clock, pins } = this.#deps
+    const { state, options, retention } = this.#folder
+    const [key, nowMs] = [misdatedKey(options.id), clock.nowMs()]
+    const futureMs = nowMs + times.folderForgetEveryMs
+    const stored = table.get(key)
+    if ((state.state.top?.latestMs ?? 0) <= futureMs) return stored && (await table.write([{ delete: key }]))
+    const [atMs, seen] = stored ? decode<Misdated>(stored) : []
+    const { elapsedMs, elapsedAtMostMs } = pins.passed
+    const hasPassed = (): boolean =>
+      elapsedMs - atMs! >= Math.max(retention.enforcedMs(nowMs), times.folderForgetEveryMs)
+    if (stored && atMs! <= elapsedAtMostMs) {
+      if (!hasPassed()) return
+      await this.#folder.refresh(signal)
+      if (!hasPassed()) return
+      const vector = new Map(seen)
+      const only = ({ untilMs, by, dot }: Version): boolean => untilMs > futureMs && hasSeen(vector, by ?? dot)
+      await state.purge([], { only, signal })
+    }
+    await table.write([{ put: key, value: encode([elapsedAtMostMs, [...state.state.vector]] satisfies Misdated) }])
+  }
+
   async #tellHolders(signal: AbortSignal): Promise<void> {
     const { retention, ids } = this.#folder
-    const keepMs = retention.enforcedMs(this.#clock.nowMs())
-    if (this.#intent.awaitedKeepMs === keepMs && this.#expiredBeforeMs() === undefined)
+    const keepMs = retention.enforcedMs(this.#deps.clock.nowMs())
+    if (this.#intent.awaitedKeepMs === keepMs && (await this.#expiredBeforeMs()) === undefined)
       await this.#intent.setDue({ isExpiry: true })
     if (keepMs === this.#claimedMs || !Number.isFinite(keepMs)) return
     for (const id of ids) await this.#deps.pins.history.claimPeriod(id, keepMs, { signal })
@@ -76,22 +128,24 @@ export class VersionExpiry implements Worker {
   }
 
   /** Undefined if no versions are due for deletion. */
-  #expiredBeforeMs(): number | undefined {
-    const { state, others, retention } = this.#folder
-    if (this.#isLeftToAdmin) return undefined
-    const nowMs = this.#clock.nowMs()
-    const beforeMs = forgettable(nowMs, retention.enforcedMs(nowMs), others)
-    return beforeMs !== undefined && state.state.top && beforeMs > state.state.forgottenMs ? beforeMs : undefined
+  async #expiredBeforeMs(): Promise<number | undefined> {
+    const { state, retention } = this.#folder
+    const { clock, pins } = this.#deps
+    const keepMs = retention.enforcedMs(clock.nowMs())
+    if (this.#isLeftToAdmin || !Number.isFinite(keepMs)) return undefined
+    const arrivedMs = await this.#sightings.earliestEndMs(keepMs)
+    return forgettable(state.state, Math.min(pins.passed.expiredBeforeMs(keepMs) - times.folderClockSlackMs, arrivedMs))
   }
 }
 
-/**
- * Versions that ended before this may be forgotten: whole days, so that it is done once a day. Undefined while another machine's
- * clock says that it is much earlier: one that is years ahead must not take anything away. Pure.
- */
-export function forgettable(nowMs: number, keepMs: number, others: readonly { atMs: number }[]): number | undefined {
-  const isAlone = others.length === 0
-  if (!isAlone && !others.some(({ atMs }) => atMs >= nowMs - times.folderForgetEveryMs)) return undefined
-  const beforeMs = Math.floor((nowMs - keepMs) / times.folderForgetEveryMs) * times.folderForgetEveryMs
-  return beforeMs > 0 ? beforeMs : undefined
+/** The last full day before `expiredMs`, if a version ended before it. Pure. */
+export function forgettable({ top, forgottenMs }: State, expiredMs: number): number | undefined {
+  const beforeMs = Math.floor(expiredMs / times.folderForgetEveryMs) * times.folderForgetEveryMs
+  const isNeeded = (top?.oldestMs ?? beforeMs) < beforeMs || forgottenMs === unknownForgottenMs
+  return isNeeded && beforeMs > forgottenMs ? beforeMs : undefined
+}
+
+/** True if another machine's `forgottenMs` removes nothing here, or only what has expired by this clock too. Pure. */
+export function isPlausible(forgottenMs: number, { top }: State, nowMs: number, keepMs: number): boolean {
+  return forgottenMs <= Math.max(nowMs - keepMs, Math.min(nowMs, top?.oldestMs ?? nowMs))
 }

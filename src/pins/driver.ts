@@ -32,6 +32,7 @@ import type { PinRecord, PinRecords, PinsSettings } from './ports.ts'
 import type { Presence } from './presence.ts'
 import { addTo, carryOut, type Outcome, type Round, releaseAll } from './round.ts'
 import { planFor, possibleHolders, provenHolders } from './situation.ts'
+import type { PassedTime } from './time/proven-time.ts'
 import { afterEnds } from './trash.ts'
 import { type Upgrades, upgradeText } from './upgrades.ts'
 
@@ -42,6 +43,7 @@ export interface DriverDeps {
   presence: Presence
   upgrades: Pick<Upgrades, 'isOutdated' | 'outdatedCount' | 'pending'>
   time: ClusterTime
+  passed: Pick<PassedTime, 'expiredBeforeMs'>
   clock: Clock
   log: Log
 }
@@ -235,6 +237,10 @@ export class DriverWorker implements Worker {
     this.#unsettledEveryMs = times.pinsUnsettledMs
   }
 
+  get #provenMs(): number {
+    return this.#deps.passed.expiredBeforeMs(this.#trashMs) + this.#trashMs
+  }
+
   // A pin that is held as it should be is looked at seldom, and what ends shall not stay until then.
   #noticeEnds(): void {
     const nowMs = this.#deps.time.nowMs()
@@ -249,7 +255,7 @@ export class DriverWorker implements Worker {
 
   #decide(due: Iterable<string>, mayEnd: boolean): Round {
     const round: Round = { asks: new Map(), releases: new Map(), writes: [], removals: [] }
-    const nowMs = this.#deps.time.nowMs()
+    const [nowMs, provenMs] = [this.#deps.time.nowMs(), this.#provenMs]
     for (const key of due) {
       const driven = this.#pins.get(key)
       if (!driven) continue
@@ -260,10 +266,10 @@ export class DriverWorker implements Worker {
         continue
       }
       const before = driven.pin
-      const isOver = hasExpiredWish(this.#deps, before, nowMs)
+      const isOver = hasExpiredWish(this.#deps, before, { nowMs, provenMs })
       // Who is cut off may know an old record: written again, it would name those who were taken off it since.
       if (isOver && !mayEnd) this.#unsettled.add(key)
-      else if (isOver) round.writes.push({ driven, pin: afterEnds(before, nowMs, this.#trashMs) })
+      else if (isOver) round.writes.push({ driven, pin: afterEnds(before, nowMs, this.#trashMs, provenMs) })
       else if (before.wishes.length === 0) this.#decideEnded(driven, round)
       else if (isTrash(before)) {
         this.#unsettled.delete(key)

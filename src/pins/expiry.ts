@@ -11,6 +11,7 @@ import { stagedWishId } from './groups/record.ts'
 import type { Peers } from './peers.ts'
 import type { Pin } from './pin.ts'
 import type { Presence } from './presence.ts'
+import { type Deadline, hasEnded } from './trash.ts'
 
 interface Deps {
   membership: Pick<Membership, 'members'>
@@ -19,11 +20,8 @@ interface Deps {
 }
 
 /** An add may have finished while its machine was cut off, and that machine may have deleted its own copy by then. */
-export function hasExpiredWish({ presence }: Deps, { wishes }: Pin, nowMs: number): boolean {
-  return wishes.some(
-    ({ id, by, expiresMs }) =>
-      expiresMs !== undefined && expiresMs <= nowMs && (id !== stagedWishId || presence.isCaughtUp(by)),
-  )
+export function hasExpiredWish({ presence }: Deps, { wishes }: Pin, deadline: Deadline): boolean {
+  return wishes.some((wish) => hasEnded(wish, deadline) && (wish.id !== stagedWishId || presence.isCaughtUp(wish.by)))
 }
 
 /** The list of ended wishes is all that keeps a late value from bringing the pin back. */

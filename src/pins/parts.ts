@@ -30,6 +30,7 @@ import { Presence } from './presence.ts'
 import { ReconcileWorker } from './reconcile.ts'
 import { Room } from './room.ts'
 import { act, answerCalls, type ServeDeps } from './serve.ts'
+import { ProvenTime } from './time/proven-time.ts'
 import { Upgrades } from './upgrades.ts'
 
 const protocol = '/potluck/replicas/1.0.0'
@@ -41,6 +42,7 @@ export interface Parts extends PinsDeps {
   history: History
   presence: Presence
   time: ClusterTime
+  passed: ProvenTime
   holdings: Holdings
   room: Room
   peers: Peers
@@ -80,7 +82,11 @@ export async function openParts(
     local: (request, from) => act(serving, request, from),
   })
   const upgrades = new Upgrades({ ...deps, presence, peers })
-  const common = { ...deps, self, readable, onLetGo, time, presence, holdings, room, peers, upgrades, rights, custody }
+  const passed = new ProvenTime({ ...deps, time, presence, peers })
+  // A disk that is full or failing must not keep the peer from stopping.
+  scope.defer(() => passed.store().catch(() => {}))
+  const shared = { self, readable, onLetGo, time, passed, presence, holdings, room, peers, upgrades, rights, custody }
+  const common = { ...deps, ...shared }
   const driver: DriverWorker = new DriverWorker(common, options)
   const holder = new HolderWorker({ ...common, tell: (told) => tellDrivers(common, driver, told) }, options)
   const groups = new Groups({ ...common, driver, release: (keys) => reconciler.release(keys) }, options)
@@ -101,6 +107,7 @@ export async function openParts(
     reconciler,
     new AuditWorker({ ...common, driver }),
     upgrades,
+    passed,
     local,
     pinSets,
     ownCopies,
@@ -138,6 +145,7 @@ function connect(parts: Parts, scope: Scope): void {
       members = now
       driver.wake()
       upgrades.onMembersChanged()
+      parts.passed.onMembersChanged()
       local.wake()
       pinSets.sweepSoon()
       if (membership.member(membership.self)?.state === 'leaving') reconciler.wake()

@@ -31,6 +31,7 @@ import { restore, unpin } from './removing.ts'
 import type { GroupState } from './safety/verdict.ts'
 import { waitingAnywhere } from './shortage.ts'
 import { infoOf } from './status.ts'
+import type { PassedTime } from './time/proven-time.ts'
 import type { PinOptions, Pins, UnpinOptions, WaitOptions } from './types.ts'
 
 /** Opens this peer's part in keeping pins. Its workers run only when something runs them. */
@@ -55,6 +56,7 @@ interface Looked {
 class OpenPins implements Pins {
   readonly pool: Pool
   readonly history: History
+  readonly passed: PassedTime
   readonly workers: Worker[]
   readonly #parts: Parts
   readonly #scope: Scope
@@ -64,6 +66,7 @@ class OpenPins implements Pins {
     this.workers = parts.workers
     this.pool = parts.pool
     this.history = parts.history
+    this.passed = parts.passed
     this.#scope = scope
   }
 

@@ -39,9 +39,19 @@ export function removedTag(pin: Pin, tag: string, nowMs: number, trashMs: number
   return toTrash(rest, isMeant, nowMs, nowMs + trashMs)
 }
 
+/** `nowMs` by the cluster's clock. `provenMs`: wishes in the trash whose end is no later have really spent their time there. */
+export interface Deadline {
+  nowMs: number
+  provenMs: number
+}
+
+export function hasEnded(wish: Wish, { nowMs, provenMs }: Deadline): boolean {
+  return wish.expiresMs !== undefined && wish.expiresMs <= (isRemoved(wish) ? provenMs : nowMs)
+}
+
 /** The same for wishes whose time is over: they go to the trash, and from there for good. */
-export function afterEnds(pin: Pin, nowMs: number, trashMs: number): Pin {
-  const isOver = ({ expiresMs }: Wish) => expiresMs !== undefined && expiresMs <= nowMs
+export function afterEnds(pin: Pin, nowMs: number, trashMs: number, provenMs = nowMs): Pin {
+  const isOver = (wish: Wish) => hasEnded(wish, { nowMs, provenMs })
   return withoutWishes(trashMs > 0 ? toTrash(pin, isOver, nowMs, nowMs + trashMs) : pin, isOver, nowMs)
 }
 

@@ -11,8 +11,8 @@ import type { History } from './custody/history.ts'
 import type { Losses as LostBlocks } from './folder-set.ts'
 import type { SetBuilder } from './groups/set-builder.ts'
 import type { Pool } from './pool.ts'
-
 import type { Change, PinsSettings, PinsSummary, Preview, Series, Shortage } from './ports.ts'
+import type { PassedTime } from './time/proven-time.ts'
 
 export interface PinOptions extends Abortable {
   /** Copies wanted; default: the options' `copies`. */
@@ -104,6 +104,8 @@ export interface Pins extends AsyncDisposable {
   readonly pool: Pool
   /** What holders keep against writers that are not admins. */
   readonly history: History
+  /** The time by which anything expires. */
+  readonly passed: PassedTime
   /** Throws UPGRADE_NEEDED, naming the feature and the members that run a release without groups. */
   requireUpgraded(feature: string, options?: Abortable): Promise<void>
   /** Other settings from now on. */

@@ -121,6 +121,7 @@ beforeEach(async () => {
       status: async () => undefined,
       requireUpgraded: async () => {},
       awayMs: () => 0,
+      passed: { elapsedMs: 0, elapsedAtMostMs: 0, expiredBeforeMs: (periodMs) => clock.nowMs() - periodMs },
       restore: async () => true,
       unpin: async (cid: CID) => unpinned.push(cid.toString()),
     },

@@ -66,10 +66,14 @@ test('what was current at each full hour stays, and any other time gives the rig
 })
 
 test('a row never outgrows what earlier releases can read, and keeps a version for each day', () => {
-  const versions = Array.from({ length: 300 * 24 }, (_, at) => ({ atMs: start + at * hour + 1, untilMs: start + (at + 1) * hour + 1 }))
+  const versions = Array.from({ length: 300 * 24 }, (_, at) => ({
+    atMs: start + at * hour + 1,
+    untilMs: start + (at + 1) * hour + 1,
+  }))
   const kept = thinned(versions.toReversed())
   assert.equal(kept.length, 820)
-  for (let atMs = start + day; atMs < start + 300 * day; atMs += day) assert.equal(entriesAt({ live: [], past: kept }, atMs).length, 1)
+  for (let atMs = start + day; atMs < start + 300 * day; atMs += day)
+    assert.equal(entriesAt({ live: [], past: kept }, atMs).length, 1)
 })
 
 test('a purged or forgotten version is a gap, not an absence', () => {

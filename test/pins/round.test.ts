@@ -175,6 +175,7 @@ function driverOf({ zones, clock, answer, isFollowed = false }: DriverOptions) {
     records: { put },
     clock,
     time: { isHeard: true, nowMs: () => 0 },
+    passed: { expiredBeforeMs: (periodMs) => -periodMs },
     upgrades: { outdatedCount: 0, isOutdated: () => false },
     log: silentLog,
   }

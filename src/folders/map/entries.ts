@@ -56,7 +56,9 @@ function isNewTo({ row, vector }: Side, { live, past, purged }: Row): boolean {
 /** The row after some of its entries were ended by a write. */
 export function endEntries(row: Row, isEnded: (entry: Entry) => boolean, by: Dot, nowMs: number): Row {
   const live = row.live.filter((entry) => !isEnded(entry))
-  const ended = row.live.filter(isEnded).map((entry) => ({ ...entry, untilMs: Math.max(nowMs, entry.atMs), by }))
+  // With a clock that is behind the end must still outrank the one that a join makes up, which names no write.
+  const endOf = ({ atMs }: Entry): number => (nowMs < atMs ? atMs + 1 : nowMs)
+  const ended = row.live.filter(isEnded).map((entry) => ({ ...entry, untilMs: endOf(entry), by }))
   return { ...row, live, past: versions([...row.past, ...ended], { live, purged: row.purged }) }
 }
 
@@ -98,10 +100,23 @@ function isInRange(ranges: Vector, dot: Dot): boolean {
 /** As a state's `forgottenMs`: versions were forgotten by a clock that has turned out wrong, so it is not known up to when. */
 export const unknownForgottenMs = 1
 
-/** The row without versions that ended before a time. */
-export function forget(row: Row, beforeMs: number): Row {
-  const past = row.past.filter(({ untilMs }) => untilMs >= beforeMs)
-  return past.length === row.past.length ? row : { ...row, past }
+/**
+ * The row without versions that ended before a time. `isKnown`: whoever chose the time had seen this write. A version that another
+ * write ended has not had its retention period, whatever date it bears, so it stays with the earliest end that is kept.
+ */
+export function forget(row: Row, beforeMs: number, isKnown: (by: Dot) => boolean = () => true): Row {
+  if (row.past.every(({ untilMs }) => untilMs >= beforeMs)) return row
+  const past = row.past.flatMap((version) => {
+    if (version.untilMs >= beforeMs) return [version]
+    return version.by && !isKnown(version.by) ? [{ ...version, untilMs: beforeMs }] : []
+  })
+  return { ...row, past: past.sort(compareVersions) }
+}
+
+/** The row without some versions, which no join brings back. */
+export function purgeSome(row: Row, isGone: (version: Version) => boolean): Row {
+  const purged = withoutRedundant([...row.purged, ...row.past.filter(isGone).map(({ dot }) => dot)])
+  return { ...row, purged, past: versions(row.past, { live: row.live, purged }) }
 }
 
 /** Those to keep, each once. */

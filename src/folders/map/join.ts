@@ -5,20 +5,29 @@ import { limits } from '../../core/limits.ts'
 import { Seen } from '../../files/read/dag.ts'
 import { invalid } from '../errors.ts'
 import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './directories.ts'
-import { emptyRow, forget, hasSeen, joinRows, joinVectors } from './entries.ts'
+import { emptyRow, forget, hasSeen, joinRows, joinVectors, keyOfDot } from './entries.ts'
 import { isSameRow } from './same.ts'
-import type { Directory, Form, State, Summary, Vector } from './types.ts'
+import type { Directory, Dot, Form, Row, State, Summary, Vector, Version } from './types.ts'
 
 export const emptyState: State = { form: 1, vector: new Map(), forgottenMs: 0, top: undefined }
 
+interface JoinDeps extends DirectoriesDeps {
+  /**
+   * Hears the end of each version that the own state did not have. The caller then sees to it that these get a whole retention
+   * period, so those that are dated before `forgottenMs` are kept too.
+   */
+  onArrival?: ((untilMs: number) => void) | undefined
+}
+
 /** Throws FOLDER_INVALID if `other` is nothing that anybody can have, and what reading and writing blocks throw. */
-export async function joinStates(deps: DirectoriesDeps, one: State, other: State): Promise<State> {
+export async function joinStates(deps: JoinDeps, one: State, other: State): Promise<State> {
   const forgottenMs = Math.max(one.forgottenMs, other.forgottenMs)
   const form = Math.max(one.form, other.form) as Form
   // Only rows are taken from `other`, so its form does not show in the result.
-  const { top } = await forgetVersions(deps, await upgradeState(deps, one, form), forgottenMs)
+  const isKnown = (by: Dot): boolean => !deps.onArrival || (hasSeen(one.vector, by) && hasSeen(other.vector, by))
+  const { top } = await forgetVersions(deps, await upgradeState(deps, one, form), forgottenMs, isKnown)
   const isAhead = includes(one, other) && !includes(other, one) && (top?.oldestMs ?? forgottenMs) >= forgottenMs
-  const joining = { ...deps, form, isAhead, forgottenMs, seen: new Seen() }
+  const joining = { ...deps, form, isAhead, forgottenMs, isKnown, seen: new Seen() }
   const [a, b] = [
     { ...one, directory: top },
     { ...other, directory: other.top },
@@ -58,17 +67,22 @@ export function includes(state: State, other: State): boolean {
 }
 
 /** The state without versions that ended before a time. */
-export async function forgetVersions(deps: DirectoriesDeps, state: State, beforeMs: number): Promise<State> {
+export async function forgetVersions(
+  deps: JoinDeps,
+  state: State,
+  beforeMs: number,
+  isKnown?: (by: Dot) => boolean,
+): Promise<State> {
   if (state.forgottenMs >= beforeMs) return state
   return {
     ...state,
     forgottenMs: beforeMs,
-    top: await forgetIn({ nodes: deps.nodes, form: state.form }, state.top, beforeMs),
+    top: await forgetIn({ ...deps, form: state.form, isKnown }, state.top, beforeMs),
   }
 }
 
 async function forgetIn(
-  deps: UpdateDeps,
+  deps: UpdateDeps & JoinDeps & { isKnown: ((by: Dot) => boolean) | undefined },
   directory: Directory | undefined,
   beforeMs: number,
 ): Promise<Directory | undefined> {
@@ -78,7 +92,8 @@ async function forgetIn(
   for await (const rows of deps.nodes.groupsWhere(directory.names, hasExpired)) {
     for (const [name, row] of rows) {
       const below = row.below && (await forgetIn(deps, row.below, beforeMs))
-      const left = forget(row, beforeMs)
+      const left = forget(row, beforeMs, deps.isKnown)
+      noteArrivals(deps, row, left)
       if (left !== row || below !== row.below) update.set(name, row, { ...left, below })
     }
     await update.writeIfFull()
@@ -91,8 +106,10 @@ interface Side {
   vector: Vector
 }
 
-interface Joining extends UpdateDeps {
+interface Joining extends UpdateDeps, JoinDeps {
   forgottenMs: number
+  /** Both states have seen this write. */
+  isKnown: (by: Dot) => boolean
   /**
    * The own state has seen more than the other, including all its deletions, and has no expired versions. Rows that the other
    * lacks then stay as they are and need not be read.
@@ -121,10 +138,18 @@ async function joinDirectories(joining: Joining, a: Side, b: Side, depth: number
           { directory: right.below, vector: b.vector },
           depth + 1,
         ))
-      const row = forget({ ...joined, below }, forgottenMs)
+      const row = forget({ ...joined, below }, forgottenMs, joining.isKnown)
+      noteArrivals(joining, left, row)
       if (!isSameRow(left, row)) update.set(name, left, row)
     }
     await update.writeIfFull()
   }
   return await update.finish()
+}
+
+function noteArrivals({ onArrival }: JoinDeps, before: Row, after: Row): void {
+  if (!onArrival || after.past.length === 0) return
+  const keyOf = ({ dot, untilMs }: Version): string => `${keyOfDot(dot)} ${untilMs}`
+  const known = new Set(before.past.map(keyOf))
+  for (const version of after.past) if (version.by && !known.has(keyOf(version))) onArrival(version.untilMs)
 }

@@ -28,7 +28,9 @@ export function pastAt(row: Row, atMs: number, asking: Asking): Past {
   if (row.past.length === 0 && row.live.every((entry) => entry.atMs <= atMs)) return { entries: row.live }
   const successors = new Map([...row.past, ...row.live].map((entry) => [keyOfDot(entry.dot), entry]))
   const standsAt = (entry: Entry): boolean =>
-    !laterOf(entry, successors).some((later) => later.atMs >= entry.atMs && later.atMs <= atMs)
+    !laterOf(entry, successors).some(
+      (later) => later.atMs >= entry.atMs - times.folderClockSlackMs && later.atMs <= atMs,
+    )
   const undated = row.past.find((one) => one.atMs <= atMs && endsTooEarly(one, successors, asking) && standsAt(one))
   const dated = entriesAt(row, atMs).filter(standsAt)
   if (undated && dated.every((entry) => entry.atMs < undated.atMs))
@@ -75,7 +77,7 @@ function endsTooEarly(
   successors: ReadonlyMap<string, Entry>,
   { forgottenMs }: Asking,
 ): boolean {
-  if (!by || untilMs > Math.max(atMs, forgottenMs)) return false
+  if (!by || untilMs > Math.max(atMs + 1, forgottenMs)) return false
   const next = successors.get(keyOfDot(by))
   return !next || next.atMs < atMs - times.folderClockSlackMs
 }

@@ -3,12 +3,21 @@
 
 import type { Abortable } from '../../base/abort.ts'
 import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './directories.ts'
-import { addEntry, contentKey, emptyRow, endEntries, entriesAt, purge, unknownForgottenMs } from './entries.ts'
+import {
+  addEntry,
+  contentKey,
+  emptyRow,
+  endEntries,
+  entriesAt,
+  purge,
+  purgeSome,
+  unknownForgottenMs,
+} from './entries.ts'
 import { joinStates } from './join.ts'
 import { beforeLastChange, type Gap, type Past, pastAt } from './past.ts'
 import { type Evidence, verifiedEntriesAt, type Witness } from './tampering.ts'
 import { mayBeThinned } from './thinning.ts'
-import type { Difference, Directory, Dot, Entry, NamedRow, Row, State, Summary } from './types.ts'
+import type { Difference, Directory, Dot, Entry, NamedRow, Row, State, Summary, Version } from './types.ts'
 
 export interface Restoring {
   /** As the clocks of the machines that wrote said; undefined: before there was anything. */
@@ -110,11 +119,13 @@ export async function purgeState(
   deps: DirectoriesDeps,
   state: State,
   names: Names,
+  only?: (version: Version) => boolean,
 ): Promise<{ state: State; purged: number }> {
   let purged = 0
   const forget = (row: Row) => {
-    purged += row.past.length
-    return row.past.length === 0 ? row : purge(row, state.form)
+    const going = only ? row.past.filter(only) : row.past
+    purged += going.length
+    return going.length === 0 ? row : only ? purgeSome(row, only) : purge(row, state.form)
   }
   const top = await changeBelow(
     { ...deps, form: state.form },

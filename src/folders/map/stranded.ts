@@ -14,7 +14,7 @@ import { tagOf } from './tags.ts'
 import type { Directory, Entry, Row, State, Vector } from './types.ts'
 
 /** Undefined on a machine that must not change the folder by itself. */
-type Mover = (() => Author) | undefined
+export type Mover = (() => Author) | undefined
 
 interface Side {
   row: Row

@@ -149,6 +149,7 @@ function sealedPins(pins: Pins, sealing: FolderSealing): FoldersDeps['pins'] {
   return {
     pool: pins.pool.sealed(sealing),
     history: pins.history,
+    passed: pins.passed,
     awayMs: (peer) => pins.awayMs(peer),
     requireUpgraded: async () => {},
     status: async () => undefined,

@@ -18,11 +18,11 @@ export interface OwningFolder extends ReplicatedFolder {
   readonly disk: Pick<FolderDisk, 'isFetching'>
   readonly options: OpenFolderOptions
   readonly others: readonly Head[]
-  readonly retention: Pick<Retention, 'enforcedMs'>
+  readonly retention: Pick<Retention, 'enforcedMs' | 'keepMs'>
 }
 
 export interface ReplicationDeps extends KeepingDeps {
-  pins: KeepingDeps['pins'] & Pick<Pins, 'pool' | 'history'>
+  pins: KeepingDeps['pins'] & Pick<Pins, 'pool' | 'history' | 'passed'>
   /** Default: everybody is an admin. */
   rights?: Rights | undefined
   table: Table

@@ -12,6 +12,7 @@ import type { Holdings } from '../holdings.ts'
 import type { PinRecords } from '../ports.ts'
 import type { Presence } from '../presence.ts'
 import type { Room } from '../room.ts'
+import type { PassedTime } from '../time/proven-time.ts'
 import type { Custody } from './custody.ts'
 import {
   claimedPeriodKey,
@@ -37,6 +38,7 @@ interface SweeperDeps {
   table: Table
   trashMs: number
   clock: Clock
+  passed: PassedTime
   log: Log
 }
 
@@ -84,7 +86,7 @@ export class CustodySweeper implements Worker, Disposable {
       await this.#observeAll()
       const keys = custody.observedKeys()
       for (const key of keys) this.#due.add(key)
-      await this.#forgetFolders(new Set(keys.filter(isOfFolder).map(setOfKey)), nowMs)
+      await this.#forgetFolders(new Set(keys.filter(isOfFolder).map(setOfKey)))
       this.#sweptAtMs = nowMs
     }
     const periodsBySet = new Map<string, number>()
@@ -125,7 +127,7 @@ export class CustodySweeper implements Worker, Disposable {
   }
 
   /** Deletes the periods of other sets than these, and absences that are older than every period. */
-  async #forgetFolders(sets: ReadonlySet<string>, nowMs: number): Promise<void> {
+  async #forgetFolders(sets: ReadonlySet<string>): Promise<void> {
     const { table, custody } = this.#deps
     let longestMs: number = custodyTimes.folderMs
     for (const [row, value] of [...table.range(rowsBelow(periodPrefix))]) {
@@ -133,11 +135,11 @@ export class CustodySweeper implements Worker, Disposable {
         longestMs = Math.max(longestMs, folderPeriodMs(periods.decode(value)))
       else await table.write([{ delete: row }])
     }
-    await custody.journal.forgetAbsences(nowMs - longestMs)
+    await custody.journal.forgetAbsences(this.#deps.passed.expiredBeforeMs(longestMs))
   }
 
   async #check(key: string, periodsBySet: Map<string, number>, signal: AbortSignal): Promise<void> {
-    const { custody, holdings, records, rights, room, clock, trashMs } = this.#deps
+    const { custody, holdings, records, rights, room, clock, passed, trashMs } = this.#deps
     const set = isOfFolder(key) ? setOfKey(key) : undefined
     if (set !== undefined && !periodsBySet.has(set)) periodsBySet.set(set, await this.#readPeriod(set, signal))
     const periodMs = set === undefined ? trashMs : periodsBySet.get(set)!
@@ -147,10 +149,11 @@ export class CustodySweeper implements Worker, Disposable {
         ? valuesOf(await records.get(releasePrefix + key, { signal }), releases, rights)
         : []
       const nowMs = clock.nowMs()
-      const isExpired = (atMs: number): boolean => nowMs - atMs > periodMs + custodyTimes.bucketMs
+      const expiredMs = passed.expiredBeforeMs(periodMs + custodyTimes.bucketMs)
+      const isExpired = (atMs: number): boolean => atMs < expiredMs
       await custody.journal.prune(
         key,
-        nowMs,
+        expiredMs + periodMs + custodyTimes.bucketMs,
         (span) => isExpired(span.untilMs) || found.some((release) => isReleased(release, span, observed, nowMs)),
       )
       const hasEnded = await custody.end(

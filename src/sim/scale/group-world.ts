@@ -110,7 +110,8 @@ export class GroupWorld {
     const peers = new Peers({ self, time, calls: () => calls, local: async (request) => this.#answer(request) })
     const presence = new Presence({ membership, table: memoryTable(), clock }, { graceMs: 0 })
     const upgrades = { isOutdated: () => false, outdatedCount: 0, pending: () => [] }
-    const deps = { membership, records, peers, presence, upgrades, time, clock, log: silentLog }
+    const passed = { expiredBeforeMs: (periodMs: number) => clock.nowMs() - periodMs }
+    const deps = { passed, membership, records, peers, presence, upgrades, time, clock, log: silentLog }
     return { membership, peers, presence, driver: new DriverWorker(deps, { copies }) }
   }
 }
