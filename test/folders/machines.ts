@@ -59,14 +59,18 @@ export class Machine {
     await this.edit(gone.map((path) => ({ path, before: this.disk.get(path)!.tag, now: undefined })))
   }
 
-  async edit(edits: Edit[]): Promise<void> {
-    const { state, tags } = await editState(this.deps, this.state, edits, { writer: this.writer, nowMs: ++this.nowMs })
+  async edit(edits: Edit[]) {
+    const { state, tags, stranded } = await editState(this.deps, this.state, edits, {
+      writer: this.writer,
+      nowMs: ++this.nowMs,
+    })
     this.state = state
     for (const [at, { path, now }] of edits.entries()) {
       this.#edited.add(path)
       if (now) this.disk.set(path, { item: now, text: textOf(now), tag: tags[at] })
       else this.disk.delete(path)
     }
+    return stranded
   }
 
   /** Learns what another machine knows. */

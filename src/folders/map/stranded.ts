@@ -77,7 +77,18 @@ function strandedIn(path: string, renamer: Side, editor: Side): Stranded | undef
 }
 
 /** The state with stranded entries under their new names. One that meets other new content there becomes a conflict copy. */
-async function followRenames(
+export async function followRenames(
+  deps: DirectoriesDeps,
+  state: State,
+  stranded: readonly Stranded[],
+  mover: () => Author,
+): Promise<State> {
+  // A file's own rename may lead into a directory that has to be moved too.
+  const { files = [], directories = [] } = Object.groupBy(stranded, ({ base }) => (base ? 'files' : 'directories'))
+  return await moveAll(deps, await moveAll(deps, state, files, mover), directories, mover)
+}
+
+async function moveAll(
   deps: DirectoriesDeps,
   state: State,
   stranded: readonly Stranded[],
@@ -89,18 +100,19 @@ async function followRenames(
   const left = stranded.filter(({ path, base }) => isShown(rows.get(path)) && (base || !rows.get(path)!.live.length))
   const sources = new Set(left.map(({ path }) => path))
   const edits: Edit[] = []
-  const handled = new Set<string>()
+  const [handled, filled] = [new Set<string>(), new Set<string>()]
   const move = (path: string, to: string, entries: readonly Entry[], replaced?: Entry): void => {
     if (handled.has(path) || to.split('/').length > limits.folderLevelsMax) return
     handled.add(path)
-    for (const [at, entry] of entries.entries()) {
-      const [tag, before] = [tagAt(path, entry), replaced && at === 0 ? tagAt(to, replaced) : undefined]
+    for (const entry of entries) {
+      const [tag, before] = [tagAt(path, entry), replaced && !filled.has(to) ? tagAt(to, replaced) : undefined]
+      filled.add(to)
       const copyOfMs = entry.isCopy ? entry.atMs : undefined
       edits.push({ path, before: tag, now: undefined })
       edits.push({ path: to, before, now: entry.item, copyOfMs, from: { path, tag } })
     }
   }
-  // A file's own rename says more than that of a directory above it.
+  // A directory's own rename says more than that of one above it.
   const deepestFirst = [...(await destinationsOf(nodes, state.top, left))].sort(
     ([a], [b]) => b.path.length - a.path.length,
   )

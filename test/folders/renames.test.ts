@@ -1,0 +1,148 @@
+// Renames in the map: random histories converge and keep every edit, and a query reads little of a large folder.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import { historyOf } from '../../src/folders/map/history.ts'
+import { Nodes } from '../../src/folders/map/nodes.ts'
+import { putState } from '../../src/folders/map/put.ts'
+import { followRenames, joinAndFollow } from '../../src/folders/map/stranded.ts'
+import { planMove } from '../../src/folders/move.ts'
+import { MemoryBlocks } from '../twins/memory-blocks.ts'
+import { fileOf, Machine } from './machines.ts'
+import { cidOf } from './map-histories.ts'
+
+const isWithin = (path, top) => `${path}/`.startsWith(`${top}/`)
+
+class Renamer extends Machine {
+  /** False for an earlier release. */
+  follows = true
+
+  get #mover() {
+    return this.follows ? () => ({ writer: `${this.writer}r`, nowMs: ++this.nowMs }) : undefined
+  }
+
+  async edit(edits) {
+    const stranded = await super.edit(edits)
+    if (this.follows) this.state = await followRenames(this.deps, this.state, stranded, this.#mover)
+  }
+
+  async hear(other) {
+    this.state = await joinAndFollow(this.deps, [this.state, other.state], this.#mover)
+  }
+
+  /** `between` runs after the deletions, which are then a change of their own. */
+  async rename(from, to, between) {
+    const moved = [...this.disk].filter(([path]) => isWithin(path, from))
+    const gone = moved.map(([path, { tag }]) => ({ path, before: tag, now: undefined }))
+    const come = moved.map(([path, { item, tag }]) => ({
+      path: to + path.slice(from.length),
+      now: item,
+      from: { path, tag },
+    }))
+    if (between) await this.edit(gone).then(between)
+    await this.edit(between ? come : [...gone, ...come])
+  }
+}
+
+const machinesOf = (names, blocks = new MemoryBlocks()) => names.map((name) => new Renamer(name, blocks))
+
+/** Everybody hears everybody at the same moment, until nothing changes. */
+async function converge(machines) {
+  for (let round = 0; new Set(machines.map(({ state }) => cidOf(state))).size > 1; round++) {
+    assert.ok(round < 10, 'the machines go on moving files')
+    const states = machines.map(({ state }) => ({ state }))
+    for (const machine of machines) for (const other of states) await machine.hear(other)
+  }
+  for (const machine of machines) await machine.writeOut()
+}
+
+test('after any renames all machines agree, and every text that no user replaced is current', async () => {
+  const [who, directory, name] = [fc.nat(2), fc.constantFrom('d', 'e', 'f'), fc.constantFrom('x', 'y', 'z')]
+  const path = fc.tuple(directory, name).map((names) => names.join('/'))
+  const step = fc.oneof(
+    fc.tuple(fc.constant('write'), who, path),
+    fc.tuple(fc.constant('rename'), who, path, path, fc.boolean()),
+    fc.tuple(fc.constant('rename'), who, directory, directory, fc.boolean()),
+    fc.tuple(fc.constant('hear'), who, who, fc.boolean()),
+  )
+  const run = async (steps) => {
+    const machines = machinesOf(['anna', 'ben', 'carl'])
+    machines[2].follows = false
+    const current = new Set(['d/x', 'd/y', 'e/x'])
+    for (const path of current) await machines[0].write(path, path)
+    await converge(machines)
+    for (const [at, [kind, who, first, second, isSplit]] of steps.entries()) {
+      const machine = machines[who]
+      machine.nowMs = 100 * (at + 1)
+      const { disk } = machine
+      if (kind === 'write') {
+        current.add(`text ${at}`).delete(disk.get(first)?.text)
+        await machine.write(first, `text ${at}`)
+      } else if (kind === 'hear') await machine.hear(machines[first]).then(() => second && machine.writeOut())
+      else if (disk.has(first) && !disk.has(second))
+        await machine.rename(first, second, isSplit && (() => machines[(who + 1) % 3].hear(machine)))
+    }
+    await converge(machines)
+    assert.deepEqual([...current.difference(new Set(Object.values(machines[0].tree)))], [])
+  }
+  const chained = [
+    ['write', 0, 'd/y'],
+    ['rename', 2, 'e', 'f'],
+    ['rename', 2, 'd/y', 'e/z'],
+    ['rename', 1, 'e', 'f'],
+  ]
+  const converging = [
+    ['write', 0, 'd/x'],
+    ['rename', 2, 'd/x', 'd/z'],
+    ['hear', 1, 2, true],
+    ['write', 1, 'd/z'],
+    ['rename', 2, 'd/z', 'e/z'],
+  ]
+  for (const steps of [chained, converging]) await run(steps)
+  await fc.assert(fc.asyncProperty(fc.array(step, { minLength: 4, maxLength: 16 }), run), { numRuns: 50 })
+})
+
+for (const order of ['edit', 'rename'])
+  test(`an edit follows when a machine that does not follow renames merged them (${order} first)`, async () => {
+    const machines = machinesOf(['anna', 'ben', 'hub'])
+    const [anna, ben, hub] = machines
+    hub.follows = false
+    await anna.write('old', 'one')
+    await converge(machines)
+    ;[anna.nowMs, ben.nowMs] = order === 'edit' ? [200, 100] : [100, 200]
+    await anna.rename('old', 'new')
+    await ben.write('old', 'two')
+    for (const machine of [anna, ben]) await hub.hear(machine)
+    for (const machine of [anna, ben]) await machine.hear(hub)
+    await converge(machines)
+    assert.deepEqual(hub.tree, { new: 'two' })
+  })
+
+test('a rename is linked although others have its deletion already', async () => {
+  const [anna, ben] = machinesOf(['anna', 'ben'])
+  await anna.write('old', 'one')
+  await anna.rename('old', 'new', () => ben.hear(anna))
+  await converge([anna, ben])
+  const [latest] = await historyOf(ben.deps.nodes, ben.state.top, { most: 5, names: ['new'] })
+  assert.equal(latest.renamedFrom, 'old')
+})
+
+test('the versions of one file of a large renamed directory are found in a few blocks', async () => {
+  const blocks = new MemoryBlocks()
+  const [{ deps, state: empty }] = machinesOf(['anna'], blocks)
+  const put = (state, puts, hour) => putState(deps, state, puts, { writer: 'anna~1', nowMs: hour * 3_600_000 })
+  const files = Array.from({ length: 1_500 }, (_, at) => ({ names: ['draft', `${at}`], item: fileOf(`${at}`) }))
+  const filled = await put({ ...empty, form: 2 }, files, 1)
+  const { puts } = await planMove(deps.nodes, filled.top, { from: ['draft'], to: ['final'] })
+  const { top } = await put(await put(filled, puts, 2), [{ names: ['final', '7'], item: fileOf('later') }], 3)
+  blocks.asked.length = 0
+  const changes = await historyOf(new Nodes({ reader: blocks, writer: blocks }), top, {
+    most: 5,
+    names: ['final', '7'],
+  })
+  assert.deepEqual(
+    changes.map(({ path }) => path),
+    ['final/7', 'final/7', 'draft/7'],
+  )
+  assert.ok(blocks.asked.length <= 10, `${blocks.asked.length} blocks`)
+})
