@@ -47,9 +47,23 @@ export const member = object({
 })
 export type MemberInfo = TypeOf<typeof member>
 
+const visible = object(
+  { folders: list(text()), pins: count(), names: count(), keys: count('access keys') },
+  'what this machine brings along, which every admin and member of the cluster can read and change',
+)
+export type Visible = TypeOf<typeof visible>
+
 const joined = object({
   bootstrap: addresses('addresses contained in the invite'),
   connected: flag('true if the running peer has switched to the cluster; false if it will at the next start'),
+  visible: optional(visible),
+  members: optional(list(text<PeerId>(), 'the other machines of a new cluster, once connected')),
+  renamed: optional(
+    list(
+      object({ from: text(), to: text() }),
+      "this machine's folders whose names the cluster uses; absent until known",
+    ),
+  ),
 })
 export type Joined = TypeOf<typeof joined>
 
@@ -168,6 +182,12 @@ export const clusterOperations = {
     allows: 'manage',
     positional: positional<[line: string]>({ line: text('the output of `potluck invite`') }),
     result: joined,
+  }),
+  joinPreview: operation({
+    path: 'join/preview',
+    summary: 'List what of this machine would become visible by joining another cluster',
+    allows: 'manage',
+    result: visible,
   }),
   rotate: operation({
     path: 'rotate',

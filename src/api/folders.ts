@@ -3,6 +3,7 @@ import type { PeerId } from '../core/peer.ts'
 import { accessOperations, readers } from './folder-access.ts'
 import { aFile, byName, fileOperations, inFolder } from './folder-files.ts'
 import { existingFiles, held, heldOperations, relocated } from './folder-held.ts'
+import { merge } from './folder-merge.ts'
 import { readOperations } from './folder-reads.ts'
 import { restoreOperation } from './folder-restore.ts'
 import { uploadOperations } from './folder-uploads.ts'
@@ -286,6 +287,7 @@ export const folderOperations = {
     result: folderStatus,
   }),
   ...heldOperations,
+  merge,
   versions: operation({
     path: 'folder/versions',
     summary: 'List the history of a folder or a path in it, newest first',

@@ -5,13 +5,14 @@ import type { Abortable } from '../base/abort.ts'
 import { Turns } from '../base/turns.ts'
 import { CoreError } from '../core/block.ts'
 import { requireName } from '../records/names.ts'
+import type { Definition } from './definitions.ts'
 import { FoldersError, unknownFolder } from './errors.ts'
 import type { Folders, ShareOptions } from './folders.ts'
 import type { OpenFolder } from './open-folder.ts'
 import { requireApart, type Wish } from './open-options.ts'
 import type { PrivateFolder } from './private/private-folder.ts'
 import type { PrivateFolders } from './private/private-folders.ts'
-import type { Definition, Ended, FolderRecords } from './records.ts'
+import type { Ended, FolderRecords } from './records.ts'
 
 interface Route {
   folders: Folders
@@ -104,7 +105,7 @@ export class AllFolders implements AsyncDisposable {
   /** Asks the members, since the news may not have arrived. Throws FOLDER_UNKNOWN, or FOLDER_PAUSED if its name has been used again. */
   readonly requireCurrent = async ({ options: { id, name } }: OpenFolder, signal: AbortSignal): Promise<void> => {
     const known = this.#withId(id) === this.plain ? await this.#records.get(name, { signal }) : undefined
-    if (known) this.plain.heard(known)
+    if (known) this.plain.names.heard(known)
     if (known?.isEnded) throw new FoldersError('FOLDER_UNKNOWN', `the folder '${name}' has been removed`)
     if (known && !known.ids.includes(id))
       throw new FoldersError('FOLDER_PAUSED', `the folder '${name}' was replaced; try again`, { retryable: true })

@@ -4,7 +4,9 @@ import type { Abortable } from '../base/abort.ts'
 import { type Clock, sleep } from '../base/clock.ts'
 import type { Worker } from '../base/worker.ts'
 import type { PeerId } from '../core/peer.ts'
+import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import { folderLimits } from './limits.ts'
 import type { FolderRecords } from './records.ts'
 
 export class Arrival {
@@ -58,6 +60,7 @@ export class Arrival {
 interface Listing {
   readonly self: PeerId
   readonly options: { name: string }
+  readonly state: { root: string }
   mergeHeads(signal: AbortSignal): Promise<{ scanning: PeerId[] }>
 }
 
@@ -66,15 +69,20 @@ interface Listing {
  * for nobody, so two machines never wait for each other.
  */
 export async function untilListed(
-  { records, clock }: { records: FolderRecords; clock: Clock },
+  { records, membership, clock }: { records: FolderRecords; membership: Membership; clock: Clock },
   folder: Listing,
   { signal = new AbortController().signal }: Abortable,
 ): Promise<void> {
   const unlessAborted = (): undefined => void signal.throwIfAborted()
-  const { authors = [] } = (await records.get(folder.options.name, { signal }).catch(unlessAborted)) ?? {}
+  const { authors = [], origin } = (await records.get(folder.options.name, { signal }).catch(unlessAborted)) ?? {}
+  const isHere = (peer: PeerId): boolean => membership.member(peer)?.liveness === 'alive'
+  // There is no head before the first files have been read, and none at all if they are ignored.
+  const untilMs = clock.monotonicMs() + (origin?.hasEntries ? folderLimits.firstHeadMs : 0)
   for (;;) {
     const gaps = await folder.mergeHeads(signal).catch(unlessAborted)
-    if (authors.includes(folder.self) || !gaps?.scanning.some((peer) => authors.includes(peer))) return
+    const isUnheard = folder.state.root === '' && clock.monotonicMs() < untilMs && authors.some(isHere)
+    const isScanning = gaps?.scanning.some((peer) => authors.includes(peer))
+    if (authors.includes(folder.self) || !(isUnheard || isScanning)) return
     await sleep(clock, times.folderBusyMs, signal)
   }
 }

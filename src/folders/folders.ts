@@ -10,10 +10,11 @@ import { Turns, TurnsByKey } from '../base/turns.ts'
 import { runWorkers, WorkerLoop } from '../base/worker.ts'
 import type { Table, TableOperation } from '../core/ports.ts'
 import type { Pins } from '../pins/types.ts'
-import { DefinitionPoller } from './definition-poller.ts'
+import type { Definition } from './definitions.ts'
 import { type Relocation, setRelocation } from './disk/closed-index.ts'
 import { type EndedDeps, EndedFolders } from './ended.ts'
 import { FoldersError, unknownFolder } from './errors.ts'
+import { FolderNames, type FolderNamesDeps } from './folder-names.ts'
 import { FolderGuard } from './guard.ts'
 import { FolderHistory } from './history.ts'
 import { LeftFolders, notLeft, nowLeft } from './left.ts'
@@ -32,13 +33,12 @@ import {
 } from './open-options.ts'
 import { deleteOpenRow, newWriter, openRows, putOpenRow } from './open-rows.ts'
 import { currentRoot, currentTop } from './published.ts'
-import type { Definition } from './records.ts'
 import { retentionKey } from './retention.ts'
 import { isStateLost, withoutState } from './start-over.ts'
 import { dropState, keptState } from './state-roots.ts'
 import { type FolderHandle, FolderViews, type ViewOptions } from './views.ts'
 
-export interface FoldersDeps extends OpenFolderDeps {
+export interface FoldersDeps extends OpenFolderDeps, Pick<FolderNamesDeps, 'isJoining' | 'beforeRename'> {
   store: MapRepairDeps['store']
   /** Which folders are open here. */
   table: Table
@@ -46,12 +46,13 @@ export interface FoldersDeps extends OpenFolderDeps {
   random: Random
 }
 
-export type ShareOptions = Wish & Abortable & { keepMs: number /** Default: a random one. */; id?: string | undefined }
+export type ShareOptions = Wish & Abortable & { keepMs: number; id?: string | undefined; hasEntries?: boolean }
 
 export class Folders implements AsyncDisposable {
   readonly ended: EndedFolders
   readonly guard: FolderGuard
   readonly history: FolderHistory
+  readonly names: FolderNames
   readonly #deps: FoldersDeps
   readonly #open = new Map<string, OpenFolder>()
   readonly #scope = new Scope()
@@ -67,7 +68,8 @@ export class Folders implements AsyncDisposable {
   private constructor(deps: FoldersDeps) {
     this.#deps = deps
     const { records, clock, log } = deps
-    this.#names = new WorkerLoop({ worker: new DefinitionPoller(this, records), clock, log })
+    this.names = new FolderNames(deps, this)
+    this.#names = new WorkerLoop({ worker: this.names, clock, log })
     this.#views = this.#scope.use(new FolderViews(deps))
     this.guard = new FolderGuard(deps)
     this.history = new FolderHistory(deps, this)
@@ -82,7 +84,7 @@ export class Folders implements AsyncDisposable {
     )
     runWorkers(this.#scope, deps, [this.#scope.use(new MapRepair(deps, this))])
     this.#scope.defer(() => this.#names.stop())
-    this.#scope.defer(records.onFolder((folder) => this.heard(folder)))
+    this.#scope.defer(records.onFolder((folder) => this.names.heard(folder)))
   }
 
   /** Opens what was open here before. One that cannot be opened now is passed over, and said. */
@@ -200,7 +202,7 @@ export class Folders implements AsyncDisposable {
   }
 
   /** Throws FOLDER_EXISTS, and what writing a record throws. */
-  share({ keepMs, id: given, signal, ...wish }: ShareOptions): Promise<OpenFolder> {
+  share({ keepMs, id: given, hasEntries = false, signal, ...wish }: ShareOptions): Promise<OpenFolder> {
     const [{ name }, { records, random }] = [wish, this.#deps]
     return this.#turns.run(async () => {
       await requireUpgraded(this.#deps.pins, wish, { signal })
@@ -210,7 +212,8 @@ export class Folders implements AsyncDisposable {
       this.#requireFree(wish)
       const id = given ?? Buffer.from(random.bytes(12)).toString('base64url')
       if (this.guard.hasRoles) await this.#deps.pins.history.statePeriod(id, keepMs, { signal })
-      await records.set(name, { id, keepMs }, known?.version, { signal })
+      const origin = wish.path === undefined ? undefined : this.names.origin(hasEntries)
+      await records.set(name, { id, keepMs, origin }, known?.version, { signal })
       return await this.#begin({ ...wish, id, keepMs }, [id], { isNew: true })
     })
   }
@@ -266,23 +269,15 @@ export class Folders implements AsyncDisposable {
     this.#left.look()
   }
 
-  /** What the members know of a folder now. One that was ended is closed here too. */
-  heard(found: Definition): void {
-    const { name, ids, isEnded } = found
-    const folder = this.get(name)
-    if (!folder) return
-    if (!isEnded && ids.includes(folder.options.id)) {
-      folder.isKnown = true
-      folder.follow(ids)
-      return
-    }
-    const close = async (): Promise<void> => {
-      if (this.guard.isRestricted && !(await this.guard.confirmEnd(folder.options, found))) return
-      if (this.get(name)?.options.id !== folder.options.id) return
-      this.#deps.log.info(`the folder '${name}'${whereIs(folder.options)} has been ended; its files stay`)
-      await this.close(name, { hasEnded: isEnded && folder.isKnown === true })
-    }
-    close().catch((error: unknown) => this.#deps.log.warn(`the folder '${name}' is not closed: ${sentenceOf(error)}`))
+  /** Changes the name under which a folder is open here. */
+  rename({ options: { name, id } }: OpenFolder, to: string): Promise<void> {
+    return this.#exclusively(name, async () => {
+      const folder = this.get(name)
+      if (folder?.options.id !== id) return
+      this.#requireFree({ ...folder.options, name: to }, folder)
+      await this.#reopen(folder, { ...folder.options, name: to }, async () => [deleteOpenRow(name)])
+      this.#open.delete(name)
+    })
   }
 
   /** The files stay. Throws FOLDER_UNKNOWN. */
@@ -380,7 +375,7 @@ export class Folders implements AsyncDisposable {
       return await open(next)
     } catch (error) {
       this.#open.delete(next.name)
-      await this.#deps.table.write([putOpenRow(folder.options)])
+      await this.#deps.table.write([deleteOpenRow(next.name), putOpenRow(folder.options)])
       await open(folder.options)
       throw error
     }

@@ -31,4 +31,6 @@ export const folderLimits = {
   snapshotsRead: 64,
   /** How long opening a folder waits for the comparison with existing files, so that it can report the result. */
   comparisonMs: 10_000,
+  /** How long that comparison waits for the first file list of a folder that has just been shared. */
+  firstHeadMs: 60_000,
 } as const

@@ -13,13 +13,17 @@ import { prefixOfSet } from '../pins/group-keys.ts'
 import { pinOf } from '../pins/pin.ts'
 import { requireName } from '../records/names.ts'
 import type { Found, Records } from '../records/types.ts'
+import {
+  type Defined,
+  type Definition,
+  decoded,
+  definitionOf,
+  definitions,
+  folderPrefix,
+  type Renamed,
+  renames,
+} from './definitions.ts'
 import { invalid } from './errors.ts'
-
-const definition = map('folder', {
-  /** Random: a folder that is ended and shared anew under its name is another. */
-  id: text('id', limits.folderWriterCharactersMax),
-  keepMs: count('time'),
-})
 
 const headShape = map('head', {
   root: cid('CID'),
@@ -49,7 +53,6 @@ export type RetentionSetting = TypeOf<typeof retention>
 export type AuthoredRetention = RetentionSetting & { author: PeerId }
 export const retentionSettings = message(retention, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
 
-const definitions = message(definition, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
 const heads = message(headShape, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
 
 const states = list('list of CIDs', text('CID', limits.cidCharactersMax), limits.folderWritersMax)
@@ -65,20 +68,6 @@ const ended = map('ended folder', {
 })
 export type Ended = TypeOf<typeof ended>
 const endings = message(ended, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
-
-/** A folder that the members know. */
-export interface Definition {
-  name: string
-  /** Of several machines that shared a folder under one name without knowing of each other: all are one folder. */
-  ids: string[]
-  keepMs: number
-  /** Somebody has ended it. */
-  isEnded: boolean
-  /** Of the record. */
-  version: string
-  /** Of its values and removals. */
-  authors: PeerId[]
-}
 
 /** What a machine that has the folder open says. */
 export interface Head {
@@ -141,7 +130,7 @@ export type RecordAccess = Pick<Records, 'get' | 'put' | 'remove' | 'list' | 'wa
 /** The version of a record that nobody has written. */
 const nothingSeen = 'none'
 
-const folderPrefix = 'folder/'
+const renamedPrefix = 'folder-renamed/'
 const headPrefix = 'folder-head/'
 const endedPrefix = 'folder-ended/'
 const retentionPrefix = 'folder-retention/'
@@ -180,12 +169,24 @@ export class FolderRecords {
    */
   async set(
     name: string,
-    { id, keepMs }: { id: string; keepMs: number },
+    { id, keepMs, origin }: Defined,
     before: string | undefined,
     options: Abortable = {},
   ): Promise<void> {
     const context = before ?? nothingSeen
-    await this.#records.put(keyOf(name), definitions.encode({ id, keepMs }), { ...options, context })
+    await this.#records.put(keyOf(name), definitions.encode({ id, keepMs, origin }), { ...options, context })
+  }
+
+  /** The name that a folder got in place of the one under which it was shared. */
+  async renamed(id: string, options: Abortable = {}): Promise<Renamed | 'unreached' | undefined> {
+    const { stale, siblings } = await this.#records.get(renamedPrefix + id, options)
+    const all = siblings.flatMap(({ value }) => (value ? decoded(renames, value) : []))
+    return all.toSorted((a, b) => (a.name < b.name ? -1 : 1))[0] ?? (stale ? 'unreached' : undefined)
+  }
+
+  async setRenamed(id: string, renamed: Renamed, options: Abortable = {}): Promise<void> {
+    const { context } = await this.#records.get(renamedPrefix + id, options)
+    await this.#records.put(renamedPrefix + id, renames.encode(renamed), { ...options, context })
   }
 
   /** None if it was never changed; several after concurrent changes. */
@@ -236,7 +237,11 @@ export class FolderRecords {
   /** True if the folder does not have this ID. Undefined if too few members answered to tell. */
   async lacksId(name: string, id: string, options: Abortable = {}): Promise<boolean | undefined> {
     const found = await this.find(name, options)
-    return found === 'unreached' ? undefined : !found?.ids.includes(id)
+    if (found === 'unreached') return undefined
+    if (found?.ids.includes(id) || found?.rivals.some((rival) => rival.id === id)) return false
+    const renamed = await this.renamed(id, options)
+    if (typeof renamed === 'object' && renamed.name !== name) return await this.lacksId(renamed.name, id, options)
+    return renamed === 'unreached' ? undefined : true
   }
 
   /** What all machines say that have it open. */
@@ -338,22 +343,6 @@ function keyOf(name: string): string {
   return folderPrefix + name.normalize('NFC')
 }
 
-function definitionOf({ key, siblings, context }: Found): Definition | undefined {
-  if (siblings.length === 0) return undefined
-  const values = siblings.flatMap(({ value }) => (value ? decoded(definitions, value) : []))
-  const isEnded = siblings.every(({ value }) => value === undefined)
-  // Of a newer version: nothing that this peer could act on.
-  if (values.length === 0 && !isEnded) return undefined
-  return {
-    name: key.slice(folderPrefix.length),
-    ids: values.map(({ id }) => id).sort(),
-    keepMs: Math.max(0, ...values.map(({ keepMs }) => keepMs)),
-    isEnded,
-    version: context,
-    authors: siblings.map(({ author }) => author),
-  }
-}
-
 /** What a machine said, the last first; what another one says in its name would count as a copy that nobody has. */
 function headsIn(found: Found): Head[] {
   const peer = peerOf(found)
@@ -381,14 +370,5 @@ function isCid(text: string): boolean {
     return Boolean(CID.parse(text))
   } catch {
     return false
-  }
-}
-
-/** None if a member wrote what makes no sense here. */
-function decoded<T>(message: { decode(bytes: Uint8Array): T }, value: Uint8Array): T[] {
-  try {
-    return [message.decode(value)]
-  } catch {
-    return []
   }
 }

@@ -2,10 +2,10 @@
 // that the machine keeps or publishes. It is dropped when it has been idle for a while, and after a restart.
 import { sentenceOf } from '../base/errors.ts'
 import { Turns } from '../base/turns.ts'
+import type { Definition } from './definitions.ts'
 import { FoldersError } from './errors.ts'
 import { folderLimits } from './limits.ts'
 import { OpenFolder, type OpenFolderDeps, viewStateId } from './open-folder.ts'
-import type { Definition } from './records.ts'
 import { dropState } from './state-roots.ts'
 
 /** A folder that stays readable until this is disposed of. */

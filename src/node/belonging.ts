@@ -1,7 +1,7 @@
 // The online part of a peer, and the cluster that it belongs to. Joining, leaving and replacing the secret take turns, and the
 // online part is opened anew with what they leave: when that fails, all is put back and opened as it was; and when even that
 // fails it is tried again until it works, so that a peer which runs is never offline for good.
-import type { Joined, Left, Rotated } from '../api/cluster.ts'
+import type { Joined, Left, Rotated, Visible } from '../api/cluster.ts'
 import type { LongOptions } from '../api/operation.ts'
 import { type Abortable, linkedController, withDeadline } from '../base/abort.ts'
 import { sleep } from '../base/clock.ts'
@@ -12,6 +12,7 @@ import { changeHome, finishChange, wayBack, writeDown } from '../home/change.ts'
 import { type Config, type ConfigKey, configKeys, configure, mergeConfig, parseSetting } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
 import { requireMayLeave } from './access/role-checks.ts'
+import { visibleAfterJoin } from './arriving.ts'
 import { joining, leaving } from './join.ts'
 import { leaveCluster, requireMember, rotateSecret } from './membership.ts'
 import type { Online, OnlineDeps } from './online.ts'
@@ -48,6 +49,11 @@ export class Belonging implements AsyncDisposable {
     return this.#online
   }
 
+  /** What joining another cluster would show to its members. */
+  get visible(): Visible {
+    return visibleAfterJoin(this.#deps.store)
+  }
+
   /** Throws NO_PEER when this peer is offline. */
   need(): Online {
     if (this.#online) return this.#online
@@ -68,17 +74,30 @@ export class Belonging implements AsyncDisposable {
   join(line: string, { signal }: Abortable): Promise<Joined> {
     return this.#inTurn({ signal }, async () => {
       const joined = await this.#joinOnce(line, { signal })
-      if (!joined.connected || (await this.#isWelcome(joined.bootstrap, { signal }))) return joined
+      if (!joined.connected || (await this.#isWelcome(joined.bootstrap, { signal })))
+        return await this.#arrived(joined, { signal })
       // Only now has it heard that it was shut out or forgotten: its machine comes back as a new member.
-      return await this.#joinOnce(line, { signal })
+      return await this.#arrived({ ...joined, ...(await this.#joinOnce(line, { signal })) }, { signal })
     })
   }
 
+  /** Adds who is there, and which folders got other names. If the members do not answer now, that happens later. */
+  async #arrived(joined: Joined, { signal }: Abortable): Promise<Joined> {
+    const { folders, components } = this.#online ?? {}
+    if (!joined.visible || !folders || !components) return joined
+    const { names } = folders.plain
+    const isListed = await names.relist({ signal }).catch(() => void signal?.throwIfAborted())
+    const others = components.members.view().members.filter(({ peer }) => peer !== components.members.self)
+    const renamed = Array.from(names.renamed, ([from, to]) => ({ from, to }))
+    return { ...joined, members: others.map(({ peer }) => peer), ...(isListed && { renamed }) }
+  }
+
   async #joinOnce(line: string, { signal }: Abortable): Promise<Joined> {
-    const { bootstrap, change } = await joining(this.#deps, line, this.#online, { signal })
+    const { bootstrap, change, isSame } = await joining(this.#deps, line, this.#online, { signal })
+    const visible = !isSame && { visible: this.visible }
     if (!this.#online && !this.#wayOnline) {
       await changeHome(this.#deps, change)
-      return { bootstrap, connected: false }
+      return { bootstrap, connected: false, ...visible }
     }
     const before = this.#config
     await this.#close()
@@ -99,7 +118,7 @@ export class Belonging implements AsyncDisposable {
       const isRefused = reasons.some((reason) => ['HUNG_UP', 'OTHER_NETWORK'].includes(codeOf(reason) ?? ''))
       throw new NodeError('JOIN_UNREACHED', isRefused ? outdated : unreached, { retryable: !isRefused })
     })
-    return { bootstrap, connected: true }
+    return { bootstrap, connected: true, ...visible }
   }
 
   /** False if the cluster says that this peer was forgotten. Who does not say anything in time is taken to agree. */

@@ -1,7 +1,7 @@
 // The ports of a real peer: libp2p with the keys of its home, and this machine's file system.
 import type { Random } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
-import { describe, futurePath, realPath } from '../files/system/disk.ts'
+import { describe, futurePath, readFolder, realPath } from '../files/system/disk.ts'
 import { openDisk } from '../folders/disk/open-disk.ts'
 import { bootstrapAddresses } from '../home/bootstrap.ts'
 import type { Config } from '../home/config.ts'
@@ -24,6 +24,11 @@ export function realEnvironment(home: Home, random: Random): Environment {
     makeReserve: () => makeReserve({ home, random }),
     realPath,
     futurePath,
+    hasEntries: (path) =>
+      readFolder(path).then(
+        ({ entries }) => entries.length > 0,
+        () => false,
+      ),
     isDirectory: async (path) => (await describe(path))?.isDirectory() === true,
   }
 }

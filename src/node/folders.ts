@@ -15,10 +15,13 @@ import type { Config } from '../home/config.ts'
 import type { Store } from '../store/open.ts'
 import type { Components } from './assemble.ts'
 
+export type BeforeFolderRename = (components: Components, from: string, to: string) => Promise<void>
+
 interface FoldersPorts {
-  settings: () => Pick<Config, 'copies' | 'name'>
+  settings: () => Pick<Config, 'copies' | 'name' | 'bootstrap'>
   store: Store
   openDisk: OpenDisk
+  beforeFolderRename?: BeforeFolderRename | undefined
   clock: Clock
   random: Random
   log: Log
@@ -26,7 +29,7 @@ interface FoldersPorts {
 
 /** Opens the folders of this machine; undefined where there are no members to share any with. */
 export async function openFolders(
-  { store, settings, openDisk, clock, random, log }: FoldersPorts,
+  { store, settings, openDisk, beforeFolderRename, clock, random, log }: FoldersPorts,
   components: Components,
 ): Promise<AllFolders | undefined> {
   if (components.members.standing !== 'member') return undefined
@@ -45,6 +48,8 @@ export async function openFolders(
       measure: async (cid, { earlier, ...options } = {}) =>
         earlier ? measureLaterDag(store, cid, earlier, options) : (await measureDag(store, cid, options)).dagBytes,
       records: plainRecords,
+      isJoining: () => settings().bootstrap.length > 0 && members.view().members.length < 2,
+      beforeRename: async (from, to) => await beforeFolderRename?.(components, from, to),
       openDisk: (state, options) => ports.openDisk({ store, table }, state, options),
     }),
   )

@@ -19,6 +19,7 @@ import { decodeStatement } from '../rights/statement.ts'
 import type { Store } from '../store/open.ts'
 import { type OwnLedger, requireNoPrivateFolders, requireNoReadableContent } from './access/own-content.ts'
 import { issuerOf, type RedeemDeps, type Redeemed, redeem, refused } from './access/redeem.ts'
+import { arrivalDue } from './arriving.ts'
 import { isRenewal } from './membership.ts'
 import type { Online } from './online.ts'
 
@@ -32,6 +33,8 @@ type Running = Pick<Online, 'components' | 'folders'> | undefined
 interface Joining {
   bootstrap: string[]
   change: Change
+  /** It is the cluster that this machine is in. */
+  isSame: boolean
 }
 
 /**
@@ -119,7 +122,7 @@ async function changeTo(
     row,
     Buffer.from(bytes).toString('base64'),
   ])
-  return { bootstrap, change: { files, tables: isSame ? {} : { members } } }
+  return { bootstrap, isSame, change: { files, tables: isSame ? {} : { members, ...arrivalDue } } }
 }
 
 /** The home forgets the cluster and what it knew and kept as a member. The next start makes a cluster of one. */

@@ -28,8 +28,9 @@ import { Collecting } from '../store/collecting.ts'
 import { MissingFiles } from '../store/missing.ts'
 import type { Store } from '../store/open.ts'
 import { Scrub } from '../store/scrub.ts'
+import { prepareArrival } from './arriving.ts'
 import type { assemble, Components, Ports } from './assemble.ts'
-import { openFolders } from './folders.ts'
+import { type BeforeFolderRename, openFolders } from './folders.ts'
 import { answerTries, tryProtocol } from './link-tries.ts'
 import { Machines } from './machines.ts'
 import { openObjects } from './objects.ts'
@@ -50,6 +51,7 @@ export interface OnlineDeps {
   log: Log
   hubPort: HubPort
   environment: Environment
+  beforeFolderRename?: BeforeFolderRename
 }
 
 /** Everything that a peer needs from the operating system, except its home and its store. */
@@ -63,6 +65,8 @@ export interface Environment {
   realPath(path: string): Promise<string>
   /** The same for a path that may not exist yet. */
   futurePath(path: string): Promise<string>
+  /** False for an empty directory. Without it, nobody waits for the first file list of a new folder. */
+  hasEntries?(path: string): Promise<boolean>
   /** Takes a real path. */
   isDirectory(path: string): Promise<boolean>
 }
@@ -108,6 +112,7 @@ export interface Online extends AsyncDisposable {
 /** Wires everything above the ports, and starts it. The result takes over the scope. */
 export async function assembleOnline(deps: OnlinePorts, config: Config, scope: Scope): Promise<Online> {
   const { home, host, store, clock, log } = deps
+  await prepareArrival(store)
   const hubs = openHubs(deps, config)
   const collecting = new Collecting({ store, space: () => home.space(), clock, log }, config)
   const space = { diskFreeBytes: async () => (await home.space()).freeBytes, onLetGo: () => collecting.soon() }

@@ -18,6 +18,7 @@ import { lockHome } from '../home/lock.ts'
 import { makeReserve, withReserve } from '../home/reserve.ts'
 import { realEnvironment } from '../node/environment.ts'
 import { openStore } from '../store/open.ts'
+import { followingRenames } from './folders/follow-rename.ts'
 import { LocalPeer } from './local-peer.ts'
 
 export interface OpenOptions extends Abortable {
@@ -63,7 +64,8 @@ export async function openPeer({
   // On a full disk the home must still open, so that 'potluck gc' can run.
   await pieces.migrate().catch((error) => log.warn(`cannot upgrade the list of fetched files: ${sentenceOf(error)}`))
   const environment = realEnvironment(home, systemRandom)
-  const peer = new LocalPeer({ ...deps, environment, store, pieces, readable: store.readable }, config, scope.move())
+  const parts = { environment, store, pieces, readable: store.readable, beforeFolderRename: followingRenames(store) }
+  const peer = new LocalPeer({ ...deps, ...parts }, config, scope.move())
   if (!online) return peer
   scope.use(peer)
   await peer.goOnline()

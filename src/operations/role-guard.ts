@@ -14,7 +14,7 @@ import type { Reading } from './reading.ts'
 const storageOperations = new Set([
   ...['status', 'doctor', 'config', 'stop', 'ui', 'events', 'gc', 'verify', 'overview.space', 'overview.settings'],
   ...['overview.risk', 'overview.setup', 'service.status', 'service.install', 'service.remove'],
-  ...['peers', 'connect', 'members', 'machines', 'join', 'leave', 'wait'],
+  ...['peers', 'connect', 'members', 'machines', 'join', 'joinPreview', 'leave', 'wait'],
 ])
 
 /** Status displays ask for these lists, which are empty on a storage machine. */

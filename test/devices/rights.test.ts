@@ -64,10 +64,10 @@ const allowed: Record<string, Row> = {
 
 const denied = `
   add get cat ls find export import pin/add pin/rm pin/restore pin/ls gc verify wait
-  peers connect members machines leave forget recover invite role join rotate doctor config stop ui
+  peers connect members machines leave forget recover invite role join join/preview rotate doctor config stop ui
   name/get name/set name/rm name/ls name/watch name/history name/policy name/policies name/publish name/resolve
   folder/put folder/places folder/grant folder/revoke folder/key folder/recover folder/select folder/pause folder/resume
-  folder/create folder/share folder/open folder/set folder/scan folder/accept folder/revert folder/purge folder/rm folder/close
+  folder/create folder/share folder/open folder/set folder/scan folder/merge folder/accept folder/revert folder/purge folder/rm folder/close
   key/create key/ls key/rm link link/ls link/rm activity space settings
   setup risk service/status service/install service/remove
 `

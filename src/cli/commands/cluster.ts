@@ -4,13 +4,13 @@
 import type { Rotated } from '../../api/cluster.ts'
 import type { Role } from '../../core/rights.ts'
 import { times } from '../../core/times.ts'
-import { formatTime, givenSize } from '../../core/units.ts'
+import { formatTime } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { parseRole } from '../../home/parse-role.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import type { Output } from '../output.ts'
-import { readInvite } from '../read-invite.ts'
 import { expiresFlag } from '../typed-flags.ts'
+import { registerJoin } from './join.ts'
 
 export const registerCluster: Register = (parent) => {
   define(parent, {
@@ -36,26 +36,7 @@ export const registerCluster: Register = (parent) => {
     }),
   })
   registerInvite(parent)
-  define(parent, {
-    name: 'join',
-    args: '<line...>',
-    summary: 'join a cluster with an invite; works with or without a running peer',
-    examples: ['potluck join potluck1-…', 'potluck join potluck1-… && potluck start', 'potluck join - < mail.txt'],
-    async action(context, words) {
-      const { output, signal } = context
-      const { line, isHub } = await readInvite(words, context)
-      await using peer = await context.anyPeer('join')
-      const joined = await peer.join(line, { signal })
-      const next = joined.connected ? 'this peer is now in the cluster' : "'potluck start' will connect to it"
-      await output.result(joined, `joined; ${next}`)
-      const { capacity = 0 } = await peer.config('capacity')
-      // A hub keeps nothing, whatever is set.
-      if (Number(capacity) > 0 && !isHub)
-        output.say(
-          `this machine may now fetch up to ${givenSize(Number(capacity))} to keep for the others; 'potluck config capacity 20GB' sets another limit`,
-        )
-    },
-  })
+  registerJoin(parent)
   registerRotate(parent)
 }
 

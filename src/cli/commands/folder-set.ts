@@ -47,6 +47,19 @@ export const registerFolderSet: Register = (folder) =>
     }),
   })
 
+export const registerFolderMerge: Register = (folder) =>
+  define(folder, {
+    name: 'merge',
+    args: '<name> <into>',
+    summary: 'merge a folder into another one on all machines, with its versions; this cannot be undone',
+    examples: ['potluck folder merge Documents-ben Documents'],
+    action: onPeer(async ({ peer, output, signal }, [name = '', into = '']) => {
+      const merged = await peer.folders.merge(name, into, { signal })
+      await output.result(merged, `${merged.name}  merged`)
+      if (merged.closed) output.say(`${merged.closed} keeps its files, and is no longer synchronized`)
+    }),
+  })
+
 export function retentionText({ keep, keepLimit }: Pick<FolderInfo, 'keep' | 'keepLimit'>): string {
   const limit = keepLimit && ` (only ${keepLimit.keep} until potluck is updated on ${keepLimit.machines.join(', ')})`
   return `versions are kept for ${keep}${limit ?? ''}`

@@ -15,7 +15,7 @@ import { checkLines, registerFolderChecks, sayExisting } from './folder-checks.t
 import { copyLines } from './folder-copies.ts'
 import { registerFolderFiles } from './folder-files.ts'
 import { registerFolderLocal, warnMissing } from './folder-local.ts'
-import { leanFlag, registerFolderSet, retentionText } from './folder-set.ts'
+import { leanFlag, registerFolderMerge, registerFolderSet, retentionText } from './folder-set.ts'
 import { registerFolderThumbnail } from './folder-thumbnail.ts'
 import { count, line, registerVersions } from './folder-versions.ts'
 
@@ -41,6 +41,7 @@ export const registerFolders: Register = (parent) => {
   registerOpenings(folder)
   registerListings(folder)
   registerFolderSet(folder)
+  registerFolderMerge(folder)
   registerFolderLocal(folder)
   registerFolderAccess(folder)
   registerFolderChecks(folder, text)

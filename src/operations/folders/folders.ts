@@ -35,6 +35,7 @@ import { folderFiles } from './files.ts'
 import { changeOf, folderHistory, timeOf } from './history.ts'
 import { Listings } from './listings.ts'
 import { localOptions, readSelection, selectionIn, withDirectory } from './local-options.ts'
+import { folderMerge } from './merge.ts'
 import { type FolderReadsDeps, folderReads } from './reads.ts'
 import { relocateIfAsked } from './relocate.ts'
 
@@ -76,7 +77,8 @@ function openings(deps: Deps): Pick<PeerFolders, 'create' | 'share' | 'open' | '
           throw new FilesError('NOT_DIRECTORY', `'${path}' is not a folder; put it into one, and share that`)
         await requireOutside(deps, real)
         const wish = { name: folderName(name), path: real, keepMs: validKeepMs(keepMs), mode, lean }
-        return { name: await share({ ...wish, signal }, options.private), path: real }
+        const hasEntries = (await environment.hasEntries?.(real)) ?? false
+        return { name: await share({ ...wish, hasEntries, signal }, options.private), path: real }
       }),
     open: (name, path, { mode = 'both', only, lean, ...options } = {}) =>
       operations.run(options, async (signal) => {
@@ -159,6 +161,7 @@ function folderMethods(deps: Deps): PeerFolders {
           yield disk ? { ...status, disk: onDisk(await folder.state.cost({ signal }), status.extra) } : status
         }
       }),
+    merge: folderMerge(deps),
     ...folderHistory(deps),
     ...folderAccess(deps),
     ...folderChecks(deps, statusOf),

@@ -1,0 +1,62 @@
+// `potluck join`: joins a cluster, and says what of this machine its members can see from then on. It works with or without a
+// running peer.
+import type { Joined, Visible } from '../../api/cluster.ts'
+import { shellWord } from '../../base/shell-word.ts'
+import { givenSize } from '../../core/units.ts'
+import { define, type Register } from '../define.ts'
+import { oneLine } from '../output.ts'
+import { readInvite } from '../read-invite.ts'
+import { count } from './folder-versions.ts'
+
+export const registerJoin: Register = (parent) =>
+  define(parent, {
+    name: 'join',
+    args: '<line...>',
+    summary: 'join a cluster with an invite; works with or without a running peer',
+    flags: [['--dry-run', 'only show what of this machine the members of another cluster could read']],
+    examples: ['potluck join potluck1-…', 'potluck join potluck1-… && potluck start', 'potluck join - < mail.txt'],
+    async action(context, words, flags) {
+      const { output, signal } = context
+      const { line, isHub } = await readInvite(words, context)
+      if (flags.dryRun) {
+        await using peer = await context.readingPeer('join')
+        const visible = await peer.joinPreview({ signal })
+        return await output.result(visible, visibleLines(visible).join('\n') || 'this machine has nothing to show yet')
+      }
+      await using peer = await context.anyPeer('join')
+      const joined = await peer.join(line, { signal })
+      const next = joined.connected ? 'this peer is now in the cluster' : "'potluck start' will connect to it"
+      await output.result(joined, `joined; ${next}`)
+      if (isHub) return
+      for (const text of joinedLines(joined)) output.say(text)
+      const { capacity = 0 } = await peer.config('capacity')
+      if (Number(capacity) > 0)
+        output.say(
+          `this machine may now fetch up to ${givenSize(Number(capacity))} to keep for the others; 'potluck config capacity 20GB' sets another limit`,
+        )
+    },
+  })
+
+function visibleLines({ folders, pins, names, keys }: Visible, members: readonly string[] = []): string[] {
+  const whom = `every member of the cluster${members.length > 0 ? ` (now ${members.join(', ')})` : ''}`
+  const things = [
+    folders.length > 0 &&
+      `the ${folders.length === 1 ? 'folder' : 'folders'} ${folders.join(', ')} with all earlier versions`,
+    pins > 0 && count(pins, 'pin'),
+    names > 0 && count(names, 'name'),
+    keys > 0 && count(keys, 'access key'),
+  ].filter(Boolean)
+  return [
+    ...(things.length > 0 ? [`${whom} can read and change: ${things.join('; ')}`] : []),
+    ...(keys > 0 ? ["a key that is not limited to folders also opens those of the cluster; see 'potluck key ls'"] : []),
+  ].map(oneLine)
+}
+
+function joinedLines({ visible, members, renamed }: Joined): string[] {
+  if (!visible) return []
+  const apart = renamed?.map(
+    ({ from, to }) =>
+      `the cluster has another folder ${from}, so this machine's is now ${to}; 'potluck folder merge ${shellWord(to)} ${shellWord(from)}' makes them one`,
+  ) ?? ["a folder whose name the cluster uses stays apart under a new name; 'potluck folder ls' will show it"]
+  return [...visibleLines(visible, members), ...(visible.folders.length > 0 ? apart.map(oneLine) : [])]
+}

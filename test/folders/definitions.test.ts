@@ -1,0 +1,51 @@
+// Which values of a folder's definition are one folder, and the names of those that are not.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import { definitionOf, definitions } from '../../src/folders/definitions.ts'
+import { distinctName } from '../../src/folders/folder-names.ts'
+import { isName } from '../../src/records/names.ts'
+
+const read = (values) => {
+  const siblings = values.map(([id, atMs]) => {
+    const origin = atMs === undefined ? undefined : { atMs, machine: 'm', hasEntries: false }
+    return { value: definitions.encode({ id, keepMs: 1, origin }), author: 'peer' }
+  })
+  const { ids, rivals } = definitionOf({ key: 'folder/docs', siblings, context: '' })
+  return [ids.join(''), rivals.map(({ id }) => id).join('')]
+}
+
+test('shared directories stay apart, and any other value makes them one folder', () => {
+  assert.deepEqual(
+    read([
+      ['a', 2],
+      ['b', 1],
+      ['a', 3],
+      ['b', 4],
+    ]),
+    ['b', 'a'],
+  )
+  assert.deepEqual(
+    read([
+      ['a', 2],
+      ['b', undefined],
+    ]),
+    ['ab', ''],
+  )
+})
+
+test('every machine comes to the same result, and no ID is dropped', () => {
+  const value = fc.tuple(fc.constantFrom('a', 'b', 'c'), fc.option(fc.nat(2), { nil: undefined }))
+  fc.assert(
+    fc.property(fc.array(value, { minLength: 1, maxLength: 5 }), (values) => {
+      assert.deepEqual(read(values.toReversed()), read(values))
+      assert.deepEqual([...read(values).join('')].sort(), [...new Set(values.map(([id]) => id))].sort())
+    }),
+    { seed: 1 },
+  )
+})
+
+test('a distinct name is a valid name', () => {
+  assert.equal(distinctName('Documents', "Ben's PC", 2), 'Documents-ben-s-pc-2')
+  assert.ok(isName(distinctName('ü'.repeat(2_000), '電腦', 1)))
+})
