@@ -324,10 +324,10 @@ export class Disk implements FolderDisk {
 
   async #find(signal: AbortSignal): Promise<StepResult> {
     signal.throwIfAborted()
-    const { volumes, damage, turns } = this.#deps
+    const { volumes, damage, rolledBack, turns } = this.#deps
     const top = await this.#root.require()
     const { mark } = top
-    if (!this.#isRecovered) await turns.run(() => damage.suspect())
+    if (!this.#isRecovered) await turns.run(() => rolledBack.beforeWriting(top).then(() => damage.suspect()))
     await volumes.at('', top)
     if (mark !== this.#mark && this.#mark !== undefined) {
       // The system goes on telling of the folder that was there.

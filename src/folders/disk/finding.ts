@@ -22,6 +22,7 @@ import type { LocalChanges } from './local-changes.ts'
 import { isHidden, type Looked } from './looking.ts'
 import { type Read, type ReadingDeps, readChanged } from './reading.ts'
 import type { Origin } from './renames.ts'
+import type { RolledBack } from './rolled-back.ts'
 import type { ScanCost } from './schedule.ts'
 import type { SelectionMoves } from './selection-moves.ts'
 import type { DiskStore, Stored } from './storage.ts'
@@ -38,6 +39,7 @@ export interface FindingDeps extends WalkDeps, ReadingDeps {
   damage: Damage
   localChanges: LocalChanges
   held: HeldFiles
+  rolledBack: RolledBack
   selectionMoves: SelectionMoves
   /** Looking and writing take turns. */
   turns: Turns
@@ -75,8 +77,10 @@ export class Finding {
     const beganMs = clock.monotonicMs() - this.#readMs
     const walk = new Walk(this.#deps, await files.mountPoints(), { makeWay, checksStorage })
     for (const findings of [reports.problems, localChanges.found]) findings.beginScan()
+    await this.#deps.rolledBack.beginScan()
     await this.#takeAll(walk.all(), { ...options, makeWay })
     await this.lookAtHeld(this.#deps.held.paths, options)
+    await this.#deps.rolledBack.endScan()
     for (const findings of [reports.problems, localChanges.found]) findings.endScan()
     return { files: walk.files, tookMs: clock.monotonicMs() - this.#readMs - beganMs }
   }
@@ -219,7 +223,7 @@ export class Finding {
     })
     for (const path of busy) this.again.set(path, 'busy')
     await writer.flush({ signal })
-    const [edited, changes, damaged]: [Read[], Change[], string[]] = [[], [], []]
+    const [differing, changes, damaged]: [Read[], Change[], string[]] = [[], [], []]
     const { hasWanted } = memory
     const renamed = await this.#deps.origins.renames.claim(read)
     const suspects = await suspectsAmong(this.#deps.looking, read, renamed)
@@ -250,9 +254,10 @@ export class Finding {
           changes.push({ wanted: { path, item: known.item, tag: known.tag } })
       } else if (suspects.has(path)) {
         rotten.push(one)
-        if (renamed.has(path)) edited.push(asBefore(one, suspects.get(path)!))
-      } else edited.push(one)
+        if (renamed.has(path)) differing.push(asBefore(one, suspects.get(path)!))
+      } else differing.push(one)
     }
+    const edited = await this.#deps.rolledBack.screen(read, differing, changes)
     const edits = [...this.#editsOf(edited, renamed), ...(await this.#journals.editsFor(edited))]
     // What seemed to be gone may have been on a disk that was just taken away.
     await root.require()

@@ -8,6 +8,8 @@ import { endOf, hashOf } from './keys.ts'
 import {
   type Aside,
   asideRows,
+  type DirectoryTime,
+  directoryTimesRows,
   type Hold,
   holdRows,
   type Known,
@@ -154,6 +156,11 @@ export class Memory {
     return value && lastWriteRows.decode(value)
   }
 
+  get directoryTimes(): readonly DirectoryTime[] {
+    const value = this.#table.get(`${this.#prefix}times`)
+    return value ? directoryTimesRows.decode(value) : []
+  }
+
   /** How far the current rehash has come, and when the last one ended. */
   get rehash(): RehashProgress {
     const value = this.#table.get(`${this.#prefix}rehash`)
@@ -241,7 +248,7 @@ export class Memory {
 
   /** Forgets everything but the files that were moved out of the way. */
   async clear(): Promise<void> {
-    const singles = ['last-write', 'rehash', 'opening', 'rules', 'rule-files', 'selection', 'lean']
+    const singles = ['last-write', 'rehash', 'opening', 'rules', 'rule-files', 'selection', 'lean', 'times']
     for (const start of ['known/', 'wanted/', 'held/', 'unstored/', 'unlocked/', ...singles])
       for (;;) {
         const from = this.#prefix + start
@@ -274,6 +281,7 @@ export class Memory {
     if ('selection' in change) return this.#set('selection', selectionRows.encode(change.selection))
     if ('ruleFiles' in change) return this.#set('rule-files', ruleFilesRows.encode(change.ruleFiles))
     if ('rehash' in change) return this.#set('rehash', rehashRows.encode(change.rehash))
+    if ('directoryTimes' in change) return this.#set('times', directoryTimesRows.encode(change.directoryTimes))
     if ('lastWrite' in change)
       return this.#set('last-write', change.lastWrite && lastWriteRows.encode(change.lastWrite))
     if ('unlocked' in change) {
@@ -356,6 +364,7 @@ export type Change =
   | { selection: StoredSelection }
   | { rehash: Memory['rehash'] }
   | { lastWrite: Memory['lastWrite'] }
+  | { directoryTimes: readonly DirectoryTime[] }
   | { unlocked: string; mode: number | undefined }
 
 /** A local file with the content of a shared one gets its tag, whatever mode this disk shows for it. */

@@ -16,6 +16,10 @@ export const diskLimits = {
   earlyEditsMax: 4_000,
   /** Recently written directories that are recorded by name, so that a start checks only those for lost writes. */
   recentDirectoriesMax: 100,
+  /** Directories whose change times are recorded. One is enough to show that a disk has gone back. */
+  directoryTimesKept: 8,
+  /** Times on one disk count as different beyond this, which allows for small corrections of the clock. */
+  timesApartMs: 250,
   /** Files that are read into the store at the same time after lean mode was turned off. */
   repairsAtOnce: 16,
   /** The pause factor for rehashing: a terabyte at 200 MB/s is read once in 17 days. */

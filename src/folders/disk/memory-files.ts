@@ -171,7 +171,8 @@ export class MemoryFiles implements MemoryTree {
       device,
       inode: number,
     }
-    if (kind === 'folder') return { ...seen, mark: `${number}`, changedMs: 0, isMarkWeak: !birthTimes }
+    if (kind === 'folder')
+      return { ...seen, mark: `${number}`, changedMs: 0, directoryChangedMs: node.changedMs, isMarkWeak: !birthTimes }
     // FAT has no change time.
     return {
       ...seen,

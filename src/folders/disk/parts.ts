@@ -15,6 +15,7 @@ import { LocalChanges } from './local-changes.ts'
 import { Looking } from './looking.ts'
 import { ReadOnlyDirectories } from './read-only.ts'
 import { Reports } from './reports.ts'
+import { RolledBack } from './rolled-back.ts'
 import { Root } from './root.ts'
 import { SelectionMoves } from './selection-moves.ts'
 import { type DiskStore, Storage } from './storage.ts'
@@ -52,6 +53,7 @@ export interface Shared extends PartsDeps, Pick<DiskOptions, 'mode'> {
   damage: Damage
   reports: Reports
   held: HeldFiles
+  rolledBack: RolledBack
   looking: Looking
   localChanges: LocalChanges
   selectionMoves: SelectionMoves
@@ -75,5 +77,11 @@ export function sharedParts(deps: PartsDeps, options: DiskOptions, memory: Memor
   }
   const looking = new Looking(parts)
   const selectionMoves = new SelectionMoves({ ...parts, looking }, options.keeper)
-  return { ...parts, looking, selectionMoves, localChanges: new LocalChanges({ ...parts, looking }) }
+  return {
+    ...parts,
+    looking,
+    selectionMoves,
+    rolledBack: new RolledBack(parts),
+    localChanges: new LocalChanges({ ...parts, looking }),
+  }
 }

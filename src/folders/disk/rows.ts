@@ -96,6 +96,9 @@ const hold = row('held file', {
   cid: maybe(cid('CID')),
 })
 export type Hold = TypeOf<typeof hold>
+const directoryTime = row('directory', { path: text('path', any), mark: text('mark', any), changedMs: time })
+export type DirectoryTime = TypeOf<typeof directoryTime>
+export const directoryTimesRows = message(list('list of directories', directoryTime, any), { refuse: invalid })
 export const holdRows = message(hold, { refuse: invalid })
 export const asideRows = message(aside, { refuse: invalid })
 const opening = row('row', { device: time, mark: text('mark', any) })

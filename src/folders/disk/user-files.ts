@@ -75,6 +75,8 @@ export interface Seen {
   journal?: string | undefined
   /** Of a directory without a birth time: another one may have the same mark, and this one may get another. Not stored. */
   isMarkWeak?: boolean
+  /** The change time of a directory. Not stored. */
+  directoryChangedMs?: number | undefined
   /** What a file has that the folder's format has no place for. Not stored. */
   unsent?: readonly Loss[] | undefined
 }
@@ -179,6 +181,7 @@ function seenOf(stats: Described, hasStableInode: boolean): Seen {
     device: dev,
     inode: ino,
     bornMs: kind === 'file' && hasBirthTime(stats) ? stats.birthtimeMs : undefined,
+    directoryChangedMs: kind === 'folder' ? ctimeMs : undefined,
     isMarkWeak: kind === 'folder' && !hasBirthTime(stats),
     unsent: kind === 'file' ? unsentOf(stats) : kind === 'folder' && mode & 0o7000 ? ['special mode'] : undefined,
   }
