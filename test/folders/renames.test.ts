@@ -146,3 +146,50 @@ test('the versions of one file of a large renamed directory are found in a few b
   )
   assert.ok(blocks.asked.length <= 10, `${blocks.asked.length} blocks`)
 })
+
+test('a restore brings the content from before a rename to the present name', async () => {
+  const [anna] = machinesOf(['anna'])
+  for (const name of ['text', 'gone', 'same']) await anna.write(`draft/${name}`, name)
+  const atMs = anna.nowMs
+  await anna.write('draft/text', 'junk')
+  await anna.remove('draft/gone')
+  await anna.rename('draft', 'next')
+  await anna.write('next/added', 'added')
+  await anna.rename('next', 'final')
+  const { state } = anna
+  const restored = async (path) => {
+    anna.state = state
+    await anna.restore(path, atMs)
+    await anna.writeOut()
+    return Object.entries(anna.tree).flatMap(([path, text]) => (text ? [`${path}: ${text}`] : []))
+  }
+  assert.deepEqual(await restored('final/text'), ['final/added: added', 'final/same: same', 'final/text: text'])
+  assert.ok((await restored('final/gone')).includes('final/gone: gone'))
+  assert.deepEqual(await restored('final'), ['final/gone: gone', 'final/same: same', 'final/text: text'])
+  assert.deepEqual(await restored(''), ['draft/gone: gone', 'draft/same: same', 'draft/text: text'])
+})
+
+test('a path that had another file at that time gets that one back', async () => {
+  const [anna] = machinesOf(['anna'])
+  for (const name of ['good', 'junk']) await anna.write(name, name)
+  const atMs = anna.nowMs
+  await anna.remove('good')
+  await anna.rename('junk', 'good')
+  await anna.restore('good', atMs)
+  await anna.writeOut()
+  assert.deepEqual(anna.tree, { good: 'good' })
+})
+
+test('a directory that existed through its contents alone is followed, and does not return with a restore', async () => {
+  const [anna] = machinesOf(['anna'])
+  const put = async (puts, nowMs) => {
+    anna.state = await putState(anna.deps, anna.state, puts, { writer: 'anna~1r', nowMs })
+  }
+  await put([{ names: ['inbox', 'scan'], item: fileOf('good') }], 100)
+  await put([{ names: ['inbox', 'scan'], item: fileOf('junk') }], 200)
+  await put((await planMove(anna.deps.nodes, anna.state.top, { from: ['inbox'], to: ['2026'] })).puts, 300)
+  anna.nowMs = 500
+  assert.deepEqual([await anna.restore('', 400), await anna.restore('2026', 150)], [0, 1])
+  await anna.writeOut()
+  assert.deepEqual(anna.tree, { '2026/': '', '2026/scan': 'good' })
+})

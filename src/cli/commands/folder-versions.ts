@@ -144,7 +144,13 @@ async function beforeLast(peer: Peer, name: string, file: string | undefined, si
       'REQUEST_INVALID',
       `'${file}' was changed on several machines at once: choose one with 'potluck folder settle', or go back further with --at`,
     )
-  for await (const { at } of peer.folders.versions(name, file, { most: 1, signal })) return Date.parse(at) - 1
+  const changes = (await Array.fromAsync(peer.folders.versions(name, file, { signal }))).filter(
+    ({ suspect }) => !suspect,
+  )
+  const isOnlyRename = ({ change, renamedFrom, cid }: FolderChange): boolean =>
+    change === 'added' && changes.find(({ path }) => path === renamedFrom)?.cid === cid
+  const last = changes.find((change) => !isOnlyRename(change)) ?? changes[0]
+  if (last) return Date.parse(last.at) - 1
   throw new NodeError('REQUEST_INVALID', `nothing has happened to '${file}'`)
 }
 
@@ -162,10 +168,10 @@ async function beforeDeletions(
     let firstMs: number | undefined
     let newestMs: number | undefined
     let seen = 0
-    for await (const { at, change } of peer.folders.versions(name, undefined, { most, signal })) {
+    for await (const { at, change, suspect } of peer.folders.versions(name, undefined, { most, signal })) {
       const atMs = Date.parse(at)
       seen++
-      if (atMs > latestMs) continue
+      if (atMs > latestMs || suspect) continue
       newestMs ??= atMs
       // All that one look at a disk has found has one time.
       if (change !== 'deleted' && atMs === (firstMs ?? newestMs)) continue

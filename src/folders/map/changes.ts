@@ -1,9 +1,9 @@
 // What happened at one path, as its row tells it. Pure.
 import type { CID } from 'multiformats/cid'
 import { machineOfCopy } from './conflict-names.ts'
-import { compareTexts, isSameDot, keyOfDot, machineOf } from './entries.ts'
+import { compareTexts, isSuspect, keyOfDot, machineOf } from './entries.ts'
 import { successorOf } from './renames.ts'
-import type { Dot, Entry, Row, Version } from './types.ts'
+import type { Dot, Row } from './types.ts'
 
 export interface Change {
   path: string
@@ -48,11 +48,6 @@ export function changesOf(path: string, row: Row, origins?: ReadonlyMap<string, 
       return [{ path, what: 'deleted', atMs: untilMs, machine: machineOf(by), cid: undefined, sizeBytes: 0 }]
     })
   return [...written, ...deleted]
-}
-
-/** True for content that a disk found changed without an edit. It was never current. */
-export function isSuspect(entry: Entry | Version): boolean {
-  return 'by' in entry && entry.by !== undefined && isSameDot(entry.by, entry.dot)
 }
 
 export function newestFirst(changes: readonly Change[]): Change[] {

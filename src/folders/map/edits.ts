@@ -3,9 +3,8 @@
 // they are shown.
 import { sameBytes } from '../../base/bytes.ts'
 import type { Edit } from '../types.ts'
-import { isSuspect } from './changes.ts'
 import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './directories.ts'
-import { addEntry, emptyRow, endEntries, isSameContent, keyOfDot } from './entries.ts'
+import { addEntry, emptyRow, endEntries, isSameContent, isSuspect, keyOfDot } from './entries.ts'
 import { withExtensions } from './extensions.ts'
 import { departureOf, lastOf, linkRenames, type Rename, type Stranded } from './renames.ts'
 import { hasConflict, isShown, shownOf } from './shown.ts'

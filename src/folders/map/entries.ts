@@ -200,6 +200,11 @@ export function machineOf({ writer }: Pick<Dot, 'writer'>): string {
   return writer.replace(/~[^~]*$/, '')
 }
 
+/** True for content that a disk found changed without an edit. It was never current. */
+export function isSuspect(entry: Entry | Version): boolean {
+  return 'by' in entry && entry.by !== undefined && isSameDot(entry.by, entry.dot)
+}
+
 /** What was there at a time: several, if there was a conflict. */
 export function entriesAt({ live, past }: Row, atMs: number): (Entry | Version)[] {
   const ended = past.filter((version) => version.atMs <= atMs && version.untilMs > atMs)

@@ -1,7 +1,7 @@
 // What a name had at an earlier time, and whether its history really says so. Versions may have been thinned, purged or
 // forgotten, and their times come from clocks that may have been wrong. Pure.
 import { times } from '../../core/times.ts'
-import { entriesAt, keyOfDot } from './entries.ts'
+import { entriesAt, isSuspect, keyOfDot } from './entries.ts'
 import { mayBeThinned } from './thinning.ts'
 import type { Entry, Row, Version } from './types.ts'
 
@@ -38,7 +38,7 @@ export function pastAt(row: Row, atMs: number, asking: Asking): Past {
   const isFuture = (ms: number): boolean => ms > asking.nowMs + times.folderClockSlackMs
   if (dated.some((entry) => isVersion(entry) && isFuture(entry.untilMs))) return { entries: dated, gap: 'clock' }
   if (dated.length > 0) return { entries: dated }
-  const earlier = row.past.find(({ untilMs, by }) => untilMs <= atMs && by)
+  const earlier = row.past.find((one) => one.untilMs <= atMs && one.by && !isSuspect(one))
   if (mayBeThinned(row.past, atMs))
     return earlier ? { entries: [earlier], gap: 'thinned' } : { entries: undefined, gap: 'missing' }
   if (earlier && atMs >= asking.completeSinceMs) return { entries: [] }

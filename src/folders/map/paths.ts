@@ -30,6 +30,16 @@ export async function rowsAt(
   return found
 }
 
+/** The rows at and below a path, by what follows that path: nothing, or a slash and more names. */
+export async function rowsWithin(nodes: Nodes, top: Directory | undefined, path: string): Promise<Map<string, Row>> {
+  const first = (await rowsAt(nodes, top, [path])).get(path)
+  const found = new Map(first && [['', first]])
+  for (const [end, { below }] of found)
+    for await (const rows of nodes.groups(below?.names))
+      for (const [name, row] of rows) found.set(`${end}/${name}`, row)
+  return found
+}
+
 /** The top directory after each of these rows was passed through `change`. */
 export function changeRows(
   deps: UpdateDeps,

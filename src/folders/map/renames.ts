@@ -56,8 +56,8 @@ export async function linkRenames(
     if (isFolder && row.live.length > 0) return row
     if (isFolder && isShown(row)) stranded.push({ path, by: dot, atMs: nowMs, base: undefined })
     if (isFolder && versions.length === 0) {
-      // It existed through its contents alone, and needs a version to carry the link.
-      const own: Entry = { dot: next(), item, atMs: Math.max(0, nowMs - 1), isCopy: false }
+      // It existed through its contents alone, and needs a version to carry the link. A shorter one would show a wrong clock.
+      const own: Entry = { dot: next(), item, atMs: Math.max(0, nowMs - 2), isCopy: false }
       return endEntries(addEntry(row, own), (one) => one === own, dot, nowMs)
     }
     const [first] = versions

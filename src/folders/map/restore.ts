@@ -14,7 +14,9 @@ import {
   unknownForgottenMs,
 } from './entries.ts'
 import { joinStates } from './join.ts'
+import { formerPath } from './lineage.ts'
 import { beforeLastChange, type Gap, type Past, pastAt } from './past.ts'
+import { changeRows, rowsAt, rowsWithin } from './paths.ts'
 import { type Evidence, verifiedEntriesAt, type Witness } from './tampering.ts'
 import { mayBeThinned } from './thinning.ts'
 import type { Difference, Directory, Dot, Entry, NamedRow, Row, State, Summary, Version } from './types.ts'
@@ -54,7 +56,7 @@ export type RestoreOptions = Abortable & Omit<Restoring, 'atMs' | 'nowMs' | 'wri
 /** The path's directories; none: all of the folder. */
 export type Names = readonly string[]
 
-/** The state with the content of that time at a path, and how many files and links that changes. */
+/** The state with the content of that time at a path, also from before its renames, and how many files and links that changes. */
 export async function restoreState(
   deps: DirectoriesDeps,
   state: State,
@@ -67,10 +69,10 @@ export async function restoreState(
   const next = (): Dot => ({ writer, count: ++count })
   const snapshot = evidence && (await joinAll(deps, evidence.states))
   const named = names.join('/')
-  const restore = (row: Row, path: string, seen: Row) => {
+  const restore = (row: Row, path: string, seen: Row, history = row) => {
     if (deletedOnly && row.live.length > 0) return row
     const witness = snapshot && { row: seen, vector: snapshot.vector, completeMs: evidence.completeMs }
-    const { entries, gap } = targetOf(row, { ...how, state, witness, isNamed: path === named })
+    const { entries, gap } = targetOf(row, history, { ...how, state, witness, isNamed: path === named })
     const then = entries ?? (how.omitsUnknown ? [] : row.live)
     const [wanted, present] = [then, row.live].map((entries) => new Set(entries.map(({ item }) => contentKey(item))))
     const coming = then.filter(({ item }) => !present!.has(contentKey(item)))
@@ -91,18 +93,26 @@ export async function restoreState(
   const updating = { ...deps, form: state.form }
   // A clock that was behind gives a later change an earlier time, so rows with versions are read too.
   const mayDiffer = ({ latestMs, oldestMs }: Summary): boolean => latestMs > atMs || oldestMs !== undefined
-  const top = snapshot
-    ? await changeBeside(updating, [state.top, snapshot.top], names, restore, mayDiffer)
-    : await changeBelow(updating, state.top, names, (row, path) => restore(row, path, row), mayDiffer)
+  const former = how.atMs === undefined ? names : await formerPath(deps.nodes, state.top, names, atMs)
+  const top =
+    former.join('/') !== named
+      ? await changeRenamed(updating, [state.top, snapshot?.top], [former.join('/'), named], restore)
+      : snapshot
+        ? await changeBeside(updating, [state.top, snapshot.top], names, restore, mayDiffer)
+        : await changeBelow(updating, state.top, names, (row, path) => restore(row, path, row), mayDiffer)
   if (count === (state.vector.get(writer) ?? 0)) return { state, changed }
   return { state: { ...state, vector: new Map(state.vector).set(writer, count), top }, changed }
 }
 
-/** What a row is to have after a restore. */
-function targetOf(row: Row, how: Restoring & { state: State; witness: Witness | undefined; isNamed: boolean }): Past {
+/** What a row is to have after a restore. `row` is where its file was at that time. */
+function targetOf(
+  present: Row,
+  row: Row,
+  how: Restoring & { state: State; witness: Witness | undefined; isNamed: boolean },
+): Past {
   const { atMs, undo, nowMs, state, witness, isNamed, keepMs = 0 } = how
   if (atMs === undefined) return { entries: [] }
-  const undone = undo && isNamed && !row.below ? beforeLastChange(row) : []
+  const undone = undo && isNamed && !present.below ? beforeLastChange(present) : []
   if (undone.length > 0) return { entries: undone }
   const completeSinceMs = state.forgottenMs === unknownForgottenMs ? nowMs - keepMs : state.forgottenMs
   const past = pastAt(row, atMs, { nowMs, forgottenMs: state.forgottenMs, completeSinceMs, isNamed })
@@ -162,7 +172,29 @@ async function changeBelow(
   return await update.finish()
 }
 
-/** The same, but also for all rows that differ from those of a snapshot, whatever times they claim. */
+/** Changes the rows at and below a path, each with the row that stood for it under an earlier name. */
+async function changeRenamed(
+  deps: UpdateDeps,
+  [top, snapshot]: [Directory | undefined, Directory | undefined],
+  [from, to]: [string, string],
+  change: (row: Row, path: string, seen: Row, history?: Row) => Row,
+): Promise<Directory | undefined> {
+  const { nodes } = deps
+  const [earlier, present] = [await rowsWithin(nodes, top, from), await rowsWithin(nodes, top, to)]
+  const ends = new Set([...earlier.keys(), ...present.keys()])
+  const seen = await rowsAt(
+    nodes,
+    snapshot,
+    ends.values().map((end) => from + end),
+  )
+  const paths = ends.values().map((end) => to + end)
+  return await changeRows(deps, top, paths, (path, row) => {
+    const end = path.slice(to.length)
+    return change(row, path, seen.get(from + end) ?? emptyRow, earlier.get(end))
+  })
+}
+
+/** The same as `changeBelow`, but also for all rows that differ from those of a snapshot, whatever times they claim. */
 async function changeBeside(
   deps: UpdateDeps,
   [directory, snapshot]: [Directory | undefined, Directory | undefined],

@@ -18,7 +18,8 @@ export function Deleted({ name, path, isReadOnly }) {
   const place = path.join('/')
   useEffect(() => {
     const asked = { name, most: 5_000, ...(place && { file: place }) }
-    ask('folder/versions', asked).then((changes) => set(goneOf(changes)), sayWrong)
+    const isHere = (one) => !place || `${one.path}/`.startsWith(`${place}/`)
+    ask('folder/versions', asked).then((changes) => set(goneOf(changes.filter(isHere))), sayWrong)
   }, [name, place, mark])
   if (!deleted) return html`<p class="quiet" role="status">Looking for what was deleted …</p>`
   if (deleted.length === 0)

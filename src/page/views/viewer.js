@@ -97,7 +97,10 @@ function Versions({ name, file, entry, old, show, mayRestore }) {
     show(undefined)
     say(`${entry.name} is as it was ${momentText(at)}`)
   }
-  const versions = changes.filter(({ cid }) => cid !== null)
+  const real = changes.filter(({ suspect }) => !suspect)
+  // A restore prefers the file that had this name at the time to the one that was renamed to it later.
+  const isRestorable = (one) => one.path === file || !real.find(({ path, at }) => path === file && at <= one.at)?.cid
+  const versions = real.filter((one) => one.cid !== null && isRestorable(one))
   return html`
     <h3>Versions</h3>
     <ul class="versions">
