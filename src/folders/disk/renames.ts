@@ -83,13 +83,13 @@ export class Renames {
   }
 }
 
-/** True if both looks are of one file or directory, which may have been edited. Pure. */
+/** True if both looks are of one file or directory, which may have been edited. For files it needs stable inodes. Pure. */
 export function isSameObject(before: Seen, now: Seen): boolean {
   if (now.kind === 'folder') return !now.isMarkWeak && hasSameBytes(before, now)
-  return (
-    hasSameBytes(before, now) ||
-    (isSameInode(before, now) && now.bornMs !== undefined && now.bornMs <= before.changedMs)
-  )
+  // Files from an archive may share size and time, and one may get the inode of another that was deleted.
+  if (now.bornMs !== undefined && before.changedMs > 0)
+    return isSameInode(before, now) && now.bornMs <= before.changedMs
+  return hasSameBytes(before, now)
 }
 
 function isSameInode(before: Seen, now: Seen): boolean {

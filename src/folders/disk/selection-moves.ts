@@ -55,7 +55,8 @@ export class SelectionMoves {
     const added = new Set<string>()
     const originOf = (now: Seen): string | undefined => {
       const known = missing.get(keyOf(now))
-      return known && !now.unsent?.includes('hard links') && isSameObject(known.seen, now) ? known.path : undefined
+      if (!known || now.unsent?.includes('hard links')) return undefined
+      return (!hasInodes && now.kind !== 'folder') || isSameObject(known.seen, now) ? known.path : undefined
     }
     for await (const [from, to] of this.#movedOut('', originOf)) {
       const below = subpaths.filter((path) => path.startsWith(`${from}/`)).map((path) => to + path.slice(from.length))

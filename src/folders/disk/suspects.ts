@@ -8,7 +8,7 @@ import type { Change, Known } from './known.ts'
 import { diskLimits } from './limits.ts'
 import type { Looked, Looking } from './looking.ts'
 import type { Read } from './reading.ts'
-import type { Origin } from './renames.ts'
+import { isSameObject, type Origin } from './renames.ts'
 import type { Seen } from './user-files.ts'
 
 /** A look that makes the next scan read the file, although no program is known to have written to it. */
@@ -82,6 +82,7 @@ function isSuspect(before: Known, { now, volume }: Looked, item: Item | undefine
   const { seen } = before
   if (before.tag === undefined || before.item.type !== 'file' || item?.type !== 'file' || !now) return false
   if (isSameContent(before.item, item) || !hasSameBytes(seen, now) || !hasUsableCtime(volume)) return false
+  if (!isSameObject(seen, now)) return false
   if (before.mayChangeUnseen || seen.changedMs === 0 || (seen.journal ?? now.journal) !== undefined) return false
   // A rename or `chmod` accounts for a new ctime. Otherwise it shows an edit by a program that restores the modification time.
   return seen.changedMs === unverifiedMs || seen.changedMs === now.changedMs || seen.mode !== now.mode || isRenamed

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fatDisk } from '../../../src/folders/disk/memory-files.ts'
+import { isSameObject } from '../../../src/folders/disk/renames.ts'
 import { pair } from './pair.ts'
 
 const texts = { 'draft/text': 'one', 'draft/figure': 'figure', other: 'other' }
@@ -47,6 +48,12 @@ test('versions follow a swap, and a file that was also edited or saved anew; a c
   assert.deepEqual(await anna.versions('final/text'), ['final/text: two', 'draft/text: one'])
   assert.deepEqual(await anna.versions('edited'), ['edited: more', 'other: other'])
   assert.deepEqual(await anna.versions('copy'), ['copy: figure'])
+})
+
+test('a file that gets the inode, size and time of a deleted one is another file', () => {
+  const before = { kind: 'file', sizeBytes: 4, inode: 7, mark: '7 500', changedMs: 1_000 }
+  assert.equal(isSameObject(before, { ...before, changedMs: 2_000, bornMs: 2_000 }), false)
+  assert.equal(isSameObject(before, { ...before, changedMs: 2_000, bornMs: 900, mark: '7 2000' }), true)
 })
 
 const orders = {
