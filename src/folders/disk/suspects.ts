@@ -88,7 +88,7 @@ function isSuspect(before: Known, { now, volume }: Looked, item: Item | undefine
   return seen.changedMs === unverifiedMs || seen.changedMs === now.changedMs || seen.mode !== now.mode || isRenamed
 }
 
-/** FAT has none, and network and FUSE mounts may invent or cache it. */
+/** Whole seconds will do, as on HFS+. FAT has none, and network and FUSE mounts may invent or cache it. */
 function hasUsableCtime({ stableInodes, remote, timeStepMs }: Capabilities): boolean {
-  return stableInodes && !remote && timeStepMs < times.folderQuietMs
+  return stableInodes && !remote && timeStepMs <= 1_000
 }
