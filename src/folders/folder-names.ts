@@ -115,6 +115,19 @@ export class FolderNames implements Worker {
     })
   }
 
+  /** True if the folder was waiting to be published, which now never happens. Its name may mean another folder to the members. */
+  async drop(name: string): Promise<boolean> {
+    const { table } = this.#deps
+    const isWaiting = (): boolean => isWithdrawn(table, name.normalize('NFC'))
+    if (!isWaiting()) return false
+    return await this.#turns.run(async () => {
+      if (!isWaiting())
+        throw new FoldersError('FOLDER_PAUSED', "the folder may have a new name; see 'potluck folder ls'")
+      await table.write([relisted(name.normalize('NFC'))])
+      return true
+    })
+  }
+
   async #relist({ name, ids, keepMs }: Withdrawn, options: Abortable): Promise<boolean> {
     const { records, table } = this.#deps
     const found = await records.find(name, options)

@@ -257,8 +257,9 @@ export class Folders implements AsyncDisposable {
   async end(name: string, { signal }: Abortable = {}): Promise<void> {
     this.guard.requireRight('removeFolder')
     const { records } = this.#deps
-    const known = await records.get(name, { signal })
-    if ((!known || known.isEnded) && !this.get(name)) throw unknownFolder(name)
+    const wasWithdrawn = await this.names.drop(name)
+    const known = wasWithdrawn ? undefined : await records.get(name, { signal })
+    if ((!known || known.isEnded) && !this.get(name) && !wasWithdrawn) throw unknownFolder(name)
     if (known && !known.isEnded) {
       await this.ended.add(known, { signal })
       await records.end(name, { signal })

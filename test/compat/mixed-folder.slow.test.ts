@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import { installRelease, lacksRelease, releases } from '../twins/last-release.ts'
 import { Program } from '../twins/program.ts'
 import { until } from '../twins/until.ts'
-import { hasContents, hasFolders, ok, untilSynced, writeTree } from './peers.ts'
+import { hasContents, hasFolders, ok, readTree, untilSynced, writeTree } from './peers.ts'
 
 for (const commit of releases.filter(hasFolders))
   for (const sharer of [commit, 'the present program'])
@@ -61,3 +61,23 @@ for (const commit of releases.filter(hasFolders))
           async () => (await ok(peer, 'folder', 'status', 'docs')).state === 'in step',
         )
     })
+
+const last = releases.at(-1)!
+test(`a machine that joins ${last} keeps a folder of the same name apart`, {
+  skip: (await lacksRelease(last)) ?? false,
+}, async () => {
+  await using release = await installRelease(last)
+  await using old = await Program.open(release.launch)
+  await using present = await Program.open()
+  const [anna, ben] = await Promise.all([old.start('anna'), present.start('ben', '--name', 'ben')])
+  const [annas, bens, opened] = [old.path('docs'), present.path('docs'), old.path('opened')]
+  await writeTree(annas, { a: 'a' })
+  await writeTree(bens, { b: 'b' })
+  await ok(anna, 'folder', 'share', annas)
+  await ok(ben, 'folder', 'share', bens)
+  const { renamed } = await ok(ben, 'join', String((await ok(anna, 'invite')).line))
+  assert.deepEqual(renamed, [{ from: 'docs', to: 'docs-ben' }])
+  await ok(anna, 'folder', 'open', 'docs-ben', opened)
+  await untilSynced([bens, opened], (files) => files.b === 'b')
+  assert.deepEqual([await readTree(annas), await readTree(bens)], [{ a: 'a' }, { b: 'b' }])
+})

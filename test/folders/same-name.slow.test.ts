@@ -77,3 +77,14 @@ test('of two directories that members share under one name while apart, the late
   await anna.peer.connect((await ben.peer.status()).addresses[0])
   await areApart(cluster)
 })
+
+test('a folder that is removed before the cluster is reached is never shown to it', async () => {
+  await using cluster = new Cluster()
+  const [anna, ben] = [await cluster.start('anna'), await cluster.start('ben')]
+  await share(ben, 'secret', { b: 'b' })
+  const { line } = await anna.peer.invite()
+  await anna.stop()
+  await assert.rejects(ben.peer.join(line), { code: 'JOIN_UNREACHED' })
+  await ben.peer.folders.remove('secret')
+  assert.deepEqual((await ben.peer.joinPreview()).folders, [])
+})

@@ -4,6 +4,7 @@ import { link, mkdir, readdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { findingsOf, noBrowser, phone, Viewer } from './browser.ts'
+import { driverOf } from './driver.ts'
 
 test('warnings and local changes are listed, and reverted after a confirmation', { skip: noBrowser }, async () => {
   await using viewer = await Viewer.open()
@@ -31,4 +32,29 @@ test('warnings and local changes are listed, and reverted after a confirmation',
   assert.deepEqual(await findingsOf(page), [])
   assert.deepEqual(await readdir(path), [long])
   assert.deepEqual(errors, [])
+})
+
+test('held files are listed, and accepted after a confirmation', { skip: noBrowser }, async () => {
+  await using viewer = await Viewer.open()
+  const { folders } = viewer.peer
+  const [path, backup] = [join(viewer.directory, 'notes'), join(viewer.directory, 'backup')]
+  for (const directory of [path, backup]) {
+    await mkdir(directory)
+    for (const name of ['kept', 'beach.jpg']) await writeFile(join(directory, name), name)
+  }
+  await folders.share(path)
+  await folders.scan('notes')
+  await folders.delete('notes', 'beach.jpg')
+  await folders.close('notes')
+  await folders.open('notes', backup)
+  const { page, errors } = await viewer.look(phone)
+  const { press, sees, check } = driverOf(page, 'held')
+  await page.evaluate(() => location.assign('#/folders/notes'))
+  await sees('beach.jpg: it was deleted')
+  await check('listed')
+  await page.getByRole('button', { name: "Accept this disk's files" }).click()
+  await check('dialog')
+  await press('Accept')
+  await sees('1 held file accepted')
+  assert.deepEqual([(await folders.scan('notes')).files, errors], [2, []])
 })

@@ -202,3 +202,14 @@ test('a storage machine needs no folder', { skip: noBrowser }, async () => {
   await sees('cannot have folders of its own')
   await check('folders')
 })
+
+test('before a join, the page says what the cluster will see', { skip: noBrowser }, async () => {
+  await using machine = await newMachine({ hasSystemd: false })
+  const { page } = await machine.viewer.look(phone)
+  const { press, sees, check } = driverOf(page, 'brought')
+  await machine.viewer.peer.folders.create('Documents')
+  await press('Continue')
+  await press('Join a cluster')
+  await sees(/read and change Documents/)
+  await check('along')
+})

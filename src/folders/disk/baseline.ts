@@ -162,8 +162,8 @@ export class Baseline {
   }
 
   /** Moving the files out of a running folder has deleted them everywhere. */
-  #wasMovedHere({ ended, item }: PathVersion, { relocation }: Walk): boolean {
-    if (relocation?.way !== 'find' || item.type === 'folder') return relocation?.way === 'find'
+  #wasMovedHere({ ended }: PathVersion, { relocation }: Walk): boolean {
+    if (relocation?.way !== 'find') return false
     const isRecent = ended !== undefined && this.#deps.clock.nowMs() - ended.atMs < diskLimits.movedOutMs
     return isRecent && ended.machine === machineOf({ writer: this.#options.id })
   }
