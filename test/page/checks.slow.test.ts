@@ -54,7 +54,7 @@ test('held files are listed, and accepted after a confirmation', { skip: noBrows
   await check('listed')
   await page.getByRole('button', { name: "Accept this disk's files" }).click()
   await check('dialog')
-  await press('Accept')
+  await press(/^Accept$/)
   await sees('1 held file accepted')
   assert.deepEqual([(await folders.scan('notes')).files, errors], [2, []])
 })

@@ -9,8 +9,9 @@ const states = {
 }
 
 /** `folder` is a result of `folder/status`. */
-export function FolderState({ folder: { state, unwritten } }) {
+export function FolderState({ folder: { state, unwritten, held } }) {
   const isFull = state === 'syncing' && unwritten?.cause === 'full'
-  const [kind, text] = isFull ? ['ill', 'Disk full'] : (states[state] ?? ['care', state])
+  const usual = held && state !== 'paused' ? ['care', 'Held files'] : (states[state] ?? ['care', state])
+  const [kind, text] = isFull ? ['ill', 'Disk full'] : usual
   return html`<span class=${`state ${kind}`}>${text}</span>`
 }

@@ -8,12 +8,12 @@ import { useAnswer } from '../parts/answer.js'
 import { Autostart } from '../parts/autostart.js'
 import { Field, Form } from '../parts/fields.js'
 import { Icon } from '../parts/icon.js'
-import { say } from '../parts/notice.js'
 import { nameOf } from '../parts/ring.js'
 import { useRole } from '../parts/roles.js'
 import { ask } from '../peer.js'
 import { counted } from '../words.js'
 import { OpenHere, RecoverDialog, ShareDialog } from './folder-chooser.js'
+import { JoinForm } from './join.js'
 
 /** @typedef {import('../../api/overview.ts').SetupStep} SetupStep */
 /** @typedef {{ status: import('../../api/peer.ts').Status, members: import('../../api/cluster.ts').MemberInfo[] }} Live */
@@ -74,43 +74,19 @@ const Way = ({ icon, title, hint, run }) => html`
   <//>
 `
 
-/** @param {import('../../api/cluster.ts').Visible} props */
-function BroughtAlong({ folders, pins, names, keys }) {
-  const counts = Object.entries({ pin: pins, name: names, 'access key': keys }).filter(([, number]) => number > 0)
-  const things = [...folders, ...counts.map(([what, number]) => counted(number, what))]
-  if (things.length === 0) return null
-  return html`<p class="banner care">
-    Every member of that cluster will be able to read and change <bdi>${things.join(', ')}</bdi>, with earlier versions.
-    ${folders.length > 0 && ' A folder whose name the cluster uses stays apart under a new name.'}
-  </p>`
-}
-
 /** @param {StepProps} props */
 function ClusterStep({ members, next }) {
   const [way, setWay] = useState('')
-  const [line, setLine] = useState('')
   /** @type {ReturnType<typeof useAnswer<{ bootstrap: string[] }>>} */
   const { value: settings, reload } = useAnswer('config', { key: 'bootstrap' })
   const others = members.filter(({ self, state }) => !self && state !== 'left')
-  /** @type {ReturnType<typeof useAnswer<import('../../api/cluster.ts').Visible>>} */
-  const { value: visible } = useAnswer('join/preview', {})
-  const join = async () => {
-    /** @type {import('../../api/cluster.ts').Joined} */
-    const { renamed = [] } = await ask('join', { line }).finally(reload)
-    if (renamed.length > 0)
-      say(renamed.map(({ from, to }) => `The cluster has another ${from}, so yours is now ${to}.`).join(' '))
-    return next()
-  }
   if (others.length > 0 && way !== 'join')
     return html`
       <p>This machine is in a cluster with ${others.length > 3 ? counted(others.length, 'machine') : others.map(nameOf).join(', ')}.</p>
       <${Act} class="main" run=${next}>Continue<//>`
   if (way === 'join')
     return html`
-      <${Form}>
-        <${Field} label="Invite" hint="On your other machine, open Machines and choose “Add a machine”." placeholder="potluck join …" isLong value=${line} onChange=${setLine} />
-        ${visible && html`<${BroughtAlong} ...${visible} />`}
-        <${Act} class="main" disabled=${line.trim() === ''} run=${join}>Join<//>
+      <${JoinForm} onTried=${reload} onJoined=${next}>
         <button type="button" onClick=${() => setWay('')}>I have no invite</button>
       <//>`
   // An invite is accepted even if its machines do not answer.

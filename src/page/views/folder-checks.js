@@ -32,10 +32,10 @@ export function FolderChecks({ folder: { name, lastScan, warnings = [], localCha
       html`<details class="banner care" open=${held.files <= 10}>
         <summary>${counted(held.files, 'held file')}: not shared, overwritten or removed until you decide</summary>
         <${Findings} findings=${heldFindings(held)} total=${held.files} />
-        <div class="buttons">
+        <p class="buttons">
           <button onClick=${() => setAccepting(true)}>Accept this disk's files …</button>
           <button onClick=${() => setReverting(true)}>Revert to the folder …</button>
-        </div>
+        </p>
       </details>`
     }
     ${isAccepting && html`<${AcceptDialog} name=${name} onClose=${() => setAccepting(false)} />`}

@@ -116,6 +116,8 @@ function Obstacle({ folder, readOnly }) {
         ${!device && html`<${Act} run=${() => ask('folder/resume', { name: folder.name })}>Resume<//>`}
       </div>
     `
+  // Held files have a banner of their own.
+  if (folder?.held && folder.state === 'conflicts' && !readOnly) return null
   const text = folder?.why ?? readOnly
   return text && html`<p class=${`banner ${folder?.why ? 'care' : ''}`}><${Message} text=${text} /></p>`
 }

@@ -2,6 +2,7 @@
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import { useLive } from '../live.js'
+import { Dialog } from '../parts/dialog.js'
 import { Icon } from '../parts/icon.js'
 import { isAway, nameOf, zonesOf } from '../parts/ring.js'
 import { AdminOnly, useRole } from '../parts/roles.js'
@@ -9,11 +10,13 @@ import { go, to } from '../place.js'
 import { roomBytes } from '../space.js'
 import { compareNames, sizeText } from '../words.js'
 import { InviteDialog } from './invite.js'
+import { JoinForm } from './join.js'
 import { Machine } from './machine.js'
 
 export function Machines({ names: [chosen] }) {
   const members = useLive((live) => live.members)
   const [isAdding, add] = useState(false)
+  const [isJoining, join] = useState(false)
   const { isAdmin } = useRole()
   if (!members) return html`<p class="quiet" role="status">Looking for your machines …</p>`
   const zones = zonesOf(members)
@@ -26,6 +29,7 @@ export function Machines({ names: [chosen] }) {
       <h1>Machines</h1>
       <div class="buttons">
         <button class="main" disabled=${!isAdmin} onClick=${() => add(true)}><${Icon} name="plus" />Add a machine</button>
+        ${sorted.length < 2 && html`<button onClick=${() => join(true)}>Join a cluster</button>`}
         <a class="button" href=${to('devices')}>Phones and access keys</a>
       </div>
     </header>
@@ -48,6 +52,7 @@ export function Machines({ names: [chosen] }) {
     <div class="hint"><${AdminOnly} action="add or remove machines and change roles" /></div>
     ${members.length < 2 && html`<p class="hint">With a second machine your files outlive the loss of one of them.</p>`}
     ${isAdding && html`<${InviteDialog} onClose=${() => add(false)} />`}
+    ${isJoining && html`<${Dialog} title="Join a cluster" onClose=${() => join(false)}><${JoinForm} onJoined=${() => join(false)} /><//>`}
     ${one && html`<${Machine} key=${one.peerId} member=${one} onClose=${() => go(to('machines'))} />`}
   `
 }
