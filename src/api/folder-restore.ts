@@ -1,6 +1,7 @@
 // The operation that restores a folder or a path in it to an earlier time. Its result reports gaps in the history, and versions
 // that cannot be had.
 import { byName, inFolder } from './folder-files.ts'
+import { snapshotLabel } from './folder-snapshots.ts'
 import { operation, positional } from './operation.ts'
 import { count, flag, list, object, optional, quantity, type TypeOf, text, word } from './schema.ts'
 
@@ -36,10 +37,11 @@ export const restoreOperation = operation({
   allows: 'write',
   positional: positional<[name: string, atMs: number]>({
     ...byName.fields,
-    atMs: quantity('past', 'milliseconds since 1970'),
+    atMs: optional(quantity('past', 'milliseconds since 1970')),
   }),
   options: {
     file: optional(inFolder),
+    snapshot: snapshotLabel,
     deletedOnly: optional(
       flag('when restoring in place, restore only deleted files and leave existing ones unchanged'),
     ),

@@ -6,6 +6,7 @@ import { existingFiles, held, heldOperations, relocated } from './folder-held.ts
 import { merge } from './folder-merge.ts'
 import { readOperations } from './folder-reads.ts'
 import { restoreOperation } from './folder-restore.ts'
+import { scheduleOptions, snapshotLabel, snapshotOperations, snapshotsStatus } from './folder-snapshots.ts'
 import { uploadOperations } from './folder-uploads.ts'
 import { operation, positional } from './operation.ts'
 import { replication } from './pins.ts'
@@ -111,6 +112,7 @@ export const folderStatus = object({
   size: count('bytes'),
   extra: count('bytes of files replaced by other machines and kept temporarily'),
   ...retention,
+  ...snapshotsStatus,
   replication: optional(replication),
   private: isPrivate,
   readers: optional(readers),
@@ -217,6 +219,7 @@ export const folderOperations = {
   ...uploadOperations,
   ...accessOperations,
   ...localOperations,
+  ...snapshotOperations,
   create: operation({
     path: 'folder/create',
     summary: 'Create an empty folder without a local directory',
@@ -252,15 +255,17 @@ export const folderOperations = {
   }),
   set: operation({
     path: 'folder/set',
-    summary: 'Change the retention period of a folder on all machines, or lean mode and its directory on this one',
+    summary:
+      'Change the retention period and snapshot schedule of a folder on all machines, or lean mode and its directory on this one',
     allows: 'write',
     positional: byName,
     options: {
       keepMs: optional(quantity('duration', 'how long earlier versions are kept, milliseconds')),
+      ...scheduleOptions,
       lean,
       path: optional(path('move the folder there, or find it there')),
     },
-    result: object({ name: text(), ...retention, lean, directory: optional(relocated) }),
+    result: object({ name: text(), ...retention, ...scheduleOptions, lean, directory: optional(relocated) }),
   }),
   list: operation({
     path: 'folder/ls',
@@ -299,9 +304,10 @@ export const folderOperations = {
   }),
   diff: operation({
     path: 'folder/diff',
-    summary: 'List changes since a given time',
+    summary: 'List changes since a given time or snapshot',
     allows: 'read',
-    positional: positional<[name: string, sinceMs: number]>({ ...byName.fields, sinceMs: time }),
+    positional: positional<[name: string, sinceMs: number]>({ ...byName.fields, sinceMs: optional(time) }),
+    options: { snapshot: snapshotLabel },
     gives: 'many',
     result: changed,
   }),
@@ -311,7 +317,12 @@ export const folderOperations = {
     summary: 'Permanently delete the earlier versions of a path on all machines',
     allows: 'write',
     positional: aFile,
-    result: object({ name: text(), file: text(), versions: count('number of versions deleted') }),
+    result: object({
+      name: text(),
+      file: text(),
+      versions: count('number of versions deleted'),
+      snapshots: optional(list(text(), 'snapshots that still have earlier content of the path')),
+    }),
   }),
   remove: operation({
     path: 'folder/rm',

@@ -52,6 +52,8 @@ const table = {
   restoreFolder: { least: 'admin', text: 'restore a folder from the trash' },
   purgeVersions: { least: 'admin', text: 'purge versions' },
   shortenRetention: { least: 'admin', text: 'shorten how long a folder keeps its versions' },
+  removeSnapshot: { least: 'admin', text: 'remove a snapshot', writes: /^folder-snapshots\// },
+  lowerSchedule: { least: 'admin', text: 'lower the number of scheduled snapshots' },
   skipTrash: { least: 'admin', text: 'remove a pin without the trash' },
   readCustody: { least: 'admin', text: 'ask what a holder has in custody' },
   releaseCustody: { least: 'admin', text: 'release what holders have in custody', writes: /^release\// },

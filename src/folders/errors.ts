@@ -12,6 +12,9 @@ export type FoldersErrorCode =
   | 'RECOVERY_REFUSED'
   | 'RULES_PROTECTED'
   | 'SELECTION_INVALID'
+  | 'SNAPSHOT_EXISTS'
+  | 'SNAPSHOT_INVALID'
+  | 'SNAPSHOT_UNKNOWN'
   | 'VERSION_UNAVAILABLE'
 
 export class FoldersError extends CodedError<FoldersErrorCode> {}

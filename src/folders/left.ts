@@ -22,6 +22,8 @@ import { includes } from './map/join.ts'
 import type { FolderRecords } from './records.ts'
 import { releaseIntentKeys } from './release-intent.ts'
 import { compactionKey } from './replication/hooks.ts'
+import { LocalRoots } from './snapshots/local.ts'
+import { snapshotsKey } from './snapshots/removals.ts'
 import { readState, type StateDeps } from './state.ts'
 import { dropState, keptState } from './state-roots.ts'
 import { expiryKeys } from './version-expiry.ts'
@@ -117,8 +119,9 @@ export class LeftFolders implements Worker {
       if (table.get(prefix + id) === undefined) return
       await pins.pool.forget(id)
       await dropState(store.pins, id)
+      await new LocalRoots(store, id).drop()
       if (hasEnded) await closedIndex(table, id).clear()
-      const keys = [compactionKey(id), ...releaseIntentKeys(id), ...expiryKeys(id)]
+      const keys = [compactionKey(id), snapshotsKey(id), ...releaseIntentKeys(id), ...expiryKeys(id)]
       await table.write([notLeft(id), ...keys.map((key) => ({ delete: key }))])
     })
   }

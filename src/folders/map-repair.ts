@@ -9,6 +9,7 @@ import type { Losses } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { walkBlocks } from '../core/walk.ts'
 import { linksOf } from '../files/unixfs/links.ts'
+import { currentLinksOf } from './map/snapshots.ts'
 import type { OpenFolder, OpenFolderDeps } from './open-folder.ts'
 
 export interface MapRepairDeps extends Pick<OpenFolderDeps, 'records' | 'membership' | 'pins' | 'clock'> {
@@ -109,7 +110,11 @@ export class MapRepair implements Worker, Disposable {
     }
     const unreadable: CID[] = []
     const visit = (node: CID, kind: string): undefined => void (kind === 'unreadable' && unreadable.push(node))
-    await walkBlocks({ ...this.#deps, readable: store, linksOf: mapLinksOf }, root, visit, { fetch, signal })
+    const deps = { ...this.#deps, readable: store }
+    await walkBlocks({ ...deps, linksOf: currentLinksOf(root, mapLinksOf) }, root, visit, { fetch, signal })
+    // Snapshots are repaired too, but a damaged one is no reason to give up the state.
+    if (root === state.cid && state.state.snapshots)
+      await walkBlocks({ ...deps, linksOf: mapLinksOf }, root, () => undefined, { fetch, signal })
     const isAnyAway = membership.members().some(({ peer }) => groups.isAway(peer))
     return unreadable.length > 0 && (isAnyAway || !unreadable.every((node) => nowhere.has(node)))
       ? undefined

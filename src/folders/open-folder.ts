@@ -26,13 +26,19 @@ import type { ReplicationDeps } from './replication/types.ts'
 import { FolderReplication } from './replication.ts'
 import { Retention, type RetentionDeps } from './retention.ts'
 import { selectionKeeper } from './selection-keeper.ts'
+import { SnapshotParts } from './snapshots/parts.ts'
+import type { SnapshotsDeps } from './snapshots/types.ts'
 import { SharedState, type StateDeps } from './state.ts'
 import { StateLookup } from './state-lookup.ts'
 import { keptState } from './state-roots.ts'
 import type { DiskOptions, FolderDisk, FolderState } from './types.ts'
 import { isDiskWriter, Writers } from './writers.ts'
 
-export interface OpenFolderDeps extends Omit<StateDeps, 'sources' | 'isSafe'>, ReplicationDeps, RetentionDeps {
+export interface OpenFolderDeps
+  extends Omit<StateDeps, 'sources' | 'isSafe'>,
+    ReplicationDeps,
+    RetentionDeps,
+    Pick<SnapshotsDeps, 'random'> {
   openDisk: (state: FolderState, options: DiskOptions) => Promise<FolderDisk>
   /** What people call this machine now. */
   machine: () => string
@@ -60,6 +66,8 @@ export class OpenFolder implements AsyncDisposable {
   readonly arrival: Arrival
   readonly writers: Writers
   readonly replication: FolderReplication
+  /** Snapshots and mass changes. */
+  readonly kept: SnapshotParts
   /** The members know the folder. Undefined while they have not been asked; in another cluster they do not. */
   isKnown: boolean | undefined
   readonly #deps: OpenFolderDeps
@@ -89,6 +97,7 @@ export class OpenFolder implements AsyncDisposable {
     this.#scope = parts.scope
     this.#subscriber = new HeadSubscriber(deps, this, parts.heads, this.#ids)
     this.replication = this.#scope.use(new FolderReplication(this, deps))
+    this.kept = this.#scope.use(new SnapshotParts(deps, this))
     this.#publisher = this.#scope.use(new HeadPublisher(deps, this))
   }
 
@@ -161,6 +170,7 @@ export class OpenFolder implements AsyncDisposable {
     for (const id of ids) {
       if (this.#ids.has(id)) continue
       this.#ids.add(id)
+      this.kept.follow(id)
       this.#scope.defer(this.#deps.records.onHead(id, (peer, head) => this.#subscriber.heard(peer, head)))
       this.#scope.defer(this.#deps.records.onRetention(id, () => this.#subscriber.askSoon()))
     }
@@ -239,7 +249,7 @@ export class OpenFolder implements AsyncDisposable {
         ? []
         : [new GitRepairer({ ...this.#deps, state: this.state }, name)]
     const ofDisk = this.disk.workers.map((worker) => this.arrival.delaying(worker))
-    const active = isPaused ? [] : [...this.replication.workers, ...repairing, ...ofDisk]
+    const active = isPaused ? [] : [...this.replication.workers, ...this.kept.workers, ...repairing, ...ofDisk]
     for (const worker of [this.#subscriber, this.#publisher, ...active]) {
       const loop = new WorkerLoop({ worker, clock, log })
       loop.start()

@@ -147,6 +147,10 @@ export class FolderRecords {
     this.#records = records
   }
 
+  get access(): RecordAccess {
+    return this.#records
+  }
+
   /** Undefined if nothing is known of it. Throws KEY_INVALID and what reading a record throws. */
   async get(name: string, options: Abortable = {}): Promise<Definition | undefined> {
     return definitionOf(await this.#records.get(keyOf(name), options))

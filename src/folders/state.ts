@@ -61,6 +61,8 @@ export class SharedState implements FolderState {
   readonly admitEarlyDates = (options: Abortable): Promise<boolean> => admitEarlyDates(this, options)
   /** Absent where this machine's state decides nothing for others. */
   expiry: ExpiryChecks | undefined
+  /** Gives what is merged of another machine's state. */
+  admit = (other: State): State => other
   readonly told = new Told()
   #state: State
   #cid: CID | undefined
@@ -208,6 +210,14 @@ export class SharedState implements FolderState {
     await this.#change(options, async (to) => ({ state: await upgradeState(to, this.#state, 3), result: undefined }))
   }
 
+  /** Makes a change that adds no content. */
+  update(change: (deps: Changing, state: State, by: Author) => Promise<State>, options: Abortable = {}): Promise<void> {
+    return this.#change(options, async (deps) => ({
+      state: await change(deps, this.#state, this.#writing('r')),
+      result: undefined,
+    }))
+  }
+
   /** Writes the block of the present state again, if it has rotted. */
   storeRoot(): Promise<void> {
     return this.#change({}, async ({ writer }) => {
@@ -289,7 +299,7 @@ export class SharedState implements FolderState {
     // Before its turn: edits of the disk do not wait for others.
     await fetchMap({ reader: this.#bringing, store: this.#deps.store, nodes: this.nodes }, other.top, { signal })
     await this.#change({ signal, joined: root }, async (deps) => ({
-      state: await joinChecked({ ...deps, keptSinceMs }, [this.#state, other], this.#mover, this.expiry),
+      state: await joinChecked({ ...deps, keptSinceMs }, [this.#state, this.admit(other)], this.#mover, this.expiry),
       result: undefined,
     }))
   }

@@ -34,6 +34,10 @@ function parseWriter(identity: Identity, writer: string): { run: string; kind: s
   return parts ? { run: parts[1] ?? '', kind: parts[2]! } : undefined
 }
 
+export function isOwnWriter(identity: Identity, writer: string): boolean {
+  return parseWriter(identity, writer) !== undefined
+}
+
 /** True if a writer stands for edits on this machine's disk, in any run. */
 export function isDiskWriter(identity: Identity, writer: string): boolean {
   return parseWriter(identity, writer)?.kind === ''

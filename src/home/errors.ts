@@ -202,6 +202,9 @@ const meanings: Record<AnyErrorCode, Row> = {
   RECOVERY_REFUSED: [refused, 403],
   RULES_PROTECTED: [refused, 403],
   SELECTION_INVALID: [usage, 400],
+  SNAPSHOT_EXISTS: [failed, 409],
+  SNAPSHOT_INVALID: [usage, 400],
+  SNAPSHOT_UNKNOWN: [notFound, 404],
 
   ADDRESS_INVALID: [usage, 400],
   CIRCUIT_FAILED: [failed, 502],

@@ -3,6 +3,7 @@
 import type { PeerConnection } from '../api/cluster.ts'
 import type { CheckResult, Status } from '../api/peer.ts'
 import type { Abortable } from '../base/abort.ts'
+import type { Trouble } from '../core/member.ts'
 import { times } from '../core/times.ts'
 import type { OpenFolder } from '../folders/open-folder.ts'
 import type { Config } from '../home/config.ts'
@@ -17,9 +18,11 @@ import { upgradeText } from '../pins/upgrades.ts'
 import { isPrivateId } from '../rights/statement.ts'
 import { certificateCheck } from './certificate-check.ts'
 import { diagnose, membersCheck, type OnlineFacts, outdatedSecret } from './doctor.ts'
+import { massChangeText } from './folders/mass-change-text.ts'
+import { massChangesOf } from './folders/snapshots.ts'
 import { lostContent } from './lost.ts'
 import type { PageLinks } from './page-links.ts'
-import { copiesOfFolder, type FolderCopies, lostCatalog, type SafetyFacts, safetyOf } from './safety.ts'
+import { copiesOfFolder, type FolderCopies, ill, lostCatalog, type SafetyFacts, safetyOf } from './safety.ts'
 
 interface OwnFacts extends Pick<OnlineDeps, 'store' | 'home' | 'clock'> {
   online: Online | undefined
@@ -78,6 +81,7 @@ async function statusOf(
         ),
       ),
       ...unreadableFolders({ components, folders }),
+      ...(await massChanges({ folders }, options)).map(sentenceOfTrouble),
       ...(store.hasLostCatalog && verdict?.message !== lostCatalog.what ? [sentenceOfTrouble(lostCatalog)] : []),
     ],
     members: members.length,
@@ -100,6 +104,13 @@ function unreadableFolders({ components, folders }: Pick<Online, 'components' | 
   const outdated = upgrades.pending().filter((peer) => upgrades.isOutdated(peer))
   const large = outdated.length > 0 ? (folders?.all() ?? []).filter(({ state }) => state.state.form > 1) : []
   return large.map(({ options }) => upgradeText(`opening the folder ${options.name}`, outdated))
+}
+
+async function massChanges({ folders }: Pick<Online, 'folders'>, options: Abortable): Promise<Trouble[]> {
+  const all = (folders?.all() ?? []).map(async (folder) =>
+    (await massChangesOf(folder, options)).map((one) => massChangeText(folder.options.name, one)),
+  )
+  return (await Promise.all(all)).flat()
 }
 
 /** What is known of the copies of everything, and of folders that are open here. */
@@ -198,6 +209,7 @@ export async function* checkup(
     hasLostCatalog: store.hasLostCatalog,
     online: online && (await factsOf(online, store, options)),
   })
+  for (const { what, mend } of online ? await massChanges(online, options) : []) yield ill('folders', what, mend)
   const certificate = await certificateCheck(config, clock.nowMs())
   if (certificate) yield certificate
 }

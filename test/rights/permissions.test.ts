@@ -48,6 +48,8 @@ test('receivers accept a record only from the roles that may write it', () => {
     ['folder-retention/a', undefined, 'admin member', 'admin member'],
     ['folder-ended/a', value, 'admin', 'admin'],
     ['folder-ended/a', undefined, 'admin', 'admin'],
+    ['folder-snapshots/a', value, 'admin', 'admin'],
+    ['folder-snapshots/a', undefined, 'admin', 'admin'],
     ['release/a', value, 'admin', 'admin'],
     ['folder-head/a/self', value, 'admin member', 'admin member'],
     ['folder-head/a/other', value, '', ''],

@@ -5,6 +5,7 @@ import { NodeError } from '../../home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { durationFlag } from '../typed-flags.ts'
 import { sayExisting } from './folder-checks.ts'
+import { scheduleText } from './folder-snapshots.ts'
 
 export const leanFlag: [string, string] = [
   '--lean',
@@ -18,6 +19,8 @@ export const registerFolderSet: Register = (folder) =>
     summary: 'change the settings of a folder',
     flags: [
       ['--keep <time>', 'how long all machines keep earlier versions; older ones are deleted permanently'],
+      ['--keep-monthly <count>', 'keep a snapshot of each of the last months; older ones are removed permanently'],
+      ['--keep-yearly <count>', 'the same for years'],
       ['--path <directory>', 'move the folder on this machine, or find it where you have moved it'],
       leanFlag,
       ['--no-lean', 'store a copy of the files on this machine again'],
@@ -25,6 +28,7 @@ export const registerFolderSet: Register = (folder) =>
     examples: [
       'potluck folder set photos --keep 90d',
       "potluck folder set photos --keep '1 year'",
+      'potluck folder set photos --keep-monthly 12 --keep-yearly 5',
       'potluck folder set photos --lean',
       'potluck folder set photos --path /mnt/big/photos',
     ],
@@ -32,12 +36,16 @@ export const registerFolderSet: Register = (folder) =>
       const keepMs = durationFlag(output, '--keep', flags.keep)
       const lean = flags.lean as boolean | undefined
       const path = flags.path ? resolve(flags.path as string) : undefined
-      if (keepMs === undefined && lean === undefined && path === undefined)
+      const keepMonthly = countFlag('--keep-monthly', flags.keepMonthly)
+      const keepYearly = countFlag('--keep-yearly', flags.keepYearly)
+      const isScheduled = (keepMonthly ?? keepYearly) !== undefined
+      if (keepMs === undefined && lean === undefined && path === undefined && !isScheduled)
         throw new NodeError('REQUEST_INVALID', 'nothing to change; give a setting such as --keep 90d')
-      const settings = await peer.folders.set(name, { keepMs, lean, path, signal })
+      const settings = await peer.folders.set(name, { keepMs, keepMonthly, keepYearly, lean, path, signal })
       const { directory } = settings
       const changed = [
         keepMs !== undefined && retentionText(settings),
+        isScheduled && scheduleText(settings),
         lean !== undefined && `lean mode is ${lean ? 'on' : 'off'} here`,
         directory && `${directory.moved ? 'moved to' : 'is at'} ${directory.path}`,
       ]
@@ -59,6 +67,12 @@ export const registerFolderMerge: Register = (folder) =>
       if (merged.closed) output.say(`${merged.closed} keeps its files, and is no longer synchronized`)
     }),
   })
+
+function countFlag(flag: string, value: unknown): number | undefined {
+  if (value === undefined) return undefined
+  if (/^\d{1,9}$/.test(String(value))) return Number(value)
+  throw new NodeError('REQUEST_INVALID', `${flag} takes a whole number, such as 12`)
+}
 
 export function retentionText({ keep, keepLimit }: Pick<FolderInfo, 'keep' | 'keepLimit'>): string {
   const limit = keepLimit && ` (only ${keepLimit.keep} until potluck is updated on ${keepLimit.machines.join(', ')})`

@@ -7,22 +7,26 @@ import type { FolderChange } from '../../api/folders.ts'
 import type { Peer } from '../../api/operations.ts'
 import { systemClock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
+import { shellWord } from '../../base/shell-word.ts'
 import { times } from '../../core/times.ts'
 import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
-import { pastFlag } from '../typed-flags.ts'
+import { pointInHistory } from './history-flags.ts'
 
 interface Flags {
   since?: string
   at?: string
+  snapshot?: string
   output?: string
+  deletedOnly?: boolean
   dryRun?: boolean
   skipUnavailable?: boolean
 }
 
-const when = "a duration ago (10m, 2h, 3d), yesterday, or a date such as '2026-12-24 18:00'"
+const when = "a duration ago (10m, 2h, 3d), yesterday, a date such as '2026-12-24 18:00', or a snapshot"
+const snapshotFlag: [string, string] = ['--snapshot <label>', 'a snapshot, even if its label reads as a time']
 
 export const registerVersions: Register = (folder) => {
   define(folder, {
@@ -37,16 +41,16 @@ export const registerVersions: Register = (folder) => {
   define(folder, {
     name: 'diff',
     args: '<name>',
-    summary: 'show changes since a given time',
-    flags: [['--since <time>', when]],
+    summary: 'show changes since a given time or snapshot',
+    flags: [['--since <time>', when], snapshotFlag],
     examples: ['potluck folder diff photos --since 2h', "potluck folder diff photos --since '2026-12-24 18:00'"],
     async action(context, [name = ''], flags) {
       const { output, signal } = context
-      const { since } = flags as Flags
-      if (since === undefined) throw new NodeError('REQUEST_INVALID', 'say since when: --since 2h')
+      const { since, snapshot: label } = flags as Flags
+      if ((since ?? label) === undefined) throw new NodeError('REQUEST_INVALID', 'say since when: --since 2h')
       await using peer = await context.runningPeer()
-      for await (const one of peer.folders.diff(name, pastFlag(output, '--since', since), { signal }))
-        await output.result(one, line(one))
+      const { atMs, snapshot } = await pointInHistory({ peer, output, signal }, name, ['--since', since], label)
+      for await (const one of peer.folders.diff(name, atMs, { snapshot, signal })) await output.result(one, line(one))
     },
   })
   registerRestore(folder)
@@ -58,6 +62,10 @@ export const registerVersions: Register = (folder) => {
     action: onPeer(async ({ peer, output, signal }, [name = '', file = '']) => {
       const purged = await peer.folders.purge(name, file, { signal })
       await output.result(purged, `${purged.file}  ${count(purged.versions, 'version')} purged`)
+      for (const label of purged.snapshots ?? [])
+        output.say(
+          `the snapshot ${label} still has earlier content of it; to remove that: potluck folder snapshot ${shellWord(name)} ${shellWord(label)} --remove`,
+        )
       output.say(
         'each machine drops them at its next collection, and files that it had moved aside after ten minutes to a week',
       )
@@ -72,6 +80,8 @@ const registerRestore: Register = (folder) =>
     summary: 'restore a folder or a path in it to an earlier state; the current state is kept as a version',
     flags: [
       ['--at <time>', `${when} (default: undo a file's last change, or the folder's last deletions)`],
+      snapshotFlag,
+      ['--deleted-only', 'only bring back deleted files, and leave all others as they are'],
       ['-o, --output <path>', 'restore to this path and leave the folder unchanged'],
       ['--dry-run', 'list what would change, and change nothing'],
       ['--skip-unavailable', 'restore the other files if no machine that is here has some of the versions'],
@@ -79,24 +89,29 @@ const registerRestore: Register = (folder) =>
     examples: [
       "potluck folder restore photos     undo an accidental 'rm -rf'",
       'potluck folder restore photos --at 10m --dry-run',
+      'potluck folder restore photos --at before-cleanup',
       'potluck folder restore photos 2026/beach.jpg',
       'potluck folder restore photos 2026 --at 2026-12-24 -o /tmp/as-it-was',
     ],
     async action(context, [name = '', file], flags) {
       const { output: out, signal } = context
-      const { at, output, dryRun, skipUnavailable } = flags as Flags
+      const { at, snapshot: label, output, deletedOnly, dryRun, skipUnavailable } = flags as Flags
       await using peer = await context.runningPeer()
-      const atMs = at === undefined ? await beforeLast(peer, name, file, signal) : pastFlag(out, '--at', at)
+      const isLast = (at ?? label) === undefined
+      const { atMs, snapshot } = isLast
+        ? { atMs: await beforeLast(peer, name, file, signal), snapshot: undefined }
+        : await pointInHistory({ peer, output: out, signal }, name, ['--at', at], label)
       const target = output === undefined ? undefined : resolve(output)
-      const undeletes = at === undefined && file === undefined && { deletedOnly: true }
-      const options = { file, output: target, ...undeletes, dryRun, skipUnavailable, signal }
-      const undo = (at === undefined && file !== undefined) || undefined
+      const undeletes = (deletedOnly || (isLast && file === undefined)) && { deletedOnly: true }
+      const options = { file, snapshot, output: target, ...undeletes, dryRun, skipUnavailable, signal }
+      const undo = (isLast && file !== undefined) || undefined
       const restored = await peer.folders.restore(name, atMs, { ...options, undo }).catch((error: unknown) => {
         if (!undo || codeOf(error) !== 'PEER_OUTDATED') throw error
         return peer.folders.restore(name, atMs, options)
       })
       const changes = (restored.changes ?? []).map(({ change, path }) => `${change}  ${oneLine(path)}\n`)
-      const summary = `${restored.path}  ${count(restored.files, 'file')} as of ${shownTime(atMs)}`
+      const point = snapshot === undefined ? shownTime(atMs) : `snapshot ${snapshot}`
+      const summary = `${restored.path}  ${count(restored.files, 'file')} as of ${point}`
       await out.result(restored, changes.join('') + summary)
       for (const note of notesOn(restored)) out.say(note)
       if (dryRun) out.say('this was a dry run: nothing was changed')

@@ -16,6 +16,7 @@ import { copyLines } from './folder-copies.ts'
 import { registerFolderFiles } from './folder-files.ts'
 import { registerFolderLocal, warnMissing } from './folder-local.ts'
 import { leanFlag, registerFolderMerge, registerFolderSet, retentionText } from './folder-set.ts'
+import { massChangeLines, registerFolderSnapshots, snapshotLines } from './folder-snapshots.ts'
 import { registerFolderThumbnail } from './folder-thumbnail.ts'
 import { count, line, registerVersions } from './folder-versions.ts'
 
@@ -46,6 +47,7 @@ export const registerFolders: Register = (parent) => {
   registerFolderAccess(folder)
   registerFolderChecks(folder, text)
   registerVersions(folder)
+  registerFolderSnapshots(folder)
   registerFolderFiles(folder)
   registerFolderThumbnail(folder)
   registerEnds(folder)
@@ -227,6 +229,7 @@ function text({
 }: FolderInfo): string {
   const lines = [
     `${name}  ${state}${why === undefined ? '' : `: ${why}`}  ${count(files, 'file')}, ${formatSize(size)}${machines > 0 ? `, on ${count(machines, 'machine')}` : ''}  ${path || `(${noDirectory})`}`,
+    ...massChangeLines(name, checks),
     ...modeLines[mode],
     ...readerLines({ name, ...checks }),
     ...copyLines(checks),
@@ -244,6 +247,7 @@ function text({
     ...checkLines(name, checks),
     ...conflicts.map(({ path }) => `  conflict: ${path}`),
     ...changes.map((change) => `  ${line(change)}`),
+    ...snapshotLines(checks),
     // A running peer of an older release does not report it.
     ...(keep ? [`  ${retentionText({ keep, keepLimit })}`] : []),
   ]

@@ -4,7 +4,8 @@ import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Breaks } from '../../base/breaks.ts'
 import type { Nodes } from './nodes.ts'
-import type { Directory, Row } from './types.ts'
+import { snapshotsOf } from './snapshots.ts'
+import type { Directory, Row, State } from './types.ts'
 
 /** Each may come several times. Throws what the reader of the nodes throws. */
 export async function* contentsSince(
@@ -25,6 +26,49 @@ function contentsOf({ live, past }: Row): CID[] {
   return [...live, ...past].flatMap(({ item }) => (item.type === 'folder' ? [] : [item.cid]))
 }
 
+interface Content {
+  cid: CID
+  path: string
+  sizeBytes: number
+  atMs: number
+  isCurrent: boolean
+}
+
+/** Every file and version of a state, and then what only its snapshots have. An unreadable snapshot counts as one version. */
+export async function* keptIn(nodes: Nodes, state: State, breaks: Breaks, options: Abortable): AsyncGenerator<Content> {
+  yield* versionsIn(nodes, state.top, breaks, options)
+  const seen = new Set<string>()
+  for (const { top, label, atMs } of snapshotsOf(state))
+    try {
+      for await (const content of onlyIn(nodes, top, state.top)) {
+        await breaks.due(options)
+        const key = `${content.cid} ${content.path}`
+        if (!seen.has(key) && seen.add(key)) yield content
+      }
+    } catch {
+      options.signal?.throwIfAborted()
+      yield { cid: top.picture, path: label, sizeBytes: top.bytes, atMs, isCurrent: false }
+    }
+}
+
+/** The files of a snapshot whose content is neither current nor a version at the same path. */
+export async function* onlyIn(
+  nodes: Nodes,
+  snapshot: Directory,
+  now: Directory | undefined,
+  above = '',
+): AsyncGenerator<Content> {
+  if (snapshot.picture.equals(now?.picture)) return
+  for await (const some of nodes.differences(snapshot.names, now?.names))
+    for (const [name, row, present] of some) {
+      const known = present ? contentsOf(present) : []
+      for (const { item, atMs } of row?.live ?? [])
+        if (item.type !== 'folder' && !known.some((cid) => cid.equals(item.cid)))
+          yield { cid: item.cid, path: above + name, sizeBytes: item.sizeBytes, atMs, isCurrent: false }
+      if (row?.below) yield* onlyIn(nodes, row.below, present?.below, `${above}${name}/`)
+    }
+}
+
 /** Every file and link below a directory, with its earlier versions. */
 export async function* versionsIn(
   nodes: Nodes,
@@ -32,7 +76,7 @@ export async function* versionsIn(
   breaks: Breaks,
   options: Abortable,
   above = '',
-): AsyncGenerator<{ cid: CID; path: string; sizeBytes: number; atMs: number; isCurrent: boolean }> {
+): AsyncGenerator<Content> {
   for await (const rows of nodes.groups(directory?.names))
     for (const [name, { live, past, below }] of rows) {
       await breaks.due(options)

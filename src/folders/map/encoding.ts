@@ -15,6 +15,7 @@ import {
   row,
   rows,
   type Shape,
+  type TypeOf,
   text,
   tuple,
 } from '../../core/shapes.ts'
@@ -22,7 +23,7 @@ import { invalid } from '../errors.ts'
 import type { Item } from '../types.ts'
 import { hasEarlyDate, packDate, unpackDate } from './dates.ts'
 import { mapLimits } from './limits.ts'
-import type { Directory, Node, Part, Purged, Row, State, StoredItem, Summary } from './types.ts'
+import type { Directory, Node, Part, Purged, Row, SnapshotEntry, State, StoredItem, Summary } from './types.ts'
 
 const content = { cid: cid('CID'), sizeBytes: count('size'), dagBytes: count('size') }
 const mode = count('mode', 0o7777)
@@ -154,6 +155,33 @@ const bytesMax = limits.blockBytesMax
 export const nodes = message(node, { bytesMax, refuse: invalid })
 export const rowBytes = message(tuple<[string, Row]>('named row', name, one), { refuse: invalid })
 
+/** A label is shown in listings and typed in commands. */
+export function isLabel(label: string): boolean {
+  const isPlain = /^[^-\s]/u.test(label) && !/[@\p{Cc}\p{Bidi_Control}]|\s$/u.test(label)
+  return isPlain && label.isWellFormed() && label.length <= mapLimits.labelCharactersMax
+}
+
+const anyLabel = text('label', mapLimits.labelCharactersMax)
+const label: Shape<string> = {
+  pack: anyLabel.pack,
+  read(value, refuse) {
+    const read = anyLabel.read(value, refuse)
+    if (!isLabel(read)) throw refuse('a bad label')
+    return read
+  },
+}
+
+const snapshot = { dot, label, atMs: count('time'), top: directory }
+const files = count('number of files')
+const snapshotEntry: Shape<SnapshotEntry> = rows('snapshot', 'kind', {
+  named: snapshot,
+  monthly: snapshot,
+  yearly: snapshot,
+  massChange: { ...snapshot, loss: row('loss', { deleted: files, rewritten: files, added: files, machine: writer }) },
+  schedule: { dot, monthly: count('number of months'), yearly: count('number of years') },
+})
+export const snapshotEntries = message(snapshotEntry, { refuse: invalid })
+
 const packedState = row('state', {
   form: count('form'),
   vector: list(
@@ -164,16 +192,21 @@ const packedState = row('state', {
   forgottenMs: count('time'),
   top: maybe(directory),
 })
-const states = message(packedState, { bytesMax, refuse: invalid })
+const withSnapshots = extended<TypeOf<typeof packedState> & Pick<State, 'snapshots'>, 'snapshots'>(packedState, {
+  key: 'snapshots',
+  width: 4,
+  shape: list('list of snapshots', snapshotEntry, mapLimits.snapshotEntriesMax),
+})
+const states = message(withSnapshots, { bytesMax, refuse: invalid })
 
-export function encodeState({ form, vector, forgottenMs, top }: State): Uint8Array {
-  return states.encode({ form, vector: [...vector].sort(([a], [b]) => (a < b ? -1 : 1)), forgottenMs, top })
+export function encodeState({ vector, ...state }: State): Uint8Array {
+  return states.encode({ ...state, vector: [...vector].sort(([a], [b]) => (a < b ? -1 : 1)) })
 }
 
 /** Throws FOLDER_INVALID. */
 export function decodeState(bytes: Uint8Array): State {
-  const { form, vector, forgottenMs, top } = states.decode(bytes)
+  const { form, vector, forgottenMs, top, snapshots } = states.decode(bytes)
   if (form !== 1 && form !== 2 && form !== 3)
     throw invalid('a state of another version, perhaps a newer one: update potluck here')
-  return { form, vector: new Map(vector), forgottenMs, top }
+  return { form, vector: new Map(vector), forgottenMs, top, ...(form >= 3 && snapshots?.length && { snapshots }) }
 }

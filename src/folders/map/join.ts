@@ -7,6 +7,7 @@ import { invalid } from '../errors.ts'
 import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './directories.ts'
 import { emptyRow, forget, hasSeen, joinRows, joinVectors, keyOfDot } from './entries.ts'
 import { isSameRow } from './same.ts'
+import { joinSnapshots } from './snapshots.ts'
 import type { Directory, Dot, Form, Row, State, Summary, Vector, Version } from './types.ts'
 
 export const emptyState: State = { form: 1, vector: new Map(), forgottenMs: 0, top: undefined }
@@ -37,6 +38,7 @@ export async function joinStates(deps: JoinDeps, one: State, other: State): Prom
     vector: joinVectors(one.vector, other.vector),
     forgottenMs,
     top: await joinDirectories(joining, a, b, 0),
+    ...joinSnapshots(one, other),
   }
 }
 

@@ -24,4 +24,9 @@ export const mapLimits = {
   renamesFollowedMax: 100,
   /** A version ends no earlier than it began, so after a write by a fast clock its end is later than the rename that ended it. */
   renameSkewMs: 60_000,
+  /** Format: a snapshot's label, and the hexadecimal digits of its ID. */
+  labelCharactersMax: 100,
+  snapshotIdDigits: 20,
+  /** Format: several times what one machine may add, so that the states of a partitioned cluster can still be joined. */
+  snapshotEntriesMax: 2_000,
 } as const

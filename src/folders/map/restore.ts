@@ -24,6 +24,8 @@ import type { Difference, Directory, Dot, Entry, NamedRow, Row, State, Summary, 
 export interface Restoring {
   /** As the clocks of the machines that wrote said; undefined: before there was anything. */
   atMs: number | undefined
+  /** The content of a snapshot, to restore in place of what the versions say about `atMs`. */
+  source?: Directory | undefined
   /** Only what has been deleted since comes back: all that is there stays as it is. */
   deletedOnly?: boolean | undefined
   /** A named file gets what its last change replaced, if that is kept, whatever `atMs` says. */
@@ -63,7 +65,7 @@ export async function restoreState(
   names: Names,
   how: Restoring,
 ): Promise<{ state: State; changed: number }> {
-  const { atMs = 0, deletedOnly, evidence, allows = () => true, nowMs, writer } = how
+  const { atMs = 0, deletedOnly, evidence, source, allows = () => true, nowMs, writer } = how
   let count = state.vector.get(writer) ?? 0
   let changed = 0
   const next = (): Dot => ({ writer, count: ++count })
@@ -72,7 +74,9 @@ export async function restoreState(
   const restore = (row: Row, path: string, seen: Row, history = row) => {
     if (deletedOnly && row.live.length > 0) return row
     const witness = snapshot && { row: seen, vector: snapshot.vector, completeMs: evidence.completeMs }
-    const { entries, gap } = targetOf(row, history, { ...how, state, witness, isNamed: path === named })
+    const { entries, gap }: Past = source
+      ? { entries: seen.live }
+      : targetOf(row, history, { ...how, state, witness, isNamed: path === named })
     const then = entries ?? (how.omitsUnknown ? [] : row.live)
     const [wanted, present] = [then, row.live].map((entries) => new Set(entries.map(({ item }) => contentKey(item))))
     const coming = then.filter(({ item }) => !present!.has(contentKey(item)))
@@ -93,12 +97,18 @@ export async function restoreState(
   const updating = { ...deps, form: state.form }
   // A clock that was behind gives a later change an earlier time, so rows with versions are read too.
   const mayDiffer = ({ latestMs, oldestMs }: Summary): boolean => latestMs > atMs || oldestMs !== undefined
-  const former = how.atMs === undefined ? names : await formerPath(deps.nodes, state.top, names, atMs)
+  const former = how.atMs === undefined || source ? names : await formerPath(deps.nodes, state.top, names, atMs)
   const top =
     former.join('/') !== named
       ? await changeRenamed(updating, [state.top, snapshot?.top], [former.join('/'), named], restore)
-      : snapshot
-        ? await changeBeside(updating, [state.top, snapshot.top], names, restore, mayDiffer)
+      : source || snapshot
+        ? await changeBeside(
+            updating,
+            [state.top, source ?? snapshot?.top],
+            names,
+            restore,
+            source ? () => false : mayDiffer,
+          )
         : await changeBelow(updating, state.top, names, (row, path) => restore(row, path, row), mayDiffer)
   if (count === (state.vector.get(writer) ?? 0)) return { state, changed }
   return { state: { ...state, vector: new Map(state.vector).set(writer, count), top }, changed }

@@ -101,4 +101,32 @@ export interface State {
   readonly forgottenMs: number
   /** Undefined: nothing has ever been in it. */
   readonly top: Directory | undefined
+  /** Form 3; absent if there are none. */
+  readonly snapshots?: readonly SnapshotEntry[]
+}
+
+export type SnapshotEntry = Snapshot | Schedule
+
+/** The content of a folder at one time, without versions. `massChange`: the state before a mass deletion or rewrite. */
+export type Snapshot = {
+  readonly dot: Dot
+  readonly label: string
+  readonly atMs: number
+  readonly top: Directory
+} & ({ readonly kind: 'named' | 'monthly' | 'yearly' } | { readonly kind: 'massChange'; readonly loss: Loss })
+
+/** Numbers of files, and the machine that changed most of them. */
+export interface Loss {
+  readonly deleted: number
+  readonly rewritten: number
+  readonly added: number
+  readonly machine: string
+}
+
+/** How many scheduled snapshots are kept. */
+export interface Schedule {
+  readonly kind: 'schedule'
+  readonly dot: Dot
+  readonly monthly: number
+  readonly yearly: number
 }

@@ -19,6 +19,7 @@ import { decodeStatement, folderIdOf } from '../../rights/statement.ts'
 import type { AllFolders } from '../all-folders.ts'
 import { FoldersError, invalid } from '../errors.ts'
 import { includes } from '../map/join.ts'
+import { currentLinksOf } from '../map/snapshots.ts'
 import type { State } from '../map/types.ts'
 import type { OpenFolder } from '../open-folder.ts'
 import { decodeHead, keepMsIn } from '../records.ts'
@@ -154,7 +155,10 @@ class Download {
         const visit = (_cid: CID, kind: string): undefined => {
           isComplete &&= kind !== 'unreadable'
         }
-        if (state) await walkBlocks({ ...deps, readable: store, linksOf: mapLinksOf }, root, visit, { signal })
+        if (state)
+          await walkBlocks({ ...deps, readable: store, linksOf: currentLinksOf(root, mapLinksOf) }, root, visit, {
+            signal,
+          })
         if (state && isComplete) found.push({ root, state })
       }
       return found

@@ -5,6 +5,7 @@ import type { FolderHooks } from '../../pins/folder-set.ts'
 import { contentsSince } from '../map/contents.ts'
 import { decodeState, encodeState } from '../map/encoding.ts'
 import { includes } from '../map/join.ts'
+import { idOf, withEntries, withoutEntries } from '../map/snapshots.ts'
 import type { State } from '../map/types.ts'
 import { ReleaseIntent } from '../release-intent.ts'
 import { readState } from '../state.ts'
@@ -33,7 +34,7 @@ export function hooksOf(folder: OwningFolder, deps: ReplicationDeps): FolderHook
       },
     },
     copies,
-    basisOf: (state: State) => encodeState({ ...state, top: undefined }),
+    basisOf: (state: State) => encodeState({ ...withEntries(state, []), top: undefined }),
     includes(state: State, basis) {
       try {
         // An empty basis belongs to a manifest that was lost.
@@ -43,7 +44,9 @@ export function hooksOf(folder: OwningFolder, deps: ReplicationDeps): FolderHook
       }
     },
     async hasDropped(state: State, before, options) {
-      const { top } = await readState(store, before, options)
+      const earlier = await readState(store, before, options)
+      const { top } = earlier
+      if (withoutEntries(earlier, new Set(state.snapshots?.map(idOf))).snapshots) return true
       for await (const _ of contentsSince(folder.state.nodes, state.top, top)) return true
       return false
     },

@@ -7,7 +7,7 @@ import type { Clock } from '../../base/clock.ts'
 import { limits } from '../../core/limits.ts'
 import { incompleteFiles } from '../../files/read/incomplete.ts'
 import type { Losses } from '../../pins/folder-set.ts'
-import { versionsIn } from '../map/contents.ts'
+import { keptIn } from '../map/contents.ts'
 import type { SharedState } from '../state.ts'
 
 export async function searchLostFiles(
@@ -17,7 +17,7 @@ export async function searchLostFiles(
 ): Promise<LostFiles | undefined> {
   const lost: LostFiles = { files: 0, versions: 0, paths: [], away: losses.away }
   const paths: string[] = []
-  const contents = versionsIn(state.nodes, state.state.top, new Breaks(clock), options)
+  const contents = keptIn(state.nodes, state.state, new Breaks(clock), options)
   for await (const { path, isCurrent } of incompleteFiles({ ...losses, reader: state.reader }, contents, options)) {
     lost[isCurrent ? 'files' : 'versions']++
     if (isCurrent && paths.length < limits.lostPathsNamed) paths.push(path)

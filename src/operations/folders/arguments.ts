@@ -78,3 +78,10 @@ export function requireTime(argument: string, value: unknown, latestMs = Number.
   if ((value || value === 0) && Number(value) <= latestMs) return
   throw new NodeError('REQUEST_INVALID', `${argument} must be a time in milliseconds since 1970`)
 }
+
+/** Throws REQUEST_INVALID unless exactly one of the two is given. Beside a snapshot, a time of 0 counts as none. */
+export function requireTimeOrSnapshot(argument: string, value: unknown, snapshot: unknown): void {
+  if (snapshot === undefined) requireTime(argument, value)
+  else if (value || typeof snapshot !== 'string')
+    throw new NodeError('REQUEST_INVALID', `give either ${argument} or the label of a snapshot`)
+}

@@ -38,6 +38,7 @@ import { localOptions, readSelection, selectionIn, withDirectory } from './local
 import { folderMerge } from './merge.ts'
 import { type FolderReadsDeps, folderReads } from './reads.ts'
 import { relocateIfAsked } from './relocate.ts'
+import { folderSnapshots, requireSchedule, scheduleIfAsked, snapshotsStatusOf } from './snapshots.ts'
 
 import { type FolderUploadsDeps, folderUploads } from './uploads.ts'
 
@@ -104,26 +105,34 @@ function openings(deps: Deps): Pick<PeerFolders, 'create' | 'share' | 'open' | '
         const existing = await comparisonOf(deps, () => needFolders().get(name), { signal })
         return { name: folder.options.name, path: real, ...(selection && { missing: selection.missing }), ...existing }
       }),
-    set: (name, { keepMs: given, lean, path, ...options } = {}) =>
-      operations.run(options, async (signal) => {
-        const folders = needFolders()
-        requireFlag('lean', lean)
-        if ((lean ?? path) === undefined || given !== undefined) validKeepMs(given)
-        const directory = await relocateIfAsked(deps, name, path, { ...options, signal })
-        if (lean !== undefined) {
-          withDirectory(folders.need(name))
-          await folders.configure(name, { lean }, { signal })
-        }
-        if (given !== undefined) await folders.setRetention(name, given, { signal })
-        const folder = folders.get(name)
-        return {
-          name,
-          ...(folder ? retentionOf(folder) : period(validKeepMs(given))),
-          ...(lean !== undefined && { lean }),
-          ...(directory && { directory }),
-        }
-      }),
+    set: settings(deps),
   }
+}
+
+function settings(deps: Deps): PeerFolders['set'] {
+  const { operations, needFolders } = deps
+  return (name, { keepMs: given, lean, path, keepMonthly, keepYearly, ...options } = {}) =>
+    operations.run(options, async (signal) => {
+      const folders = needFolders()
+      requireFlag('lean', lean)
+      requireSchedule({ keepMonthly, keepYearly })
+      if ((lean ?? path ?? keepMonthly ?? keepYearly) === undefined || given !== undefined) validKeepMs(given)
+      const schedule = await scheduleIfAsked(folders, name, { keepMonthly, keepYearly, signal })
+      const directory = await relocateIfAsked(deps, name, path, { ...options, signal })
+      if (lean !== undefined) {
+        withDirectory(folders.need(name))
+        await folders.configure(name, { lean }, { signal })
+      }
+      if (given !== undefined) await folders.setRetention(name, given, { signal })
+      const folder = folders.get(name)
+      return {
+        name,
+        ...(folder ? retentionOf(folder) : period(validKeepMs(given))),
+        ...schedule,
+        ...(lean !== undefined && { lean }),
+        ...(directory && { directory }),
+      }
+    })
 }
 
 function folderMethods(deps: Deps): PeerFolders {
@@ -163,6 +172,7 @@ function folderMethods(deps: Deps): PeerFolders {
       }),
     merge: folderMerge(deps),
     ...folderHistory(deps),
+    ...folderSnapshots(deps),
     ...folderAccess(deps),
     ...folderChecks(deps, statusOf),
     ...folderFiles(deps, listings),
@@ -240,7 +250,8 @@ function listed(name: string, folder: OpenFolder | undefined, ids: readonly stri
 async function commonStatusOf(folder: OpenFolder, signal: AbortSignal): Promise<FolderInfo> {
   const { only, lean = false, isPaused: paused = false } = folder.options
   const local = { ...(only && { only: [...only] }), lean, paused }
-  return { ...shown(await statusOfFolder(folder, { signal })), ...retentionOf(folder), ...local }
+  const snapshots = await snapshotsStatusOf(folder, { signal })
+  return { ...shown(await statusOfFolder(folder, { signal })), ...retentionOf(folder), ...snapshots, ...local }
 }
 
 function shown({

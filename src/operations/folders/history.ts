@@ -5,10 +5,12 @@ import type { FolderChange } from '../../api/folders.ts'
 import type { PeerFolders } from '../../api/operations.ts'
 import type { Random } from '../../base/random.ts'
 import { limits } from '../../core/limits.ts'
+import type { AllFolders } from '../../folders/all-folders.ts'
 import type { Change } from '../../folders/map/changes.ts'
 import { changedSince, historyOf } from '../../folders/map/history.ts'
+import { changedSinceSnapshot } from '../../folders/snapshots/compare.ts'
 import { NodeError } from '../../home/errors.ts'
-import { requireTime } from './arguments.ts'
+import { requireTimeOrSnapshot } from './arguments.ts'
 import type { FolderFilesDeps } from './files.ts'
 import { restoreInPlace, restoreTo } from './restore.ts'
 
@@ -28,17 +30,21 @@ export function folderHistory({
         const found = await historyOf(nodes, state.top, { most, names: namesOf(file) })
         yield* found.map(changeOf)
       }),
-    diff: (name, sinceMs, options = {}) =>
+    diff: (name, sinceMs, { snapshot, ...options } = {}) =>
       operations.stream(options, async function* (signal) {
         using handle = await needFolders().read(name, signal)
         const { nodes, state } = handle.folder.state
-        requireTime('sinceMs', sinceMs)
-        for await (const change of changedSince(nodes, state.top, sinceMs)) yield changeOf(change)
+        requireTimeOrSnapshot('sinceMs', sinceMs, snapshot)
+        const kept = snapshot === undefined ? undefined : await handle.folder.kept.snapshots.open(snapshot, { signal })
+        const changes = kept
+          ? await changedSinceSnapshot(nodes, kept, state.top)
+          : changedSince(nodes, state.top, sinceMs)
+        for await (const change of changes) yield changeOf(change)
       }),
     restore: (name, atMs, { file, output, ...options } = {}) =>
       operations.run(options, async (signal) => {
-        requireTime('atMs', atMs)
-        const request = { ...options, names: namesOf(file), atMs, signal }
+        requireTimeOrSnapshot('atMs', atMs, options.snapshot)
+        const request = { ...options, names: namesOf(file), atMs: atMs ?? 0, signal }
         if (output === undefined) return await restoreInPlace(needFolders(), name, request)
         if (request.dryRun || request.skipUnavailable)
           throw new NodeError(
@@ -49,9 +55,25 @@ export function folderHistory({
       }),
     purge: (name, file, options = {}) =>
       operations.run(options, async (signal) => {
-        return { name, file, versions: await needFolders().history.purge(name, namesOf(file), signal) }
+        const versions = await needFolders().history.purge(name, namesOf(file), signal)
+        const snapshots = await snapshotsAfterPurge(needFolders(), name, namesOf(file), signal)
+        return { name, file, versions, ...(snapshots.length > 0 && { snapshots }) }
       }),
   }
+}
+
+/** Returns the snapshots that still have earlier content of the path. */
+async function snapshotsAfterPurge(
+  folders: AllFolders,
+  name: string,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<string[]> {
+  if (folders.get(name)?.kept.snapshots.isEmpty !== false) return []
+  return await folders.write(name, signal, async ({ kept }) => {
+    await kept.reports.dismissWithin(names, { signal })
+    return await kept.snapshots.holding(names, { signal })
+  })
 }
 
 /** `a/b/`, as shells complete it, and `./a/b` too. */

@@ -20,7 +20,9 @@ import { writable } from './files.ts'
 
 export interface RestoreRequest extends ChangeOptions, Pick<RestoreOptions, 'deletedOnly' | 'undo'> {
   names: string[]
+  /** Ignored with `snapshot`. */
   atMs: number
+  snapshot?: string | undefined
   dryRun?: boolean | undefined
   skipUnavailable?: boolean | undefined
   signal: AbortSignal
@@ -45,6 +47,7 @@ export async function restoreInPlace(
     const { report, skipped } = await plan(folder, names, atMs, how)
     if (skipped.size > 0 && !skipUnavailable) throw unavailable([...skipped])
     const files = await state.restore(names, atMs, { ...how, allows: ({ path }) => !skipped.has(path) })
+    await folder.kept.reports.current({ signal, isFresh: true })
     return { folder, report: { ...report, changes: undefined, files } }
   })
   const { changes: _, ...restored } = { ...placeOf(folder, names), ...report }
@@ -78,15 +81,21 @@ export async function restoreTo(
     return await writeTo({ reader, random }, cid, output, { ...asItWas, signal })
   }
   const how = { ...(await optionsOf(folders, handle.folder, request)), deletedOnly: false, omitsUnknown: true, allows }
-  const { path, files } = await state.picture(names, atMs, write, how)
+  const { path, files } = await (how.source ? write(how.source) : state.picture(names, atMs, write, how))
   return { name, path, files, ...gapsOf(steps) }
 }
 
 async function optionsOf(
   folders: AllFolders,
   folder: OpenFolder,
-  { atMs, deletedOnly, undo, protectsRules, signal }: RestoreRequest,
+  { names, atMs, snapshot, deletedOnly, undo, protectsRules, signal }: RestoreRequest,
 ): Promise<RestoreOptions & ChangeOptions> {
+  if (snapshot !== undefined) {
+    const { top: source } = await folder.kept.snapshots.open(snapshot, { signal })
+    if (names.length > 0 && !(await folder.state.nodes.shownAt(source, names)))
+      throw new FoldersError('FOLDER_PATH_UNKNOWN', `the snapshot '${snapshot}' has nothing at '${names.join('/')}'`)
+    return { source, deletedOnly, protectsRules, signal }
+  }
   const evidence = await folders.history.evidence(folder, atMs, { signal })
   return { deletedOnly, undo, protectsRules, evidence, keepMs: folder.retention.keepMs, signal }
 }

@@ -10,7 +10,7 @@ import { codecs, impliedBytes } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { Seen } from '../../files/read/dag.ts'
 import { linksOf } from '../../files/unixfs/links.ts'
-import { versionsIn } from '../../folders/map/contents.ts'
+import { keptIn } from '../../folders/map/contents.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { distinct, type Exposure, type Level, levelOfWrite, levels, worstOf } from '../../pins/safety/exposure.ts'
 import type { GroupState } from '../../pins/safety/verdict.ts'
@@ -74,7 +74,7 @@ export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promi
   const obstacles = distinct([...all.obstacles, ...leanMachines(folder, check)])
   const lastSeenMs = lastSeenOf(folder, all.obstacles, check)
   const [files, versions] = [new Tally('files'), new Tally('versions')]
-  for await (const entry of versionsIn(folder.state.nodes, state.top, new Breaks(check.clock), check)) {
+  for await (const entry of keptIn(folder.state.nodes, state, new Breaks(check.clock), check)) {
     const ofBlocks = floor === levels.loss ? floor : await levelOfContent(folder, entry.cid, levelOf, check)
     const level = levelOfWrite(Math.max(floor, ofBlocks) as Level, { atMs: entry.atMs, lastSeenMs })
     ;(entry.isCurrent ? files : versions).add({ level, obstacles: [] }, entry.path, entry.sizeBytes)

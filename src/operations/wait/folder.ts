@@ -37,6 +37,7 @@ export class FolderWork {
     if (!isView && !folder.isKnown) return [{ kind: 'foreign' }]
     if (!isView && !folder.arrival.isComplete) return merging.length > 0 ? merging : [{ kind: 'arriving' }]
     const scanning = this.#isScanned ? [] : await this.#scan(signal, onStep)
+    if (!isView && this.#isScanned) await folder.kept.watch.check(signal, { isComplete: true })
     const { root } = folder.state
     const { top } = folder.state.state
     const onDisk = scanning.length > 0 ? scanning : diskReasons(folder.disk.status())
@@ -63,6 +64,7 @@ export class FolderWork {
     onStep({ kind: 'merging' })
     await this.#folders.requireCurrent(this.folder, signal)
     const { unreached, unmerged, scanning } = await this.folder.mergeHeads(signal)
+    await this.folder.kept.snapshots.refresh({ signal })
     this.#isMerged = unreached.length + unmerged.length + scanning.length === 0
     // Merged ignore rules may uncover local files.
     if (this.#isMerged) this.#isScanned = false

@@ -9,7 +9,8 @@ const states = {
 }
 
 /** `folder` is a result of `folder/status`. */
-export function FolderState({ folder: { state, unwritten, held } }) {
+export function FolderState({ folder: { state, unwritten, held, massChanges } }) {
+  if (massChanges) return html`<span class="state ill">Mass change</span>`
   const isFull = state === 'syncing' && unwritten?.cause === 'full'
   const usual = held && state !== 'paused' ? ['care', 'Held files'] : (states[state] ?? ['care', state])
   const [kind, text] = isFull ? ['ill', 'Disk full'] : usual

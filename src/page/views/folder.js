@@ -1,5 +1,5 @@
 // One folder, open on this machine or not: its heading and state, and a directory of it. `path` are the names below the folder;
-// `?file=` shows a file, `?deleted` what was deleted.
+// `?file=` shows a file, `?deleted` what was deleted, `?snapshots` its snapshots.
 
 import { html } from 'htm/preact'
 import { useEffect, useRef } from 'preact/hooks'
@@ -23,6 +23,7 @@ import { Findings, FolderChecks } from './folder-checks.js'
 import { OpenHere } from './folder-chooser.js'
 import { FolderMore } from './folder-more.js'
 import { LinkButton } from './links.js'
+import { MassChange, Snapshots } from './snapshots.js'
 
 /** No events report the changes of a folder that is not open here. */
 const pollMs = 10_000
@@ -63,7 +64,8 @@ function Directory({ name, path, query, folder }) {
           ${isOwnTop && folder && html`<${FolderMore} folder=${folder} />`}
         </div>
       </header>
-      <${Facts} name=${name} path=${path} folder=${folder} listing=${listing} showsDeleted=${query.has('deleted')} />
+      <${Facts} name=${name} path=${path} folder=${folder} listing=${listing} query=${query} />
+      ${folder?.massChanges?.map((change) => html`<${MassChange} key=${change.snapshot} name=${name} change=${change} isReadOnly=${isReadOnly} />`)}
       <${Obstacle} folder=${folder} readOnly=${listing?.readOnly} />
       ${folder?.unwritten && html`<${Unwritten} ...${folder.unwritten} />`}
       ${!device && folder && html`<${LocalState} folder=${folder} isTop=${path.length === 0} />`}
@@ -72,9 +74,11 @@ function Directory({ name, path, query, folder }) {
       ${
         query.has('deleted')
           ? html`<${Deleted} name=${name} path=${path} isReadOnly=${isReadOnly} />`
-          : files.listing
-            ? html`<${FileList} ...${files} viewed=${query.get('file')} />`
-            : !failure && html`<p class="quiet" role="status">Loading the files …</p>`
+          : isOwnTop && query.has('snapshots')
+            ? html`<${Snapshots} name=${name} folder=${folder} isReadOnly=${isReadOnly} />`
+            : files.listing
+              ? html`<${FileList} ...${files} viewed=${query.get('file')} />`
+              : !failure && html`<p class="quiet" role="status">Loading the files …</p>`
       }
     </div>
   `
@@ -86,11 +90,13 @@ const noEntries = { entries: [], total: 0 }
 const markOf = ({ cid, files, size, changes: [last], conflicts, paused, keepMs }) =>
   [cid, files, size, last?.at, last?.path, conflicts.length, paused, keepMs].join(' ')
 
-function Facts({ name, path, folder, listing, showsDeleted }) {
+function Facts({ name, path, folder, listing, query }) {
   const device = useDevice()
   const here = to('folders', name, ...path)
   const inside = listing ?? (path.length === 0 ? folder : undefined)
   const copies = copiesText(folder?.replication)
+  const link = (view, text) =>
+    query.has(view) ? html`<a href=${here}>Back to the files</a>` : html`<a href=${`${here}?${view}`}>${text}</a>`
   return html`
     <p class="facts">
       ${folder && html`<${FolderState} folder=${folder} />`}
@@ -100,7 +106,8 @@ function Facts({ name, path, folder, listing, showsDeleted }) {
       ${!device && folder && html`<span class="quiet wide-only">Versions kept for ${(folder.keepLimit ?? folder).keep}</span>`}
       <span class="folder-links">
         ${inside?.files > 0 && html`<a href=${addressOf({ folder: name, path: path.join('/') }, { format: 'zip' })} download>Download all</a>`}
-        <a href=${showsDeleted ? here : `${here}?deleted`}>${showsDeleted ? 'Back to the files' : 'Deleted files'}</a>
+        ${!device && path.length === 0 && link('snapshots', 'Snapshots')}
+        ${link('deleted', 'Deleted files')}
       </span>
     </p>
   `

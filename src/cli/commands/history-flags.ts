@@ -1,0 +1,42 @@
+// Reads `--at`, `--since` and `--snapshot`. The first two take a time or the label of a snapshot, and refuse a word that is both.
+// Any member can create a label, so one must never silently take the place of a time.
+import type { Peer } from '../../api/operations.ts'
+import { codeOf } from '../../base/errors.ts'
+import { NodeError } from '../../home/errors.ts'
+import type { Output } from '../output.ts'
+import { pastFlag } from '../typed-flags.ts'
+
+interface Point {
+  /** 0 for a snapshot. */
+  atMs: number
+  snapshot: string | undefined
+}
+
+/** One of `typed` and `label` must be given. Throws REQUEST_INVALID. */
+export async function pointInHistory(
+  { peer, output, signal }: { peer: Peer; output: Pick<Output, 'say'>; signal: AbortSignal },
+  name: string,
+  [flag, typed]: [flag: string, typed: string | undefined],
+  label: string | undefined,
+): Promise<Point> {
+  if (typed === undefined) return { atMs: 0, snapshot: label }
+  if (label !== undefined) throw new NodeError('REQUEST_INVALID', `give either ${flag} or --snapshot`)
+  // The operation itself reports what is wrong with the folder, and an older peer has no snapshots.
+  const all = await Array.fromAsync(peer.folders.snapshots(name, { signal })).catch(() => signal.throwIfAborted())
+  const bare = (text: string): string => text.normalize('NFC').replace(/@.*/, '')
+  const isLabel = all?.some((one) => bare(one.label) === bare(typed))
+  let atMs: number
+  try {
+    atMs = pastFlag(isLabel ? { say: () => {} } : output, flag, typed)
+  } catch (error) {
+    if (isLabel) return { atMs: 0, snapshot: typed }
+    if (!all?.length || codeOf(error) !== 'REQUEST_INVALID') throw error
+    const why = `${(error as Error).message}; no snapshot has that label either, as 'potluck folder snapshots' shows`
+    throw new NodeError('REQUEST_INVALID', why, { cause: error })
+  }
+  if (!isLabel) return { atMs, snapshot: undefined }
+  throw new NodeError(
+    'REQUEST_INVALID',
+    `'${typed}' is both a time and a snapshot; use --snapshot for the snapshot, or ${flag} ${new Date(atMs).toISOString()} for the time`,
+  )
+}

@@ -1,0 +1,72 @@
+// The snapshots of a state and their schedule: a set that only grows when states are joined. An entry is identified by its hash,
+// so no writer can alter or displace another's. src/folders/snapshots/removals.ts says which entries an admin has removed.
+import type { CID } from 'multiformats/cid'
+import { type Block, sha256Text } from '../../core/block.ts'
+import { DirectoryUpdate, type UpdateDeps } from './directories.ts'
+import type { Author } from './edits.ts'
+import { decodeState, snapshotEntries } from './encoding.ts'
+import { compareTexts } from './entries.ts'
+import { mapLimits } from './limits.ts'
+import type { Directory, Dot, Snapshot, SnapshotEntry, State, Summary } from './types.ts'
+
+const ids = new WeakMap<SnapshotEntry, string>()
+
+export function idOf(entry: SnapshotEntry): string {
+  const id = ids.get(entry) ?? sha256Text(snapshotEntries.encode(entry), 'hex').slice(0, mapLimits.snapshotIdDigits)
+  ids.set(entry, id)
+  return id
+}
+
+export function snapshotsOf({ snapshots = [] }: Pick<State, 'snapshots'>): Snapshot[] {
+  return snapshots.filter((entry) => entry.kind !== 'schedule')
+}
+
+/** Without duplicates and in the order of their IDs, so that equal sets have equal bytes. */
+function setOf(entries: readonly SnapshotEntry[]): Pick<State, 'snapshots'> {
+  const sorted = [...new Map(entries.map((entry) => [idOf(entry), entry]))].sort(([a], [b]) => compareTexts(a, b))
+  return sorted.length > 0 ? { snapshots: sorted.map(([, entry]) => entry) } : {}
+}
+
+export function withEntries({ snapshots: _, ...state }: State, entries: readonly SnapshotEntry[]): State {
+  return { ...state, ...setOf(entries) }
+}
+
+export function joinSnapshots(one: State, other: State): Pick<State, 'snapshots'> {
+  return setOf([...(other.snapshots ?? []), ...(one.snapshots ?? [])])
+}
+
+/** A new entry counts as a write, so a state that lacks it does not include this one, and cannot compact its blocks away. */
+export function addSnapshotEntry(state: State, { writer }: Author, make: (dot: Dot) => SnapshotEntry): State {
+  const count = (state.vector.get(writer) ?? 0) + 1
+  const written = { ...state, vector: new Map(state.vector).set(writer, count) }
+  return withEntries(written, [...(state.snapshots ?? []), make({ writer, count })])
+}
+
+/** The state itself if it has none of them. */
+export function withoutEntries(state: State, removed: ReadonlySet<string>): State {
+  const left = state.snapshots?.filter((entry) => !removed.has(idOf(entry)))
+  return left && left.length < state.snapshots!.length ? withEntries(state, left) : state
+}
+
+/** For a walk over the map below the state `root` that leaves out its snapshots. */
+export function currentLinksOf(root: CID, linksOf: (block: Block) => CID[]): (block: Block) => CID[] {
+  return (block) => (block.cid.equals(root) ? [decodeState(block.bytes).top?.names ?? []].flat() : linksOf(block))
+}
+
+/** Only the current content. Nodes without versions are not read, and stay shared with the folder. */
+export async function withoutVersions(
+  deps: UpdateDeps,
+  directory: Directory | undefined,
+): Promise<Directory | undefined> {
+  const hasVersions = ({ oldestMs }: Summary): boolean => oldestMs !== undefined
+  if (!directory || !hasVersions(directory)) return directory
+  const update = new DirectoryUpdate(deps, directory)
+  for await (const rows of deps.nodes.groupsWhere(directory.names, hasVersions)) {
+    for (const [name, row] of rows) {
+      const below = await withoutVersions(deps, row.below)
+      if (row.past.length > 0 || below !== row.below) update.set(name, row, { ...row, past: [], below })
+    }
+    await update.writeIfFull()
+  }
+  return await update.finish()
+}

@@ -1,0 +1,79 @@
+// The files that differ between two states of a folder. Directories with the same content are not read.
+import { type Change, changesOf, newestFirst } from '../map/changes.ts'
+import { compareTexts, isSameContent } from '../map/entries.ts'
+import type { Nodes } from '../map/nodes.ts'
+import type { Directory, Entry, Row, Snapshot } from '../map/types.ts'
+import type { Item } from '../types.ts'
+
+export type FileEntry = Entry & { item: Exclude<Item, { type: 'folder' }> }
+
+export interface Differing {
+  path: string
+  before: Row | undefined
+  now: Row | undefined
+  /** One entry for each content that only `before` has, and for each that only `now` has. */
+  gone: FileEntry[]
+  come: FileEntry[]
+}
+
+export interface Pair {
+  before: Directory | undefined
+  now: Directory | undefined
+  /** False for a directory that is to be left out. */
+  enters?: (name: string, before: Directory | undefined, now: Directory | undefined) => boolean
+}
+
+/** Some at a time, in no order. Throws what the reader of the nodes throws. */
+export async function* differingFiles(nodes: Nodes, pair: Pair, above = ''): AsyncGenerator<Differing[]> {
+  if (pair.before?.picture.equals(pair.now?.picture)) return
+  for await (const some of nodes.differences(pair.before?.names, pair.now?.names)) {
+    const all = some.map(([name, before, now]) => {
+      return { path: above + name, before, now, gone: onlyIn(before, now), come: onlyIn(now, before) }
+    })
+    yield all.filter(({ gone, come }) => gone.length + come.length > 0)
+    for (const [name, { below: before } = noRow, { below: now } = noRow] of some)
+      if ((before ?? now) && pair.enters?.(name, before, now) !== false)
+        yield* differingFiles(nodes, { ...pair, before, now }, `${above}${name}/`)
+  }
+}
+
+const noRow: Pick<Row, 'below'> = { below: undefined }
+
+export function filesOf(row: Row | undefined): FileEntry[] {
+  return (row?.live ?? []).filter((entry): entry is FileEntry => entry.item.type !== 'folder')
+}
+
+function onlyIn(row: Row | undefined, other: Row | undefined): FileEntry[] {
+  return filesOf(row).filter(
+    ({ item }, at, all) => ![...all.slice(0, at), ...filesOf(other)].some((entry) => isSameContent(entry.item, item)),
+  )
+}
+
+/** In the order of the paths. A deletion whose version has expired gets the time of the snapshot, and no machine. */
+export async function changedSinceSnapshot(
+  nodes: Nodes,
+  { top, atMs }: Snapshot,
+  now: Directory | undefined,
+): Promise<Change[]> {
+  const changes: Change[] = []
+  for await (const some of differingFiles(nodes, { before: top, now }))
+    for (const { path, before, now } of some) {
+      const what = filesOf(before).length === 0 ? 'added' : filesOf(now).length === 0 ? 'deleted' : 'changed'
+      const known = newestFirst(now ? changesOf(path, now) : [])
+      const last = known.find((change) => (change.what === 'deleted') === (what === 'deleted'))
+      changes.push({ path, atMs, machine: '', cid: undefined, sizeBytes: 0, ...last, what })
+    }
+  return changes.sort((a, b) => compareTexts(a.path, b.path))
+}
+
+/** True if `before` has content at or below a path that `now` does not have there. */
+export async function hasOtherContent(nodes: Nodes, { before, now }: Pair, names: readonly string[]): Promise<boolean> {
+  for (const [level, name] of names.entries()) {
+    const [was, is] = [await nodes.row(before?.names, name), await nodes.row(now?.names, name)]
+    if (level === names.length - 1 && onlyIn(was, is).length > 0) return true
+    ;[before, now] = [was?.below, is?.below]
+  }
+  for await (const some of differingFiles(nodes, { before, now, enters: (_, before) => before !== undefined }))
+    if (some.some(({ gone }) => gone.length > 0)) return true
+  return false
+}

@@ -1,0 +1,70 @@
+// The labels of snapshots: which ones a user may give, and how snapshots with the same label are told apart. Pure.
+import { FoldersError } from '../errors.ts'
+import { isLabel } from '../map/encoding.ts'
+import { compareTexts } from '../map/entries.ts'
+import { mapLimits } from '../map/limits.ts'
+import { idOf } from '../map/snapshots.ts'
+import type { Snapshot } from '../map/types.ts'
+
+export interface Listed {
+  /** Its label, with `@` and the start of its ID if the label alone does not identify it. */
+  name: string
+  snapshot: Snapshot
+  /** Its own ID, and those of snapshots with the same content that other machines took concurrently. */
+  ids: string[]
+}
+
+const shownDigits = 8
+
+/** Throws SNAPSHOT_INVALID. */
+export function parseLabel(typed: unknown): string {
+  const label = typeof typed === 'string' ? typed.normalize('NFC') : ''
+  if (!isLabel(label))
+    throw new FoldersError(
+      'SNAPSHOT_INVALID',
+      `a label has 1 to ${mapLimits.labelCharactersMax} characters, without '@', control characters, a leading '-' or spaces at its ends`,
+    )
+  if (/^(monthly|yearly|mass-change)-\d/.test(label))
+    throw new FoldersError('SNAPSHOT_INVALID', `labels such as '${label}' are reserved for automatic snapshots`)
+  return label
+}
+
+/** Such as `monthly-2026-12`, in UTC. */
+export function automaticLabel(kind: Exclude<Snapshot['kind'], 'named'>, nowMs: number): string {
+  const [day = '', time = ''] = new Date(nowMs).toISOString().replace(/^\+0*/, '').split('T')
+  if (kind === 'massChange') return `mass-change-${day}-${time.slice(0, 8).replaceAll(':', '')}`
+  return `${kind}-${day.slice(0, kind === 'monthly' ? -3 : -6)}`
+}
+
+/** Oldest first. Of automatic snapshots with one label, the oldest keeps it. */
+export function listed(snapshots: readonly Snapshot[]): Listed[] {
+  const inOrder = snapshots.toSorted((a, b) => a.atMs - b.atMs || compareTexts(idOf(a), idOf(b)))
+  const same = Map.groupBy(
+    inOrder,
+    ({ kind, label, atMs, top }) => `${top.picture} ${kind === 'massChange' ? atMs : label}`,
+  )
+  const all = Array.from(same.values(), (some) => ({ snapshot: some[0]!, ids: some.map(idOf) }))
+  const byLabel = Map.groupBy(all, ({ snapshot }) => snapshot.label)
+  return all.map((one) => {
+    const { label, kind } = one.snapshot
+    const rivals = byLabel.get(label)!
+    const isPlain = rivals.length === 1 || (kind !== 'named' && rivals[0] === one)
+    return { ...one, name: isPlain ? label : `${label}@${one.ids[0]!.slice(0, shownDigits)}` }
+  })
+}
+
+/** Throws SNAPSHOT_UNKNOWN, and SNAPSHOT_INVALID for an ambiguous label. */
+export function findListed<T extends Listed>(all: readonly T[], typed: string): T {
+  const name = String(typed).normalize('NFC')
+  const found = all.find(
+    (one) => one.name === name || one.ids.some((id) => `${one.snapshot.label}@${id.slice(0, shownDigits)}` === name),
+  )
+  if (found) return found
+  const rivals = all.filter(({ snapshot }) => snapshot.label === name).map((one) => one.name)
+  if (rivals.length > 0)
+    throw new FoldersError(
+      'SNAPSHOT_INVALID',
+      `several machines took a snapshot '${name}'; choose one: ${rivals.join(', ')}`,
+    )
+  throw new FoldersError('SNAPSHOT_UNKNOWN', `there is no snapshot '${name}'; 'potluck folder snapshots' lists them`)
+}

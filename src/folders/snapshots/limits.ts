@@ -1,0 +1,57 @@
+// Limits of snapshots and of the detection of mass changes, each with its reason.
+// Those that belong to the format are in src/folders/map/limits.ts.
+const hourMs = 3_600_000
+const dayMs = 24 * hourMs
+
+export const snapshotLimits = {
+  /** Each snapshot adds about 170 bytes to the block of the state, which every change rewrites. */
+  namedMax: 200,
+  monthlyMax: 120,
+  yearlyMax: 100,
+  /** Above both schedules together, since a wrong clock or a partition can add some. */
+  scheduledMax: 400,
+  /** IDs of removed snapshots that fit into a record. A machine that misses more removals brings the oldest back. */
+  removalsMax: 2_500,
+  /** The longest month and year, so that no snapshot goes early. */
+  monthMs: 31 * dayMs,
+  yearMs: 366 * dayMs,
+  /** A snapshot that is dated further ahead was taken under a wrong clock, and does not stand for its period. */
+  futureMs: dayMs,
+  /** How often the schedule is checked. */
+  upkeepMs: hourMs,
+  /** Each machine waits this long for each one that ranks before it, so that usually only one takes a scheduled snapshot. */
+  turnMs: 30_000,
+} as const
+
+export const massLimits = {
+  /** A mass change destroys this share of a folder's files, but at least `filesLeast`; `filesMost` always suffice. */
+  share: 1 / 5,
+  filesLeast: 20,
+  filesMost: 500,
+  /** In a small folder half of the files suffice, if they are this many. */
+  smallFilesLeast: 10,
+  /** Losses within this time are added up. */
+  windowMs: hourMs,
+  /** Recent states that can become the state before a mass change, and the losses that are remembered after each. */
+  checkpointsMax: 12,
+  lossesMax: 1_000,
+  /** Losses with a shorter pause between them belong to one checkpoint, for up to `checkpointMs`. */
+  pauseMs: 2_000,
+  checkpointMs: 60_000,
+  /** Between two examinations of a folder that changes continuously. */
+  examineMs: 500,
+  /** A move arrives as deletions and then additions. This is the wait for the additions of another machine. */
+  remoteQuietMs: 15_000,
+  /** A folder that never comes to rest is measured this often. */
+  measureMs: 20_000,
+  /** A large difference is measured again only after this long for each of its files, beyond `cheapFiles`. */
+  msPerFile: 2,
+  cheapFiles: 2_000,
+  /** A deleted file is no loss if a copy of it was written within this time, as by a client that moves by copying. */
+  copiedMs: dayMs,
+  /** For this long at most, further losses count towards a mass change that has been reported. */
+  continuesMs: dayMs,
+  /** The state before a mass change is kept for this long, and a folder keeps this many. */
+  keptMs: 180 * dayMs,
+  keptMax: 10,
+} as const

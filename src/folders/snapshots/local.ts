@@ -1,0 +1,75 @@
+// What only this machine keeps for mass changes, as garbage collection roots: the recent states that a mass change may have begun
+// with, and the snapshots that cannot be shared because a member is outdated or the folder has too many.
+import type { CID } from 'multiformats/cid'
+import { Block, codecs } from '../../core/block.ts'
+import type { BlockWriter } from '../../core/ports.ts'
+import { encodeState } from '../map/encoding.ts'
+import { emptyState } from '../map/join.ts'
+import { snapshotsOf, withEntries } from '../map/snapshots.ts'
+import type { Snapshot } from '../map/types.ts'
+import { readState, type StateDeps } from '../state.ts'
+import type { Stored } from './loss-window.ts'
+
+type Store = StateDeps['store']
+
+export class LocalRoots {
+  readonly #store: Store
+  readonly #snapshotsName: string
+  readonly #checkpointsPrefix: string
+
+  constructor(store: Store, folderId: string) {
+    this.#store = store
+    this.#snapshotsName = `folder-snapshots/${folderId}`
+    this.#checkpointsPrefix = `folder-recent/${folderId}/`
+  }
+
+  get hasSnapshots(): boolean {
+    return this.#store.pins.kept(this.#snapshotsName) !== undefined
+  }
+
+  async snapshots(): Promise<Snapshot[]> {
+    const cid = this.#store.pins.kept(this.#snapshotsName)
+    return cid ? await readState(this.#store, cid).then(snapshotsOf, () => []) : []
+  }
+
+  /** Their blocks must be written with `writer`, or be kept already. */
+  async keepSnapshots(
+    snapshots: readonly Snapshot[],
+    writer: BlockWriter,
+    scope: { metadataOnly: boolean },
+  ): Promise<void> {
+    if (snapshots.length === 0) return await this.#store.pins.keep(this.#snapshotsName, undefined)
+    const block = Block.of(codecs.dagCbor, encodeState(withEntries({ ...emptyState, form: 3 }, snapshots)))
+    await writer.put(block)
+    await writer.flush()
+    await this.#store.pins.keep(this.#snapshotsName, block.cid, scope)
+  }
+
+  /** Oldest first. */
+  async checkpoints(): Promise<Stored[]> {
+    const found: Stored[] = []
+    for (const name of this.#store.pins.names(this.#checkpointsPrefix)) {
+      const cid = this.#store.pins.kept(name)!
+      const state = await readState(this.#store, cid).catch(() => undefined)
+      if (state) found.push({ cid, state })
+    }
+    const writesIn = ({ state }: Stored): number => state.vector.values().reduce((sum, count) => sum + count, 0)
+    return found.sort((a, b) => writesIn(a) - writesIn(b))
+  }
+
+  /** Only their file lists are kept. The folder's versions keep the content. */
+  async keepCheckpoints(cids: readonly CID[]): Promise<void> {
+    const { pins } = this.#store
+    const wanted = new Map(cids.map((cid) => [this.#checkpointsPrefix + cid, cid]))
+    const present = new Set(pins.names(this.#checkpointsPrefix))
+    await Promise.all([
+      ...[...wanted].flatMap(([name, cid]) => (present.has(name) ? [] : pins.keep(name, cid, { metadataOnly: true }))),
+      ...[...present].flatMap((name) => (wanted.has(name) ? [] : pins.keep(name, undefined))),
+    ])
+  }
+
+  async drop(): Promise<void> {
+    await this.keepCheckpoints([])
+    if (this.hasSnapshots) await this.#store.pins.keep(this.#snapshotsName, undefined)
+  }
+}

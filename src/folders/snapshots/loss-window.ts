@@ -1,0 +1,93 @@
+// The recent losses of a folder, each with a state from before it. Decides which of those states a mass change began with.
+// Pure; times are monotonic.
+import type { CID } from 'multiformats/cid'
+import { hasSeen } from '../map/entries.ts'
+import type { Dot, State } from '../map/types.ts'
+import { massLimits } from './limits.ts'
+import { massThreshold } from './losses.ts'
+
+export interface Stored {
+  cid: CID
+  state: State
+}
+
+export interface Checkpoint extends Stored {
+  /** When the first and the last loss after it were noticed. */
+  firstMs: number
+  lastMs: number
+  /** The writes whose content has left its path since, up to the next checkpoint. */
+  lost: Dot[]
+}
+
+const filesIn = ({ state }: Stored): number => state.top?.files ?? 0
+
+export class LossWindow {
+  checkpoints: Checkpoint[] = []
+
+  /** `before`: the state in which these writes were still current. */
+  add(before: Stored, lost: readonly Dot[], nowMs: number): void {
+    const last = this.checkpoints.at(-1)
+    const continues =
+      last &&
+      nowMs - last.lastMs < massLimits.pauseMs &&
+      nowMs - last.firstMs < massLimits.checkpointMs &&
+      filesIn(before) <= filesIn(last)
+    if (!continues) this.checkpoints.push({ ...before, firstMs: nowMs, lastMs: nowMs, lost: [] })
+    const newest = this.checkpoints.at(-1)!
+    extend(newest, { lastMs: nowMs, lost: lost.filter((dot) => hasSeen(newest.state.vector, dot)) })
+    if (this.checkpoints.length > massLimits.checkpointsMax) this.#thin()
+  }
+
+  get losses(): number {
+    return this.checkpoints.reduce((sum, { lost }) => sum + lost.length, 0)
+  }
+
+  expire(nowMs: number): void {
+    this.checkpoints = this.checkpoints.filter(({ lastMs }) => nowMs - lastMs < massLimits.windowMs)
+  }
+
+  /** Forgets the losses that have turned out to be moves. */
+  retain(isLost: (dot: Dot) => boolean): void {
+    for (const checkpoint of this.checkpoints) checkpoint.lost = checkpoint.lost.filter(isLost)
+    this.checkpoints = this.checkpoints.filter(({ lost }) => lost.length > 0)
+  }
+
+  /** The state that has lost the most files, if they may be a mass change. A few losses long before the rest are ordinary edits. */
+  get start(): Checkpoint | undefined {
+    const all = this.checkpoints
+    const scores = all.map(({ state }, at) =>
+      all.slice(at).reduce((sum, { lost }) => sum + lost.filter((dot) => hasSeen(state.vector, dot)).length, 0),
+    )
+    const best = Math.max(...scores)
+    const pauses = all.map((_, at) => this.#pauseBefore(at))
+    const isStart = (one: Checkpoint, at: number): boolean => {
+      const isApart = pauses[at]! > 4 * Math.max(0, ...pauses.slice(at + 1))
+      const leastScore = isApart ? best - Math.max(2, best / 10) : best
+      return scores[at]! >= Math.max(leastScore, massThreshold(filesIn(one)))
+    }
+    return all.findLast(isStart)
+  }
+
+  #pauseBefore(at: number): number {
+    return at === 0 ? 0 : this.checkpoints[at]!.firstMs - this.checkpoints[at - 1]!.lastMs
+  }
+
+  /** A mass change begins after a pause or after files were added, so those checkpoints are the last to go. */
+  #thin(): void {
+    const all = this.checkpoints
+    const weightOf = (at: number): number => {
+      const [before, one] = [all[at - 1]!, all[at]!]
+      if (one.lastMs - before.firstMs > massLimits.windowMs / 4) return Number.POSITIVE_INFINITY
+      return this.#pauseBefore(at) + massLimits.checkpointMs * Math.max(0, filesIn(one) - filesIn(before))
+    }
+    const weights = all.slice(1, -1).map((_, at) => weightOf(at + 1))
+    const at = weights.indexOf(Math.min(...weights)) + 1
+    if (Number.isFinite(weights[at - 1])) extend(all[at - 1]!, all.splice(at, 1)[0]!)
+    else all.shift()
+  }
+}
+
+function extend(checkpoint: Checkpoint, { lastMs, lost }: Pick<Checkpoint, 'lastMs' | 'lost'>): void {
+  checkpoint.lastMs = lastMs
+  checkpoint.lost = [...checkpoint.lost, ...lost].slice(0, massLimits.lossesMax)
+}

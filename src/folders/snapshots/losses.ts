@@ -1,0 +1,126 @@
+// Counts the files that were deleted or rewritten between two states. Content that has only moved is no loss.
+import type { Abortable } from '../../base/abort.ts'
+import { Breaks } from '../../base/breaks.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Random } from '../../base/random.ts'
+import { BlockIndex } from '../../core/block-index.ts'
+import { isSameContent, isSameDot, machineOf } from '../map/entries.ts'
+import type { Nodes } from '../map/nodes.ts'
+import type { Directory, Dot, Loss, Row, Summary, Version } from '../map/types.ts'
+import { type Differing, differingFiles, type FileEntry, filesOf, type Pair } from './compare.ts'
+import { massLimits } from './limits.ts'
+
+export interface LossesDeps {
+  nodes: Nodes
+  clock: Clock
+  random: Random
+}
+
+export interface Measured extends Loss {
+  /** Files whose content is under another name now, and those that a restore has brought back. */
+  moved: number
+  restored: number
+  /** The writer that caused most losses. */
+  writer: string
+  /** When the first loss happened, by its writer's clock. Undefined if no version tells. */
+  firstMs: number | undefined
+}
+
+interface Measuring extends Abortable {
+  /** Which losses count. `version` is undefined if it has expired or was purged. Default: all. */
+  counts?: (version: Version | undefined, file: Differing) => boolean
+  /** Files of `before` that are still there excuse a deletion of the same content, if they were written after this time. */
+  copiedSinceMs?: number | undefined
+}
+
+export const lostOf = ({ deleted, rewritten }: Loss): number => deleted + rewritten
+
+/** How many lost files make a mass change in a folder of this size. Pure. */
+export function massThreshold(files: number): number {
+  const { share, filesLeast, filesMost, smallFilesLeast } = massLimits
+  const ofLarge = Math.min(filesMost, Math.max(filesLeast, Math.ceil(files * share)))
+  return Math.min(ofLarge, Math.max(smallFilesLeast, Math.ceil(files / 2)))
+}
+
+/** Git packs and deletes its own files in bulk. */
+const isWatched = (name: string): boolean => name !== '.git'
+
+function versionOf({ dot }: FileEntry, row: Row | undefined): Version | undefined {
+  return row?.past.find((version) => isSameDot(version.dot, dot))
+}
+
+/** The versions of files that were replaced, deleted or moved. Cheap for additions. */
+export async function endedBetween(nodes: Nodes, { before, now }: Pair): Promise<Version[]> {
+  const ended: Version[] = []
+  const enters: Pair['enters'] = (name, before, now) =>
+    isWatched(name) && !!before?.files && now?.oldestMs !== undefined
+  if (!enters('', before, now)) return ended
+  for await (const some of differingFiles(nodes, { before, now, enters })) {
+    for (const { gone, now } of some) ended.push(...gone.flatMap((entry) => versionOf(entry, now) ?? []))
+    if (ended.length >= massLimits.lossesMax) break
+  }
+  return ended
+}
+
+/** Throws what the reader of the nodes throws. */
+export async function measureLoss(deps: LossesDeps, { before, now }: Pair, how: Measuring = {}): Promise<Measured> {
+  const { nodes, clock, random } = deps
+  const breaks = new Breaks(clock)
+  const pair = { before, now, enters: isWatched }
+  const gained = new BlockIndex(random)
+  const found = { deleted: 0, rewritten: 0, added: 0, moved: 0, restored: 0, firstMs: undefined as number | undefined }
+  for await (const some of differingFiles(nodes, pair)) {
+    await breaks.due(how)
+    for (const { come, before } of some)
+      for (const { item, dot } of come) {
+        gained.set(item.cid, (gained.get(item.cid) ?? 0) + 1)
+        found.added += Number(filesOf(before).length === 0)
+        found.restored += Number(isRestore(dot) && !!before?.past.some((version) => isSameContent(version.item, item)))
+      }
+  }
+  const copies = new BlockIndex(random)
+  if (how.copiedSinceMs !== undefined) await countWritten(nodes, now, how.copiedSinceMs, copies)
+  const writers = new Map<string, number>()
+  for await (const some of differingFiles(nodes, pair)) {
+    await breaks.due(how)
+    for (const file of some)
+      for (const entry of file.gone) {
+        const [version, isDeleted] = [versionOf(entry, file.now), filesOf(file.now).length === 0]
+        const isCopied = isDeleted && take(copies, entry)
+        if (take(gained, entry) || isCopied) found.moved++
+        else if (how.counts?.(version, file) !== false) {
+          found[isDeleted ? 'deleted' : 'rewritten']++
+          if (!version?.by) continue
+          found.firstMs = Math.min(found.firstMs ?? version.untilMs, version.untilMs)
+          writers.set(version.by.writer, (writers.get(version.by.writer) ?? 0) + 1)
+        }
+      }
+  }
+  const [writer = ''] = [...writers].sort(([, a], [, b]) => b - a)[0] ?? []
+  return { ...found, added: Math.max(0, found.added - found.moved), writer, machine: machineOf({ writer }) }
+}
+
+/** Restores have a writer of their own, which they share with other changes that need no disk. */
+const isRestore = ({ writer }: Dot): boolean => /r(-\d+)?$/.test(writer)
+
+function take(counts: BlockIndex, { item }: FileEntry): boolean {
+  const left = counts.get(item.cid) ?? 0
+  if (left > 0) counts.set(item.cid, left - 1)
+  return left > 0
+}
+
+async function countWritten(
+  nodes: Nodes,
+  directory: Directory | undefined,
+  sinceMs: number,
+  counts: BlockIndex,
+): Promise<void> {
+  const isRecent = ({ latestMs }: Summary): boolean => latestMs >= sinceMs
+  if (!directory?.files || !isRecent(directory)) return
+  for await (const rows of nodes.groupsWhere(directory.names, isRecent))
+    for (const [, row] of rows) {
+      for (const { item, atMs } of filesOf(row))
+        if (atMs >= sinceMs) counts.set(item.cid, (counts.get(item.cid) ?? 0) + 1)
+      await countWritten(nodes, row.below, sinceMs, counts)
+    }
+}

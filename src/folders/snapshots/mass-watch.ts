@@ -1,0 +1,258 @@
+// Watches a folder for mass deletions and rewrites, and keeps the state before one. It compares successive states, so it sees
+// changes from disks, S3, WebDAV and other machines alike, and it needs no correct clock for those made here.
+import { Turns } from '../../base/turns.ts'
+import type { StepResult, Worker } from '../../base/worker.ts'
+import { hasSeen, keyOfDot } from '../map/entries.ts'
+import { includes } from '../map/join.ts'
+import type { Put } from '../map/put.ts'
+import { idOf, snapshotsOf } from '../map/snapshots.ts'
+import type { State, Vector, Version } from '../map/types.ts'
+import { isOwnWriter } from '../writers.ts'
+import { type Differing, filesOf } from './compare.ts'
+import { massLimits } from './limits.ts'
+import { type Checkpoint, LossWindow, type Stored } from './loss-window.ts'
+import { endedBetween, lostOf, type Measured, massThreshold, measureLoss } from './losses.ts'
+import type { MassReports, Report } from './reports.ts'
+import type { FolderSnapshots } from './snapshots.ts'
+import type { SnapshotsDeps, SnapshotsFolder } from './types.ts'
+
+const filesIn = ({ state }: Stored): number => state.top?.files ?? 0
+const massIds = (state: State): string[] =>
+  snapshotsOf(state).flatMap((one) => (one.kind === 'massChange' ? idOf(one) : []))
+
+export class MassWatch implements Worker, AsyncDisposable {
+  readonly name: string
+  readonly #deps: SnapshotsDeps
+  readonly #folder: SnapshotsFolder
+  readonly #snapshots: FolderSnapshots
+  readonly #reports: MassReports
+  readonly #turns = new Turns()
+  readonly #window = new LossWindow()
+  /** The last state that was examined, and those that wait for it. */
+  #states: Stored[]
+  #isLoaded = false
+  /** Writes that this has seen are in the snapshot of a mass change that may still go on. Times are monotonic. */
+  #reported: { vector: Vector; sinceMs: number; lastMs: number } | undefined
+  /** The last measurement of losses that may still turn out to be a move. */
+  #suspicion: { atMs: number; moved: number; isOwn: boolean } | undefined
+  #hasNewLosses = false
+  /** The state in which a mass change was undone. Undoing rewrites as many files, so only later losses count. */
+  #undone: Stored | undefined
+  #changedMs = Number.NEGATIVE_INFINITY
+  #examinedMs = Number.NEGATIVE_INFINITY
+  #isWaiting = false
+  #wake = (): void => {}
+
+  constructor(
+    deps: SnapshotsDeps,
+    folder: SnapshotsFolder,
+    parts: { snapshots: FolderSnapshots; reports: MassReports },
+  ) {
+    this.name = `mass changes of folder ${folder.options.name}`
+    this.#deps = deps
+    this.#folder = folder
+    this.#snapshots = parts.snapshots
+    this.#reports = parts.reports
+    const { cid, state } = folder.state
+    this.#states = cid ? [{ cid, state }] : []
+    if (!folder.options.isView && !folder.options.isPaused) folder.state.onChange(() => this.#noteChange())
+    parts.reports.onUndone = (stored) => {
+      this.#undone = stored
+    }
+  }
+
+  onWork(wake: () => void): void {
+    this.#wake = wake
+  }
+
+  status(): string {
+    return this.#suspicion
+      ? 'checks whether many deleted files were only moved'
+      : 'watches for mass deletions and rewrites'
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { clock } = this.#deps
+    const pauseMs = this.#examinedMs + massLimits.examineMs - clock.monotonicMs()
+    this.#isWaiting = pauseMs > 0
+    if (this.#isWaiting) return { next: 'later', delayMs: pauseMs }
+    const isResting = clock.monotonicMs() - this.#changedMs >= massLimits.pauseMs
+    if (isResting) await this.#reports.current({ signal })
+    await this.check(signal)
+    const isBusy = this.#suspicion || (!isResting && !this.#snapshots.isEmpty)
+    const idleMs = this.#window.checkpoints.length > 0 ? massLimits.windowMs / 4 : massLimits.continuesMs
+    return { next: 'later', delayMs: isBusy ? massLimits.pauseMs : idleMs }
+  }
+
+  /** Examines the changes so far. `isComplete`: the disk has just been scanned, so no move of this machine is half done. */
+  check(signal: AbortSignal, { isComplete = false } = {}): Promise<void> {
+    return this.#turns.run(async () => {
+      if (!this.#isLoaded) await this.#load()
+      await this.#examine()
+      await this.#judge(signal, isComplete)
+      await this.#keepCheckpoints()
+    })
+  }
+
+  /** The next process goes on from the checkpoints. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#turns.run(async () => (this.#isLoaded ? await this.#examine() : undefined)).catch(() => {})
+  }
+
+  /** Of the states that wait, only the latest and those that end a run of additions matter. */
+  #noteChange(): void {
+    const { cid, state } = this.#folder.state
+    const [now, states] = [{ cid: cid!, state }, this.#states]
+    const [before, last] = states.slice(-2)
+    const isPeak = last && filesIn(last) > filesIn(before!) && filesIn(now) <= filesIn(last)
+    if (last && (!isPeak || states.length > massLimits.checkpointsMax)) states.pop()
+    states.push(now)
+    this.#changedMs = this.#deps.clock.monotonicMs()
+    if (!this.#isWaiting) this.#wake()
+  }
+
+  async #load(): Promise<void> {
+    const { clock } = this.#deps
+    const [opened] = this.#states
+    const isRecent = ({ kept }: Report): boolean =>
+      Math.abs(clock.nowMs() - kept.snapshot.atMs) < massLimits.continuesMs
+    if (opened && (await this.#reports.current()).some(isRecent)) this.#noteReported(opened.state.vector)
+    const kept = await this.#snapshots.local.checkpoints()
+    this.#states.unshift(...kept.filter(({ state }) => opened && includes(opened.state, state)))
+    this.#isLoaded = true
+  }
+
+  async #examine(): Promise<void> {
+    const { clock } = this.#deps
+    const undone = this.#undone
+    const states = undone
+      ? [undone, ...this.#states.filter(({ state }) => includes(state, undone.state))]
+      : this.#states
+    if (undone) [this.#window.checkpoints, this.#undone] = [[], undefined]
+    this.#states = states.slice(-1)
+    if (states.length > 1) this.#examinedMs = clock.monotonicMs()
+    this.#window.expire(clock.monotonicMs())
+    if (this.#reported && !(this.#continues(this.#reported) && (await this.#reports.hasOpen())))
+      this.#reported = undefined
+    for (const [at, now] of states.slice(1).entries()) await this.#compare(states[at]!, now.state)
+    await this.#keepCheckpoints()
+  }
+
+  async #compare(before: Stored, now: State): Promise<void> {
+    const nowMs = this.#deps.clock.monotonicMs()
+    const known = massIds(before.state)
+    if (massIds(now).some((id) => !known.includes(id))) this.#noteReported(before.state.vector)
+    if (isPurge(before.state, now) && this.#window.losses < massLimits.smallFilesLeast) this.#window.checkpoints = []
+    // The earlier state may have been collected.
+    const ended = await endedBetween(this.#folder.state.nodes, { before: before.state.top, now: now.top }).catch(
+      () => [],
+    )
+    if (this.#reported && ended.some((version) => this.#isReported(version))) this.#reported.lastMs = nowMs
+    const lost = ended.filter((version) => this.#counts(version)).map(({ dot }) => dot)
+    if (lost.length === 0) return
+    this.#window.add(before, lost, nowMs)
+    this.#hasNewLosses = true
+  }
+
+  async #judge(signal: AbortSignal, isComplete: boolean): Promise<void> {
+    if (this.#hasNewLosses && this.#window.start) await this.#reports.current({ signal })
+    if (this.#undone) await this.#examine()
+    const start = this.#hasNewLosses || this.#suspicion ? this.#window.start : undefined
+    if (!start) this.#suspicion = undefined
+    this.#hasNewLosses = false
+    const last = this.#suspicion
+    const isOver = (isOwn: boolean): boolean => (isComplete && isOwn) || this.#isAtRest(isOwn)
+    const nowMs = this.#deps.clock.monotonicMs()
+    const isLate = last !== undefined && nowMs - last.atMs >= massLimits.measureMs
+    if (!start || (last && !isLate && !isOver(last.isOwn))) return
+    // Set first, so that a failure is retried.
+    this.#suspicion = last ?? { atMs: nowMs, moved: 0, isOwn: true }
+    if (!last) await this.#snapshots.removals.refresh({ signal }).catch(() => signal.throwIfAborted())
+    const { loss, purged, lost } = await this.#measure(start, signal)
+    const threshold = massThreshold(filesIn(start))
+    if (lostOf(loss) - loss.restored < threshold) {
+      this.#window.retain(
+        (dot) => !hasSeen(start.state.vector, dot) || (loss.restored === 0 && lost.has(keyOfDot(dot))),
+      )
+      this.#suspicion = undefined
+      return
+    }
+    const isOwn = isOwnWriter(this.#folder.options, loss.writer)
+    const isNoMove = loss.rewritten + Math.min(loss.deleted, loss.added) >= threshold
+    const hasStalled = isLate && loss.moved <= last.moved && !(isOwn && this.#isDiskBusy)
+    this.#suspicion = { atMs: nowMs, moved: loss.moved, isOwn }
+    // The author has the first turn, so that a change usually gets one snapshot.
+    if (!((isNoMove && (isOwn || last)) || isOver(isOwn) || hasStalled)) return
+    const { deleted, rewritten, added, machine, firstMs = 0 } = loss
+    const facts = { loss: { deleted, rewritten, added, machine }, atMs: firstMs, purged }
+    await this.#snapshots.keepBefore(start.state, facts, { signal })
+    this.#deps.log.warn(
+      `${lostOf(loss)} files of the folder '${this.#folder.options.name}' were deleted or rewritten; 'potluck folder status' shows how to undo that`,
+    )
+    await this.#examine()
+    this.#noteReported(start.state.vector)
+  }
+
+  async #measure(
+    start: Checkpoint,
+    signal: AbortSignal,
+  ): Promise<{ loss: Measured; purged: Put[]; lost: Set<string> }> {
+    const { nodes, state } = this.#folder.state
+    const [purged, lost] = [[] as Put[], new Set<string>()]
+    const counts = (version: Version | undefined, { path, now }: Differing): boolean => {
+      if (!version && now?.purged.length) purged.push({ names: path.split('/'), item: filesOf(now)[0]?.item })
+      const isCounted = version !== undefined && this.#counts(version)
+      if (isCounted && lost.size < massLimits.lossesMax) lost.add(keyOfDot(version.dot))
+      return isCounted
+    }
+    const how = { counts, signal, copiedSinceMs: this.#deps.clock.nowMs() - massLimits.copiedMs }
+    const loss = await measureLoss({ ...this.#deps, nodes }, { before: start.state.top, now: state.top }, how)
+    return { loss, purged, lost }
+  }
+
+  /** A backlog of another machine's changes is not judged here: it may be weeks of ordinary work, or have been dismissed. */
+  #counts(version: Version): boolean {
+    const { by, untilMs } = version
+    if (!by || this.#isReported(version)) return false
+    if (isOwnWriter(this.#folder.options, by.writer)) return true
+    const [nowMs, { dismissedMs }] = [this.#deps.clock.nowMs(), this.#snapshots.removals]
+    const isNear = (atMs: number): boolean => Math.abs(nowMs - atMs) < massLimits.windowMs
+    return isNear(untilMs) && !(isNear(dismissedMs) && untilMs <= dismissedMs)
+  }
+
+  #isReported({ dot }: Version): boolean {
+    return this.#reported !== undefined && hasSeen(this.#reported.vector, dot)
+  }
+
+  #noteReported(vector: Vector): void {
+    const nowMs = this.#deps.clock.monotonicMs()
+    this.#reported = { vector, sinceMs: nowMs, lastMs: nowMs }
+    this.#window.checkpoints = []
+    this.#suspicion = undefined
+  }
+
+  #continues({ sinceMs, lastMs }: { sinceMs: number; lastMs: number }): boolean {
+    const nowMs = this.#deps.clock.monotonicMs()
+    return nowMs - lastMs < massLimits.windowMs && nowMs - sinceMs < massLimits.continuesMs
+  }
+
+  get #isDiskBusy(): boolean {
+    const { state, pending } = this.#folder.disk.status()
+    return state === 'scanning' || Boolean(pending)
+  }
+
+  #isAtRest(isOwn: boolean): boolean {
+    const quietMs = this.#deps.clock.monotonicMs() - this.#changedMs
+    return isOwn ? quietMs >= massLimits.pauseMs && !this.#isDiskBusy : quietMs >= massLimits.remoteQuietMs
+  }
+
+  #keepCheckpoints(): Promise<void> {
+    return this.#snapshots.local.keepCheckpoints(this.#window.checkpoints.map(({ cid }) => cid))
+  }
+}
+
+/** A purge changes rows without a write. Checkpoints would keep the index blocks of what it removes. */
+function isPurge(before: State, now: State): boolean {
+  const isSameOtherwise = before.form === now.form && before.forgottenMs === now.forgottenMs && includes(before, now)
+  return isSameOtherwise && !before.top?.names.equals(now.top?.names)
+}

@@ -1,0 +1,137 @@
+// The mass changes of a folder that have been neither undone nor dismissed. Each is measured against the present state, so that
+// its report grows while it goes on and ends when the files are back.
+import type { Abortable } from '../../base/abort.ts'
+import { Turns } from '../../base/turns.ts'
+import type { Loss } from '../map/types.ts'
+import { massLimits } from './limits.ts'
+import type { Stored } from './loss-window.ts'
+import { lostOf, type Measured, massThreshold, measureLoss } from './losses.ts'
+import { type FolderSnapshots, isMassChange, type Kept } from './snapshots.ts'
+import type { SnapshotsDeps, SnapshotsFolder } from './types.ts'
+
+export interface Report {
+  kept: Kept
+  loss: Loss
+  /** Restoring the deleted files undoes it, and leaves later work alone. */
+  isDeletion: boolean
+}
+
+export class MassReports {
+  readonly #deps: SnapshotsDeps
+  readonly #folder: SnapshotsFolder
+  readonly #snapshots: FolderSnapshots
+  readonly #turns = new Turns()
+  /** By ID of the snapshot: the last measurement, the content that it was made against, and when the next one is allowed. */
+  readonly #measured = new Map<string, { loss: Measured; picture: string; nextMs: number }>()
+  /** Pairs of snapshots of which the later does not have all files of the earlier. */
+  readonly #distinct = new Set<string>()
+  /** Hears of the state in which a mass change was found undone. */
+  onUndone = (_: Stored): void => {}
+
+  constructor(deps: SnapshotsDeps, folder: SnapshotsFolder, snapshots: FolderSnapshots) {
+    this.#deps = deps
+    this.#folder = folder
+    this.#snapshots = snapshots
+  }
+
+  /** Oldest first. Without `isFresh`, the counts of a large change may be some seconds or minutes old. */
+  current(options: Abortable & { isFresh?: boolean } = {}): Promise<Report[]> {
+    return this.#turns.run(async () => {
+      const open = this.#snapshots.isEmpty ? [] : (await this.#snapshots.list()).filter((one) => this.#isOpen(one))
+      for (const id of this.#measured.keys()) if (!open.some(({ ids }) => ids[0] === id)) this.#measured.delete(id)
+      const reports: Report[] = []
+      for (const [at, kept] of open.entries())
+        if (await this.#isSuperseded(kept, open.slice(at + 1), options)) await this.#markUndone(kept)
+        else reports.push(...(await this.#report(kept, options)))
+      return reports
+    })
+  }
+
+  async hasOpen(): Promise<boolean> {
+    return (await this.#snapshots.list()).some((one) => this.#isOpen(one))
+  }
+
+  /** Dismisses the mass changes that have lost nothing outside a path whose versions an admin has just purged. */
+  async dismissWithin(names: readonly string[], options: Abortable): Promise<void> {
+    const { nodes, state } = this.#folder.state
+    const within = names.map((name) => `${name}/`).join('')
+    const purged: Kept[] = []
+    for (const kept of (await this.#snapshots.list()).filter(isMassChange)) {
+      let inside = 0
+      const counts = (_: unknown, { path }: { path: string }): boolean => {
+        inside += Number(`${path}/`.startsWith(within))
+        return true
+      }
+      const { top } = await this.#snapshots.open(kept.name, options)
+      const loss = await measureLoss({ ...this.#deps, nodes }, { before: top, now: state.top }, { ...options, counts })
+      if (inside > 0 && inside === lostOf(loss)) purged.push(kept)
+    }
+    await this.#snapshots.remove(purged, options)
+  }
+
+  #isOpen(kept: Kept): boolean {
+    return (
+      isMassChange(kept) &&
+      !this.#snapshots.removals.observed.some(({ id, isUndone }) => isUndone && kept.ids.includes(id))
+    )
+  }
+
+  /** True if a later mass change began with the same files, so that this one was undone before, perhaps unnoticed here. */
+  async #isSuperseded({ snapshot, ids }: Kept, later: readonly Kept[], options: Abortable): Promise<boolean> {
+    const deps = { ...this.#deps, nodes: this.#folder.state.nodes }
+    for (const other of later) {
+      const key = `${ids[0]} ${other.ids[0]}`
+      if (this.#distinct.has(key)) continue
+      const pair = { before: snapshot.top, now: other.snapshot.top }
+      const loss = await measureLoss(deps, pair, options).catch(() => void options.signal?.throwIfAborted())
+      if (loss && lostOf(loss) === 0) return true
+      if (loss) this.#distinct.add(key)
+    }
+    return false
+  }
+
+  #markUndone({ ids }: Kept): Promise<void> {
+    const sinceMs = Math.ceil(this.#deps.pins.passed.elapsedAtMostMs)
+    return this.#snapshots.removals.observe((observed) => [
+      ...observed.filter(({ id }) => !ids.includes(id)),
+      ...ids.map((id) => ({ id, sinceMs, ...observed.find((one) => one.id === id), isUndone: true })),
+    ])
+  }
+
+  async #report(kept: Kept, options: Abortable & { isFresh?: boolean }): Promise<Report[]> {
+    const { snapshot } = kept
+    const { cid, state } = this.#folder.state
+    if (snapshot.kind !== 'massChange') return []
+    const threshold = massThreshold(snapshot.top.files)
+    const now = await this.#measure(kept, options).catch(() => void options.signal?.throwIfAborted())
+    if (now && lostOf(now) < threshold / 2) {
+      await this.#markUndone(kept)
+      this.onUndone({ cid: cid!, state })
+      return []
+    }
+    const first = snapshot.loss
+    const loss = { ...(now ?? first), machine: first.machine }
+    const isDeletion =
+      first.rewritten + first.added === 0 && loss.rewritten + Math.min(loss.added, loss.deleted) < threshold
+    return [{ kept, loss, isDeletion }]
+  }
+
+  async #measure(
+    { name, snapshot, ids }: Kept,
+    { isFresh, signal }: Abortable & { isFresh?: boolean },
+  ): Promise<Measured> {
+    const { clock } = this.#deps
+    const { nodes, state } = this.#folder.state
+    const [last, picture] = [this.#measured.get(ids[0]!), `${state.top?.picture}`]
+    const isRestored = snapshot.top.picture.equals(state.top?.picture)
+    if (last && (last.picture === picture || (!isFresh && !isRestored && clock.monotonicMs() < last.nextMs)))
+      return last.loss
+    // An open folder gets the file lists of its snapshots in the background.
+    if (this.#folder.options.isView) await this.#snapshots.open(name, { signal })
+    const loss = await measureLoss({ ...this.#deps, nodes }, { before: snapshot.top, now: state.top }, { signal })
+    const files = lostOf(loss) + loss.moved + loss.added
+    const nextMs = clock.monotonicMs() + Math.max(0, files - massLimits.cheapFiles) * massLimits.msPerFile
+    this.#measured.set(ids[0]!, { loss, picture, nextMs })
+    return loss
+  }
+}

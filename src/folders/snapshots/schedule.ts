@@ -1,0 +1,50 @@
+// Which scheduled snapshots are due, and which automatic ones have expired. The wall clock only decides when one is taken and
+// what it is called; expiry goes by ages that this machine has measured itself. Pure.
+import type { Schedule, SnapshotEntry, State } from '../map/types.ts'
+import { automaticLabel, type Listed } from './labels.ts'
+import { massLimits, snapshotLimits } from './limits.ts'
+
+export type Counts = Pick<Schedule, 'monthly' | 'yearly'>
+export const periods = ['monthly', 'yearly'] as const
+export type Period = (typeof periods)[number]
+
+const isSchedule = (entry: SnapshotEntry): entry is Schedule => entry.kind === 'schedule'
+
+export function schedulesOf({ snapshots = [] }: Pick<State, 'snapshots'>): Schedule[] {
+  return snapshots.filter(isSchedule)
+}
+
+/** The highest counts apply, so only the removal of an entry lowers them. Undefined if none was ever set. */
+export function scheduleOf(state: Pick<State, 'snapshots'>): Counts | undefined {
+  const all = schedulesOf(state)
+  if (all.length === 0) return undefined
+  const highest = (period: Period): number => Math.max(...all.map((one) => one[period]))
+  return { monthly: highest('monthly'), yearly: highest('yearly') }
+}
+
+export function duePeriods(all: readonly Listed[], schedule: Counts | undefined, nowMs: number): Period[] {
+  const scheduled = all.map(({ snapshot }) => snapshot).filter(({ kind }) => kind === 'monthly' || kind === 'yearly')
+  if (!schedule || scheduled.length >= snapshotLimits.scheduledMax) return []
+  const has = (period: Period): boolean =>
+    scheduled.some(
+      ({ label, atMs }) => label === automaticLabel(period, nowMs) && atMs <= nowMs + snapshotLimits.futureMs,
+    )
+  return periods.filter((period) => schedule[period] > 0 && !has(period))
+}
+
+/** With a count of N, a snapshot expires once it is N periods old and N newer ones exist. */
+export function expired(
+  all: readonly Listed[],
+  schedule: Counts | undefined,
+  ageMs: (one: Listed) => number,
+): Listed[] {
+  const ofKind = (kind: string): Listed[] => all.filter(({ snapshot }) => snapshot.kind === kind)
+  const gone = ofKind('massChange').filter((one) => ageMs(one) >= massLimits.keptMs)
+  for (const period of schedule ? periods : []) {
+    const count = schedule![period]
+    const leastMs = count * (period === 'monthly' ? snapshotLimits.monthMs : snapshotLimits.yearMs)
+    const newestFirst = ofKind(period).sort((a, b) => ageMs(a) - ageMs(b) || b.snapshot.atMs - a.snapshot.atMs)
+    gone.push(...newestFirst.slice(count).filter((one) => ageMs(one) >= leastMs))
+  }
+  return gone
+}

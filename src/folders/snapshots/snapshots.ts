@@ -1,0 +1,221 @@
+// The snapshots of one open folder: listing, taking and removing them, and setting their schedule.
+// Callers check that this machine may write to the folder.
+import type { Abortable } from '../../base/abort.ts'
+import { codeOf } from '../../base/errors.ts'
+import { equalRights, requireRight } from '../../core/rights.ts'
+import { FoldersError } from '../errors.ts'
+import { fetchMap } from '../map/fetch.ts'
+import { upgradeState } from '../map/join.ts'
+import { type Put, putState } from '../map/put.ts'
+import { addSnapshotEntry, idOf, snapshotsOf, withoutEntries, withoutVersions } from '../map/snapshots.ts'
+import type { Dot, Loss, Snapshot, State } from '../map/types.ts'
+import { hasOtherContent } from './compare.ts'
+import { automaticLabel, findListed, type Listed, listed, parseLabel } from './labels.ts'
+import { massLimits, snapshotLimits } from './limits.ts'
+import { LocalRoots } from './local.ts'
+import { Removals } from './removals.ts'
+import { type Counts, duePeriods, periods, scheduleOf, schedulesOf } from './schedule.ts'
+import type { SnapshotsDeps, SnapshotsFolder } from './types.ts'
+
+/** `isLocal`: only this machine keeps it. */
+export type Kept = Listed & { isLocal: boolean }
+
+export class FolderSnapshots {
+  readonly removals: Removals
+  readonly local: LocalRoots
+  readonly #deps: SnapshotsDeps
+  readonly #folder: SnapshotsFolder
+
+  constructor(deps: SnapshotsDeps, folder: SnapshotsFolder) {
+    this.#deps = deps
+    this.#folder = folder
+    this.removals = new Removals(deps, folder)
+    this.local = new LocalRoots(deps.store, folder.options.id)
+  }
+
+  /** Undefined if none was ever set. */
+  get schedule(): Counts | undefined {
+    return scheduleOf(this.#current)
+  }
+
+  get isEmpty(): boolean {
+    return !this.#folder.state.state.snapshots && !this.local.hasSnapshots
+  }
+
+  get #current(): State {
+    return withoutEntries(this.#folder.state.state, this.removals.removed)
+  }
+
+  /** Oldest first. */
+  async list(): Promise<Kept[]> {
+    const local = await this.local.snapshots()
+    const all = listed([...snapshotsOf(this.#current), ...local])
+    return all.map((one) => ({ ...one, isLocal: one.ids.every((id) => local.some((own) => idOf(own) === id)) }))
+  }
+
+  /** With its file list fetched. Throws SNAPSHOT_UNKNOWN, SNAPSHOT_INVALID and what fetching throws. */
+  async open(name: string, options: Abortable): Promise<Snapshot> {
+    const { snapshot } = findListed(await this.list(), name)
+    const { state } = this.#folder
+    await fetchMap({ reader: state, store: this.#deps.store, nodes: state.nodes }, snapshot.top, options)
+    return snapshot
+  }
+
+  /** Reads the removals and applies them. A machine that is cut off goes on with those that it knows. */
+  async refresh(options: Abortable & { repairs?: boolean }): Promise<void> {
+    if (!this.#folder.state.state.snapshots) return
+    await this.removals.refresh(options).catch(() => options.signal?.throwIfAborted())
+    await this.#applyRemovals(options)
+  }
+
+  /** Throws SNAPSHOT_INVALID, SNAPSHOT_EXISTS and UPGRADE_NEEDED. */
+  async take(typed: string, options: Abortable): Promise<Kept> {
+    const label = parseLabel(typed)
+    const check = (state: State): void => {
+      const named = listed(snapshotsOf(state)).filter(({ snapshot }) => snapshot.kind === 'named')
+      if (named.some(({ snapshot }) => snapshot.label === label))
+        throw new FoldersError('SNAPSHOT_EXISTS', `there is a snapshot '${label}' already; choose another label`)
+      if (named.length >= snapshotLimits.namedMax)
+        throw new FoldersError(
+          'SNAPSHOT_INVALID',
+          `a folder can have ${snapshotLimits.namedMax} named snapshots; remove one first`,
+        )
+      if (!state.top?.files) throw new FoldersError('SNAPSHOT_INVALID', 'the folder has no files to keep')
+    }
+    await this.refresh(options)
+    check(this.#current)
+    await this.#folder.state.requireForm3('taking a snapshot', options)
+    await this.#folder.state.update(async ({ nodes }, state, author) => {
+      check(state)
+      const top = (await withoutVersions({ nodes, form: state.form }, state.top))!
+      return addSnapshotEntry(state, author, (dot) => ({ kind: 'named', dot, label, atMs: author.nowMs, top }))
+    }, options)
+    return findListed(await this.list(), label)
+  }
+
+  get isDue(): boolean {
+    const state = this.#current
+    const due = duePeriods(listed(snapshotsOf(state)), scheduleOf(state), this.#deps.clock.nowMs())
+    return due.length > 0 && Boolean(state.top?.files)
+  }
+
+  /** Takes the snapshots that the schedule wants for this month and year. */
+  async takeDue(options: Abortable): Promise<void> {
+    await this.#folder.state.update(async ({ nodes }, state, author) => {
+      const due = duePeriods(listed(snapshotsOf(state)), scheduleOf(state), author.nowMs)
+      if (due.length === 0 || !state.top?.files) return state
+      const [atMs, top] = [author.nowMs, (await withoutVersions({ nodes, form: state.form }, state.top))!]
+      return due.reduce(
+        (state, kind) =>
+          addSnapshotEntry(state, author, (dot) => ({ kind, dot, label: automaticLabel(kind, atMs), atMs, top })),
+        state,
+      )
+    }, options)
+  }
+
+  /** Keeps an earlier state, on all machines if that is possible. `purged` replaces the content that has been purged since. */
+  async keepBefore(
+    before: State,
+    facts: { loss: Loss; atMs: number; purged: readonly Put[] },
+    options: Abortable,
+  ): Promise<void> {
+    const { state: shared } = this.#folder
+    const isFull = listed(snapshotsOf(this.#current)).filter(isMassChange).length >= massLimits.keptMax
+    const isShared = !isFull && this.#folder.access === 'write' && (await this.#upgrade(options))
+    await shared.update(async (deps, state, author) => {
+      const upgraded = await upgradeState(deps, before, state.form)
+      const left = await putState(deps, upgraded, facts.purged, author)
+      const top = await withoutVersions({ ...deps, form: left.form }, left.top)
+      if (!top) return state
+      const { loss, atMs } = facts
+      const label = automaticLabel('massChange', author.nowMs)
+      const make = (dot: Dot): Snapshot => ({ kind: 'massChange', dot, label, atMs, top, loss })
+      if (isShared) return addSnapshotEntry(state, author, make)
+      // The oldest stay, so that repeated damage cannot displace the last good state.
+      const others = (await this.local.snapshots()).sort((a, b) => a.dot.count - b.dot.count)
+      const dot = { writer: author.writer, count: (others.at(-1)?.dot.count ?? 0) + 1 }
+      await this.local.keepSnapshots([...others.slice(0, massLimits.keptMax - 1), make(dot)], deps.writer, this.#scope)
+      return state
+    }, options)
+  }
+
+  /** Throws ROLE_REFUSED unless all are local, and what writing a record throws. */
+  async remove(some: readonly Listed[], options: Abortable): Promise<void> {
+    const local = await this.local.snapshots()
+    const ids = new Set(some.flatMap(({ ids }) => ids))
+    const shared = [...ids.difference(new Set(local.map(idOf)))]
+    if (shared.length > 0) {
+      this.#requireRight('removeSnapshot')
+      const dismissedMs = some.some(isMassChange) ? Math.max(0, Math.round(this.#deps.clock.nowMs())) : undefined
+      await this.removals.add(shared, { ...options, dismissedMs })
+      await this.#applyRemovals(options)
+    }
+    if (shared.length === ids.size) return
+    await this.#folder.state.update(async ({ writer }, state) => {
+      const left = (await this.local.snapshots()).filter((one) => !ids.has(idOf(one)))
+      await this.local.keepSnapshots(left, writer, this.#scope)
+      return state
+    }, options)
+  }
+
+  /** Throws ROLE_REFUSED and UPGRADE_NEEDED. `publish` must tell the other machines of the present state. */
+  async setSchedule(
+    wanted: Record<keyof Counts, number | undefined>,
+    { publish, ...options }: Abortable & { publish: () => Promise<void> },
+  ): Promise<void> {
+    await this.refresh(options)
+    const [present, replaced] = [this.schedule ?? { monthly: 0, yearly: 0 }, schedulesOf(this.#current)]
+    const next = { monthly: wanted.monthly ?? present.monthly, yearly: wanted.yearly ?? present.yearly }
+    const isLower = periods.some((period) => next[period] < present[period])
+    if (isLower) this.#requireRight('lowerSchedule')
+    else if (periods.every((period) => next[period] === present[period])) return
+    await this.#folder.state.requireForm3('a schedule of snapshots', options)
+    await this.#folder.state.update(
+      async (_, state, author) => addSnapshotEntry(state, author, (dot) => ({ kind: 'schedule', dot, ...next })),
+      options,
+    )
+    if (!isLower) return
+    // A machine that saw the removal first would go by whatever lower entry it has.
+    await publish()
+    await this.removals.add(replaced.map(idOf), options)
+    await this.#applyRemovals(options)
+  }
+
+  /** The names of the snapshots that have other content at or below a path than the folder has now. */
+  async holding(names: readonly string[], options: Abortable): Promise<string[]> {
+    const { nodes, state } = this.#folder.state
+    const found: string[] = []
+    for (const { name } of await this.list()) {
+      const { top } = await this.open(name, options)
+      if (await hasOtherContent(nodes, { before: top, now: state.top }, names)) found.push(name)
+    }
+    return found
+  }
+
+  get #scope(): { metadataOnly: boolean } {
+    return { metadataOnly: this.#folder.state.roots.keeps !== 'all' }
+  }
+
+  async #applyRemovals(options: Abortable): Promise<void> {
+    const { state: shared } = this.#folder
+    if (this.#current !== shared.state)
+      await shared.update(async (_, state) => withoutEntries(state, this.removals.removed), options)
+  }
+
+  /** False if some member is outdated. */
+  async #upgrade(options: Abortable): Promise<boolean> {
+    try {
+      await this.#folder.state.requireForm3('keeping the state before a mass change', options)
+      return true
+    } catch (error) {
+      if (codeOf(error) === 'UPGRADE_NEEDED') return false
+      throw error
+    }
+  }
+
+  #requireRight(action: 'removeSnapshot' | 'lowerSchedule'): void {
+    requireRight(this.#deps.rights ?? equalRights, this.#deps.membership.self, action)
+  }
+}
+
+export const isMassChange = ({ snapshot }: Listed): boolean => snapshot.kind === 'massChange'

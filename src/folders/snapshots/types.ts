@@ -1,0 +1,30 @@
+// What the snapshots of a folder need of the folder and of the peer.
+// Types only; they are structural, so that the folder can own its snapshots without an import cycle.
+import type { Clock } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import type { Random } from '../../base/random.ts'
+import type { PassedTime } from '../../pins/time/proven-time.ts'
+import type { MergeGaps } from '../head-subscriber.ts'
+import type { OpenFolderOptions } from '../open-options.ts'
+import type { Head } from '../records.ts'
+import type { SharedState, StateDeps } from '../state.ts'
+import type { FolderDisk } from '../types.ts'
+import type { RemovalsDeps } from './removals.ts'
+
+export interface SnapshotsDeps extends RemovalsDeps {
+  store: StateDeps['store']
+  pins: { passed: PassedTime }
+  clock: Clock
+  random: Random
+  log: Log
+}
+
+export interface SnapshotsFolder {
+  readonly options: OpenFolderOptions
+  readonly state: SharedState
+  readonly disk: Pick<FolderDisk, 'status'>
+  readonly access: 'write' | 'read' | 'none'
+  readonly ids: readonly string[]
+  readonly others: readonly Head[]
+  mergeHeads(signal: AbortSignal): Promise<MergeGaps>
+}

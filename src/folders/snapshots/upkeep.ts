@@ -1,0 +1,103 @@
+// The background work on a folder's snapshots: applying removals, taking scheduled snapshots, and removing automatic ones that
+// have expired. Only an admin removes shared ones, by the ages that it has measured itself.
+import type { StepResult, Worker } from '../../base/worker.ts'
+import { times } from '../../core/times.ts'
+import { idOf } from '../map/snapshots.ts'
+import type { Listed } from './labels.ts'
+import { snapshotLimits } from './limits.ts'
+import { expired } from './schedule.ts'
+import type { FolderSnapshots, Kept } from './snapshots.ts'
+import type { SnapshotsDeps, SnapshotsFolder } from './types.ts'
+
+export class SnapshotUpkeep implements Worker {
+  readonly name: string
+  readonly #deps: SnapshotsDeps
+  readonly #folder: SnapshotsFolder
+  readonly #snapshots: FolderSnapshots
+  /** Changes only with the entries, or when the folder gets its first file. */
+  #mark = ''
+  /** Monotonic time since when a scheduled snapshot has been due. */
+  #dueSinceMs: number | undefined
+  wake = (): void => {}
+
+  constructor(deps: SnapshotsDeps, folder: SnapshotsFolder, snapshots: FolderSnapshots) {
+    this.name = `snapshots of folder ${folder.options.name}`
+    this.#deps = deps
+    this.#folder = folder
+    this.#snapshots = snapshots
+    folder.state.onChange(() => {
+      const { snapshots: entries, top } = folder.state.state
+      const mark = entries ? `${entries.map(idOf)} ${Boolean(top?.files)}` : ''
+      if (mark !== this.#mark) this.wake()
+      this.#mark = mark
+    })
+  }
+
+  onWork(wake: () => void): void {
+    this.wake = wake
+  }
+
+  status(): string {
+    return 'takes scheduled snapshots, and removes those that have expired'
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const snapshots = this.#snapshots
+    if (snapshots.isEmpty) return { next: 'later', delayMs: snapshotLimits.upkeepMs }
+    await snapshots.refresh({ signal, repairs: this.#folder.access === 'write' })
+    const waitMs = await this.#takeDue(signal)
+    await this.expire(signal)
+    // News of a removal may have been missed, and the states differ until it is applied.
+    const { others, state } = this.#folder
+    const differs = others.some(({ root }) => !root.equals(state.cid))
+    return { next: 'later', delayMs: waitMs ?? (differs ? times.folderHeadsEveryMs : snapshotLimits.upkeepMs) }
+  }
+
+  async expire(signal: AbortSignal): Promise<void> {
+    if ((await this.#expired()).length === 0) return
+    // The schedule may have been raised while this machine was away.
+    const { unreached, unmerged } = await this.#folder.mergeHeads(signal)
+    if (unreached.length + unmerged.length === 0) await this.#snapshots.remove(await this.#expired(), { signal })
+  }
+
+  /** Returns when to go on, if a snapshot is still due. */
+  async #takeDue(signal: AbortSignal): Promise<number | undefined> {
+    const { clock, membership } = this.#deps
+    const { access, others, disk } = this.#folder
+    const isDue = access === 'write' && this.#snapshots.isDue
+    this.#dueSinceMs = isDue ? (this.#dueSinceMs ?? clock.monotonicMs()) : undefined
+    if (this.#dueSinceMs === undefined) return undefined
+    const rank = others.filter(({ peer }) => peer < membership.self).length
+    const waitMs = this.#dueSinceMs + (rank + 1) * snapshotLimits.turnMs - clock.monotonicMs()
+    if (waitMs > 0) return waitMs
+    const { scanning } = await this.#folder.mergeHeads(signal)
+    const isImporting = scanning.length > 0 || disk.status().state === 'scanning'
+    if (isImporting && -waitMs < times.folderForgetEveryMs) return times.folderHeadsEveryMs
+    await this.#snapshots.takeDue({ signal })
+    this.#dueSinceMs = undefined
+    return undefined
+  }
+
+  /** Those that this machine may remove. */
+  async #expired(): Promise<Listed[]> {
+    const { removals, schedule } = this.#snapshots
+    const all = await this.#snapshots.list()
+    const { elapsedMs: passedMs, elapsedAtMostMs } = this.#deps.pins.passed
+    const stampMs = Math.ceil(elapsedAtMostMs)
+    const ids = all.flatMap(({ ids }) => ids)
+    await removals.observe((observed) => {
+      const known = new Map(observed.map((one) => [one.id, one]))
+      // A later stamp was made during a gap that no other clock has confirmed.
+      const isStamped = (id: string): boolean => known.has(id) && known.get(id)!.sinceMs <= stampMs
+      if (known.size === ids.length && ids.every(isStamped)) return observed
+      return ids.map((id) =>
+        isStamped(id) ? known.get(id)! : { id, sinceMs: stampMs, isUndone: known.get(id)?.isUndone ?? false },
+      )
+    })
+    const since = new Map(removals.observed.map(({ id, sinceMs }) => [id, sinceMs]))
+    const ageMs = ({ ids }: Listed): number =>
+      Math.max(0, passedMs - Math.max(...ids.map((id) => since.get(id) ?? passedMs)))
+    const mayRemove = removals.mayRemove && this.#folder.access === 'write'
+    return expired(all, schedule, ageMs).filter((one) => mayRemove || (one as Kept).isLocal)
+  }
+}

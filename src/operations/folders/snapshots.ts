@@ -1,0 +1,150 @@
+// The operations on the snapshots of a folder, and what status and doctor say about its mass changes.
+// src/folders/snapshots decides what they change, and who may run them.
+import type { MassChange, SnapshotInfo } from '../../api/folder-snapshots.ts'
+import type { FolderInfo } from '../../api/folders.ts'
+import type { PeerFolders } from '../../api/operations.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { codeOf } from '../../base/errors.ts'
+import { shellWord } from '../../base/shell-word.ts'
+import type { AllFolders } from '../../folders/all-folders.ts'
+import { machineOf } from '../../folders/map/entries.ts'
+import type { OpenFolder } from '../../folders/open-folder.ts'
+import { findListed, parseLabel } from '../../folders/snapshots/labels.ts'
+import { snapshotLimits } from '../../folders/snapshots/limits.ts'
+import type { Report } from '../../folders/snapshots/reports.ts'
+import { isMassChange, type Kept } from '../../folders/snapshots/snapshots.ts'
+import { NodeError } from '../../home/errors.ts'
+import type { FolderFilesDeps } from './files.ts'
+import { timeOf } from './history.ts'
+
+type Schedule = Pick<FolderInfo, 'keepMonthly' | 'keepYearly'>
+
+export function folderSnapshots({
+  operations,
+  needFolders,
+}: Pick<FolderFilesDeps, 'operations' | 'needFolders'>): Pick<
+  PeerFolders,
+  'snapshot' | 'snapshots' | 'removeSnapshot' | 'dismiss'
+> {
+  const remove = async (name: string, choose: (all: Kept[]) => Kept[], signal: AbortSignal) => {
+    const work = async ({ kept: { snapshots }, options }: OpenFolder) => {
+      await snapshots.refresh({ signal })
+      const some = choose(await snapshots.list())
+      await snapshots.remove(some, { signal })
+      return { name: options.name, removed: some.map((one) => one.name) }
+    }
+    // A machine that can only read has reports of its own to dismiss.
+    const open = needFolders().get(name)
+    const isLocal = open?.access === 'read' && choose(await open.kept.snapshots.list()).every((one) => one.isLocal)
+    return isLocal ? await work(open) : await needFolders().write(name, signal, work)
+  }
+  return {
+    snapshot: (name, label, options = {}) =>
+      operations.run(options, async (signal) => {
+        parseLabel(label)
+        return await needFolders().write(name, signal, async (folder) => {
+          await catchUp(folder, signal)
+          return shownSnapshot(await folder.kept.snapshots.take(label, { signal }))
+        })
+      }),
+    snapshots: (name, options = {}) =>
+      operations.stream(options, async function* (signal) {
+        using handle = await needFolders().read(name, signal)
+        const { snapshots } = handle.folder.kept
+        if (handle.folder.options.isView) await snapshots.refresh({ signal })
+        yield* (await snapshots.list()).map(shownSnapshot)
+      }),
+    removeSnapshot: (name, label, options = {}) =>
+      operations.run(options, (signal) => remove(name, (all) => [findListed(all, label)], signal)),
+    dismiss: (name, { snapshot, ...options } = {}) =>
+      operations.run(options, (signal) => {
+        const choose = (all: Kept[]): Kept[] => {
+          const some = snapshot === undefined ? all.filter(isMassChange) : [findListed(all, snapshot)]
+          if (some.every(isMassChange)) return some
+          throw new NodeError('REQUEST_INVALID', `the snapshot '${snapshot}' does not belong to a mass change`)
+        }
+        return remove(name, choose, signal)
+      }),
+  }
+}
+
+/** A snapshot includes what was saved just before, here and on the machines that can be reached. */
+async function catchUp(folder: OpenFolder, signal: AbortSignal): Promise<void> {
+  if (folder.options.path === undefined) return
+  await folder.mergeHeads(signal)
+  await folder.disk.scan({ signal }).catch((error: unknown) => {
+    // The folder has a state to keep while its disk is away.
+    if (codeOf(error) !== 'FOLDER_PAUSED') throw error
+  })
+}
+
+/** Throws REQUEST_INVALID. */
+export function requireSchedule({ keepMonthly, keepYearly }: Schedule): void {
+  for (const [period, value, most] of [
+    ['monthly', keepMonthly, snapshotLimits.monthlyMax],
+    ['yearly', keepYearly, snapshotLimits.yearlyMax],
+  ] as const)
+    if (value !== undefined && !(Number.isInteger(value) && value >= 0 && value <= most))
+      throw new NodeError(
+        'REQUEST_INVALID',
+        `the number of ${period} snapshots must be a whole number from 0 to ${most}`,
+      )
+}
+
+/** Throws ROLE_REFUSED and UPGRADE_NEEDED. */
+export async function scheduleIfAsked(
+  folders: AllFolders,
+  name: string,
+  { keepMonthly, keepYearly, signal }: Schedule & { signal: AbortSignal },
+): Promise<Schedule> {
+  if ((keepMonthly ?? keepYearly) === undefined) return {}
+  return await folders.write(name, signal, async (folder) => {
+    const { snapshots, upkeep } = folder.kept
+    await catchUp(folder, signal)
+    await snapshots.setSchedule(
+      { monthly: keepMonthly, yearly: keepYearly },
+      { signal, publish: () => folder.publish() },
+    )
+    await snapshots.takeDue({ signal })
+    await upkeep.expire(signal)
+    return { keepMonthly: snapshots.schedule?.monthly ?? 0, keepYearly: snapshots.schedule?.yearly ?? 0 }
+  })
+}
+
+export async function snapshotsStatusOf(
+  folder: OpenFolder,
+  options: Abortable,
+): Promise<Schedule & Pick<FolderInfo, 'snapshots' | 'massChanges'>> {
+  const { snapshots } = folder.kept
+  if (folder.options.isView) await snapshots.refresh(options)
+  const [{ length }, massChanges, { schedule }] = [
+    await snapshots.list(),
+    await massChangesOf(folder, options),
+    snapshots,
+  ]
+  return {
+    ...(schedule && { keepMonthly: schedule.monthly, keepYearly: schedule.yearly }),
+    ...(length > 0 && { snapshots: length }),
+    ...(massChanges.length > 0 && { massChanges }),
+  }
+}
+
+export async function massChangesOf({ kept, options }: OpenFolder, { signal }: Abortable): Promise<MassChange[]> {
+  const shown = ({ kept: { name, snapshot, isLocal }, loss, isDeletion }: Report): MassChange => ({
+    snapshot: name,
+    at: timeOf(snapshot.atMs),
+    machine: loss.machine,
+    files: snapshot.top.files,
+    deleted: loss.deleted,
+    rewritten: loss.rewritten,
+    deletedOnly: isDeletion,
+    undo: `potluck folder restore ${shellWord(options.name)} --snapshot ${shellWord(name)}${isDeletion ? ' --deleted-only' : ''}`,
+    ...(isLocal && { local: true }),
+  })
+  return (await kept.reports.current({ signal })).map(shown)
+}
+
+function shownSnapshot({ name, snapshot: { kind, atMs, dot, top }, isLocal }: Kept): SnapshotInfo {
+  const content = { files: top.files, size: top.bytes, cid: top.picture.toString() }
+  return { label: name, kind, at: timeOf(atMs), machine: machineOf(dot), ...content, ...(isLocal && { local: true }) }
+}

@@ -1,0 +1,194 @@
+// Mass deletions and rewrites in virtual time: what is reported, what is not, and that the report's snapshot undoes them.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { dayMs, hourMs } from '../../pool/world.ts'
+import { name, numbered, snapshotWorld } from './world.ts'
+
+// A simulated directory also has the file `keep`.
+const paths = numbered(30)
+const whole = { role: 'whole' }
+
+async function filled(machines = [whole, whole]) {
+  const world = await snapshotWorld(machines, { copies: 2 })
+  world[0].write(paths)
+  await world.run(3_000)
+  return world
+}
+
+async function undo(world, machine) {
+  const [{ snapshot, deletedOnly }] = await machine.reports()
+  await machine.ask('restore', undefined, { snapshot, deletedOnly })
+  await world.run(20_000)
+}
+
+test('slow ransomware that renames files gets one report, whose snapshot undoes all of it', async () => {
+  using world = await filled()
+  const [anna, ben] = world
+  anna.write(['d/0.txt'], () => 'a good edit')
+  await world.run(60_000)
+  const before = anna.disk.tree
+  for (const path of paths) {
+    anna.write([`${path}.locked`], () => `encrypted ${path}`)
+    anna.disk.remove(path)
+    await world.run(3_000)
+  }
+  for (const machine of world) {
+    const reports = await machine.reports()
+    assert.deepEqual(
+      reports.map(({ deleted, files, deletedOnly }) => [deleted, files, deletedOnly]),
+      [[30, 31, false]],
+    )
+  }
+  const { troubles } = await world.call(ben.program.peer.status())
+  assert.match(
+    troubles.join(),
+    /30 of 31 files were deleted or replaced.*'potluck folder restore shared --snapshot mass-change-/,
+  )
+  await undo(world, ben)
+  assert.deepEqual(anna.disk.tree, before)
+  assert.deepEqual([await anna.reports(), await ben.reports(), (await anna.labels()).length], [[], [], 1])
+})
+
+test('an import, moves, a move by copying and a few edits are no mass change', async () => {
+  using world = await filled()
+  const [anna, ben] = world
+  anna.disk.rename('d', 'moved')
+  await world.run(3_000)
+  await ben.ask('move', 'moved', 'again')
+  await world.run(3_000)
+  anna.write(paths)
+  await world.run(3_000)
+  anna.disk.remove('again')
+  await world.run(3_000)
+  for (let round = 0; round < 8; round++) {
+    anna.write(paths.slice(0, 5), (path) => `${path} ${round}`)
+    await world.run(1_500)
+  }
+  await world.run(25_000)
+  assert.deepEqual([await anna.labels(), await ben.labels(), anna.program.folder.state.state.form], [[], [], 1])
+})
+
+test('undoing a deletion leaves later work alone, and a second mass change gets a report of its own', async () => {
+  using world = await filled([whole])
+  const [anna] = world
+  anna.write(['notes'])
+  await world.run(3_000)
+  anna.disk.remove('d')
+  await world.run(6_000)
+  anna.write(['notes', 'new'], () => 'later work')
+  await world.run(3_000)
+  await undo(world, anna)
+  assert.equal(Buffer.from(anna.disk.bytesAt('/shared/notes')).toString(), 'later work')
+  assert.equal(anna.disk.tree.size, 34)
+  anna.write(paths, (path) => `garbage ${path}`)
+  await world.run(3_000)
+  assert.deepEqual(
+    (await anna.reports()).map(({ rewritten, files }) => [rewritten, files]),
+    [[30, 33]],
+  )
+})
+
+test('damage that begins right after an undo gets one complete report, also on a machine that missed the undo', async () => {
+  using world = await filled()
+  const [anna, ben] = world
+  const [{ cid }] = await anna.list('status')
+  await anna.ask('delete', 'd')
+  await world.run(5_000)
+  await ben.ask('pause')
+  const [{ snapshot }] = await anna.reports()
+  await anna.ask('restore', undefined, { snapshot })
+  for (const path of paths.slice(0, 20)) await world.call(anna.program.put(path, Buffer.from(`garbage ${path}`)))
+  await ben.ask('resume')
+  await world.run(10_000)
+  const last = (await anna.list('snapshots')).at(-1)
+  assert.deepEqual([last.label === snapshot, last.cid], [false, cid])
+  for (const machine of world)
+    assert.deepEqual(
+      (await machine.reports()).map((one) => [one.snapshot, one.rewritten]),
+      [[last.label, 20]],
+    )
+})
+
+test('a mass change is noticed across restarts and collections, under a clock that is years behind', async () => {
+  using world = await filled([whole])
+  const [anna] = world
+  const before = anna.disk.tree
+  world.cluster.skew(anna.peer, -800 * dayMs)
+  for (const some of [paths.slice(0, 8), paths.slice(8, 16), paths.slice(16)]) {
+    anna.write(some, (path) => `garbage ${path}`)
+    await world.run(3_000)
+    await world.call(anna.program.collect())
+    await world.restart(anna)
+    await world.run(3_000)
+  }
+  assert.deepEqual(
+    (await anna.reports()).map(({ rewritten }) => rewritten),
+    [30],
+  )
+  await undo(world, anna)
+  assert.deepEqual(anna.disk.tree, before)
+})
+
+test('a machine that was away does not report a dismissed mass change again', async () => {
+  using world = await filled([whole, whole, whole])
+  const [anna, ben, cleo] = world
+  await world.call(world.cluster.stop(cleo.peer))
+  anna.disk.remove('d')
+  await world.run(10_000)
+  assert.deepEqual((await ben.ask('dismiss')).removed.length, 1)
+  await world.cluster.startAll([cleo.peer])
+  await world.run(45_000)
+  for (const machine of world) assert.deepEqual(await machine.labels(), [])
+  assert.equal(new Set(world.map(({ program }) => program.folder.state.root)).size, 1)
+})
+
+test('with an outdated member the report and the state before stay on each machine, and the folder keeps its form', async () => {
+  using world = await filled([whole])
+  const [anna] = world
+  const before = anna.disk.tree
+  anna.program.folder.state.requireUpgraded = () =>
+    Promise.reject(Object.assign(new Error(), { code: 'UPGRADE_NEEDED' }))
+  anna.disk.remove('d')
+  await world.run(6_000)
+  await world.restart(anna)
+  await world.pass(20 * dayMs, 4)
+  assert.deepEqual([(await anna.reports())[0].local, anna.program.folder.state.state.form], [true, 1])
+  assert.deepEqual((await anna.list('versions')).length, 1)
+  await undo(world, anna)
+  assert.deepEqual(anna.disk.tree, before)
+  await anna.ask('dismiss')
+  assert.deepEqual(await anna.labels(), [])
+})
+
+test('the state before expires after 180 days that have really passed, and undoing it late is no new mass change', async () => {
+  using world = await filled([whole])
+  const [anna] = world
+  anna.write(paths, (path) => `garbage ${path}`)
+  await world.run(3_000)
+  world.cluster.skew(anna.peer, 1_000 * dayMs)
+  await world.pass(2 * hourMs)
+  world.cluster.skew(anna.peer, -1_000 * dayMs)
+  await world.pass(58 * dayMs, 3)
+  await undo(world, anna)
+  assert.deepEqual([await anna.reports(), (await anna.labels()).length], [[], 1])
+  await world.pass(7 * dayMs)
+  assert.deepEqual(await anna.labels(), [])
+})
+
+test('purging all that a mass change has lost dismisses it, and purged content never enters its snapshot', async () => {
+  using world = await filled([whole])
+  const [anna] = world
+  anna.write(['secret'])
+  await world.run(3_000)
+  anna.disk.remove('secret')
+  for (const path of paths.slice(0, 12)) anna.disk.remove(path)
+  await world.run(3_000)
+  await anna.ask('purge', 'secret')
+  anna.disk.remove('d')
+  await world.run(6_000)
+  const [{ snapshot, files }] = await anna.reports()
+  assert.equal(files, 31)
+  assert.deepEqual((await anna.ask('purge', 'd/0.txt')).snapshots, [snapshot])
+  assert.deepEqual(await anna.ask('purge', 'd'), { name, file: 'd', versions: 30 })
+  assert.deepEqual(await anna.labels(), [])
+})
