@@ -263,7 +263,7 @@ export const folderOperations = {
       keepMs: optional(quantity('duration', 'how long earlier versions are kept, milliseconds')),
       ...scheduleOptions,
       lean,
-      path: optional(path('move the folder there, or find it there')),
+      path: optional(text('an absolute path: move the folder there, or find it there')),
     },
     result: object({ name: text(), ...retention, ...scheduleOptions, lean, directory: optional(relocated) }),
   }),

@@ -5,7 +5,7 @@ import { MemoryFiles } from '../../src/folders/disk/memory-files.ts'
 import { poolFolder } from '../../src/sim/pool/workload.ts'
 import { dayMs, fileOf, worldOf } from '../pool/world.ts'
 
-test('machines that share one name at the same moment keep one folder, also through a power cut', async () => {
+test('machines that share one name at the same moment keep their folders apart, also through a power cut', async () => {
   using world = await worldOf([{}, {}])
   const { cluster } = world
   // All find no folder, and each writes its record when that of the previous machine has arrived.
@@ -22,7 +22,12 @@ test('machines that share one name at the same moment keep one folder, also thro
   for (const { peer } of world) cluster.crash(peer, { power: true })
   await cluster.startAll(cluster.peers)
   await world.pass()
-  for (const { disk } of world) assert.deepEqual([...disk.tree.keys()].sort(), ['keep', 'p1', 'p2'])
+  for (const { peer, disk } of world) assert.deepEqual([...disk.tree.keys()].sort(), ['keep', peer.name])
+  const open = world.flatMap(({ program }) => program.online.folders.all())
+  assert.deepEqual(
+    [new Set(open.map(({ options }) => options.name)).size, open.every(({ isKnown }) => isKnown)],
+    [2, true],
+  )
 })
 
 const truncate = (bytes) => bytes.slice(0, 50)

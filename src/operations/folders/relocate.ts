@@ -1,6 +1,6 @@
 // `folder set --path`: decides whether a folder's files have to be moved or are at the new path already, and copies them if that is
 // on another file system. The folder goes on running during the copy, so an interruption changes nothing.
-import { dirname, sep } from 'node:path'
+import { dirname, isAbsolute, sep } from 'node:path'
 import type { Relocated } from '../../api/folder-held.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -28,7 +28,7 @@ export async function relocateIfAsked(
   options: LongOptions,
 ): Promise<Relocated | undefined> {
   if (path === undefined) return undefined
-  if (typeof path !== 'string' || path === '') throw new NodeError('REQUEST_INVALID', 'path must name a directory')
+  if (typeof path !== 'string' || !isAbsolute(path)) throw new NodeError('REQUEST_INVALID', 'path must be absolute')
   const to = await deps.placeOf(path)
   const folders = deps.needFolders()
   const folder = withDirectory(folders.need(name))
