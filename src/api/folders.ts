@@ -74,6 +74,7 @@ export type FolderChange = TypeOf<typeof changed>
 const retention = {
   keepMs: count('how long earlier versions are kept, milliseconds'),
   keep: text('the same period as text, such as `30 days`'),
+  historyMax: optional(count('the budget for earlier versions, bytes')),
   keepLimit: optional(
     object(
       { keepMs: count(), keep: text(), machines: list(text()) },
@@ -133,6 +134,25 @@ export const folderStatus = object({
       besides: count('bytes used in addition to the files: second copies, versions and replaced files'),
       versions: count('the part of `besides` used only by earlier versions'),
     }),
+  ),
+  history: optional(
+    object(
+      {
+        size: count('bytes that only earlier versions have'),
+        largest: list(object({ path: text(), size: count('bytes'), versions: count() }), 'at most 5 files'),
+      },
+      'with `disk`, and during a shortage',
+    ),
+  ),
+  shortage: optional(
+    object(
+      {
+        state: word(['waiting', 'lean'], '`lean`: the versions are left to other machines'),
+        why: text(),
+        mend: text(),
+      },
+      'the disk of the home has no room for the folder',
+    ),
   ),
   machines: count('machines that have the folder open in a directory, including this one'),
   holders: list(text<PeerId>(), 'those of `machines` that have all of its content; lean and partial ones are left out'),
@@ -263,6 +283,9 @@ export const folderOperations = {
       keepMs: optional(quantity('duration', 'how long earlier versions are kept, milliseconds')),
       ...scheduleOptions,
       lean,
+      historyMax: optional(
+        quantity('size', 'delete versions beyond this many bytes, on all machines; 0 for no budget'),
+      ),
       path: optional(text('an absolute path: move the folder there, or find it there')),
     },
     result: object({ name: text(), ...retention, ...scheduleOptions, lean, directory: optional(relocated) }),

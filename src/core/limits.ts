@@ -67,6 +67,8 @@ export const limits = {
   highWaterPart: 0.9,
   /** So is one on a disk of which less than this part is free: below it file systems slow down and people worry. */
   diskFreePart: 0.05,
+  /** Folders and copies for others leave that part free, up to this much. */
+  diskReserveBytes: 1024 * MiB,
   /** After a garbage collection that frees less than 1/100 of the store, the next one waits longer. */
   collectPart: 100,
   /** Block files whose existence is checked at a time: a few show that a folder was emptied, in some milliseconds; */

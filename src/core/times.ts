@@ -214,6 +214,10 @@ export const times = {
   clockStoredEveryMs: 3_600_000,
   /** A member that is here and did not tell its time is asked again after this. */
   clockAskAgainMs: 5_000,
+  /** A reading of the free disk space is trusted for this long, while it leaves plenty. */
+  spaceKnownMs: 1_000,
+  /** How often a folder that is lean for lack of space looks whether it fits again. */
+  spaceAgainMs: 600_000,
   /** After sleep nobody is suspected for so long: connections that died meanwhile are noticed after `pingMs`. */
   suspicionAfterSleepMs: 35_000,
   /** How often a member compares what it knows with another: equal books cost one hash. */

@@ -1,5 +1,6 @@
 // The plain and the private folders of this machine behind one set of names. A name means the folder that is open here, or else
 // the only one of that name that this machine knows; a private folder can also be named by its ID.
+
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import { Turns } from '../base/turns.ts'
@@ -12,7 +13,8 @@ import type { OpenFolder } from './open-folder.ts'
 import { requireApart, type Wish } from './open-options.ts'
 import type { PrivateFolder } from './private/private-folder.ts'
 import type { PrivateFolders } from './private/private-folders.ts'
-import type { Ended, FolderRecords } from './records.ts'
+import type { Ended, FolderRecords, RetentionSetting } from './records.ts'
+import type { RetentionChange } from './retention.ts'
 
 interface Route {
   folders: Folders
@@ -64,9 +66,9 @@ export class AllFolders implements AsyncDisposable {
     return await route.folders.write(route.name, signal, change)
   }
 
-  async setRetention(name: string, keepMs: number, options: Abortable = {}): Promise<void> {
+  async setRetention(name: string, change: RetentionChange, options: Abortable = {}): Promise<RetentionSetting> {
     const route = await this.#writable(name, options)
-    await route.folders.setRetention(route.name, keepMs, options)
+    return await route.folders.setRetention(route.name, change, options)
   }
 
   async end(name: string, options: Abortable = {}): Promise<void> {

@@ -33,7 +33,9 @@ import {
 } from './open-options.ts'
 import { deleteOpenRow, newWriter, openRows, putOpenRow } from './open-rows.ts'
 import { currentRoot, currentTop } from './published.ts'
-import { retentionKey } from './retention.ts'
+import type { RetentionSetting } from './records.ts'
+import { type RetentionChange, retentionKey } from './retention.ts'
+import { SpaceWatch } from './space/watch.ts'
 import { isStateLost, withoutState } from './start-over.ts'
 import { dropState, keptState } from './state-roots.ts'
 import { type FolderHandle, FolderViews, type ViewOptions } from './views.ts'
@@ -82,7 +84,8 @@ export class Folders implements AsyncDisposable {
         await Promise.all(this.all().map((folder) => folder[Symbol.asyncDispose]()))
       }),
     )
-    runWorkers(this.#scope, deps, [this.#scope.use(new MapRepair(deps, this))])
+    const space = deps.headroom ? [new SpaceWatch(this, { ...deps, headroom: deps.headroom })] : []
+    runWorkers(this.#scope, deps, [this.#scope.use(new MapRepair(deps, this)), ...space])
     this.#scope.defer(() => this.#names.stop())
     this.#scope.defer(records.onFolder((folder) => this.names.heard(folder)))
   }
@@ -245,12 +248,11 @@ export class Folders implements AsyncDisposable {
   }
 
   /** Changes the retention period on all machines; the folder need not be open here. Throws FOLDER_UNKNOWN and ROLE_REFUSED. */
-  async setRetention(name: string, keepMs: number, options: Abortable = {}): Promise<void> {
-    const { records, clock } = this.#deps
-    const known = await this.#definition(name, options)
-    if (this.guard.hasRoles) await this.guard.beforeRetention(known, keepMs, { ...options, open: this.get(name) })
-    await records.setRetention(known.ids, { keepMs, atMs: Math.max(0, Math.round(clock.nowMs())) }, options)
-    await this.get(name)?.retention.refresh(known.ids, options)
+  async setRetention(name: string, change: RetentionChange, options: Abortable = {}): Promise<RetentionSetting> {
+    const [known, open] = [await this.#definition(name, options), this.get(name)]
+    const setting = await this.guard.changeRetention(known, change, { ...options, open })
+    await open?.retention.refresh(known.ids, options)
+    return setting
   }
 
   /** No machine keeps it in step any more; the files stay on all. Throws FOLDER_UNKNOWN and ROLE_REFUSED. */

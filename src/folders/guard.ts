@@ -7,9 +7,9 @@ import type { Membership, Table } from '../core/ports.ts'
 import { type Action, equalRights, may, type Rights, requireRight } from '../core/rights.ts'
 import type { Pins } from '../pins/types.ts'
 import type { Definition } from './definitions.ts'
-import type { FolderRecords } from './records.ts'
+import type { FolderRecords, RetentionSetting } from './records.ts'
 import { ReleaseIntent } from './release-intent.ts'
-import { chooseRetention } from './retention.ts'
+import { chooseRetention, type Retention, type RetentionChange } from './retention.ts'
 
 export interface GuardDeps {
   /** Default: everybody is an admin. */
@@ -47,19 +47,29 @@ export class FolderGuard {
     requireRight(this.#rights, this.#deps.membership.self, action)
   }
 
-  /** Call this before a folder's retention is changed. `open`: the folder, if it is open here. Throws ROLE_REFUSED. */
-  async beforeRetention(
+  /** `open`: the folder, if it is open here. Throws ROLE_REFUSED. */
+  async changeRetention(
     { ids, keepMs: initialMs }: Definition,
-    keepMs: number,
-    { open, signal }: Abortable & { open: { options: { id: string }; retention: { keepMs: number } } | undefined },
-  ): Promise<void> {
-    const { records, pins } = this.#deps
-    const localMs = open?.retention.keepMs ?? initialMs
-    const setting = chooseRetention(await records.retention(ids, { signal }), localMs, this.#rights)
-    const isShorter = keepMs < (setting?.keepMs ?? localMs)
-    if (isShorter) this.requireRight('shortenRetention')
-    for (const id of ids) await pins.history.statePeriod(id, keepMs, { signal })
-    if (isShorter && open) await new ReleaseIntent(this.#deps, open.options.id).awaitExpiry(keepMs)
+    change: RetentionChange,
+    { open, signal }: Abortable & { open: { options: { id: string }; retention: Retention } | undefined },
+  ): Promise<RetentionSetting> {
+    const { records, pins, clock } = this.#deps
+    const local = open?.retention ?? { keepMs: initialMs, historyMaxBytes: undefined }
+    const present = chooseRetention(await records.retention(ids, { signal }), local.keepMs, this.#rights) ?? local
+    const { keepMs = present.keepMs, historyMaxBytes = present.historyMaxBytes } = change
+    const isShorter = keepMs < present.keepMs
+    if (this.hasRoles) {
+      if (isShorter || change.historyMaxBytes !== undefined) this.requireRight('shortenRetention')
+      for (const id of ids) await pins.history.statePeriod(id, keepMs, { signal })
+      if (isShorter && open) await new ReleaseIntent(this.#deps, open.options.id).awaitExpiry(keepMs)
+    }
+    const setting = {
+      keepMs,
+      historyMaxBytes: historyMaxBytes || undefined,
+      atMs: Math.max(0, Math.round(clock.nowMs())),
+    }
+    await records.setRetention(ids, setting, { signal })
+    return setting
   }
 
   /**

@@ -26,8 +26,12 @@ import type { ReplicationDeps } from './replication/types.ts'
 import { FolderReplication } from './replication.ts'
 import { Retention, type RetentionDeps } from './retention.ts'
 import { selectionKeeper } from './selection-keeper.ts'
+
 import { SnapshotParts } from './snapshots/parts.ts'
 import type { SnapshotsDeps } from './snapshots/types.ts'
+
+import type { Headroom } from './space/headroom.ts'
+
 import { SharedState, type StateDeps } from './state.ts'
 import { StateLookup } from './state-lookup.ts'
 import { keptState } from './state-roots.ts'
@@ -44,6 +48,7 @@ export interface OpenFolderDeps
   machine: () => string
   /** What this machine may do with the folders; default: write. It does not change while they are open. */
   access?: 'write' | 'read' | 'none'
+  headroom?: Headroom
   random: Random
   clock: Clock
   log: Log
@@ -129,12 +134,13 @@ export class OpenFolder implements AsyncDisposable {
     )
     const { path, isPaused } = options
     const mode = (deps.access ?? 'write') === 'write' ? options.mode : 'receive'
+    const room = deps.headroom?.roomOf(options.id)
     const keeper = selectionKeeper(deps, state, options)
     state.followsRenames = mode !== 'receive' && !options.isView
     const opened =
       path === undefined
         ? noDisk
-        : scope.use(await deps.openDisk(state, { ...options, mode, path, id: options.writer, shared, keeper }))
+        : scope.use(await deps.openDisk(state, { ...options, mode, path, id: options.writer, shared, keeper, room }))
     const disk = deps.access === 'none' ? pausedDisk(opened, revokedText) : isPaused ? pausedDisk(opened) : opened
     const parts = { state, disk, heads, arrival, writers, scope: scope.move() }
     folder = new OpenFolder(deps, options, parts)
@@ -145,6 +151,10 @@ export class OpenFolder implements AsyncDisposable {
     if (before?.options.isPaused && !isPaused)
       deps.pins.pool.resume(options.id, {}).catch((error: unknown) => deps.log.debug(sentenceOf(error)))
     return folder
+  }
+
+  get headroom(): Headroom | undefined {
+    return this.#deps.headroom
   }
 
   get isPrivate(): boolean {

@@ -8,7 +8,7 @@ import { FoldersError } from './errors.ts'
 import type { DiskOptions } from './types.ts'
 
 /** They never change on an open folder: it is closed, and opened with the new ones. Only `only` grows when a selected path is renamed. */
-export interface OpenFolderOptions extends Omit<DiskOptions, 'id' | 'path' | 'shared' | 'keeper'> {
+export interface OpenFolderOptions extends Omit<DiskOptions, 'id' | 'path' | 'shared' | 'keeper' | 'room'> {
   name: string
   /** Of the folder. */
   id: string
@@ -20,6 +20,8 @@ export interface OpenFolderOptions extends Omit<DiskOptions, 'id' | 'path' | 'sh
   author: string | undefined
   /** Nothing is scanned, written or fetched. */
   isPaused?: boolean | undefined
+  /** It is lean only because the disk of the home was full. */
+  isShort?: boolean | undefined
   /** Opened temporarily for reading. It has no row, publishes no head and runs no workers. */
   isView?: boolean | undefined
 }
@@ -28,7 +30,7 @@ export interface OpenFolderOptions extends Omit<DiskOptions, 'id' | 'path' | 'sh
 export type Wish = Pick<OpenFolderOptions, 'name' | 'path' | 'mode' | 'only' | 'lean'>
 
 /** What a user can change afterwards. */
-export type LocalOptions = Pick<OpenFolderOptions, 'only' | 'lean' | 'isPaused'>
+export type LocalOptions = Pick<OpenFolderOptions, 'only' | 'lean' | 'isPaused' | 'isShort'>
 
 export function keepsOf({ path, only, lean }: OpenFolderOptions): Keeps {
   if (path === undefined) return 'nothing'
@@ -36,7 +38,8 @@ export function keepsOf({ path, only, lean }: OpenFolderOptions): Keeps {
 }
 
 export function sameLocalOptions(a: LocalOptions, b: LocalOptions): boolean {
-  return !a.lean === !b.lean && !a.isPaused === !b.isPaused && a.only?.join('\0') === b.only?.join('\0')
+  const flags = ['lean', 'isPaused', 'isShort'] as const
+  return flags.every((name) => !a[name] === !b[name]) && a.only?.join('\0') === b.only?.join('\0')
 }
 
 /** Throws FOLDER_EXISTS if an open folder has the same name, or a directory that overlaps. */

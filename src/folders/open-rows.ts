@@ -20,6 +20,7 @@ const rows = message(
     only: maybe(list('selection', text('path', Number.POSITIVE_INFINITY), Number.POSITIVE_INFINITY)),
     lean: maybe(flag),
     isPaused: maybe(flag),
+    isShort: maybe(flag),
   }),
   { refuse: invalid },
 )
@@ -29,8 +30,8 @@ export function openRows(table: Table): OpenFolderOptions[] {
   return Array.from(table.range({ from: prefix, to: 'open0' }), ([, value]) => rows.decode(value))
 }
 
-export function putOpenRow({ only, lean, isPaused, ...options }: OpenFolderOptions): TableOperation {
-  return { put: prefix + options.name, value: rows.encode({ ...options, only, lean, isPaused }) }
+export function putOpenRow({ only, lean, isPaused, isShort, ...options }: OpenFolderOptions): TableOperation {
+  return { put: prefix + options.name, value: rows.encode({ ...options, only, lean, isPaused, isShort }) }
 }
 
 export function deleteOpenRow(name: string): TableOperation {

@@ -48,7 +48,11 @@ const headShape = map('head', {
   isClosed: maybe(flag),
 })
 
-const retention = map('retention', { keepMs: count('time'), atMs: count('time') })
+const retention = map('retention', {
+  keepMs: count('time'),
+  atMs: count('time'),
+  historyMaxBytes: maybe(count('size')),
+})
 export type RetentionSetting = TypeOf<typeof retention>
 export type AuthoredRetention = RetentionSetting & { author: PeerId }
 export const retentionSettings = message(retention, { bytesMax: limits.recordValueBytesMax, refuse: invalid })

@@ -16,6 +16,7 @@ import type { Head } from './records.ts'
 import { hooksOf } from './replication/hooks.ts'
 import { Copying, completeState, hasWholeCopies, legacyStatus } from './replication/legacy.ts'
 import type { OwningFolder, ReplicationDeps } from './replication/types.ts'
+import { HistoryBudget } from './space/budget.ts'
 import { readState } from './state.ts'
 import { VersionExpiry } from './version-expiry.ts'
 
@@ -45,7 +46,8 @@ export class FolderReplication implements AsyncDisposable {
       this.#scope.use(pool.gate(id, (signal, isLarge) => this.#mayFetch(signal, isLarge)))
     folder.state.mayUpgrade = () => this.set.isSealed || pool.upgrades.pending().length === 0
     folder.state.requireUpgraded = (feature, options) => pool.upgrades.requireForm3(feature, options)
-    const expiry = folder.access === 'write' && !isView ? [new VersionExpiry(folder, deps)] : []
+    const expiry =
+      folder.access === 'write' && !isView ? [new VersionExpiry(folder, deps), new HistoryBudget(folder, deps)] : []
     this.workers = [this.set.worker, ...expiry, ...(this.set.isSealed ? [] : [this.#legacyWorker()])]
   }
 
@@ -82,6 +84,11 @@ export class FolderReplication implements AsyncDisposable {
     if (this.#lastProof?.key !== key || atMs - this.#lastProof.atMs >= times.folderEchoMs)
       this.#lastProof = { key, atMs, isProven: this.set.isProvenElsewhere().catch(() => false) }
     return await this.#lastProof.isProven
+  }
+
+  /** True if the groups have all of the present state, and for each of them a machine that answers now has proven a copy. */
+  async isOnAnotherMachine(): Promise<boolean> {
+    return this.set.covered?.equals(this.#folder.state.cid) === true && (await this.set.isProvenElsewhere(1))
   }
 
   async status(options: Abortable = {}): Promise<Replication> {

@@ -16,9 +16,15 @@ export interface RetentionDeps {
   rights?: Rights | undefined
 }
 
+/** What is absent stays as it is. A budget of 0 is none. */
+export interface RetentionChange {
+  keepMs?: number | undefined
+  historyMaxBytes?: number | undefined
+}
+
 export const retentionKey = (id: string): string => `retention/${id}`
 
-/** Of concurrent changes the longest period wins. One by a machine that is not an admin counts only if it lengthens. Pure. */
+/** Of concurrent changes the longest period and the largest budget win. One by a machine that is not an admin counts only if it lengthens. Pure. */
 export function chooseRetention(
   settings: readonly AuthoredRetention[],
   presentMs: number,
@@ -26,7 +32,12 @@ export function chooseRetention(
 ): RetentionSetting | undefined {
   const counts = ({ author, keepMs }: AuthoredRetention): boolean =>
     !rights.isRestricted || keepMs >= presentMs || may(rights, author, 'shortenRetention')
-  return settings.filter(counts).sort((a, b) => b.keepMs - a.keepMs)[0]
+  const counting = settings.filter(counts).sort((a, b) => b.keepMs - a.keepMs)
+  const budgets = counting.map(({ author, historyMaxBytes = Number.POSITIVE_INFINITY }) =>
+    !rights.isRestricted || may(rights, author, 'shortenRetention') ? historyMaxBytes : Number.POSITIVE_INFINITY,
+  )
+  const budget = Math.max(...budgets)
+  return counting[0] && { ...counting[0], historyMaxBytes: Number.isFinite(budget) ? budget : undefined }
 }
 
 export class Retention {
@@ -35,6 +46,7 @@ export class Retention {
   readonly #initialMs: number
   readonly #turns = new Turns()
   #setting: RetentionSetting | undefined
+  onChange = (): void => {}
 
   /** `keepMs` is the period with which the folder was shared. */
   constructor(deps: RetentionDeps, { id, keepMs }: { id: string; keepMs: number }) {
@@ -47,6 +59,11 @@ export class Retention {
 
   get keepMs(): number {
     return this.#setting?.keepMs ?? this.#initialMs
+  }
+
+  /** The budget for earlier versions, if an admin has set one. */
+  get historyMaxBytes(): number | undefined {
+    return this.#setting?.historyMaxBytes
   }
 
   /** The period by which to delete versions now. A very short one may be a typing mistake, so it applies after a delay. */
@@ -66,9 +83,11 @@ export class Retention {
     return this.#turns.run(async () => {
       const { records, rights = equalRights } = this.#deps
       const setting = chooseRetention(await records.retention(ids, options), this.keepMs, rights)
-      if (!setting || (setting.keepMs === this.#setting?.keepMs && setting.atMs === this.#setting.atMs)) return
+      const fields = ['keepMs', 'atMs', 'historyMaxBytes'] as const
+      if (!setting || fields.every((name) => setting[name] === this.#setting?.[name])) return
       await this.#deps.table.write([{ put: this.#key, value: retentionSettings.encode(setting) }])
       this.#setting = setting
+      this.onChange()
     })
   }
 }

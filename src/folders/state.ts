@@ -273,7 +273,12 @@ export class SharedState implements FolderState {
   /** No version of what is at a path is kept any more; how many there were. */
   purge(names: readonly string[], options: Abortable & { only?: (version: Version) => boolean } = {}): Promise<number> {
     return this.#change(options, async (deps) => {
-      const { state, purged } = await purgeState(deps, this.#state, names, options.only)
+      const { state, purged } = await purgeState(
+        deps,
+        await this.#upgraded(deps, options.only ? limits.folderUpgradedItems : 0),
+        names,
+        options.only,
+      )
       return { state, result: purged }
     })
   }

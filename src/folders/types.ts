@@ -6,6 +6,7 @@ import type { Abortable } from '../base/abort.ts'
 import type { Worker } from '../base/worker.ts'
 import type { BlockReader, DagOptions } from '../core/ports.ts'
 import type { Capabilities } from '../files/system/capabilities.ts'
+import type { StoreRoom } from './space/headroom.ts'
 
 /** What can be at a path of a folder. */
 export type Item =
@@ -154,6 +155,8 @@ export interface DiskOptions {
   shared?: SharedLookup | undefined
   /** Without it the selection does not follow renames. */
   keeper?: SelectionKeeper | undefined
+  /** Without it the store takes content until its disk is full. */
+  room?: StoreRoom | undefined
 }
 
 /** How a disk is doing. */

@@ -11,7 +11,9 @@ import { Folders } from '../folders/folders.ts'
 import type { OpenDisk } from '../folders/private/private-folder.ts'
 import { PrivateFolders } from '../folders/private/private-folders.ts'
 import { FolderRecords } from '../folders/records.ts'
+import { Headroom } from '../folders/space/headroom.ts'
 import type { Config } from '../home/config.ts'
+import type { DiskSpace } from '../store/disk-space.ts'
 import type { Store } from '../store/open.ts'
 import type { Components } from './assemble.ts'
 
@@ -20,6 +22,7 @@ export type BeforeFolderRename = (components: Components, from: string, to: stri
 interface FoldersPorts {
   settings: () => Pick<Config, 'copies' | 'name' | 'bootstrap'>
   store: Store
+  home: { space(): Promise<DiskSpace> }
   openDisk: OpenDisk
   beforeFolderRename?: BeforeFolderRename | undefined
   clock: Clock
@@ -29,11 +32,21 @@ interface FoldersPorts {
 
 /** Opens the folders of this machine; undefined where there are no members to share any with. */
 export async function openFolders(
-  { store, settings, openDisk, beforeFolderRename, clock, random, log }: FoldersPorts,
+  { store, home, settings, openDisk, beforeFolderRename, clock, random, log }: FoldersPorts,
   components: Components,
 ): Promise<AllFolders | undefined> {
   if (components.members.standing !== 'member') return undefined
-  const ports = { store, openDisk, clock, random, log, copies: () => settings().copies, machine: () => settings().name }
+  const headroom = new Headroom({ space: () => home.space(), clock, log })
+  const ports = {
+    store,
+    headroom,
+    openDisk,
+    clock,
+    random,
+    log,
+    copies: () => settings().copies,
+    machine: () => settings().name,
+  }
   const { members, records, exchange, pins, circles, ledger, keys, sealed, openVault } = components
   const table = store.table('folders')
   const plainRecords = new FolderRecords(records)

@@ -15,6 +15,7 @@ import type { WrittenPieces } from '../files/write/written-pieces.ts'
 import type { AllFolders } from '../folders/all-folders.ts'
 import type { ObjectFolders } from '../folders/objects/object-folders.ts'
 import type { OpenDisk } from '../folders/private/private-folder.ts'
+import { spareOf } from '../folders/space/headroom.ts'
 import type { Config } from '../home/config.ts'
 import type { Home } from '../home/home.ts'
 import { removable } from '../home/reserve.ts'
@@ -115,7 +116,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   await prepareArrival(store)
   const hubs = openHubs(deps, config)
   const collecting = new Collecting({ store, space: () => home.space(), clock, log }, config)
-  const space = { diskFreeBytes: async () => (await home.space()).freeBytes, onLetGo: () => collecting.soon() }
+  const space = { diskFreeBytes: async () => spareOf(await home.space()), onLetGo: () => collecting.soon() }
   const components: Components = scope.use(
     await deps.assemble(
       {

@@ -195,13 +195,20 @@ export function diskCheck({ disk, home }: Pick<Facts, 'disk' | 'home'>): CheckRe
   const { freeBytes, totalBytes } = disk
   const message = `${formatSize(freeBytes)} of ${formatSize(totalBytes)} are free on the disk of ${home}`
   if (freeBytes >= totalBytes * limits.diskFreePart) return well('disk', message)
-  return ill('disk', `only ${message}`, "'potluck gc' frees what nothing needs; or give it a larger disk")
+  return ill(
+    'disk',
+    `only ${message}`,
+    "'potluck gc' frees what nothing needs, and 'potluck folder status --disk' shows what folders and their versions take; or give it a larger disk",
+  )
 }
 
 export function capacityCheck({ disk, storeBytes, capacity, online }: Facts): CheckResult {
   if (online && !online.replicas) return well('capacity', 'this machine gives no space to a cluster')
   const held = online?.replicas?.heldBytes ?? 0
-  const message = `${formatSize(held)} of the ${givenSize(capacity)} that this machine gives are taken`
+  const own = online?.folders.length
+    ? `; its store has ${formatSize(storeBytes)} in all, with the open folders and their versions, which do not count`
+    : ''
+  const message = `${formatSize(held)} of the ${givenSize(capacity)} that this machine gives are taken${own}`
   if (capacity > 0 && held > capacity * limits.highWaterPart)
     return ill('capacity', message, "give more with 'potluck config capacity SIZE', or add a member")
   // Whoever has no room left says so in time, and others are asked: a small disk is no fault.

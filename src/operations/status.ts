@@ -1,5 +1,6 @@
 // What `status` and `doctor` report: where a peer is reached, whom it knows, what it has moved, and what its
 // background work is doing.
+
 import type { PeerConnection } from '../api/cluster.ts'
 import type { CheckResult, Status } from '../api/peer.ts'
 import type { Abortable } from '../base/abort.ts'
@@ -18,8 +19,12 @@ import { upgradeText } from '../pins/upgrades.ts'
 import { isPrivateId } from '../rights/statement.ts'
 import { certificateCheck } from './certificate-check.ts'
 import { diagnose, membersCheck, type OnlineFacts, outdatedSecret } from './doctor.ts'
+
 import { massChangeText } from './folders/mass-change-text.ts'
 import { massChangesOf } from './folders/snapshots.ts'
+
+import { shortagesOf } from './folders/space.ts'
+
 import { lostContent } from './lost.ts'
 import type { PageLinks } from './page-links.ts'
 import { copiesOfFolder, type FolderCopies, ill, lostCatalog, type SafetyFacts, safetyOf } from './safety.ts'
@@ -82,6 +87,7 @@ async function statusOf(
       ),
       ...unreadableFolders({ components, folders }),
       ...(await massChanges({ folders }, options)).map(sentenceOfTrouble),
+      ...(await shortagesOf(folders?.all() ?? [], options)).map(sentenceOfTrouble),
       ...(store.hasLostCatalog && verdict?.message !== lostCatalog.what ? [sentenceOfTrouble(lostCatalog)] : []),
     ],
     members: members.length,
@@ -210,6 +216,7 @@ export async function* checkup(
     online: online && (await factsOf(online, store, options)),
   })
   for (const { what, mend } of online ? await massChanges(online, options) : []) yield ill('folders', what, mend)
+  for (const { what, mend } of await shortagesOf(online?.folders?.all() ?? [], options)) yield ill('space', what, mend)
   const certificate = await certificateCheck(config, clock.nowMs())
   if (certificate) yield certificate
 }

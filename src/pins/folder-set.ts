@@ -41,8 +41,8 @@ export interface FolderSet extends StoredSet {
   load(options: Abortable): Promise<void>
   /** The copies of the current state, and the files that are lost. Needs `load`. */
   status(options: Abortable): Promise<Replication>
-  /** True if other machines have proven enough copies of the covered state for this one to drop its own. */
-  isProvenElsewhere(): Promise<boolean>
+  /** True if other machines have proven enough copies of the covered state for this one to drop its own; or `needed`. */
+  isProvenElsewhere(needed?: number): Promise<boolean>
   /** Fresh reports on all groups. `isComplete`: they list every block of the state that was current at the call. */
   survey(options: Abortable): Promise<{ states: GroupState[]; isComplete: boolean }>
   /** Reads the manifests of these groups, to give each block the lowest level of a group that lists it. */

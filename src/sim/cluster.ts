@@ -34,6 +34,8 @@ export interface MachinePorts {
   /** Opens the store of the machine. */
   openStore(linksOf: LinksOf, userFile?: UserFile): Promise<Store>
   isDiskFull(): boolean
+  /** Default: a large disk that stays empty. */
+  space?: (() => { freeBytes: number; totalBytes: number } | undefined) | undefined
   /** Calls back if this run ends in a power cut. */
   onPowerLoss(listener: () => void): void
   zone: string

@@ -44,12 +44,18 @@ function withShorthands(program, { clock }) {
 
 /** `machines`: the role and capacity of each. The first shares the folder, unless it is a holder. */
 export async function worldOf(machines, { copies = 3 } = {}) {
-  const disks = new Map()
+  const [disks, spaces] = [new Map(), new Map()]
   const start = async (ports) => {
     const disk = disks.get(ports.name) ?? new UserDisk(ports, new Map(), { isPlain: true })
     disks.set(ports.name, disk)
     disk.attach(ports)
-    return withShorthands(await PeerProgram.start(ports, { copies, disks: [disk] }), ports)
+    return withShorthands(
+      await PeerProgram.start(Object.assign(ports, { space: () => spaces.get(ports.name)?.() }), {
+        copies,
+        disks: [disk],
+      }),
+      ports,
+    )
   }
   const log = { debug() {}, info() {}, warn() {}, error() {} }
   const cluster = new Cluster({ start, log: () => log }, { seed: 1, zones: 1 })
@@ -66,6 +72,14 @@ export async function worldOf(machines, { copies = 3 } = {}) {
       },
       holds: (cid) => peer.disk.blocks.holds(cid),
       rot: (cids) => peer.disk.blocks.lose(cids),
+      /** Gives the home a disk of this size, which only the store fills. */
+      limitDisk(totalBytes) {
+        const { store } = peer.run.program
+        spaces.set(peer.name, () => ({
+          totalBytes,
+          freeBytes: totalBytes - store.stats().inlineBytes - store.stats().fileBytes,
+        }))
+      },
       cutOff() {
         fabric.unplugged.add(peer.machine)
         fabric.changed()

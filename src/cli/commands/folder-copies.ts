@@ -13,10 +13,14 @@ const deselectingText = {
   removal: 'they are being removed',
 }
 
-type Kept = Pick<FolderInfo, 'replication' | 'only' | 'lean' | 'referenced' | 'deselecting'>
+type Kept = Pick<FolderInfo, 'replication' | 'only' | 'lean' | 'referenced' | 'deselecting' | 'history' | 'shortage'>
 
-export function copyLines({ replication, only, lean, referenced, deselecting }: Kept): string[] {
+export function copyLines({ replication, only, lean, referenced, deselecting, history, shortage }: Kept): string[] {
   const lines = [
+    ...(shortage ? [`${shortage.why}; ${shortage.mend}`] : []),
+    ...(history?.largest ?? []).map(
+      ({ path, size, versions }) => `history: ${path}  ${formatSize(size)} in ${count(versions, 'version')}`,
+    ),
     ...(replication ? replicationLines(replication) : []),
     ...(lean || referenced
       ? [`${lean ? 'lean: ' : ''}${formatSize(referenced ?? 0)} referenced in the files here, not counted as a copy`]

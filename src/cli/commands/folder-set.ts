@@ -1,6 +1,8 @@
 // `potluck folder set`: changes the settings of a shared folder. Retention applies to all machines, lean mode and the path to this one.
+
 import { resolve } from 'node:path'
 import type { FolderInfo } from '../../api/folders.ts'
+import { formatSize, parseSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { durationFlag } from '../typed-flags.ts'
@@ -21,6 +23,10 @@ export const registerFolderSet: Register = (folder) =>
       ['--keep <time>', 'how long all machines keep earlier versions; older ones are deleted permanently'],
       ['--keep-monthly <count>', 'keep a snapshot of each of the last months; older ones are removed permanently'],
       ['--keep-yearly <count>', 'the same for years'],
+      [
+        '--history-max <size>',
+        "delete the oldest versions of the largest histories beyond this size, on all machines; or 'none'",
+      ],
       ['--path <directory>', 'move the folder on this machine, or find it where you have moved it'],
       leanFlag,
       ['--no-lean', 'store a copy of the files on this machine again'],
@@ -38,13 +44,15 @@ export const registerFolderSet: Register = (folder) =>
       const path = flags.path ? resolve(flags.path as string) : undefined
       const keepMonthly = countFlag('--keep-monthly', flags.keepMonthly)
       const keepYearly = countFlag('--keep-yearly', flags.keepYearly)
+      const budget = flags.historyMax as string | undefined
+      const historyMax = budget === undefined ? undefined : budget === 'none' ? 0 : parseSize(budget)
       const isScheduled = (keepMonthly ?? keepYearly) !== undefined
-      if (keepMs === undefined && lean === undefined && path === undefined && !isScheduled)
+      if ((keepMs ?? historyMax) === undefined && lean === undefined && path === undefined && !isScheduled)
         throw new NodeError('REQUEST_INVALID', 'nothing to change; give a setting such as --keep 90d')
-      const settings = await peer.folders.set(name, { keepMs, keepMonthly, keepYearly, lean, path, signal })
+      const settings = await peer.folders.set(name, { keepMs, historyMax, keepMonthly, keepYearly, lean, path, signal })
       const { directory } = settings
       const changed = [
-        keepMs !== undefined && retentionText(settings),
+        (keepMs ?? historyMax) !== undefined && retentionText(settings),
         isScheduled && scheduleText(settings),
         lean !== undefined && `lean mode is ${lean ? 'on' : 'off'} here`,
         directory && `${directory.moved ? 'moved to' : 'is at'} ${directory.path}`,
@@ -74,7 +82,11 @@ function countFlag(flag: string, value: unknown): number | undefined {
   throw new NodeError('REQUEST_INVALID', `${flag} takes a whole number, such as 12`)
 }
 
-export function retentionText({ keep, keepLimit }: Pick<FolderInfo, 'keep' | 'keepLimit'>): string {
+export function retentionText({
+  keep,
+  keepLimit,
+  historyMax,
+}: Pick<FolderInfo, 'keep' | 'keepLimit' | 'historyMax'>): string {
   const limit = keepLimit && ` (only ${keepLimit.keep} until potluck is updated on ${keepLimit.machines.join(', ')})`
-  return `versions are kept for ${keep}${limit ?? ''}`
+  return `versions are kept for ${keep}${limit ?? ''}${historyMax ? `, up to ${formatSize(historyMax)} in all` : ''}`
 }

@@ -249,7 +249,7 @@ function text({
     ...changes.map((change) => `  ${line(change)}`),
     ...snapshotLines(checks),
     // A running peer of an older release does not report it.
-    ...(keep ? [`  ${retentionText({ keep, keepLimit })}`] : []),
+    ...(keep ? [`  ${retentionText({ keep, keepLimit, ...checks })}`] : []),
   ]
   return lines.map(oneLine).join('\n')
 }

@@ -72,6 +72,7 @@ export class Receiving {
         if (reader.lacking && !isSmall) this.#lacking.set(`${item.cid}`, reader.lacking)
       }
     }
+    using _room = await storage.roomFor(item, state.reader, { signal })
     // A large file is written while it comes. One that could not be had may lack its last piece for long, and waits for it.
     const isHere = isSmall || isRetry
     if (isHere) await state.bring(item.cid, { signal })

@@ -8,7 +8,7 @@ import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { codecs } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
-import type { BlockStore, BlockWriter, Losses, ReferencedFile, References } from '../../core/ports.ts'
+import type { BlockReader, BlockStore, BlockWriter, Losses, ReferencedFile, References } from '../../core/ports.ts'
 import { AddRun } from '../../files/add/add-file.ts'
 import { Lanes } from '../../files/lanes.ts'
 import { leavesOf } from '../../files/read/read.ts'
@@ -21,6 +21,8 @@ import type { Root } from './root.ts'
 import type { Seen, UserFiles } from './user-files.ts'
 
 export type DiskStore = BlockStore & Losses & { readonly readable: BlockStore; readonly references: References }
+
+type FileItem = Extract<Item, { type: 'file' }>
 
 interface StorageDeps {
   files: UserFiles
@@ -45,11 +47,13 @@ export function isLean({ lean, only }: Pick<DiskOptions, 'lean' | 'only'>): bool
 export class Storage {
   readonly isLean: boolean
   readonly #deps: StorageDeps
+  readonly #room: DiskOptions['room']
   /** Some file lacks its locations, its inner nodes or its copy. */
   #needsRepair: boolean
 
-  constructor(deps: StorageDeps, options: Pick<DiskOptions, 'lean' | 'only'>) {
+  constructor(deps: StorageDeps, options: Pick<DiskOptions, 'lean' | 'only' | 'room'>) {
     this.#deps = deps
+    this.#room = options.room
     this.isLean = isLean(options)
     this.#needsRepair = this.mayLackCopies && !this.isLean
   }
@@ -63,19 +67,39 @@ export class Storage {
     return this.#needsRepair
   }
 
-  /** The writer for reading files whose locations will be recorded. On a lean disk it drops their leaves. */
+  /** The writer for reading files whose locations will be recorded. On a lean disk it drops their leaves. Throws DISK_FULL. */
   writerFor(writer: BlockWriter): BlockWriter {
-    if (!this.isLean) return writer
+    const { store } = this.#deps
     return {
       lend: (sizeBytes) => writer.lend?.(sizeBytes),
       put: async (block, options) => {
-        if (block.cid.code !== codecs.raw || block.bytes.byteLength === 0) await writer.put(block, options)
+        const isContent = block.cid.code === codecs.raw && block.bytes.byteLength > 0
+        if (isContent && this.isLean) return
+        const needsRoom = isContent && (!store.has(block.cid) || store.isReference?.(block.cid))
+        using _room = needsRoom ? await this.#room?.claim(block.bytes.byteLength) : undefined
+        await writer.put(block, options)
       },
       putReference: (block, reference, options) => writer.putReference(block, reference, options),
       touch: (cid) => writer.touch(cid),
       flush: (options) => writer.flush(options),
       [Symbol.asyncDispose]: async () => {},
     }
+  }
+
+  /** Room in the store for a file that is about to be fetched. Throws DISK_FULL, and what the reader throws. */
+  async roomFor(
+    { cid, sizeBytes }: FileItem,
+    reader: BlockReader,
+    options: Abortable,
+  ): Promise<Disposable | undefined> {
+    const { store } = this.#deps
+    return await this.#room?.claim(sizeBytes, async () => {
+      if (cid.code === codecs.raw) return store.has(cid) ? 0 : sizeBytes
+      let bytes = 0
+      for await (const leaf of leavesOf(reader, cid, { ...options, skipRaw: true }))
+        bytes += store.has(leaf.cid) ? 0 : leaf.length
+      return bytes
+    })
   }
 
   /** True if a file of this content need not be read to be stored. */

@@ -56,9 +56,7 @@ function isNewTo({ row, vector }: Side, { live, past, purged }: Row): boolean {
 /** The row after some of its entries were ended by a write. */
 export function endEntries(row: Row, isEnded: (entry: Entry) => boolean, by: Dot, nowMs: number): Row {
   const live = row.live.filter((entry) => !isEnded(entry))
-  // With a clock that is behind the end must still outrank the one that a join makes up, which names no write.
-  const endOf = ({ atMs }: Entry): number => (nowMs < atMs ? atMs + 1 : nowMs)
-  const ended = row.live.filter(isEnded).map((entry) => ({ ...entry, untilMs: endOf(entry), by }))
+  const ended = row.live.filter(isEnded).map((entry) => ({ ...entry, untilMs: Math.max(nowMs, entry.atMs), by }))
   return { ...row, live, past: versions([...row.past, ...ended], { live, purged: row.purged }) }
 }
 
@@ -114,8 +112,12 @@ export function forget(row: Row, beforeMs: number, isKnown: (by: Dot) => boolean
 }
 
 /** The row without some versions, which no join brings back. */
-export function purgeSome(row: Row, isGone: (version: Version) => boolean): Row {
-  const purged = withoutRedundant([...row.purged, ...row.past.filter(isGone).map(({ dot }) => dot)])
+export function purgeSome(row: Row, isGone: (version: Version) => boolean, form: Form): Row {
+  const staying = [...row.live, ...row.past.filter((version) => !isGone(version))]
+  const isRange = ({ writer, count }: Dot): boolean =>
+    form >= 2 && !staying.some(({ dot }) => dot.writer === writer && dot.count <= count)
+  const going = row.past.filter(isGone).map(({ dot }): Purged => (isRange(dot) ? { ...dot, andEarlier: true } : dot))
+  const purged = withoutRedundant([...row.purged, ...going])
   return { ...row, purged, past: versions(row.past, { live: row.live, purged }) }
 }
 
@@ -135,7 +137,8 @@ function compareVersions(a: Version, b: Version): number {
   return b.untilMs - a.untilMs || compareDots(a.dot, b.dot) || compareTexts(endOf(a), endOf(b))
 }
 
-const endOf = ({ by }: Version) => (by ? keyOfDot(by) : '')
+/** An end that names its write outranks the one that a join makes up, which has the same time after a clock that was behind. */
+const endOf = ({ by }: Version) => (by ? keyOfDot(by) : '\uffff')
 
 export function isSameDot(a: Dot, b: Dot): boolean {
   return a.count === b.count && a.writer === b.writer

@@ -77,7 +77,7 @@ function endsTooEarly(
   successors: ReadonlyMap<string, Entry>,
   { forgottenMs }: Asking,
 ): boolean {
-  if (!by || untilMs > Math.max(atMs + 1, forgottenMs)) return false
+  if (!by || untilMs > Math.max(atMs, forgottenMs)) return false
   const next = successors.get(keyOfDot(by))
   return !next || next.atMs < atMs - times.folderClockSlackMs
 }

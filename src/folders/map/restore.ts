@@ -145,7 +145,7 @@ export async function purgeState(
   const forget = (row: Row) => {
     const going = only ? row.past.filter(only) : row.past
     purged += going.length
-    return going.length === 0 ? row : only ? purgeSome(row, only) : purge(row, state.form)
+    return going.length === 0 ? row : only ? purgeSome(row, only, state.form) : purge(row, state.form)
   }
   const top = await changeBelow(
     { ...deps, form: state.form },

@@ -29,7 +29,7 @@ export type OpenDisk = (
 ) => ReturnType<FoldersDeps['openDisk']>
 
 export interface PrivateFolderDeps
-  extends Pick<FoldersDeps, 'membership' | 'rights' | 'copies' | 'machine' | 'clock' | 'random' | 'log'> {
+  extends Pick<FoldersDeps, 'membership' | 'rights' | 'copies' | 'machine' | 'clock' | 'random' | 'log' | 'headroom'> {
   store: Store
   sealed: { store: BlockStore; readable: BlockStore }
   /** That of all folders. */

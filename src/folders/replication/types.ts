@@ -18,7 +18,7 @@ export interface OwningFolder extends ReplicatedFolder {
   readonly disk: Pick<FolderDisk, 'isFetching'>
   readonly options: OpenFolderOptions
   readonly others: readonly Head[]
-  readonly retention: Pick<Retention, 'enforcedMs' | 'keepMs'>
+  readonly retention: Retention
 }
 
 export interface ReplicationDeps extends KeepingDeps {

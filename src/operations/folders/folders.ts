@@ -38,7 +38,10 @@ import { localOptions, readSelection, selectionIn, withDirectory } from './local
 import { folderMerge } from './merge.ts'
 import { type FolderReadsDeps, folderReads } from './reads.ts'
 import { relocateIfAsked } from './relocate.ts'
+
 import { folderSnapshots, requireSchedule, scheduleIfAsked, snapshotsStatusOf } from './snapshots.ts'
+
+import { requireBudget, spaceOf } from './space.ts'
 
 import { type FolderUploadsDeps, folderUploads } from './uploads.ts'
 
@@ -111,23 +114,28 @@ function openings(deps: Deps): Pick<PeerFolders, 'create' | 'share' | 'open' | '
 
 function settings(deps: Deps): PeerFolders['set'] {
   const { operations, needFolders } = deps
-  return (name, { keepMs: given, lean, path, keepMonthly, keepYearly, ...options } = {}) =>
+  return (name, { keepMs: given, historyMax, lean, path, keepMonthly, keepYearly, ...options } = {}) =>
     operations.run(options, async (signal) => {
       const folders = needFolders()
       requireFlag('lean', lean)
       requireSchedule({ keepMonthly, keepYearly })
-      if ((lean ?? path ?? keepMonthly ?? keepYearly) === undefined || given !== undefined) validKeepMs(given)
+      requireBudget(historyMax)
+      if ((historyMax ?? lean ?? path ?? keepMonthly ?? keepYearly) === undefined || given !== undefined)
+        validKeepMs(given)
       const schedule = await scheduleIfAsked(folders, name, { keepMonthly, keepYearly, signal })
       const directory = await relocateIfAsked(deps, name, path, { ...options, signal })
       if (lean !== undefined) {
         withDirectory(folders.need(name))
-        await folders.configure(name, { lean }, { signal })
+        await folders.configure(name, { lean, isShort: false }, { signal })
       }
-      if (given !== undefined) await folders.setRetention(name, given, { signal })
+      const change = { keepMs: given, historyMaxBytes: historyMax }
+      const setting =
+        (given ?? historyMax) === undefined ? undefined : await folders.setRetention(name, change, { signal })
       const folder = folders.get(name)
       return {
         name,
-        ...(folder ? retentionOf(folder) : period(validKeepMs(given))),
+        ...(folder ? retentionOf(folder) : period(validKeepMs(setting?.keepMs))),
+        ...(setting?.historyMaxBytes && { historyMax: setting.historyMaxBytes }),
         ...schedule,
         ...(lean !== undefined && { lean }),
         ...(directory && { directory }),
@@ -138,12 +146,17 @@ function settings(deps: Deps): PeerFolders['set'] {
 function folderMethods(deps: Deps): PeerFolders {
   const { operations, needFolders } = deps
   const listings = new Listings()
-  const statusOf = async (folder: OpenFolder, signal: AbortSignal): Promise<FolderInfo> => {
+  const statusOf = async (folder: OpenFolder, signal: AbortSignal, measures = false): Promise<FolderInfo> => {
     const { id } = folder.options
     const access = isPrivateId(id) && { private: true, readers: shownReaders(deps.needOnline(), id) }
     const { replication, ...status } = await commonStatusOf(folder, signal)
     // The copies that others keep are not those of this directory any more.
-    return { ...status, ...(folder.access !== 'none' && { replication }), ...access }
+    return {
+      ...status,
+      ...(await spaceOf(folder, { measures, signal })),
+      ...(folder.access !== 'none' && { replication }),
+      ...access,
+    }
   }
   return {
     ...openings(deps),
@@ -166,7 +179,7 @@ function folderMethods(deps: Deps): PeerFolders {
         if (name !== undefined) await folders.requireNotClosed(name, { signal })
         using handle = name === undefined ? undefined : await folders.read(name, signal)
         for (const folder of handle ? [handle.folder] : folders.all()) {
-          const status = await statusOf(folder, signal)
+          const status = await statusOf(folder, signal, disk)
           yield disk ? { ...status, disk: onDisk(await folder.state.cost({ signal }), status.extra) } : status
         }
       }),

@@ -20,7 +20,8 @@ export function folderMerge({ operations, needFolders }: FolderFilesDeps): PeerF
       const [from, to] = [source.folder.options, target.folder.options]
       const periods = both.map(({ retention }) => retention.keepMs)
       if (periods[0] !== periods[1])
-        for (const { options } of both) await folders.setRetention(options.name, Math.max(...periods), { signal })
+        for (const { options } of both)
+          await folders.setRetention(options.name, { keepMs: Math.max(...periods) }, { signal })
       await folders.plain.names.merge(from.name, to.name, { signal })
       // Nobody may have the first one open.
       const root = source.folder.state.cid

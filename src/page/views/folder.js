@@ -67,7 +67,8 @@ function Directory({ name, path, query, folder }) {
       <${Facts} name=${name} path=${path} folder=${folder} listing=${listing} query=${query} />
       ${folder?.massChanges?.map((change) => html`<${MassChange} key=${change.snapshot} name=${name} change=${change} isReadOnly=${isReadOnly} />`)}
       <${Obstacle} folder=${folder} readOnly=${listing?.readOnly} />
-      ${folder?.unwritten && html`<${Unwritten} ...${folder.unwritten} />`}
+      ${folder?.shortage && html`<p class="banner care">${sentence(folder.shortage.why)} ${sentence(folder.shortage.mend)}</p>`}
+      ${folder?.unwritten && !folder.shortage && html`<${Unwritten} ...${folder.unwritten} />`}
       ${!device && folder && html`<${LocalState} folder=${folder} isTop=${path.length === 0} />`}
       ${folder?.conflicts.length > 0 && html`<${Conflicts} folder=${folder} isReadOnly=${isReadOnly} />`}
       ${failure && link !== 'lost' && html`<p class=${`banner ${isGone ? '' : 'care'}`}>${sentence(failure.message)}</p>`}

@@ -115,11 +115,12 @@ export class FolderGroups extends LiveSet implements FolderSet {
     return names.some((name) => isSubject(states, name))
   }
 
-  async isProvenElsewhere(): Promise<boolean> {
+  async isProvenElsewhere(needed?: number): Promise<boolean> {
     const { self, readable, groups } = this.deps
     const isHolder = this.#folder.state.roots.keeps === 'all'
     const states = (await this.states({})).filter(({ pin }) => pin?.group.blocks !== 0)
-    const isHeld = await groups.areJustified(states.map((state) => byOtherHolders(state, self, isHolder)))
+    const cases = states.map((state) => ({ ...byOtherHolders(state, self, isHolder), ...(needed && { needed }) }))
+    const isHeld = await groups.areJustified(cases)
     return isHeld && this.worker.isLoaded && !this.mayHaveShrunk && !this.ungrouped().some((cid) => readable.has(cid))
   }
 

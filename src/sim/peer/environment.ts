@@ -91,7 +91,7 @@ class SimulatedHome extends Home {
   }
 
   override async space(): Promise<DiskSpace> {
-    return { freeBytes: this.#ports.isDiskFull() ? 0 : diskBytes, totalBytes: diskBytes }
+    return this.#ports.space?.() ?? { freeBytes: this.#ports.isDiskFull() ? 0 : diskBytes, totalBytes: diskBytes }
   }
 
   override async readSecret(name: string): Promise<Uint8Array | undefined> {

@@ -1,0 +1,59 @@
+// Keeps the earlier versions of a folder within the size that an admin has set. history-size.ts chooses which go.
+import type { StepResult, Worker } from '../../base/worker.ts'
+import { equalRights, may } from '../../core/rights.ts'
+import { times } from '../../core/times.ts'
+import { keyOfDot } from '../map/entries.ts'
+import type { State } from '../map/types.ts'
+import { ReleaseIntent } from '../release-intent.ts'
+import type { OwningFolder, ReplicationDeps } from '../replication/types.ts'
+import { historyOfFolder, overBudget } from './history-size.ts'
+
+/** Measuring takes at most this fraction of the time. */
+const timeShare = 1 / 20
+
+export class HistoryBudget implements Worker {
+  readonly name: string
+  readonly #folder: OwningFolder
+  readonly #deps: ReplicationDeps
+  #checked: { state: State; budgetBytes: number } | undefined
+  #dueMs = 0
+
+  constructor(folder: OwningFolder, deps: ReplicationDeps) {
+    this.name = `history budget of folder ${folder.options.name}`
+    this.#folder = folder
+    this.#deps = deps
+  }
+
+  onWork(wake: () => void): void {
+    const { state, retention } = this.#folder
+    state.onChange(() => void (retention.historyMaxBytes !== undefined && wake()))
+    retention.onChange = wake
+  }
+
+  status(): string {
+    return 'removes the oldest versions of the largest histories beyond the budget, if there is one'
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { clock, rights = equalRights, membership } = this.#deps
+    const { state, retention, options } = this.#folder
+    const idle: StepResult = { next: 'later', delayMs: times.spaceAgainMs }
+    const budgetBytes = retention.historyMaxBytes
+    if (budgetBytes === undefined || !may(rights, membership.self, 'purgeVersions')) return idle
+    if (this.#checked?.state === state.state && this.#checked.budgetBytes === budgetBytes) return idle
+    const [startMs, measured] = [clock.monotonicMs(), state.state]
+    if (startMs < this.#dueMs) return { next: 'later', delayMs: this.#dueMs - startMs }
+    const going = overBudget(await historyOfFolder(this.#folder, { signal }), budgetBytes)
+    const endMs = clock.monotonicMs()
+    this.#dueMs = endMs + Math.max(times.folderEchoMs, (endMs - startMs) / timeShare)
+    if (going.size > 0) {
+      // The budget may have been raised while this machine was away.
+      await this.#folder.refresh(signal)
+      if (retention.historyMaxBytes !== budgetBytes) return { next: 'now' }
+      await state.purge([], { only: ({ dot }) => going.has(keyOfDot(dot)), signal })
+      if (rights.hasRoles) await new ReleaseIntent(this.#deps, options.id).setDue()
+    }
+    this.#checked = { state: measured, budgetBytes }
+    return idle
+  }
+}

@@ -1,0 +1,79 @@
+// Keeps a reserve free on the disk of the home. A folder asks before it puts content into the store, so the catalog, the maps of
+// folders and other programs never find that disk full because of it.
+import type { Clock } from '../../base/clock.ts'
+import { Listeners } from '../../base/listeners.ts'
+import type { Log } from '../../base/log.ts'
+import { limits } from '../../core/limits.ts'
+import { times } from '../../core/times.ts'
+import { formatSize } from '../../core/units.ts'
+import { FilesError } from '../../files/errors.ts'
+import type { DiskSpace } from '../../store/disk-space.ts'
+
+export function reserveOf({ totalBytes }: DiskSpace): number {
+  return Math.min(limits.diskReserveBytes, Math.ceil(totalBytes * limits.diskFreePart))
+}
+
+/** What may be used without touching the reserve. */
+export function spareOf(space: DiskSpace): number {
+  return Math.max(0, space.freeBytes - reserveOf(space))
+}
+
+/** What a folder's disk sees of it. */
+export interface StoreRoom {
+  /**
+   * Space for content that is about to be stored, until it is disposed of. `exactBytes` is asked for only if `mostBytes` do not
+   * fit. Throws DISK_FULL.
+   */
+  claim(mostBytes: number, exactBytes?: () => Promise<number>): Promise<Disposable>
+}
+
+export class Headroom {
+  /** By folder ID, the size of the last claim that was refused. */
+  readonly refused = new Map<string, number>()
+  readonly refusals: Listeners<void>
+  readonly space: () => Promise<DiskSpace>
+  readonly #clock: Clock
+  /** Of claims that are open. */
+  #claimedBytes = 0
+  /** The last reading, less what was granted since. */
+  #estimate = { spareBytes: 0, atMs: Number.NEGATIVE_INFINITY }
+
+  constructor({ space, clock, log }: { space: () => Promise<DiskSpace>; clock: Clock; log: Log }) {
+    this.space = space
+    this.#clock = clock
+    this.refusals = new Listeners(log, 'the space for folders')
+  }
+
+  roomOf(id: string): StoreRoom {
+    return { claim: (mostBytes, exactBytes) => this.#claim(id, mostBytes, exactBytes) }
+  }
+
+  async #claim(
+    id: string,
+    mostBytes: number,
+    exactBytes = async (): Promise<number> => mostBytes,
+  ): Promise<Disposable> {
+    let bytes = mostBytes
+    const isFresh = this.#clock.monotonicMs() - this.#estimate.atMs < times.spaceKnownMs
+    if (!isFresh || bytes > this.#estimate.spareBytes / 2) await this.#read()
+    if (bytes > this.#estimate.spareBytes) bytes = await exactBytes()
+    if (bytes > Math.max(0, this.#estimate.spareBytes)) {
+      this.refused.set(id, bytes)
+      this.refusals.tell()
+      const reserve = formatSize(reserveOf(await this.space()))
+      throw new FilesError('DISK_FULL', `the disk of the peer's home is full, apart from a reserve of ${reserve}`)
+    }
+    this.#estimate.spareBytes -= bytes
+    this.#claimedBytes += bytes
+    const release = (): void => {
+      this.#claimedBytes -= bytes
+    }
+    return { [Symbol.dispose]: release }
+  }
+
+  /** A disk that does not tell its free space refuses the write itself. */
+  async #read(): Promise<void> {
+    const spareBytes = await this.space().then(spareOf, () => Number.POSITIVE_INFINITY)
+    this.#estimate = { spareBytes: spareBytes - this.#claimedBytes, atMs: this.#clock.monotonicMs() }
+  }
+}

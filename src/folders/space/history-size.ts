@@ -1,0 +1,104 @@
+// How much the earlier versions of a folder take beyond its current files, and which files take most. Only rows with versions and
+// the inner nodes of their files are read, so every machine finds the same, whether it has the content or not.
+import type { Abortable } from '../../base/abort.ts'
+import { codecs, keyOfBlock } from '../../core/block.ts'
+import type { BlockReader } from '../../core/ports.ts'
+import { leavesOf } from '../../files/read/read.ts'
+import { keyOfDot } from '../map/entries.ts'
+import type { Nodes } from '../map/nodes.ts'
+import type { Directory, Entry, Row, State } from '../map/types.ts'
+
+export interface FileHistory {
+  path: string
+  bytes: number
+  /** Newest first, each with the bytes that no newer one has. */
+  versions: { key: string; bytes: number }[]
+}
+
+export interface HistorySize {
+  bytes: number
+  /** Largest first. */
+  files: FileHistory[]
+}
+
+interface Source {
+  readonly state: { nodes: Nodes; reader: BlockReader; state: State }
+}
+
+const known = new WeakMap<State, HistorySize>()
+
+export async function historyOfFolder({ state: shared }: Source, options: Abortable): Promise<HistorySize> {
+  const { nodes, reader, state } = shared
+  if (known.has(state)) return known.get(state)!
+  const sinceMs = state.top?.oldestMs ?? Number.POSITIVE_INFINITY
+  const rows = await Array.fromAsync(rowsSince(nodes, state.top, sinceMs))
+  // A rename or a restore leaves a version whose content is current under another name, or in a later entry.
+  const counted = new Set(rows.flatMap(([, { live }]) => live.flatMap(contentOf)))
+  const files: FileHistory[] = []
+  for (const [path, row] of rows) {
+    options.signal?.throwIfAborted()
+    if (row.past.every((version) => contentOf(version).every((key) => counted.has(key)))) continue
+    const versions = await versionsOf(reader, row, counted, options)
+    files.push({ path, bytes: versions.reduce((sum, { bytes }) => sum + bytes, 0), versions })
+  }
+  files.sort((a, b) => b.bytes - a.bytes || (a.path < b.path ? -1 : 1))
+  known.set(state, { bytes: files.reduce((sum, { bytes }) => sum + bytes, 0), files })
+  return known.get(state)!
+}
+
+/** The versions to drop so that the rest fits: always the oldest of the file whose history is largest. Pure. */
+export function overBudget({ bytes, files }: HistorySize, budgetBytes: number): Set<string> {
+  const going = new Set<string>()
+  const left = files.map((file) => ({ bytes: file.bytes, versions: file.versions.filter((one) => one.bytes > 0) }))
+  for (let totalBytes = bytes; totalBytes > budgetBytes; ) {
+    const [largest] = left
+    const oldest = largest!.versions.pop()!
+    going.add(oldest.key)
+    totalBytes -= oldest.bytes
+    largest!.bytes -= oldest.bytes
+    const at = left.findIndex((other, index) => index > 0 && other.bytes <= largest!.bytes)
+    left.splice((at < 0 ? left.length : at) - 1, 0, left.shift()!)
+  }
+  return going
+}
+
+const contentOf = ({ item }: Entry): string[] => (item.type === 'file' ? [keyOfBlock(item.cid)] : [])
+
+/** The rows in which anything has happened since a time. */
+async function* rowsSince(
+  nodes: Nodes,
+  directory: Directory | undefined,
+  sinceMs: number,
+  above = '',
+): AsyncGenerator<[path: string, row: Row]> {
+  if (!directory || directory.latestMs < sinceMs) return
+  for await (const rows of nodes.groupsWhere(directory.names, ({ latestMs }) => latestMs >= sinceMs))
+    for (const [name, row] of rows) {
+      if (row.past.length > 0 || row.live.some(({ atMs }) => atMs >= sinceMs)) yield [above + name, row]
+      yield* rowsSince(nodes, row.below, sinceMs, `${above}${name}/`)
+    }
+}
+
+async function versionsOf(
+  reader: BlockReader,
+  { live, past }: Row,
+  counted: Set<string>,
+  options: Abortable,
+): Promise<FileHistory['versions']> {
+  const seen = new Set<string>()
+  const newBytes = async ({ item }: Entry): Promise<number> => {
+    if (item.type !== 'file') return 0
+    const whole = [{ cid: item.cid, length: item.sizeBytes }]
+    const leaves = item.cid.code === codecs.raw ? whole : leavesOf(reader, item.cid, { ...options, skipRaw: true })
+    let bytes = 0
+    for await (const { cid, length } of leaves) if (seen.size < seen.add(keyOfBlock(cid)).size) bytes += length
+    return bytes
+  }
+  for (const entry of live) await newBytes(entry)
+  const versions: FileHistory['versions'] = []
+  for (const version of past) {
+    const isNew = contentOf(version).some((key) => counted.size < counted.add(key).size)
+    versions.push({ key: keyOfDot(version.dot), bytes: isNew ? await newBytes(version) : 0 })
+  }
+  return versions
+}
