@@ -72,8 +72,13 @@ export function optional<T>(value: Schema<T>): OptionalSchema<T> {
   return marked
 }
 
+/** Whether a request may leave it out. Never a path: the peer would take its own working folder, which means nothing to others. */
+function isOptional(value: Schema): boolean {
+  return optionals.has(value) && value.format !== absolutePath
+}
+
 /** An object with these properties and no others. */
 export function object<F extends Fields>(properties: F, description?: string): Schema<ObjectOf<F>> {
-  const required = Object.keys(properties).filter((name) => !optionals.has(properties[name]!))
+  const required = Object.keys(properties).filter((name) => !isOptional(properties[name]!))
   return schema({ type: 'object', properties, required, additionalProperties: false }, description)
 }
