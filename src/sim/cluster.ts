@@ -102,6 +102,8 @@ export class Cluster<P extends AsyncDisposable> {
   readonly fabric: Fabric
   readonly peers: SimulatedPeer<P>[] = []
   skippedMs = 0
+  /** Machines whose wall clock has been set at some time. */
+  readonly skewed = new Set<SimulatedPeer<P>>()
   readonly #gossip: Gossip
   readonly #deps: ClusterDeps<P>
   readonly #zones: number
@@ -259,6 +261,7 @@ export class Cluster<P extends AsyncDisposable> {
 
   /** Sets a wall clock off, for as long as the machine lives. */
   skew(peer: SimulatedPeer<P>, byMs: number): void {
+    this.skewed.add(peer)
     peer.skewMs += byMs
     peer.run?.clock.jump(byMs)
   }

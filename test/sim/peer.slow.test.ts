@@ -28,6 +28,15 @@ const presets = {
     ...{ seed: 2, peers: 4, steps: 60 },
     checkers: ['all have the same', 'only changes of users are reported', 'all copies are proven', 'no text is lost'],
   },
+  history: {
+    ...{ seed: 18, peers: 4, steps: 20 },
+    checkers: [
+      'every shared version is kept',
+      'a file stays until it is replaced',
+      'a restore brings a version back',
+      'no write of a name is lost',
+    ],
+  },
   pool: {
     ...{ seed: 8, peers: 4, steps: 30 },
     checkers: [
@@ -85,7 +94,12 @@ test('one seed gives one run', async () => {
   assert.deepEqual(first.judged, second.judged)
 })
 
-const sizes = { peer: { peers: 4, steps: 20 }, pool: { peers: 4, steps: 25 }, rights: { peers: 5, steps: 20 } }
+const sizes = {
+  peer: { peers: 4, steps: 20 },
+  pool: { peers: 4, steps: 25 },
+  rights: { peers: 5, steps: 20 },
+  history: { peers: 4, steps: 20 },
+}
 /** Seeds that are tried before a bug counts as missed, starting with one that has found it. */
 const tries = 20
 /** The preset, the seed, the check, and the steps if few are enough. */
@@ -98,6 +112,7 @@ const expected = {
   'drops-own-writes': ['pool', 27, 'nothing is lost without a fault'],
   'never-releases': ['pool', 8, 'removed content leaves all stores'],
   'ignores-capacity': ['pool', 8, 'capacity is respected'],
+  'reuses-counters': ['history', 18, 'a file stays until it is replaced'],
   'keeps-old-key': ['rights', 1, 'the keys of a revoked machine open nothing newer'],
   'ignores-read-only': ['rights', 2, 'rejected edits reach nobody'],
 }

@@ -9,7 +9,7 @@ import { Disk } from '../../folders/disk/disk.ts'
 import { folderOf } from '../../folders/disk/known.ts'
 import { fatDisk, MemoryFiles } from '../../folders/disk/memory-files.ts'
 import type { DiskDeps } from '../../folders/disk/parts.ts'
-import type { DiskOptions, Edit, FolderDisk } from '../../folders/types.ts'
+import type { DiskOptions, Edit, FolderDisk, FolderState } from '../../folders/types.ts'
 import type { MachinePorts } from '../cluster.ts'
 import { fork, pick } from '../random.ts'
 
@@ -36,6 +36,8 @@ export class UserDisk {
   readonly inventions: string[] = []
   /** How many reported changes were checked. */
   checked = 0
+  /** Called before the program reports edits. What it returns gets their tags. */
+  onEdits: ((state: FolderState, edits: readonly Edit[]) => Promise<(tags: (string | undefined)[]) => void>) | undefined
   readonly #files: MemoryFiles
   readonly #random: Random
   readonly #writings: Writings
@@ -82,6 +84,11 @@ export class UserDisk {
     const isUnreported = (text = ''): boolean => this.owed.has(text) && !this.#reported.has(text)
     const files = [...this.tree].filter(([, cid]) => isUnreported(this.#writings.get(cid ?? '')?.text))
     return new Map(files.map(([path, cid]) => [cid!, path]))
+  }
+
+  /** Only the program's writes fail. */
+  set isFull(isFull: boolean) {
+    this.#files.capacityBytes = isFull ? 0 : Number.POSITIVE_INFINITY
   }
 
   /** Takes an absolute path. */
@@ -140,7 +147,9 @@ export class UserDisk {
     const { state } = deps
     const edit = state.edit.bind(state)
     state.edit = async (edits, how) => {
+      const onTags = await this.onEdits?.(state, edits)
       const tags = await edit(edits, how)
+      onTags?.(tags)
       for (const one of edits) this.#check(one)
       return tags
     }

@@ -2,6 +2,7 @@
 // Some workloads also check what they are told while they work: claimed copies, acknowledged objects and revocations.
 import { checkObjects } from '../buckets/linearizable.ts'
 import { checkDisks, checkReports } from '../folders/ending.ts'
+import { checkRestores, checkVersions } from '../history/checks.ts'
 import type { Judged } from '../judged.ts'
 import { PoolEnding } from '../pool/ending.ts'
 import { RightsEnding } from '../rights/ending.ts'
@@ -25,6 +26,7 @@ export const checks: Record<'healed' | 'running' | 'atRest' | 'last', Record<str
     disks: ({ disks }, judged) => disks && checkDisks(disks, judged),
     pool: ({ pool }, judged) => pool && new PoolEnding(pool, judged).judge(),
     rights: ({ rights }, judged) => rights && new RightsEnding(rights, judged).judge(),
+    versions: ({ versions }, judged) => versions && checkVersions(versions, judged),
     verdicts: checkVerdicts,
   },
   /** Once, afterwards. These may change the stores. */
@@ -32,6 +34,7 @@ export const checks: Record<'healed' | 'running' | 'atRest' | 'last', Record<str
     secrecy: ({ rights }) => rights?.witness.search(),
     reports: ({ disks }, judged) => disks && checkReports(disks, judged),
     content: ({ pool }, judged) => pool?.checkReadable(judged),
+    restores: ({ versions }, judged) => versions && checkRestores(versions, judged),
     objects: async ({ bucket }, judged) => bucket && checkObjects(await bucket.readEverywhere(), judged),
   },
 }

@@ -1,6 +1,7 @@
 // The faults that a preset can add to those of any cluster (../faults.ts). Each gets a machine that is running.
 import type { CID } from 'multiformats/cid'
 import { reveal } from '../../core/sealed.ts'
+import type { Part } from '../history/snapshots.ts'
 import { pick } from '../random.ts'
 import type { Peer } from './program.ts'
 import { dayMs } from './stage.ts'
@@ -43,7 +44,48 @@ export const faultTable = {
     users.abandon(peer)
     cluster.time.schedule(5_000, () => faults.start(peer))
   },
+  snapshot({ versions, cluster, faults, users, random }, peer) {
+    if (random.unit() < 0.5) return versions!.snapshots.take(peer)
+    versions!.look([peer])
+    void cluster.stop(peer).then(() => {
+      users.abandon(peer)
+      if (!peer.run) versions!.snapshots.take(peer)
+      faults.start(peer)
+    })
+  },
+  rollBackMachine: (world, peer) => rollBack(world, peer, 'machine'),
+  rollBackHome: (world, peer) => rollBack(world, peer, 'home'),
+  rollBackFiles: (world, peer) => rollBack(world, peer, 'files'),
+  /** Most clocks are corrected, some only after the run's last fault. */
+  jumpYears({ history, cluster, random }, peer) {
+    const years = pick(random, [-10, -1, 1, 10])
+    const set = (by: number): void => {
+      history.event(`the clock of ${peer.name} jumps by ${by} years`)
+      cluster.skew(peer, by * 365 * dayMs)
+    }
+    set(years)
+    if (random.unit() < 0.8) cluster.time.schedule(2_000 + 90_000 * random.unit() ** 2, () => set(-years))
+  },
+  saveOften: ({ versions }, peer) => versions!.saveOften(peer),
+  /** The folder's disk, and half of the time the home's too. */
+  fillDisks({ versions, history, cluster, random }, peer) {
+    const [{ disk }, withHome] = [versions!.machines.get(peer.name), random.unit() < 0.5]
+    history.event(`the folder's disk of ${peer.name} is full${withHome ? ', and that of its home' : ''}`)
+    const set = (isFull: boolean): void => {
+      disk.isFull = isFull
+      if (withHome) peer.disk.faults.isFull = isFull
+    }
+    set(true)
+    cluster.time.schedule(2_000 + 18_000 * random.unit(), () => set(false))
+  },
 } satisfies Record<string, (world: World, peer: Peer) => void>
+
+function rollBack({ versions, faults }: World, peer: Peer, part: Part): void {
+  versions!.snapshots.rollBack(peer, part, faults, () => {
+    versions!.edit(peer)
+    void versions!.name.add(peer)
+  })
+}
 
 function heldShare({ random }: World, { disk }: Peer, share: number): CID[] {
   return disk.blocks.held().filter(() => random.unit() < share)

@@ -1,8 +1,9 @@
-// Bugs for the checks to find, one at a time. Each replaces a port of the pins, or alters the components of a peer before its
-// folders are opened. Nothing in production does either.
+// Bugs for the checks to find, one at a time. Each replaces a port of the pins, or alters the components of a peer or its open
+// folders. Nothing in production does either.
 import { plainCid } from '../../core/sealed.ts'
 import { registerPrefix } from '../../folders/commits/register.ts'
 import { stageAnswers, stagingProtocol } from '../../folders/commits/staging.ts'
+import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { Components, Ports } from '../../node/assemble.ts'
 import type { State } from '../../rights/state.ts'
 import { overriding } from '../overriding.ts'
@@ -14,6 +15,7 @@ type Tamper = (real: Components) => Components
 export interface Bug {
   pins: Spoil | undefined
   components: Tamper | undefined
+  folder: ((open: OpenFolder) => void) | undefined
 }
 
 const ofPins = {
@@ -99,14 +101,23 @@ const ofCommits = {
   },
 } satisfies Record<string, Tamper>
 
-export type BugName = keyof typeof ofPins | keyof typeof ofRights | keyof typeof ofCommits
+const ofFolders = {
+  // Every run goes on counting under the same writer ID, and a merge believes the counts.
+  'reuses-counters': ({ writers, state }) => {
+    Object.defineProperty(writers, 'isConfirmed', { value: true })
+    state.keepMs = () => Number.NEGATIVE_INFINITY
+  },
+} satisfies Record<string, Bug['folder']>
+
+export type BugName = keyof typeof ofFolders | keyof typeof ofPins | keyof typeof ofRights | keyof typeof ofCommits
 export const poolBugs = Object.keys(ofPins) as BugName[]
 export const rightsBugs = Object.keys(ofRights) as BugName[]
-export const bugNames = [...poolBugs, ...rightsBugs, ...Object.keys(ofCommits)] as BugName[]
+export const historyBugs = Object.keys(ofFolders) as BugName[]
+export const bugNames = [...poolBugs, ...rightsBugs, ...historyBugs, ...Object.keys(ofCommits)] as BugName[]
 
 export function bugNamed(name: BugName): Bug {
   const [spoils, tampers]: [Record<string, Spoil>, Record<string, Tamper>] = [ofPins, { ...ofRights, ...ofCommits }]
-  return { pins: spoils[name], components: tampers[name] }
+  return { pins: spoils[name], components: tampers[name], folder: (ofFolders as Record<string, Bug['folder']>)[name] }
 }
 
 function withWriters(state: State): State {

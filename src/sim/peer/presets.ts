@@ -2,7 +2,7 @@
 import type { Random } from '../../base/random.ts'
 import { pick } from '../random.ts'
 import type { FaultName } from './faults.ts'
-import { type BugName, bugNames, poolBugs, rightsBugs } from './injected-bugs.ts'
+import { type BugName, bugNames, historyBugs, poolBugs, rightsBugs } from './injected-bugs.ts'
 import type { Role } from './program.ts'
 import { dayMs, type Shape } from './stage.ts'
 
@@ -41,13 +41,28 @@ const poolOf = (random: Random, longAbsences: number): NonNullable<Shape['pool']
   hasLongAbsence: random.unit() < longAbsences,
 })
 
+const historyFaults: FaultName[] = [
+  ...(['snapshot', 'snapshot', 'snapshot', 'rollBackMachine', 'rollBackMachine', 'rollBackMachine'] as const),
+  ...(['rollBackHome', 'rollBackFiles', 'rollBackFiles', 'jumpYears', 'jumpYears', 'fillDisks', 'passDays'] as const),
+]
+
+function historyOf(random: Random): ReturnType<Preset['shapeOf']> {
+  return {
+    ...{ ...paceOf(random), trouble: 'still', faultEverySteps: 3 },
+    history: { keepMs: pick(random, [2, 30, 30]) * dayMs, isPrivate: random.unit() < 0.25 },
+    faults: [...historyFaults, ...Array<FaultName>(random.unit() < 0.25 ? 6 : 0).fill('saveOften')],
+  }
+}
+
 export const presets = {
   // Admissions are not simulated, so the members of a cluster with roles neither come nor go.
   peer: {
     ...{ peers: 4, steps: 30, peersMin: 4, bugs: bugNames },
     shapeOf(random) {
       const common = { ...paceOf(random), faultEverySteps: 7, bucket: true, lossesMost: 1 } as const
-      if (random.unit() < 0.3)
+      const kind = random.unit()
+      if (kind >= 0.5 && kind < 0.8) return historyOf(random)
+      if (kind < 0.3)
         return {
           ...common,
           trouble: 'all',
@@ -64,6 +79,7 @@ export const presets = {
       }
     },
   },
+  history: { peers: 4, steps: 30, peersMin: 2, bugs: historyBugs, shapeOf: historyOf },
   folders: {
     ...{ peers: 5, steps: 200, peersMin: 1, bugs: [] },
     shapeOf: (random) => ({

@@ -62,6 +62,7 @@ export class PeerProgram implements Leaving {
   readonly components: Components
   readonly store: Store
   readonly #clock: Clock
+  #bug: Bug | undefined
 
   private constructor({ peer, online, store }: Started, components: Components, clock: Clock) {
     this.peer = peer
@@ -86,7 +87,10 @@ export class PeerProgram implements Leaving {
         return bug?.components?.(components) ?? components
       },
     })
-    return new PeerProgram(started, components!, ports.clock)
+    const program = new PeerProgram(started, components!, ports.clock)
+    program.#bug = bug
+    program.#spoilFolders()
+    return program
   }
 
   get epoch(): string {
@@ -127,6 +131,7 @@ export class PeerProgram implements Leaving {
     const options = { keepMs, private: isPrivate }
     if (role === 'bare') return void (await folders.create(name, options))
     await folders.share(root, { ...options, name, lean: role === 'lean' })
+    this.#spoilFolders()
     if (role === 'partial') await folders.select(name, { only: [selected] })
   }
 
@@ -138,6 +143,7 @@ export class PeerProgram implements Leaving {
         ? this.online.folders!.join({ ...options, name, path: undefined, mode: 'both' })
         : folders.open(name, root, { ...options, ...local }),
     )
+    this.#spoilFolders()
   }
 
   /** The order keeps a machine from being whole in between. */
@@ -197,6 +203,10 @@ export class PeerProgram implements Leaving {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.peer[Symbol.asyncDispose]()
+  }
+
+  #spoilFolders(): void {
+    for (const open of this.online.folders?.all() ?? []) this.#bug?.folder?.(open)
   }
 
   get #pinning(): PinningDeps & { store: Store } {

@@ -120,7 +120,12 @@ class PeerModel extends Model<PeerProgram, Operation> {
   }
 
   override async work(steps: number): Promise<void> {
-    const { pool, shape, history } = this.#world
+    const { pool, shape, history, versions } = this.#world
+    if (versions) {
+      await super.work(steps)
+      while (versions.isBusy) await this.cluster.time.run(shape.stepMs).then(() => this.look())
+      return
+    }
     if (!pool || !shape.pool?.hasLongAbsence) return await super.work(steps)
     const { fabric, time } = this.cluster
     const third = Math.ceil(steps / 3)

@@ -2,6 +2,7 @@
 import { BucketWorkload } from '../buckets/workload.ts'
 import type { Faults } from '../faults.ts'
 import { DisksWorkload } from '../folders/workload.ts'
+import { HistoryWorkload } from '../history/workload.ts'
 import { PoolWorkload } from '../pool/workload.ts'
 import { fork } from '../random.ts'
 import { RightsWorkload } from '../rights/workload.ts'
@@ -14,6 +15,7 @@ export interface World extends Stage {
   pool: PoolWorkload | undefined
   disks: DisksWorkload | undefined
   bucket: BucketWorkload | undefined
+  versions: HistoryWorkload | undefined
 }
 
 export function worldOf(stage: Stage, faults: World['faults']): World {
@@ -24,6 +26,7 @@ export function worldOf(stage: Stage, faults: World['faults']): World {
     pool: shape.pool && new PoolWorkload(own(), shape.pool),
     disks: shape.disks && new DisksWorkload(own()),
     bucket: shape.bucket && new BucketWorkload(own()),
+    versions: shape.history && new HistoryWorkload(own(), shape.history),
   }
   users.workloads.push(...Object.values(workloads).filter((workload) => workload !== undefined))
   return { ...own(), ...workloads, faults }

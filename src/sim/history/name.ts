@@ -1,0 +1,49 @@
+// A record to which users only add: each reads it, and writes all that it has read with one more word. Whatever replaces a value
+// therefore contains it, and a word that is missing in the end was lost by a merge.
+import type { Found } from '../../records/types.ts'
+import type { Judged } from '../judged.ts'
+import { type Peer, programOf } from '../peer/program.ts'
+import type { Stage } from '../peer/stage.ts'
+
+const key = 'growing'
+
+function wordsIn({ siblings }: Pick<Found, 'siblings'>): string[] {
+  return [...new Set(siblings.flatMap(({ value }) => (value ? Buffer.from(value).toString().split(' ') : [])))]
+}
+
+export class GrowingName {
+  /** Acknowledged, and not taken from their last machine by a rollback. */
+  readonly owed = new Set<string>()
+  readonly #stage: Stage
+  #count = 0
+  #rollbacks = 0
+
+  constructor(stage: Stage) {
+    this.#stage = stage
+  }
+
+  async add(peer: Peer): Promise<void> {
+    const word = `w${++this.#count}`
+    const rollbacks = this.#rollbacks
+    const isDone = await this.#stage.users.run(peer, `adds ${word} to a name`, async ({ components: { records } }) => {
+      const found = await records.get(key)
+      await records.put(key, Buffer.from([...wordsIn(found), word].join(' ')), { context: found.context })
+    })
+    const isStored = (): boolean => this.#stage.cluster.running().some((one) => this.storedAt(one).includes(word))
+    if (isDone && (rollbacks === this.#rollbacks || isStored())) this.owed.add(word)
+  }
+
+  rolledBack(remains: (word: string) => boolean): void {
+    this.#rollbacks++
+    for (const word of this.owed) if (!remains(word)) this.owed.delete(word)
+  }
+
+  storedAt(peer: Peer): string[] {
+    return [...programOf(peer).components.records.local()].flatMap((found) => (found.key === key ? wordsIn(found) : []))
+  }
+
+  async check(peer: Peer, judged: Judged): Promise<void> {
+    const words = wordsIn(await programOf(peer).components.records.get(key, { r: 'all' }))
+    for (const word of this.owed) judged.check('no write of a name is lost', words.includes(word), `${word} is gone`)
+  }
+}
