@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Block, codecs } from '../../src/core/block.ts'
+import { poolFolder } from '../../src/sim/pool/workload.ts'
 import { privateFolder } from '../../src/sim/rights/workload.ts'
 import { fileOf, worldOf } from '../pool/world.ts'
 import { worldOf as privateWorldOf } from './rights-world.ts'
@@ -143,4 +144,19 @@ test('restarts add no writers and no groups while all members are present', asyn
     counts.push([state.state.vector.size, anna.program.recordVersions.length])
   }
   assert.deepEqual(counts[2], counts[0])
+})
+
+test('a home that goes back to before a deselection deletes nothing', async () => {
+  using world = await worldOf([{ role: 'whole' }, { role: 'whole' }], { copies: 1 })
+  const [anna] = world
+  for (const path of ['d/selected', 'e/other']) save(anna, path)
+  await world.cluster.time.run(5_000)
+  const all = namesOn(anna)
+  const rollBack = await snapshotOf(world, anna, { withFiles: false })
+  await world.call(anna.program.configure(poolFolder, 'partial'))
+  await world.cluster.time.run(60_000)
+  assert.deepEqual(namesOn(anna), ['d', 'd/selected'])
+  await rollBack()
+  await reconnect(world)
+  for (const machine of world) assert.deepEqual(namesOn(machine), all)
 })

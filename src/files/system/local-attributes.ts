@@ -34,6 +34,19 @@ export async function hasExtendedAttributes(path: string): Promise<boolean> {
   return (await namesAt(path)).some((name) => setByUsers.test(name))
 }
 
+/** One attribute as text. Undefined if it is not set, or cannot be read. */
+export async function readNote(path: string, name: string): Promise<string | undefined> {
+  return (await (await library())?.getAttribute(path, name).catch(() => undefined))?.toString()
+}
+
+/** Sets or removes one attribute, where the file system allows that. */
+export async function writeNote(path: string, name: string, text: string | undefined): Promise<void> {
+  const xattr = await library()
+  await (text === undefined ? xattr?.removeAttribute(path, name) : xattr?.setAttribute(path, name, text))?.catch(
+    () => {},
+  )
+}
+
 /** Copies them to a new file, whose mode stays. Returns those that this user may not set. */
 export async function inheritAttributes(from: string, to: string): Promise<LocalAttribute[]> {
   const [old, fresh, names] = await Promise.all([lstat(from), lstat(to), namesAt(from)])

@@ -20,6 +20,8 @@ export const diskLimits = {
   directoryTimesKept: 8,
   /** Times on one disk count as different beyond this, which allows for small corrections of the clock. */
   timesApartMs: 250,
+  /** An extended attribute must fit into one block of ext4. */
+  noteBytesMax: 3_000,
   /** Files that are read into the store at the same time after lean mode was turned off. */
   repairsAtOnce: 16,
   /** The pause factor for rehashing: a terabyte at 200 MB/s is read once in 17 days. */

@@ -48,6 +48,7 @@ export class MemoryFiles implements MemoryTree {
   readonly capabilities: Capabilities
   readonly openFiles = new Set<string>()
   readonly sqliteLocks = new Set<string>()
+  readonly notes = new Map<string, string | undefined>()
   readonly bindMounts = new Set<string>()
   readonly watchers = new Set<(path: string) => void>()
   capacityBytes = Number.POSITIVE_INFINITY

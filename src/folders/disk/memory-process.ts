@@ -25,6 +25,7 @@ export interface MemoryNode {
 export interface MemoryTree {
   readonly capabilities: Capabilities
   readonly capacityBytes: number
+  readonly notes: Map<string, string | undefined>
   /** Paths that a program has open for writing. */
   readonly openFiles: ReadonlySet<string>
   readonly sqliteLocks: ReadonlySet<string>
@@ -64,6 +65,8 @@ export function processOf(tree: MemoryTree, gate: Gate): UserFiles {
     lockedBySqlite: async (paths) => tree.sqliteLocks.intersection(new Set(paths)),
     hasExtendedAttributes: async () => false,
     inherit: async () => [],
+    note: async (path, name) => tree.notes.get(`${path}\0${name}`),
+    setNote: async (path, name, text) => void tree.notes.set(`${path}\0${name}`, text),
     look: async (path) => tree.seenAt(path),
     lookAll: async (paths) => paths.map((path) => tree.seenAt(path)),
     list: async (folder) => {

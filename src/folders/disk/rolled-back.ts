@@ -8,9 +8,10 @@ import { type Change, folderOf } from './known.ts'
 import { diskLimits } from './limits.ts'
 import type { Looked } from './looking.ts'
 import type { Read } from './reading.ts'
+import { SelectionMark, type SelectionMarkDeps } from './selection-mark.ts'
 import type { Seen } from './user-files.ts'
 
-interface RolledBackDeps extends DirectoryTimesDeps {
+interface RolledBackDeps extends DirectoryTimesDeps, SelectionMarkDeps {
   held: HeldFiles
   log: Log
 }
@@ -29,6 +30,7 @@ export function isOlderThanIndex({ known, now, volume }: Looked, above: Seen | u
 export class RolledBack {
   readonly #deps: RolledBackDeps
   readonly #times: DirectoryTimes
+  readonly #mark: SelectionMark
   /** The top directory before this program wrote to it. */
   #top: { seen: Seen; names: Promise<ReadonlySet<string> | undefined> } | undefined
   /** A change that the watcher reports was made while the disk was in use, so only scans look for evidence. */
@@ -43,6 +45,7 @@ export class RolledBack {
   constructor(deps: RolledBackDeps) {
     this.#deps = deps
     this.#times = new DirectoryTimes(deps)
+    this.#mark = new SelectionMark(deps)
     for (const { path, reason } of deps.memory.holds()) {
       const changedMs = reason === 'rolledBack' && deps.memory.get(path)?.seen.changedMs
       if (changedMs) this.#indexedMs = Math.max(changedMs, this.#indexedMs ?? 0)
@@ -69,6 +72,7 @@ export class RolledBack {
   }
 
   async endScan(): Promise<void> {
+    await this.#mark.update()
     await this.#times.save({ dropsOthers: this.#isNew })
     this.#isScanning = this.#isNew = false
     this.#indexedMs = this.#top = undefined
@@ -76,7 +80,8 @@ export class RolledBack {
   }
 
   /** Returns the edits that may be shared, and adds holds for the others to `changes`. `read`: all paths of the batch. */
-  async screen(read: readonly Read[], edited: Read[], changes: Change[]): Promise<Read[]> {
+  async screen(read: readonly Read[], differing: Read[], changes: Change[]): Promise<Read[]> {
+    const edited = this.#isScanning ? await this.#withoutDeselected(differing, changes) : differing
     const parents = edited.map(({ looked }) => ({
       path: folderOf(looked.path),
       seen: looked.parent,
@@ -99,6 +104,18 @@ export class RolledBack {
       })
       return false
     })
+  }
+
+  /** Files that a deselection has removed, of which this home knows nothing, are fetched again. */
+  async #withoutDeselected(differing: readonly Read[], changes: Change[]): Promise<Read[]> {
+    const edited: Read[] = []
+    for (const one of differing) {
+      const { path, known, now } = one.looked
+      if (now || known?.tag === undefined || !(await this.#mark.leftOut(path))) edited.push(one)
+      else if (this.#deps.memory.wanted(path)) changes.push({ forget: path })
+      else changes.push({ forget: path }, { wanted: { path, item: known.item, tag: known.tag } })
+    }
+    return edited
   }
 
   async #examine(edited: readonly Read[]): Promise<void> {

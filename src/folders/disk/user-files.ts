@@ -30,7 +30,13 @@ import {
   syncPath,
 } from '../../files/system/disk.ts'
 import { exchangePaths } from '../../files/system/exchange.ts'
-import { hasExtendedAttributes, inheritAttributes, type LocalAttribute } from '../../files/system/local-attributes.ts'
+import {
+  hasExtendedAttributes,
+  inheritAttributes,
+  type LocalAttribute,
+  readNote,
+  writeNote,
+} from '../../files/system/local-attributes.ts'
 import {
   addAll,
   type Described,
@@ -103,6 +109,10 @@ export interface UserFiles {
   lockedBySqlite(paths: string[]): Promise<ReadonlySet<string>>
   open(path: string): Promise<OpenFile>
   hasExtendedAttributes(path: string): Promise<boolean>
+  /** An extended attribute as text; undefined where there is none. */
+  note(path: string, name: string): Promise<string | undefined>
+  /** Does nothing on a disk without extended attributes. */
+  setNote(path: string, name: string, text: string | undefined): Promise<void>
   /** Gives a new file the owner, group and extended attributes of an old one; returns those that could not be set. */
   inherit(from: string, to: string): Promise<LocalAttribute[]>
   /** Undefined if nothing is there. */
@@ -232,6 +242,8 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
     open: openFile,
     hasExtendedAttributes,
     inherit: inheritAttributes,
+    note: readNote,
+    setNote: writeNote,
     async look(path) {
       const stats = await describe(path)
       return stats && seen(stats)
