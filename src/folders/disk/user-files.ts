@@ -240,10 +240,7 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
     inUse: filesInUse,
     lockedBySqlite: filesLockedBySqlite,
     open: openFile,
-    hasExtendedAttributes,
-    inherit: inheritAttributes,
-    note: readNote,
-    setNote: writeNote,
+    ...{ hasExtendedAttributes, inherit: inheritAttributes, note: readNote, setNote: writeNote },
     async look(path) {
       const stats = await describe(path)
       return stats && seen(stats)

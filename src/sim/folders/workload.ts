@@ -1,8 +1,7 @@
 // Users who write, rename and delete in a folder that every machine has in full, whether its program runs or not. Their disks have
 // the quirks of several file systems.
-import { codeOf } from '../../base/errors.ts'
 import { Machines } from '../peer/machines.ts'
-import type { Peer } from '../peer/program.ts'
+import { type Peer, programOf } from '../peer/program.ts'
 import { dayMs, type Stage } from '../peer/stage.ts'
 import type { Workload } from '../peer/users.ts'
 import { fork, pick } from '../random.ts'
@@ -20,12 +19,12 @@ export class DisksWorkload implements Workload {
     this.machines = new Machines(fork(stage.random), { folder, roles: ['whole'], hasQuirks: true })
   }
 
-  /** Several machines may share the folder at the same moment: it will be one folder. */
+  prepare(first: Peer): Promise<void> {
+    return programOf(first).share(folder, 'whole', 365 * dayMs)
+  }
+
   look(members: readonly Peer[]): void {
-    this.machines.open(
-      members,
-      (program, error) => codeOf(error) === 'FOLDER_UNKNOWN' && program.share(folder, 'whole', 365 * dayMs),
-    )
+    this.machines.open(members)
   }
 
   step(): void {

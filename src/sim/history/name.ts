@@ -1,13 +1,12 @@
 // A record to which users only add: each reads it, and writes all that it has read with one more word. Whatever replaces a value
 // therefore contains it, and a word that is missing in the end was lost by a merge.
-import type { Found } from '../../records/types.ts'
 import type { Judged } from '../judged.ts'
 import { type Peer, programOf } from '../peer/program.ts'
 import type { Stage } from '../peer/stage.ts'
 
 const key = 'growing'
 
-function wordsIn({ siblings }: Pick<Found, 'siblings'>): string[] {
+function wordsIn({ siblings }: { siblings: readonly { value: Uint8Array | undefined }[] }): string[] {
   return [...new Set(siblings.flatMap(({ value }) => (value ? Buffer.from(value).toString().split(' ') : [])))]
 }
 

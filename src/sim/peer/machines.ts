@@ -63,14 +63,13 @@ export class Machines {
   }
 
   /** Those that use the folder and have not opened it yet do so. */
-  open(peers: readonly Peer[], onFailure: (program: PeerProgram, error: unknown) => unknown = () => {}): void {
+  open(peers: readonly Peer[]): void {
     for (const peer of peers) {
       const [program, { role }] = [programOf(peer), this.get(peer.name)]
       if (role === 'holder' || program.folderOf(this.folder) || this.#opening.has(program)) continue
       this.#opening.add(program)
       void program
         .open(this.folder, role)
-        .catch((error: unknown) => onFailure(program, error))
         .catch(() => {})
         .finally(() => this.#opening.delete(program))
     }
