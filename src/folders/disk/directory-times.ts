@@ -1,4 +1,4 @@
-// Remembers the change times of the directories that changed last. Nobody can set such a time back, so an earlier one shows that the
+// Remembers the change times of the directories in which something was deleted last. Nobody can set such a time back, so an earlier one shows that the
 // disk has returned to a snapshot, even if that only brings deleted files back.
 import type { Clock } from '../../base/clock.ts'
 import type { Capabilities } from '../../files/system/capabilities.ts'
@@ -41,15 +41,19 @@ export class DirectoryTimes {
     })
   }
 
-  /** What to record for directories that have just been looked at. */
-  changesFor(directories: readonly SeenDirectory[]): Change[] {
-    const before = this.#deps.memory.directoryTimes
+  /** What to record for directories that have just been looked at. They are synced, or a power cut would look like a rollback. */
+  async changesFor(directories: readonly SeenDirectory[]): Promise<Change[]> {
+    const { memory, files, root } = this.#deps
+    if (directories.length === 0) return []
+    const before = memory.directoryTimes
     const all = new Map(before.map((one) => [one.path, one]))
     for (const { path, seen, volume } of directories)
       if (seen?.directoryChangedMs && hasReliableTimes(seen, volume))
         all.set(path, { path, mark: seen.mark, changedMs: seen.directoryChangedMs })
     const latest = [...all.values()].sort((a, b) => b.changedMs - a.changedMs).slice(0, diskLimits.directoryTimesKept)
-    return JSON.stringify(latest) === JSON.stringify(before) ? [] : [{ directoryTimes: latest }]
+    const added = latest.filter((one) => !before.includes(one))
+    const synced = await Promise.allSettled(added.map(({ path }) => files.sync(root.at(path))))
+    return added.length > 0 && synced.every(({ status }) => status === 'fulfilled') ? [{ directoryTimes: latest }] : []
   }
 
   /** Records the directories in which other machines have deleted. `dropsOthers`: the earlier times are no longer those of the disk. */
@@ -59,7 +63,7 @@ export class DirectoryTimes {
     const paths = [...this.#emptied]
     this.#emptied.clear()
     const seen = await this.#lookAt(paths)
-    const changes = this.changesFor(
+    const changes = await this.changesFor(
       paths.map((path, at) => ({ path, seen: seen[at], volume: volumes.containing(path) })),
     )
     if (changes.length > 0) await memory.write(changes)

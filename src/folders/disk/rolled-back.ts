@@ -82,12 +82,14 @@ export class RolledBack {
   /** Returns the edits that may be shared, and adds holds for the others to `changes`. `read`: all paths of the batch. */
   async screen(read: readonly Read[], differing: Read[], changes: Change[]): Promise<Read[]> {
     const edited = this.#isScanning ? await this.#withoutDeselected(differing, changes) : differing
-    const parents = edited.map(({ looked }) => ({
-      path: folderOf(looked.path),
-      seen: looked.parent,
-      volume: looked.volume,
-    }))
-    if (!this.#isNew) changes.push(...this.#times.changesFor(parents))
+    const parents = edited
+      .filter(({ item }) => !item)
+      .map(({ looked }) => ({
+        path: folderOf(looked.path),
+        seen: looked.parent,
+        volume: looked.volume,
+      }))
+    if (!this.#isNew) changes.push(...(await this.#times.changesFor(parents)))
     if (!this.#isScanning) return edited
     for (const { path, known, now, parent } of read.map(({ looked }) => looked))
       if (now?.kind === 'folder' && known && known.seen.mark !== now.mark && parent)
