@@ -133,6 +133,7 @@ export const folderStatus = object({
       shared: count('bytes that the store shares with the files on disk'),
       besides: count('bytes used in addition to the files: second copies, versions and replaced files'),
       versions: count('the part of `besides` used only by earlier versions'),
+      snapshots: optional(count('the part of `besides` used only by snapshots')),
     }),
   ),
   history: optional(

@@ -5,6 +5,7 @@ import type { Abortable } from '../base/abort.ts'
 import { codecs } from '../core/block.ts'
 import { leavesOf } from '../files/read/read.ts'
 import type { Store } from '../store/open.ts'
+import { onlyIn } from './map/contents.ts'
 import type { Nodes } from './map/nodes.ts'
 import type { Directory, Entry } from './map/types.ts'
 
@@ -41,6 +42,30 @@ export async function costOf(
       for (const name of Object.keys(cost) as (keyof Cost)[]) cost[name] += below[name]
     }
   return cost
+}
+
+/** What snapshots have here besides the files and versions at the same paths. One whose file list is not here counts as nothing. */
+export async function snapshotBytes(
+  { nodes, store }: { nodes: Nodes; store: CostStore },
+  snapshots: readonly Directory[],
+  now: Directory | undefined,
+  options: Abortable = {},
+): Promise<number> {
+  const counted = new Set<string>()
+  let bytes = 0
+  for (const snapshot of snapshots)
+    try {
+      for await (const { entry, present } of onlyIn(nodes, snapshot, now)) {
+        options.signal?.throwIfAborted()
+        for (const other of present ? [...present.live, ...present.past] : [])
+          await Array.fromAsync(blocksOf(store, other, counted))
+        for await (const { cid, length } of blocksOf(store, entry, counted))
+          if (!store.isReference?.(cid)) bytes += length
+      }
+    } catch {
+      options.signal?.throwIfAborted()
+    }
+  return bytes
 }
 
 function kindOf(store: CostStore, cid: CID): keyof Cost {

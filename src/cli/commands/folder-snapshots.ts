@@ -63,6 +63,7 @@ export function massChangeLines(name: string, { massChanges = [] }: Pick<FolderI
   return massChanges.flatMap((one) => [
     `  ${massChangeText(name, one).what}`,
     `    to undo it: ${one.undo}`,
+    ...(one.deletedOnly ? [] : ['      that also undoes later changes, which stay as versions; --dry-run lists them']),
     `    if it was intended: potluck folder dismiss ${shellWord(name)} ${shellWord(one.snapshot)}`,
     ...(one.local ? ['    only this machine keeps the state before it'] : []),
   ])

@@ -255,7 +255,8 @@ function text({
 }
 
 /** What a folder takes besides its files. */
-function costs({ shared, besides, versions }: NonNullable<FolderInfo['disk']>): string {
-  const more = `${formatSize(besides)} besides its files (${formatSize(versions)} for earlier versions)`
+function costs({ shared, besides, versions, snapshots }: NonNullable<FolderInfo['disk']>): string {
+  const kept = snapshots === undefined ? '' : `, ${formatSize(snapshots)} for snapshots`
+  const more = `${formatSize(besides)} besides its files (${formatSize(versions)} for earlier versions${kept})`
   return `on this disk: ${shared > 0 ? `${formatSize(shared)} shared with its files, ` : ''}${more}`
 }

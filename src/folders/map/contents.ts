@@ -5,7 +5,7 @@ import type { Abortable } from '../../base/abort.ts'
 import type { Breaks } from '../../base/breaks.ts'
 import type { Nodes } from './nodes.ts'
 import { snapshotsOf } from './snapshots.ts'
-import type { Directory, Row, State } from './types.ts'
+import type { Directory, Entry, Row, State } from './types.ts'
 
 /** Each may come several times. Throws what the reader of the nodes throws. */
 export async function* contentsSince(
@@ -57,14 +57,16 @@ export async function* onlyIn(
   snapshot: Directory,
   now: Directory | undefined,
   above = '',
-): AsyncGenerator<Content> {
+): AsyncGenerator<Content & { entry: Entry; present: Row | undefined }> {
   if (snapshot.picture.equals(now?.picture)) return
   for await (const some of nodes.differences(snapshot.names, now?.names))
     for (const [name, row, present] of some) {
       const known = present ? contentsOf(present) : []
-      for (const { item, atMs } of row?.live ?? [])
-        if (item.type !== 'folder' && !known.some((cid) => cid.equals(item.cid)))
-          yield { cid: item.cid, path: above + name, sizeBytes: item.sizeBytes, atMs, isCurrent: false }
+      for (const entry of row?.live ?? []) {
+        const { item, atMs } = entry
+        if (item.type === 'folder' || known.some((cid) => cid.equals(item.cid))) continue
+        yield { cid: item.cid, path: above + name, sizeBytes: item.sizeBytes, atMs, isCurrent: false, entry, present }
+      }
       if (row?.below) yield* onlyIn(nodes, row.below, present?.below, `${above}${name}/`)
     }
 }

@@ -111,8 +111,7 @@ export class MassReports {
     }
     const first = snapshot.loss
     const loss = { ...(now ?? first), machine: first.machine }
-    const isDeletion =
-      first.rewritten + first.added === 0 && loss.rewritten + Math.min(loss.added, loss.deleted) < threshold
+    const isDeletion = first.rewritten + first.added === 0 && loss.rewritten < threshold
     return [{ kept, loss, isDeletion }]
   }
 

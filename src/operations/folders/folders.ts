@@ -13,7 +13,7 @@ import { discardingWriter } from '../../files/add/add.ts'
 import { FilesError } from '../../files/errors.ts'
 import type { WriteOptions } from '../../files/write/write.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
-import type { Cost } from '../../folders/cost.ts'
+import { snapshotBytes } from '../../folders/cost.ts'
 import type { ShareOptions } from '../../folders/folders.ts'
 import { attributesBelow } from '../../folders/map/attributes.ts'
 import { originalOf } from '../../folders/map/conflict-names.ts'
@@ -180,7 +180,7 @@ function folderMethods(deps: Deps): PeerFolders {
         using handle = name === undefined ? undefined : await folders.read(name, signal)
         for (const folder of handle ? [handle.folder] : folders.all()) {
           const status = await statusOf(folder, signal, disk)
-          yield disk ? { ...status, disk: onDisk(await folder.state.cost({ signal }), status.extra) } : status
+          yield disk ? { ...status, disk: await onDisk(folder, status.extra, signal) } : status
         }
       }),
     merge: folderMerge(deps),
@@ -309,6 +309,14 @@ function shown({
   }
 }
 
-function onDisk({ sharedBytes, copiedBytes, versionsBytes }: Cost, extraBytes: number): FolderInfo['disk'] {
-  return { shared: sharedBytes, besides: copiedBytes + versionsBytes + extraBytes, versions: versionsBytes }
+async function onDisk(
+  { state, store, kept }: OpenFolder,
+  extraBytes: number,
+  signal: AbortSignal,
+): Promise<FolderInfo['disk']> {
+  const { sharedBytes, copiedBytes, versionsBytes } = await state.cost({ signal })
+  const tops = (await kept.snapshots.list()).map(({ snapshot }) => snapshot.top)
+  const snapshots = await snapshotBytes({ nodes: state.nodes, store }, tops, state.state.top, { signal })
+  const besides = copiedBytes + versionsBytes + extraBytes + snapshots
+  return { shared: sharedBytes, besides, versions: versionsBytes, ...(tops.length > 0 && { snapshots }) }
 }

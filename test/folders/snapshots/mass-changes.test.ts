@@ -27,10 +27,10 @@ test('slow ransomware that renames files gets one report, whose snapshot undoes 
   anna.write(['d/0.txt'], () => 'a good edit')
   await world.run(60_000)
   const before = anna.disk.tree
-  for (const path of paths) {
+  for (const [at, path] of paths.entries()) {
     anna.write([`${path}.locked`], () => `encrypted ${path}`)
     anna.disk.remove(path)
-    await world.run(3_000)
+    if (at % 3 === 2) await world.run(8_000)
   }
   for (const machine of world) {
     const reports = await machine.reports()
@@ -75,16 +75,16 @@ test('undoing a deletion leaves later work alone, and a second mass change gets 
   await world.run(3_000)
   anna.disk.remove('d')
   await world.run(6_000)
-  anna.write(['notes', 'new'], () => 'later work')
+  anna.write(['notes', ...numbered(20, 'new')], () => 'later work')
   await world.run(3_000)
   await undo(world, anna)
   assert.equal(Buffer.from(anna.disk.bytesAt('/shared/notes')).toString(), 'later work')
-  assert.equal(anna.disk.tree.size, 34)
+  assert.equal(anna.disk.tree.size, 54)
   anna.write(paths, (path) => `garbage ${path}`)
   await world.run(3_000)
   assert.deepEqual(
     (await anna.reports()).map(({ rewritten, files }) => [rewritten, files]),
-    [[30, 33]],
+    [[30, 52]],
   )
 })
 
@@ -154,6 +154,8 @@ test('with an outdated member the report and the state before stay on each machi
   await world.pass(20 * dayMs, 4)
   assert.deepEqual([(await anna.reports())[0].local, anna.program.folder.state.state.form], [true, 1])
   assert.deepEqual((await anna.list('versions')).length, 1)
+  const [{ disk }] = await anna.list('status', { disk: true })
+  assert.equal(disk.snapshots, paths.map((path) => `the original ${path}`).join('').length)
   await undo(world, anna)
   assert.deepEqual(anna.disk.tree, before)
   await anna.ask('dismiss')
