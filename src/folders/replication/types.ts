@@ -17,6 +17,7 @@ export interface OwningFolder extends ReplicatedFolder {
   readonly state: SharedState
   readonly disk: Pick<FolderDisk, 'isFetching'>
   readonly options: OpenFolderOptions
+  readonly kept: { watch: { allowsRemoval(signal: AbortSignal): Promise<boolean> } }
   readonly others: readonly Head[]
   readonly retention: Retention
 }

@@ -51,6 +51,10 @@ export const massLimits = {
   copiedMs: dayMs,
   /** For this long at most, further losses count towards a mass change that has been reported. */
   continuesMs: dayMs,
+  /** A history budget waits while this many files were lost and the last loss is this recent, but no longer than `delayMs`. */
+  buildingFiles: 3,
+  buildingMs: 10_000,
+  delayMs: 300_000,
   /** The state before a mass change is kept for this long, and a folder keeps this many. */
   keptMs: 180 * dayMs,
   keptMax: 10,

@@ -55,9 +55,7 @@ export class LossWindow {
   /** The state that has lost the most files, if they may be a mass change. A few losses long before the rest are ordinary edits. */
   get start(): Checkpoint | undefined {
     const all = this.checkpoints
-    const scores = all.map(({ state }, at) =>
-      all.slice(at).reduce((sum, { lost }) => sum + lost.filter((dot) => hasSeen(state.vector, dot)).length, 0),
-    )
+    const scores = this.#scores
     const best = Math.max(...scores)
     const pauses = all.map((_, at) => this.#pauseBefore(at))
     const isStart = (one: Checkpoint, at: number): boolean => {
@@ -66,6 +64,20 @@ export class LossWindow {
       return scores[at]! >= Math.max(leastScore, massThreshold(filesIn(one)))
     }
     return all.findLast(isStart)
+  }
+
+  /** True while several files are being lost, which may become a mass change. */
+  isBuilding(nowMs: number): boolean {
+    const isRecent = this.checkpoints.some(({ lastMs }) => nowMs - lastMs < massLimits.buildingMs)
+    return isRecent && Math.max(...this.#scores) >= massLimits.buildingFiles
+  }
+
+  /** How many of its files each checkpoint has lost. */
+  get #scores(): number[] {
+    const all = this.checkpoints
+    return all.map(({ state }, at) =>
+      all.slice(at).reduce((sum, { lost }) => sum + lost.filter((dot) => hasSeen(state.vector, dot)).length, 0),
+    )
   }
 
   #pauseBefore(at: number): number {

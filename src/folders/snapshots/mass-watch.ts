@@ -40,6 +40,7 @@ export class MassWatch implements Worker, AsyncDisposable {
   #undone: Stored | undefined
   #changedMs = Number.NEGATIVE_INFINITY
   #examinedMs = Number.NEGATIVE_INFINITY
+  #delaysSinceMs: number | undefined
   #isWaiting = false
   #wake = (): void => {}
 
@@ -92,6 +93,17 @@ export class MassWatch implements Worker, AsyncDisposable {
       await this.#judge(signal, isComplete)
       await this.#keepCheckpoints()
     })
+  }
+
+  /** False while removing recent versions could destroy the state before a mass change that is not kept yet. */
+  async allowsRemoval(signal: AbortSignal): Promise<boolean> {
+    await this.check(signal)
+    const nowMs = this.#deps.clock.monotonicMs()
+    const isOpen = this.#suspicion !== undefined || this.#window.isBuilding(nowMs)
+    const sinceMs = this.#delaysSinceMs ?? nowMs
+    const delays = isOpen && nowMs - sinceMs < massLimits.delayMs
+    this.#delaysSinceMs = delays ? sinceMs : undefined
+    return !delays
   }
 
   /** The next process goes on from the checkpoints. */

@@ -47,6 +47,7 @@ export class HistoryBudget implements Worker {
     const endMs = clock.monotonicMs()
     this.#dueMs = endMs + Math.max(times.folderEchoMs, (endMs - startMs) / timeShare)
     if (going.size > 0) {
+      if (!(await this.#folder.kept.watch.allowsRemoval(signal))) return { next: 'later', delayMs: times.folderAgainMs }
       // The budget may have been raised while this machine was away.
       await this.#folder.refresh(signal)
       if (retention.historyMaxBytes !== budgetBytes) return { next: 'now' }

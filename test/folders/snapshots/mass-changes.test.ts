@@ -177,6 +177,25 @@ test('the state before expires after 180 days that have really passed, and undoi
   assert.deepEqual(await anna.labels(), [])
 })
 
+test('a history budget does not remove what a mass change has destroyed before the state before it is kept', async () => {
+  using world = await snapshotWorld([whole])
+  const [anna] = world
+  const large = paths.slice(0, 12)
+  anna.write(large, (path) => path.padEnd(200_000))
+  await anna.ask('set', { historyMax: 1_000_000 })
+  await world.run(3_000)
+  const before = anna.disk.tree
+  for (const path of large) {
+    anna.disk.remove(path)
+    await world.run(1_000)
+  }
+  await world.run(15_000)
+  await world.pass(hourMs)
+  assert.ok((await anna.list('status', { disk: true }))[0].history.size <= 1_000_000)
+  await undo(world, anna)
+  assert.deepEqual(anna.disk.tree, before)
+})
+
 test('purging all that a mass change has lost dismisses it, and purged content never enters its snapshot', async () => {
   using world = await filled([whole])
   const [anna] = world
