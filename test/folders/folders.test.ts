@@ -344,17 +344,17 @@ async function hasVersionAfter(elapsedMs: number) {
 
 test('a changed retention period decides which versions are deleted', async () => {
   await shareWithVersion()
-  await clock.until(folders.setRetention('photos', 90 * dayMs))
+  await clock.until(folders.setRetention('photos', { keepMs: 90 * dayMs }))
   assert.equal(await hasVersionAfter(60 * dayMs), true)
-  await clock.until(folders.setRetention('photos', 7 * dayMs))
+  await clock.until(folders.setRetention('photos', { keepMs: 7 * dayMs }))
   assert.equal(await hasVersionAfter(0), false)
-  await assert.rejects(clock.until(folders.setRetention('films', 1)), { code: 'FOLDER_UNKNOWN' })
+  await assert.rejects(clock.until(folders.setRetention('films', { keepMs: 1 })), { code: 'FOLDER_UNKNOWN' })
 })
 
 test('a retention period of seconds leaves time to correct it', async () => {
   await shareWithVersion()
   clock.jump(5 * dayMs)
-  await clock.until(folders.setRetention('photos', 90_000))
+  await clock.until(folders.setRetention('photos', { keepMs: 90_000 }))
   assert.equal(await hasVersionAfter(0), true)
   assert.equal(await hasVersionAfter(times.folderRetentionGraceMs), false)
 })
@@ -377,7 +377,7 @@ test('machines that cannot apply a longer retention period are reported', async 
   const { retention } = await shareWithVersion()
   const heads = [{ machine: 'old' }, { machine: 'new', readsRetention: true }] as never
   assert.equal(retention.limit(heads), undefined)
-  await clock.until(folders.setRetention('photos', 90 * dayMs))
+  await clock.until(folders.setRetention('photos', { keepMs: 90 * dayMs }))
   assert.deepEqual(retention.limit(heads), { keepMs: 30 * dayMs, machines: ['old'] })
 })
 

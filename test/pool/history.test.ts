@@ -237,7 +237,7 @@ test("an admin's shorter retention period frees the expired versions", async () 
   const [admin] = world
   await admin.delete('photo')
   await world.pass(10 * dayMs)
-  await world.call(admin.program.folders.setRetention(name, 7 * dayMs))
+  await world.call(admin.program.folders.setRetention(name, { keepMs: 7 * dayMs }))
   await world.pass(1, 3)
   assert.deepEqual([world.holders(photo.cid), world.holders(letter.cid)], [0, 2])
 })
@@ -263,9 +263,9 @@ test('a member is refused whatever shortens history, and cannot close the folder
   const { folders, records } = member.program
   const refused = (promise) => assert.rejects(world.call(promise), { code: 'ROLE_REFUSED' })
   await refused(operationsOf(member).purge(name, 'photo'))
-  await refused(folders.setRetention(name, dayMs))
+  await refused(folders.setRetention(name, { keepMs: dayMs }))
   await refused(folders.end(name))
-  await world.call(folders.setRetention(name, 60 * dayMs))
+  await world.call(folders.setRetention(name, { keepMs: 60 * dayMs }))
   await world.pass()
   assert.equal(admin.folder.retention.keepMs, 60 * dayMs)
   const { id } = admin.folder.options

@@ -80,6 +80,9 @@ export class Storage {
         await writer.put(block, options)
       },
       putReference: (block, reference, options) => writer.putReference(block, reference, options),
+      ...(!this.isLean && writer.clone && { clone: writer.clone.bind(writer) }),
+      ...(!this.isLean && writer.putCloned && { putCloned: writer.putCloned.bind(writer) }),
+      ...(!this.isLean && writer.putLocation && { putLocation: writer.putLocation.bind(writer) }),
       touch: (cid) => writer.touch(cid),
       flush: (options) => writer.flush(options),
       [Symbol.asyncDispose]: async () => {},
