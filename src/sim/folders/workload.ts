@@ -1,7 +1,7 @@
 // Users who write, rename and delete in a folder that every machine has in full, whether its program runs or not. Their disks have
 // the quirks of several file systems.
 import { Machines } from '../peer/machines.ts'
-import { type Peer, programOf } from '../peer/program.ts'
+import { type Peer, type PeerProgram, programOf } from '../peer/program.ts'
 import { dayMs, type Stage } from '../peer/stage.ts'
 import type { Workload } from '../peer/users.ts'
 import { fork, pick } from '../random.ts'
@@ -12,6 +12,7 @@ const paths = ['a', 'b', 'c.txt', 'd', 'd/a', 'd/b.txt', 'd/e/a', 'E', 'e', '\u0
 export class DisksWorkload implements Workload {
   readonly stage: Stage
   readonly machines: Machines
+  readonly #accepting = new Set<PeerProgram>()
   #written = 0
 
   constructor(stage: Stage) {
@@ -25,6 +26,15 @@ export class DisksWorkload implements Workload {
 
   look(members: readonly Peer[]): void {
     this.machines.open(members)
+    // Users write before the folder is open, and want to keep those files.
+    for (const program of members.map(programOf)) {
+      if (!program.folderOf(folder)?.disk.status().held || this.#accepting.has(program)) continue
+      this.#accepting.add(program)
+      void program.peer.folders
+        .accept(folder.name)
+        .catch(() => {})
+        .finally(() => this.#accepting.delete(program))
+    }
   }
 
   step(): void {
