@@ -59,6 +59,8 @@ export class Baseline {
   readonly #deps: BaselineDeps
   readonly #options: DiskOptions
   #conflictCopies = 0
+  /** Directories with renames that are not durable yet. */
+  readonly #unsynced = new Set<string>()
 
   constructor(deps: BaselineDeps, options: DiskOptions) {
     this.#deps = deps
@@ -124,6 +126,7 @@ export class Baseline {
       }
       if (changes.length > 0) await memory.write(changes)
     }
+    if (this.#unsynced.delete(directory)) await files.sync(root.at(directory)).catch(() => {})
     return names.every((name) => held.has(pathIn(directory, name)) || leftOut.has(pathIn(directory, name), false))
   }
 
@@ -195,6 +198,7 @@ export class Baseline {
     if (!isShared) await memory.write([{ hold: { path: copy, reason, seen: now, cid } }])
     if (!(await files.move(root.at(path), root.at(copy)).catch(() => false)))
       return [{ released: copy }, ...this.#hold(found, reason)]
+    this.#unsynced.add(folderOf(path))
     if (isShared) this.#conflictCopies++
     return []
   }
