@@ -47,7 +47,7 @@ export async function* keptIn(nodes: Nodes, state: State, breaks: Breaks, option
       }
     } catch {
       options.signal?.throwIfAborted()
-      yield { cid: top.picture, path: label, sizeBytes: top.bytes, atMs, isCurrent: false }
+      yield { cid: top.names, path: label, sizeBytes: top.bytes, atMs, isCurrent: false }
     }
 }
 

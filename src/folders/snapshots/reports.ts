@@ -62,9 +62,13 @@ export class MassReports {
         inside += Number(`${path}/`.startsWith(within))
         return true
       }
-      const { top } = await this.#snapshots.open(kept.name, options)
-      const loss = await measureLoss({ ...this.#deps, nodes }, { before: top, now: state.top }, { ...options, counts })
-      if (inside > 0 && inside === lostOf(loss)) purged.push(kept)
+      const loss = await this.#snapshots
+        .open(kept.name, options)
+        .then(({ top }) =>
+          measureLoss({ ...this.#deps, nodes }, { before: top, now: state.top }, { ...options, counts }),
+        )
+        .catch(() => void options.signal?.throwIfAborted())
+      if (loss && inside > 0 && inside === lostOf(loss)) purged.push(kept)
     }
     await this.#snapshots.remove(purged, options)
   }

@@ -181,13 +181,15 @@ export class FolderSnapshots {
     await this.#applyRemovals(options)
   }
 
-  /** The names of the snapshots that have other content at or below a path than the folder has now. */
+  /** The names of the snapshots that have other content at or below a path than the folder has now, or cannot be read. */
   async holding(names: readonly string[], options: Abortable): Promise<string[]> {
     const { nodes, state } = this.#folder.state
     const found: string[] = []
     for (const { name } of await this.list()) {
-      const { top } = await this.open(name, options)
-      if (await hasOtherContent(nodes, { before: top, now: state.top }, names)) found.push(name)
+      const has = await this.open(name, options)
+        .then(({ top }) => hasOtherContent(nodes, { before: top, now: state.top }, names))
+        .catch(() => options.signal?.throwIfAborted())
+      if (has !== false) found.push(name)
     }
     return found
   }

@@ -51,6 +51,24 @@ test('holders keep and repair what only a snapshot has, and free it when the sna
   assert.equal(world.holders(photo.cid), 0)
 })
 
+test('a snapshot whose file list is lost is reported, and holds up neither changes nor a purge', async () => {
+  using world = await snapshotWorld([{ role: 'whole' }])
+  const [anna] = world
+  anna.write(['a'])
+  await anna.ask('snapshot', 'damaged')
+  anna.write(['b'])
+  await world.pass()
+  anna.rot([anna.program.folder.state.state.snapshots[0].top.names])
+  await world.call(anna.program.scrub())
+  // Until then the node is in the cache.
+  await world.restart(anna)
+  anna.write(['c'])
+  await world.pass(hourMs)
+  assert.deepEqual((await anna.ask('purge', 'a')).snapshots, ['damaged'])
+  const [{ files, replication }] = await anna.list('status')
+  assert.deepEqual([files, replication.lost?.versions], [4, 1])
+})
+
 test('labels are checked, and two machines that use one label while apart keep both snapshots', async () => {
   using world = await snapshotWorld([{ role: 'whole' }, { role: 'whole' }], { copies: 2 })
   const [anna, ben] = world
