@@ -46,6 +46,22 @@ export class Parents {
     return made
   }
 
+  /** A directory that the folder has deleted may have stayed for these files. True if one is now to be removed again. */
+  async listLeftBehind(removed: readonly { path: string }[]): Promise<boolean> {
+    const { memory, turns } = this.#deps
+    const isLeft = (path: string): boolean => {
+      const known = memory.get(path)
+      return known?.item.type === 'folder' && known.tag === undefined && !memory.wanted(path)
+    }
+    const gone = removed.filter(({ path }) => !memory.get(path))
+    const left = [...new Set(gone.map(({ path }) => folderOf(path)))].filter(isLeft)
+    if (left.length === 0) return false
+    await turns.run(() =>
+      memory.write(left.filter(isLeft).map((path) => ({ wanted: { path, item: undefined, tag: undefined } }))),
+    )
+    return true
+  }
+
   /** Gives read-only directories their modes back. No file may be on its way. */
   async release(): Promise<void> {
     const { readOnly, looking, turns } = this.#deps

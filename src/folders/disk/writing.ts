@@ -153,6 +153,7 @@ export class Writing implements AsyncDisposable {
     let hasRemoved = false
     for (const going of groupsOf(memory.allGoing().filter(isDue), limits.folderSmallEditsAtOnce)) {
       await this.#remove(going)
+      if (await this.#parents.listLeftBehind(going)) this.#deps.onFree()
       hasRemoved ||= going.some(({ path }) => !this.#postponed.has(path))
     }
     if (hasRemoved) this.#postponed.retry(this.#postponed.failedWith('DISK_FULL', 'TARGET_EXISTS'))

@@ -77,3 +77,25 @@ test('a hold ends with an edit, a deletion or the same content in the folder, bu
 test('a chosen directory includes what is below it, and nothing that only starts like it', () => {
   assert.deepEqual(pathsWithin(['a', 'a/b', 'ab', 'c/a', 'e\u0301'], ['a', '\u00e9']), ['a', 'a/b', 'e\u0301'])
 })
+
+test('a deleted directory that stayed for a held file goes when the folder removes that file', async (context) => {
+  const world = await holding(context)
+  world.state.elsewhereDone('d', undefined)
+  await world.clock.advance(20_000)
+  await world.kill()
+  // As after accepting the file, if the folder has moved it elsewhere.
+  const { seen, cid } = world.memory.hold('d/extra')
+  const item = { type: 'file', cid, sizeBytes: 5, dagBytes: 5, mode: seen.mode, mtimeMs: seen.mtimeMs }
+  await world.memory.write([
+    { released: 'd/extra' },
+    { known: { path: 'd/extra', tag: 'moved', item, seen, isMount: false } },
+    { wanted: { path: 'd/extra', item: undefined, tag: undefined } },
+    { known: { ...world.memory.get('d'), tag: undefined } },
+  ])
+  const edit = world.state.edit.bind(world.state)
+  // The first scan would share the directory, which a running peer has no reason to look at.
+  context.mock.method(world.state, 'edit', async (edits) => (edits[0].path === 'd' ? [undefined] : await edit(edits)))
+  await world.start()
+  await world.clock.advance(60_000)
+  assert.deepEqual(world.files.namesIn(root), ['changed'])
+})
