@@ -52,6 +52,11 @@ export async function currentTop(
   { signal = new AbortController().signal }: Abortable,
 ): Promise<State['top']> {
   const open = folders.get(name)
+  // Right after `folder share`, a small folder is read within moments.
+  if (open?.arrival.isComplete && !open.state.state.top && open.disk.status().state === 'scanning') {
+    const scan = (signal: AbortSignal): Promise<void> => open.disk.scan({ signal })
+    await withDeadline(deps.clock, folderLimits.firstScanMs, 'reading the folder', scan, { signal }).catch(() => {})
+  }
   const known = open ? undefined : await deps.records.get(name, { signal })
   if (!open && (!known || known.isEnded)) return undefined
   const [first, ...others] = known ? await publishedStates(deps, known.ids, { signal }) : []

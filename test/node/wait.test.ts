@@ -10,6 +10,14 @@ const kindsOf = (waiting) =>
     return error.reasons.map(({ kind }) => kind)
   })
 
+test('a folder can be read right after it was shared', async () => {
+  await using cluster = new Cluster()
+  const anna = await cluster.start('anna')
+  anna.write('photos/2026/first', 'first')
+  await anna.peer.folders.share(anna.at('photos'))
+  assert.equal(String(await anna.cat('photos/2026/first')), 'first')
+})
+
 test('a lone machine is done with its one copy, and says what blocks a folder', async () => {
   await using cluster = new Cluster()
   const a = await cluster.start('a')
