@@ -1,7 +1,7 @@
 // Compares a folder with the checker's record of its versions: each that is owed is listed and readable on every machine, what
 // nobody has replaced is current, and a restore to a version's time brings it back.
 import { sentenceOf } from '../../base/errors.ts'
-import { hasSeen, keyOfDot } from '../../folders/map/entries.ts'
+import { hasSeen, keyOfDot, machineOf } from '../../folders/map/entries.ts'
 import type { Entry, Row, Version } from '../../folders/map/types.ts'
 import type { SharedState } from '../../folders/state.ts'
 import { differencesOf } from '../folders/ending.ts'
@@ -84,7 +84,7 @@ export async function restoreAndCheck(
   const folder = view.folderAt(peer)
   // A version that a slower clock has ended was current at no time.
   const isTimed = (one: Shared): boolean =>
-    !one.wasRolledBack && !record.hasExpired(one, view.realMs) && one.atMs < one.untilMs
+    !one.wasRolledBack && !record.hasExpired(one, view.realMs) && one.atMs < one.untilMs && !record.isAmbiguous(one)
   const known = record.all.filter((one) => folder && hasSeen(folder.state.state.vector, one.dot) && isTimed(one))
   if (!folder || known.length === 0) return
   const path = pick(stage.random, [...new Set(known.map((one) => one.path))])
@@ -100,7 +100,9 @@ export async function restoreAndCheck(
     const [changes, began] = [record.changes.get(path), view.momentAt(peer)]
     const restoring = folders.restore(folder.options.name, one.atMs, { ...options, file: path })
     const failure = await restoring.then(() => undefined, sentenceOf)
-    const isAlone = changes === record.changes.get(path)
+    const isOwnOrOld = ([writer, count]: [string, number]): boolean =>
+      machineOf({ writer }) === peer.name || hasSeen(vector, { writer, count })
+    const isAlone = changes === record.changes.get(path) && [...folder.state.state.vector].every(isOwnOrOld)
     // It has also replaced what arrived meanwhile.
     const hasArrived = ({ dot }: Shared): boolean => !hasSeen(vector, dot) && hasSeen(folder.state.state.vector, dot)
     record.changing(path, (other) => hasArrived(other) || isCurrentIn(before, other), {

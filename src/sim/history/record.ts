@@ -2,6 +2,7 @@
 // all, except those that a rollback took from their last machine, that thinning may drop, or whose retention period has passed.
 import type { CID } from 'multiformats/cid'
 import { limits } from '../../core/limits.ts'
+import { times } from '../../core/times.ts'
 import { hasSeen } from '../../folders/map/entries.ts'
 import { parseTag } from '../../folders/map/tags.ts'
 import type { Dot, Vector } from '../../folders/map/types.ts'
@@ -80,6 +81,12 @@ export class VersionRecord {
       (other) => other !== one && other.path === path && other.endedMs && other.endedMs.last >= endedMs.first,
     )
     return later.length + (this.#restored.get(path) ?? 0) >= limits.folderVersionsLast
+  }
+
+  /** A clock that was slightly behind gave a later write of the path an earlier time, so both were current at this one's time. */
+  isAmbiguous(one: Shared): boolean {
+    const isJustBefore = ({ atMs }: Shared): boolean => atMs <= one.atMs && atMs >= one.atMs - times.folderClockSlackMs
+    return this.all.slice(this.all.indexOf(one) + 1).some((later) => later.path === one.path && isJustBefore(later))
   }
 
   isOwed(one: Shared, realMs: number): boolean {
