@@ -189,7 +189,10 @@ export class Writing implements AsyncDisposable {
       if (isLarge && this.#running.large >= limits.folderLargeFilesAtOnce) continue
       while (this.#running.small >= limits.folderFilesAtOnce || this.#underWay.size >= limits.folderFilesUnderWay)
         await abortable(this.#nextDone.promise, signal)
-      void this.#begin(wanted, isLarge)
+      const ended = this.#begin(wanted, isLarge)
+      // Nothing can be written into a directory before it has replaced the file of its name.
+      if (item.type === 'folder' && (memory.get(wanted.path)?.item.type ?? 'folder') !== 'folder')
+        await abortable(ended, signal)
     }
     if (small.length > 0) await beginSmall()
     return nextMs === undefined ? undefined : Math.max(0, nextMs - clock.monotonicMs())

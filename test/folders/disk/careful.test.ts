@@ -127,3 +127,13 @@ for (const before of [undefined, 'old'])
     await world.rest()
     assert.deepEqual([Object.keys(world.onDisk), Object.keys(world.inState)], [['other'], ['other']])
   })
+
+test('the files of a directory that replaces a file are written at the first attempt', async (context) => {
+  const world = await started(context)
+  world.save('a', 'file')
+  await world.rest()
+  world.state.elsewhereDone('a', { type: 'folder', mode: 0o755 })
+  await world.saveElsewhere('a/inside', 'inside')
+  await world.clock.advance(1_000)
+  assert.equal(textAt(world, 'a/inside'), 'inside')
+})
