@@ -4,7 +4,7 @@
 import type { Log } from '../../base/log.ts'
 import { DirectoryTimes, type DirectoryTimesDeps, hasReliableTimes } from './directory-times.ts'
 import type { HeldFiles } from './held.ts'
-import { type Change, folderOf } from './known.ts'
+import { type Change, folderOf, type Known } from './known.ts'
 import { diskLimits } from './limits.ts'
 import type { Looked } from './looking.ts'
 import type { Read } from './reading.ts'
@@ -16,11 +16,16 @@ interface RolledBackDeps extends DirectoryTimesDeps, SelectionMarkDeps {
   log: Log
 }
 
+/** When the index last saw a file change; 0 if unknown. After a crash, files that have just arrived have no change time. */
+const indexedAtMs = (known: Known | undefined): number =>
+  known && known.seen.kind !== 'folder' ? known.seen.changedMs || (known.receivedAtMs ?? 0) : 0
+
 /** True if the disk shows a path as it was before the index saw it. `above`: the nearest directory that exists. Pure. */
 export function isOlderThanIndex({ known, now, volume }: Looked, above: Seen | undefined, nowMs: number): boolean {
+  const changedMs = indexedAtMs(known)
   // The time may be unknown, or come from a clock that was ahead.
-  if (!known?.seen.changedMs || known.seen.changedMs > nowMs || !above || !hasReliableTimes(above, volume)) return false
-  const isEarlier = (timeMs: number): boolean => timeMs + diskLimits.timesApartMs < known.seen.changedMs
+  if (!known || !changedMs || changedMs > nowMs || !above || !hasReliableTimes(above, volume)) return false
+  const isEarlier = (timeMs: number): boolean => timeMs + diskLimits.timesApartMs < changedMs
   if (!now) return isEarlier(above.mtimeMs)
   if (now.kind === 'folder' || now.mtimeMs >= known.seen.mtimeMs) return false
   const isReplaced = volume.stableInodes && known.seen.inode !== undefined && known.seen.inode !== now.inode
@@ -124,7 +129,7 @@ export class RolledBack {
     const { clock, held } = this.#deps
     const directories = new Map<string, Seen | undefined>()
     for (const { looked } of edited) {
-      const changedMs = looked.known?.seen.changedMs
+      const changedMs = indexedAtMs(looked.known)
       if (!changedMs || held.has(looked.path) || this.#wasReplacedByUser(looked.path, changedMs)) continue
       if (isOlderThanIndex(looked, await this.#above(looked, directories), clock.nowMs())) this.#found(changedMs)
     }
