@@ -107,7 +107,9 @@ test('a private folder gets back a write that no other reader had, and goes on a
   await world.call(world.cluster.stop(ben.peer))
   world.cluster.skew(anna.peer, 3_600_000)
   save(anna, 'later')
-  await world.cluster.time.run(30_000)
+  // After a jump of its clock, a machine takes longer to give up on a stopped one.
+  await world.cluster.time.run(90_000)
+  assert.equal((await world.call(anna.folder.replication.status())).copies, 2)
   await rollBack(() => world.cluster.skew(anna.peer, -3_600_000))
   save(anna, 'fresh')
   await reconnect(world)
