@@ -5,6 +5,7 @@ import type { PeerConnection } from '../api/cluster.ts'
 import type { CheckResult, Status } from '../api/peer.ts'
 import type { Abortable } from '../base/abort.ts'
 import type { Trouble } from '../core/member.ts'
+import type { PeerId } from '../core/peer.ts'
 import { times } from '../core/times.ts'
 import type { OpenFolder } from '../folders/open-folder.ts'
 import type { Config } from '../home/config.ts'
@@ -85,7 +86,7 @@ async function statusOf(
           trouble && trouble.what !== ownTrouble?.what ? sentenceOfTrouble(trouble) : [],
         ),
       ),
-      ...unreadableFolders({ components, folders }),
+      ...(await unreadableFolders({ components, folders }, options)),
       ...(await massChanges({ folders }, options)).map(sentenceOfTrouble),
       ...(await shortagesOf(folders?.all() ?? [], options)).map(sentenceOfTrouble),
       ...(store.hasLostCatalog && verdict?.message !== lostCatalog.what ? [sentenceOfTrouble(lostCatalog)] : []),
@@ -104,12 +105,18 @@ async function statusOf(
   }
 }
 
-/** A member of an earlier release that joins later cannot open large folders, and does not say why. */
-function unreadableFolders({ components, folders }: Pick<Online, 'components' | 'folders'>): string[] {
+/** A member of an earlier release that joins later cannot open folders of a newer form, and does not say why. */
+async function unreadableFolders(
+  { components, folders }: Pick<Online, 'components' | 'folders'>,
+  options: Abortable,
+): Promise<string[]> {
   const { upgrades } = components.pins.pool
-  const outdated = upgrades.pending().filter((peer) => upgrades.isOutdated(peer))
-  const large = outdated.length > 0 ? (folders?.all() ?? []).filter(({ state }) => state.state.form > 1) : []
-  return large.map(({ options }) => upgradeText(`opening the folder ${options.name}`, outdated))
+  const ofForm = (form: number): OpenFolder[] => (folders?.all() ?? []).filter(({ state }) => state.state.form === form)
+  const texts = (some: OpenFolder[], outdated: PeerId[]): string[] =>
+    outdated.length > 0 ? some.map(({ options }) => upgradeText(`opening the folder ${options.name}`, outdated)) : []
+  const withoutGroups = upgrades.pending().filter((peer) => upgrades.isOutdated(peer))
+  const withoutForm3 = ofForm(3).length > 0 ? await upgrades.withoutForm3(options) : []
+  return [...texts(ofForm(2), withoutGroups), ...texts(ofForm(3), [...withoutGroups, ...withoutForm3])]
 }
 
 async function massChanges({ folders }: Pick<Online, 'folders'>, options: Abortable): Promise<Trouble[]> {

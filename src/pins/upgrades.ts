@@ -92,6 +92,15 @@ export class Upgrades implements Worker {
     return this.#requireLevel(levels.form3, feature, options)
   }
 
+  /** Members that are here and answer that they support groups, but not form 3. */
+  async withoutForm3({ signal }: Abortable = {}): Promise<PeerId[]> {
+    const { presence, table } = this.#deps
+    const present = this.#pendingMembers(levels.form3).filter(({ peer }) => presence.seesPeer(peer))
+    await Promise.all(present.map((member) => this.#ask(member, signal)))
+    const isBetween = (level: number): boolean => level >= levels.groups && level < levels.form3
+    return present.map(({ peer }) => peer).filter((peer) => isBetween(levelOf(table.get(prefix + peer))))
+  }
+
   async #requireLevel(level: number, feature: string, { signal }: Abortable): Promise<void> {
     await Promise.all(this.#pendingMembers(level).map((member) => this.#askPatiently(member, signal)))
     const pending = this.#pendingMembers(level).map(({ peer }) => peer)
