@@ -5,6 +5,7 @@ import { basename, sep } from 'node:path'
 import type { FolderInfo } from '../../api/folders.ts'
 import type { PeerFolders } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { codeOf } from '../../base/errors.ts'
 import { folderName } from '../../core/input/names.ts'
 import type { BlockReader } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
@@ -21,6 +22,7 @@ import { Nodes } from '../../folders/map/nodes.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { type FolderStatus, statusOfFolder } from '../../folders/status.ts'
 import { NodeError } from '../../home/errors.ts'
+import { catchUp } from '../../node/catch-up.ts'
 import type { OnlineDeps } from '../../node/online.ts'
 import { isName } from '../../records/names.ts'
 import { isPrivateId } from '../../rights/statement.ts'
@@ -97,13 +99,13 @@ function openings(deps: Deps): Pick<PeerFolders, 'create' | 'share' | 'open' | '
             .read(name, signal)
             .catch(() => void signal.throwIfAborted()))
         const selection = handle && (await selectionIn(handle.folder, typed))
-        const folder = await needFolders().join({
-          name,
-          path: real,
-          mode,
-          only: selection?.only ?? typed,
-          lean,
-          signal,
+        const join = (): Promise<OpenFolder> =>
+          needFolders().join({ name, path: real, mode, only: selection?.only ?? typed, lean, signal })
+        const folder = await join().catch(async (error: unknown) => {
+          if (codeOf(error) !== 'FOLDER_UNKNOWN') throw error
+          // Access to a private folder may have been granted a moment ago.
+          await catchUp(deps.needOnline(), deps.clock, signal)
+          return await join()
         })
         const existing = await comparisonOf(deps, () => needFolders().get(name), { signal })
         return { name: folder.options.name, path: real, ...(selection && { missing: selection.missing }), ...existing }

@@ -65,7 +65,6 @@ export class HistoryWorkload implements Workload, HistoryView {
     const pause = (): Promise<void> => new Promise((resolve) => time.schedule(3_000, resolve))
     const others = peers.slice(1).filter(({ name }) => this.machines.get(name).role !== 'holder')
     for (const { peer } of folder.isPrivate ? others : []) await programOf(first).peer.folders.grant(folder.name, peer)
-    await pause()
     for (const peer of others) await programOf(peer).open(folder, 'whole')
     for (const peer of peers) this.edit(peer)
     await pause()
