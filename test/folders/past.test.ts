@@ -67,6 +67,7 @@ test('what was current at each full hour stays, and any other time gives the rig
 
 test('a row never outgrows what earlier releases can read, and keeps a version for each day', () => {
   const versions = Array.from({ length: 300 * 24 }, (_, at) => ({
+    dot: { writer: 'a', count: at },
     atMs: start + at * hour + 1,
     untilMs: start + (at + 1) * hour + 1,
   }))
@@ -118,4 +119,30 @@ test('a change by a clock that was behind can be undone, but replaces a present 
   ])
   assert.deepEqual(ask(deleted, start + day), ['good', 'clock'])
   for (const row of [changed, deleted]) assert.equal(textOf(beforeLastChange(row)[0].item), 'good')
+})
+
+test('the last versions stay although the clock was set back during the burst, also after a deletion', () => {
+  for (const backMs of [20_000, year])
+    for (const end of [[], [[start - backMs + 9_000, null]]]) {
+      const writes = [
+        ...burst(start + 1, 150),
+        ...burst(start + 1 - backMs, 60).map(([ms, text]) => [ms, `later ${text}`]),
+        ...end,
+      ]
+      const kept = new Set(rowOf(writes).past.map(({ item }) => textOf(item)))
+      for (const [, text] of writes.slice(-101, -1)) assert.ok(kept.has(text), text)
+    }
+})
+
+test('a file that was created by a clock that was ahead comes back after its deletion', () => {
+  assert.deepEqual(
+    ask(
+      rowOf([
+        [start + year, 'new'],
+        [start + day, null],
+      ]),
+      start + day - 1,
+    ),
+    ['new', 'clock'],
+  )
 })

@@ -130,7 +130,7 @@ function versions(all: readonly Version[], { live, purged }: Pick<Row, 'live' | 
   const newestFirst = all
     .filter((one) => !gone.has(keyOfDot(one.dot)) && !isInRange(ranges, one.dot) && !isLive(one))
     .sort(compareVersions)
-  return thinned(uniqueBy(newestFirst, keyOfEntry))
+  return thinned(uniqueBy(newestFirst, keyOfEntry), live)
 }
 
 function compareVersions(a: Version, b: Version): number {

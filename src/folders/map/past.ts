@@ -44,7 +44,8 @@ export function pastAt(row: Row, atMs: number, asking: Asking): Past {
   if (earlier && atMs >= asking.completeSinceMs) return { entries: [] }
   if (atMs < asking.completeSinceMs || row.purged.length > 0) return { entries: undefined, gap: 'missing' }
   const isUndated = [...row.past, ...row.live].some((entry) => isFuture(entry.atMs))
-  return isUndated ? { entries: undefined, gap: 'clock' } : { entries: [] }
+  if (!isUndated) return { entries: [] }
+  return { entries: row.live.length === 0 ? beforeLastChange(row) : undefined, gap: 'clock' }
 }
 
 /** What the last change replaced or deleted, by the order of the writes and not by their times. Empty if that is not kept. */

@@ -126,6 +126,8 @@ function targetOf(
   if (undone.length > 0) return { entries: undone }
   const completeSinceMs = state.forgottenMs === unknownForgottenMs ? nowMs - keepMs : state.forgottenMs
   const past = pastAt(row, atMs, { nowMs, forgottenMs: state.forgottenMs, completeSinceMs, isNamed })
+  const lastDeleted = how.deletedOnly && past.gap === 'clock' ? beforeLastChange(present) : []
+  if (lastDeleted.length > 0) return { entries: lastDeleted }
   if (!witness) return past
   const verified = verifiedEntriesAt(row, atMs, witness)
   if (verified.length > 0) return { entries: verified }

@@ -1,7 +1,7 @@
 // Which versions of a file that changes very often are kept. Pure.
-// Whether a version marks a point in time depends on that version alone, so machines that join in any order keep the same ones.
+// Whether a version marks a point in time depends on that version alone, so machines that have joined keep the same ones.
 import { limits } from '../../core/limits.ts'
-import type { Version } from './types.ts'
+import type { Dot, Entry, Version } from './types.ts'
 
 const minuteMs = 60_000
 
@@ -13,15 +13,34 @@ const points = [
 ]
 
 /** Keeps the last versions, and those that were current at a full day, hour or minute. */
-export function thinned(newestFirst: readonly Version[]): Version[] {
+export function thinned(newestFirst: readonly Version[], live: readonly Entry[] = []): Version[] {
   const kept = new Set(newestFirst.slice(0, limits.folderVersionsLast))
   if (kept.size === newestFirst.length) return [...kept]
+  for (const version of lastWritten(newestFirst, live)) kept.add(version)
   for (const { everyMs, most } of points) {
     const marking = newestFirst.filter(({ atMs, untilMs }) => Math.ceil(atMs / everyMs) * everyMs < untilMs)
     for (const version of marking.slice(0, most))
       if (kept.size < limits.folderVersionsLast + limits.folderVersionsMax) kept.add(version)
   }
   return newestFirst.filter((version) => kept.has(version))
+}
+
+/** The last versions by the order of the writes, which a clock that was set back does not change. */
+function lastWritten(past: readonly Version[], live: readonly Entry[]): Version[] {
+  const keyOf = ({ writer, count }: Dot): string => `${writer}.${count}`
+  const endedBy = Map.groupBy(past, ({ by }) => (by ? keyOf(by) : ''))
+  const chainTo = (writes: string[]): Version[] => {
+    const chain = new Set(writes.flatMap((write) => endedBy.get(write) ?? []))
+    for (const { dot } of chain)
+      if (chain.size < limits.folderVersionsLast)
+        for (const earlier of endedBy.get(keyOf(dot)) ?? []) chain.add(earlier)
+    return [...chain].slice(0, limits.folderVersionsLast)
+  }
+  if (live.length > 0) return chainTo(live.map(({ dot }) => keyOf(dot)))
+  // Nothing says which deletion was the last. Older chains have been cut by thinning, so it is taken to end the longest.
+  const writes = new Set(past.map(({ dot }) => keyOf(dot)))
+  const deletions = [...endedBy.keys()].filter((write) => write !== '' && !writes.has(write))
+  return deletions.map((write) => chainTo([write])).reduce((a, b) => (b.length > a.length ? b : a), [])
 }
 
 /** False if every version that was current at this time is still listed, as far as thinning is concerned. */
