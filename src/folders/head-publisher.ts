@@ -89,7 +89,7 @@ export class HeadPublisher implements Worker {
     const { files, bytes, why } = on.missing
     const trouble = on.why ?? on.failure
     const replica = { ...this.#folder.replication.head(), ...(on.state === 'scanning' && { isScanning: true }) }
-    // Once a day anyway: versions are forgotten only while others say that it is as late as this machine believes.
+    // Once a day anyway: 0.2.0 forgets versions only while others say that it is as late as it believes.
     const day = Math.floor(clock.nowMs() / times.folderForgetEveryMs)
     const now = JSON.stringify([root?.toString(), files, bytes, why, trouble, replica, day])
     // What is in it is nobody's business in a cluster that does not know it.

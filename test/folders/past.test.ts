@@ -123,14 +123,21 @@ test('a change by a clock that was behind can be undone, but replaces a present 
 
 test('the last versions stay although the clock was set back during the burst, also after a deletion', () => {
   for (const backMs of [20_000, year])
-    for (const end of [[], [[start - backMs + 9_000, null]]]) {
+    for (const end of [
+      [],
+      [[start - backMs + 9_000, null]],
+      [
+        [start - backMs + 9_000, null],
+        [start - backMs + 9_001, 'again'],
+      ],
+    ]) {
       const writes = [
         ...burst(start + 1, 150),
         ...burst(start + 1 - backMs, 60).map(([ms, text]) => [ms, `later ${text}`]),
         ...end,
       ]
       const kept = new Set(rowOf(writes).past.map(({ item }) => textOf(item)))
-      for (const [, text] of writes.slice(-101, -1)) assert.ok(kept.has(text), text)
+      for (const [, text] of writes.filter(([, text]) => text).slice(-100, -1)) assert.ok(kept.has(text), text)
     }
 })
 

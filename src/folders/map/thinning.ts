@@ -36,11 +36,12 @@ function lastWritten(past: readonly Version[], live: readonly Entry[]): Version[
         for (const earlier of endedBy.get(keyOf(dot)) ?? []) chain.add(earlier)
     return [...chain].slice(0, limits.folderVersionsLast)
   }
-  if (live.length > 0) return chainTo(live.map(({ dot }) => keyOf(dot)))
+  const current = live.map(({ dot }) => keyOf(dot))
   // Nothing says which deletion was the last. Older chains have been cut by thinning, so it is taken to end the longest.
-  const writes = new Set(past.map(({ dot }) => keyOf(dot)))
+  const writes = new Set([...current, ...past.map(({ dot }) => keyOf(dot))])
   const deletions = [...endedBy.keys()].filter((write) => write !== '' && !writes.has(write))
-  return deletions.map((write) => chainTo([write])).reduce((a, b) => (b.length > a.length ? b : a), [])
+  const deleted = deletions.map((write) => chainTo([write])).reduce((a, b) => (b.length > a.length ? b : a), [])
+  return [...chainTo(current), ...deleted].slice(0, limits.folderVersionsLast)
 }
 
 /** False if every version that was current at this time is still listed, as far as thinning is concerned. */
