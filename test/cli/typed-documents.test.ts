@@ -73,6 +73,7 @@ async function real(machine: string, text: string): Promise<string> {
     .replace(/http:\/\/127\.0\.0\.1:5101/g, api)
     .replace(/http:\/\/127\.0\.0\.1:8101/g, gateway)
     .replace(/(?<=[ >])\/tmp\//g, `${shell.home(machine)}/tmp/`)
+    .replace(/(?<= )\/mnt\//g, `${shell.home(machine)}/mnt/`)
     .replace(/--at (10m|1d|'[^']*')/, `--at '${new Date().toISOString()}'`)
 }
 
@@ -89,6 +90,13 @@ async function prepare({ text }: Line): Promise<void> {
       /conflict/.test((await shell.type('desk', 'potluck ls notes')).stdout),
     )
   }
+  if (/folder revert photos/.test(text)) {
+    await said('desk', `mkdir -p backup/2026 && printf '${files['photos/2026/blurred.jpg']}' > backup/2026/blurred.jpg`)
+    await said('desk', 'potluck folder open photos backup')
+    await until('the file is held', async () => /blurred/.test(JSON.stringify(await heldInPhotos())))
+  }
+  if (/folder merge/.test(text))
+    for (const name of text.split(' ').slice(3, 5)) await said('desk', `potluck folder create ${name}`)
   if (/share ~\/diary/.test(text) && known.key) await said('desk', 'potluck folder rm diary')
   if (/^potluck pin restore/.test(text)) await shell.type('desk', `potluck pin rm --force ${known.cid}`)
   if (/folder recover/.test(text)) {
@@ -98,6 +106,10 @@ async function prepare({ text }: Line): Promise<void> {
   if (!/forget laptop/.test(text)) return
   await running.get('laptop')!()
   await until('it is missed', async () => / away|does not answer/.test(await said('desk', 'potluck members')))
+}
+
+async function heldInPhotos() {
+  return JSON.parse(await said('desk', 'potluck --json folder status photos')).held ?? null
 }
 
 async function said(machine: string, text: string): Promise<string> {
