@@ -208,6 +208,8 @@ export const times = {
   sleptMs: 30_000,
   /** A wall clock that differs from the count of passed time by more than this has jumped. It is checked as often. */
   clockDriftMs: 60_000,
+  /** A clock that shows an earlier date than this at the first start is certainly behind. */
+  clockEarliestMs: Date.UTC(2020, 0, 1),
   /** Clocks whose measures of a gap differ by no more than this confirm it. */
   clocksAgreeMs: 300_000,
   /** The count of passed time is stored, and the other clocks are read, this often. */

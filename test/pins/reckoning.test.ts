@@ -9,7 +9,7 @@ const [day, period] = [24 * hour, 30 * 24 * hour]
 
 /** A machine and one other member. Each has a clock that is off by `errors`. */
 function household() {
-  const home = { realMs: 1e12, errors: [0, 0], reckoning: startReckoning(1e12) }
+  const home = { realMs: 2e12, errors: [0, 0], reckoning: startReckoning(2e12) }
   const wall = (who = 0) => home.realMs + home.errors[who]
   return Object.assign(home, {
     wall,
@@ -64,6 +64,25 @@ test('a stop counts once another clock confirms it, and not otherwise', () => {
     home.meet()
     assert.equal(home.hasExpired(stampMs), expires)
   }
+})
+
+test('clocks that were set back together and are corrected together prove nothing, and later stops count again', () => {
+  const home = household()
+  const setClocks = (errorMs) => {
+    home.errors = [errorMs, errorMs]
+    home.run(0)
+    home.meet()
+  }
+  setClocks(0)
+  home.run(2 * period)
+  home.realMs += day
+  setClocks(-400 * day)
+  const stampMs = home.wall()
+  setClocks(0)
+  assert.equal(home.hasExpired(stampMs), false)
+  home.realMs += period + hour
+  setClocks(0)
+  assert.equal(home.hasExpired(stampMs), true)
 })
 
 test('a laptop that is alone and sleeps often keeps a short list, and expires soon after its running time is over', () => {

@@ -8,6 +8,8 @@ export interface Reckoning {
   readonly elapsedMs: number
   /** Of this machine's clock, when it was last accounted for. */
   readonly zeroMs: number
+  /** How far this machine's clock has been set back, and not forward again. */
+  readonly setBackMs?: number
   /** Of other members' clocks, when they were last read. */
   readonly members: readonly (readonly [peer: string, zeroMs: number])[]
   /** Zeros that were in force until some count. Both rise along the list, since a later, lower zero makes earlier ones redundant. */
@@ -16,7 +18,8 @@ export interface Reckoning {
 
 /** Nothing is known of the clock before the count began, so nothing expires during the first period. */
 export function startReckoning(wallMs: number): Reckoning {
-  return { elapsedMs: 0, zeroMs: wallMs, members: [], lows: [[0, Number.MIN_SAFE_INTEGER]] }
+  const setBackMs = Math.max(0, times.clockEarliestMs - wallMs)
+  return { elapsedMs: 0, zeroMs: wallMs, setBackMs, members: [], lows: [[0, Number.MIN_SAFE_INTEGER]] }
 }
 
 /** How far the wall clock has advanced beyond the count. Zero for a difference that drift explains. */
@@ -28,7 +31,8 @@ export function unprovenMs({ elapsedMs, zeroMs }: Reckoning, wallMs: number): nu
 /** After the peer has run for `ranMs` more. `clusterMs` is the time with which it stamps removals. */
 export function advanced(before: Reckoning, ranMs: number, wallMs: number, clusterMs: number): Reckoning {
   const ran = { ...before, elapsedMs: before.elapsedMs + ranMs }
-  const after = unprovenMs(ran, wallMs) < 0 ? { ...ran, zeroMs: wallMs - ran.elapsedMs } : ran
+  const backMs = -unprovenMs(ran, wallMs)
+  const after = backMs > 0 ? { ...ran, zeroMs: wallMs - ran.elapsedMs, setBackMs: (ran.setBackMs ?? 0) + backMs } : ran
   const clusterZeroMs = clusterMs - after.elapsedMs
   return clusterZeroMs < after.zeroMs - times.clockDriftMs ? withLow(after, clusterZeroMs) : after
 }
@@ -42,11 +46,15 @@ export function compared(
   const zeros = new Map(before.members)
   const theirs = readings.flatMap(([peer, ms]) => (zeros.has(peer) ? [ms - before.elapsedMs - zeros.get(peer)!] : []))
   const gaps = [unprovenMs(before, wallMs), ...theirs]
-  const isAgreed = theirs.length > 0 && Math.max(...gaps) - Math.min(...gaps) <= times.clocksAgreeMs
+  // A power cut can set all clocks of a house back, and they are then corrected together. That looks just like a confirmed gap.
+  const { setBackMs: backMs = 0 } = before
+  const isCorrection = backMs > 0 && gaps[0]! >= backMs / 2
+  const setBackMs = isCorrection ? Math.max(0, backMs - gaps[0]!) : backMs
+  const isAgreed = !isCorrection && theirs.length > 0 && Math.max(...gaps) - Math.min(...gaps) <= times.clocksAgreeMs
   const elapsedMs = before.elapsedMs + (isAgreed ? Math.max(0, Math.min(...gaps)) : 0)
   const isKept = ([peer]: readonly [string, number]): boolean => !readings.some(([other]) => other === peer)
   const members = [...readings.map(([peer, ms]) => [peer, ms - elapsedMs] as const), ...before.members.filter(isKept)]
-  const after = { ...before, elapsedMs, members: members.slice(0, limits.clocksRemembered) }
+  const after = { ...before, elapsedMs, setBackMs, members: members.slice(0, limits.clocksRemembered) }
   return unprovenMs(after, wallMs) > 0 ? { ...withLow(after, after.zeroMs), zeroMs: wallMs - elapsedMs } : after
 }
 
