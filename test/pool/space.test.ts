@@ -36,6 +36,16 @@ test('a machine whose disk fills with versions leaves them to one that proves th
   assert.ok(saves.every(({ cid }) => ben.holds(cid)))
 })
 
+test('a private folder leaves its versions to a holder too', async () => {
+  using world = await worldOf([{}, {}])
+  const [anna] = world
+  await world.call(anna.program.share({ ...poolFolder, isPrivate: true }, 'whole', 1_000 * hourMs))
+  anna.limitDisk(1_500_000)
+  await saveAll(world, anna)
+  const { state, shortage } = await statusOf(world, anna)
+  assert.deepEqual([state, shortage.state], ['in step', 'lean'])
+})
+
 test('a machine that alone has the versions keeps them and its reserve, says why it waits, and goes on when there is room', async () => {
   using world = await worldOf([{ role: 'whole' }, { role: 'whole' }], { copies: 2 })
   const [anna, ben] = world

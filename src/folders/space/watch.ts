@@ -38,6 +38,7 @@ export class SpaceWatch implements Worker {
   readonly #log: Log
   /** By folder ID, the most spare bytes with which it was told to try. What a failed attempt stored is freed again and again. */
   readonly #triedWith = new Map<string, number>()
+  #ids = new Set<string>()
   #isIdle = true
 
   constructor(folders: Folders, { headroom, log }: { headroom: Headroom; log: Log }) {
@@ -58,7 +59,10 @@ export class SpaceWatch implements Worker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { refused } = this.#headroom
     const open = this.#folders.all()
-    for (const id of refused.keys()) if (!open.some(({ options }) => options.id === id)) refused.delete(id)
+    // Each private folder has a watch of its own beside that of the plain ones.
+    const ids = new Set(open.map(({ options }) => options.id))
+    for (const closed of this.#ids.difference(ids)) refused.delete(closed)
+    this.#ids = ids
     for (const folder of open.filter(
       ({ options }) => !options.isPaused && (options.isShort || refused.has(options.id)),
     ))
@@ -66,7 +70,7 @@ export class SpaceWatch implements Worker {
         signal.throwIfAborted()
         this.#log.debug(`the space for ${folder.options.name} was not checked: ${sentenceOf(error)}`)
       })
-    this.#isIdle = refused.size === 0
+    this.#isIdle = ids.isDisjointFrom(refused)
     return { next: 'later', delayMs: this.#isIdle ? times.spaceAgainMs : times.fullDiskLookMs }
   }
 
