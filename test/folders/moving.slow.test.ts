@@ -91,6 +91,13 @@ describe('a folder gets another directory', { concurrency: true }, () => {
   })
 })
 
+test('a directory that contains the folder is refused as its new path', async () => {
+  anna.write('parent/inner/a', 'a')
+  anna.write('parent/private', 'not for others')
+  await anna.peer.folders.share(anna.at('parent/inner'))
+  await assert.rejects(anna.peer.folders.set('inner', { path: anna.at('parent') }), /all else in it would be shared/)
+})
+
 test('a copy follows changes, and an original that changed after it is not removed', async () => {
   ben.writeAll('tree', { kept: 'v1', 'd/gone': 'gone', late: 'v1' })
   const [from, to] = [ben.at('tree'), ben.at('tree-new')]

@@ -40,6 +40,11 @@ export async function relocateIfAsked(
     const isMoving = (await isVacant(to)) && (await hasItsFiles(folder, options))
     for (const open of folders.all())
       if (open !== folder || isMoving) requireApart({ name: '', path: to, mode: 'both' }, open.options)
+    if (from.startsWith(to + sep) && (await describe(from)))
+      throw new NodeError(
+        'REQUEST_INVALID',
+        `'${to}' contains the folder's present directory, and all else in it would be shared`,
+      )
     if (isMoving) await move(deps, name, { from, to }, options)
     else await folders.relocate(name, { from, to, way: 'find' })
     const isLeft = (await namesIn(from).catch(() => [])).length > 0
