@@ -3,6 +3,8 @@
 export const folderLimits = {
   /** How long a read of a folder that has nothing yet waits for its first scan. */
   firstScanMs: 10_000,
+  /** How long a restore waits for its files to be on this disk. */
+  restoreWrittenMs: 5_000,
   /** Every path of a scan is compared with the selection, and status lists it. */
   subpathsMax: 1_000,
   /** How long a read or write waits for the state of an absent machine, if it has another state to go on with. */

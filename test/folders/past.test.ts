@@ -153,3 +153,13 @@ test('a file that was created by a clock that was ahead comes back after its del
     ['new', 'clock'],
   )
 })
+
+test('a write that was dated back is not taken for a conflict with the versions before it', () => {
+  const row = rowOf([
+    [start, 'first'],
+    [start + day, 'second'],
+    [0, 'behind'],
+    [start + 3 * day, 'last'],
+  ])
+  assert.deepEqual(ask(row, start + hour), ['first', undefined])
+})

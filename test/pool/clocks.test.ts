@@ -96,3 +96,20 @@ test('the trash of a machine that is alone outlasts a clock that jumps ahead', a
   await world.pass()
   assert.equal(await world.call(program.pins.restore(dag.root)), true)
 })
+
+test('undoing deletions brings back a misdated one and no renamed file, and returns when they are on the disk', async () => {
+  using world = await worldOf([{ role: 'whole' }], { copies: 1 })
+  const [{ program, peer, disk }] = world
+  for (const path of ['d/moved', 'gone', 'misdated']) await world.call(program.put(path, fileOf(path).bytes))
+  await world.pass(hourMs)
+  const atMs = Math.floor(peer.run.clock.nowMs())
+  await world.pass(hourMs)
+  await world.call(program.peer.folders.move(name, 'd', 'e'))
+  await world.call(program.delete('gone'))
+  world.cluster.skew(peer, -yearMs)
+  await world.call(program.delete('misdated'))
+  world.cluster.skew(peer, yearMs)
+  await world.pass()
+  assert.equal((await world.call(program.peer.folders.restore(name, atMs, { deletedOnly: true }))).files, 2)
+  assert.deepEqual([...disk.tree.keys()].filter((path) => path !== 'e').sort(), ['e/moved', 'gone', 'keep', 'misdated'])
+})

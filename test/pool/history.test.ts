@@ -32,9 +32,9 @@ async function filledWorld(given: object[] = machines) {
   return world
 }
 
-function operationsOf({ program }) {
+function operationsOf({ program, peer }) {
   const operations = { run: (_options, work) => work(signal) }
-  return folderHistory({ operations, needFolders: () => program.folders, random: undefined } as never)
+  return folderHistory({ operations, needFolders: () => program.folders, clock: peer.run.clock } as never)
 }
 
 async function filesOf({ folder }) {

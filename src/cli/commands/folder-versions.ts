@@ -129,7 +129,7 @@ function notesOn({ note, gaps, unavailable }: RestoredFolder): string[] {
   const lacking = (unavailable?.paths ?? []).map((path) => `${oneLine(path)}: no machine that is here has that version`)
   const uncertain = (gaps?.listed ?? []).map(
     ({ path, why, restored }) =>
-      `${oneLine(path)}: ${gapTexts[why]}, so ${restored ? 'the nearest earlier one is used' : 'it is not restored'}`,
+      `${oneLine(path)}: ${gapTexts[why]}, so ${restored ? 'the nearest earlier one is used' : why === 'clock' ? 'it is not restored unless you name it' : 'it is not restored'}`,
   )
   const shown = [...lacking, ...uncertain].slice(0, pathsShown)
   const more = (gaps?.files ?? 0) + (unavailable?.files ?? 0) - shown.length
@@ -152,6 +152,16 @@ async function beforeLast(peer: Peer, name: string, file: string | undefined, si
     const atMs = found[1] ?? found[0]
     // The folder itself may have gone before anything in it was missed.
     if (atMs !== undefined || status?.state === 'paused') return atMs ?? systemClock.nowMs()
+    // A deletion by a clock that was behind is not the last in the list. It is undone at any time.
+    const nowMs = systemClock.nowMs()
+    const trial = peer.folders.restore(name, nowMs, { deletedOnly: true, dryRun: true, signal })
+    if (
+      await trial.then(
+        ({ files }) => files > 0,
+        () => false,
+      )
+    )
+      return nowMs
     throw new NodeError('REQUEST_INVALID', 'the last change was no deletion; say what time to go back to: --at 10m')
   }
   if (status?.conflicts.some((conflict) => conflict.file === file))

@@ -32,7 +32,10 @@ export function pastAt(row: Row, atMs: number, asking: Asking): Past {
       (later) => later.atMs >= entry.atMs - times.folderClockSlackMs && later.atMs <= atMs,
     )
   const undated = row.past.find((one) => one.atMs <= atMs && endsTooEarly(one, successors, asking) && standsAt(one))
-  const dated = entriesAt(row, atMs).filter(standsAt)
+  const standing = entriesAt(row, atMs).filter(standsAt)
+  // A later write of a clock that was behind claims to have been there before the versions that it replaced.
+  const isBackdated = (entry: Entry): boolean => standing.some((other) => laterOf(other, successors).includes(entry))
+  const dated = standing.length > 1 ? standing.filter((entry) => !isBackdated(entry)) : standing
   if (undated && dated.every((entry) => entry.atMs < undated.atMs))
     return { entries: asking.isNamed || row.live.length === 0 ? [undated] : undefined, gap: 'clock' }
   const isFuture = (ms: number): boolean => ms > asking.nowMs + times.folderClockSlackMs

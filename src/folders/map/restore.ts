@@ -125,7 +125,12 @@ function targetOf(
   const undone = undo && isNamed && !present.below ? beforeLastChange(present) : []
   if (undone.length > 0) return { entries: undone }
   const completeSinceMs = state.forgottenMs === unknownForgottenMs ? nowMs - keepMs : state.forgottenMs
-  const past = pastAt(row, atMs, { nowMs, forgottenMs: state.forgottenMs, completeSinceMs, isNamed })
+  const past = pastAt(row, atMs, {
+    nowMs,
+    forgottenMs: state.forgottenMs,
+    completeSinceMs,
+    isNamed: isNamed || how.omitsUnknown === true,
+  })
   const lastDeleted = how.deletedOnly && past.gap === 'clock' ? beforeLastChange(present) : []
   if (lastDeleted.length > 0) return { entries: lastDeleted }
   if (!witness) return past

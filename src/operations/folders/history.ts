@@ -16,9 +16,10 @@ import { restoreInPlace, restoreTo } from './restore.ts'
 
 export function folderHistory({
   random,
+  clock,
   operations,
   needFolders,
-}: Pick<FolderFilesDeps, 'operations' | 'needFolders'> & { random: Random }): Pick<
+}: Pick<FolderFilesDeps, 'operations' | 'needFolders' | 'clock'> & { random: Random }): Pick<
   PeerFolders,
   'versions' | 'diff' | 'restore' | 'purge'
 > {
@@ -45,7 +46,7 @@ export function folderHistory({
       operations.run(options, async (signal) => {
         requireTimeOrSnapshot('atMs', atMs, options.snapshot)
         const request = { ...options, names: namesOf(file), atMs: atMs ?? 0, signal }
-        if (output === undefined) return await restoreInPlace(needFolders(), name, request)
+        if (output === undefined) return await restoreInPlace({ folders: needFolders(), clock }, name, request)
         if (request.dryRun || request.skipUnavailable)
           throw new NodeError(
             'REQUEST_INVALID',

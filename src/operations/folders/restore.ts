@@ -4,17 +4,23 @@
 import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import type { RestoredFolder } from '../../api/folder-restore.ts'
+import { withDeadline } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { codeOf } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
 import { limits } from '../../core/limits.ts'
+import { FilesError } from '../../files/errors.ts'
 import { incompleteFiles } from '../../files/read/incomplete.ts'
 import { resolvePath } from '../../files/read/resolve.ts'
 import { writeTo } from '../../files/write/write.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import { FoldersError } from '../../folders/errors.ts'
 import type { ChangeOptions } from '../../folders/ignore/protection.ts'
+import { folderLimits } from '../../folders/limits.ts'
 import { attributesBelow } from '../../folders/map/attributes.ts'
+import { destinationsOf } from '../../folders/map/renames.ts'
 import type { RestoreOptions, RestoreStep } from '../../folders/map/restore.ts'
-import type { Directory, Entry } from '../../folders/map/types.ts'
+import type { Directory, Dot, Entry, Version } from '../../folders/map/types.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { writable } from './files.ts'
 
@@ -31,7 +37,7 @@ export interface RestoreRequest extends ChangeOptions, Pick<RestoreOptions, 'del
 type Report = Omit<RestoredFolder, 'name' | 'path' | 'note'>
 
 export async function restoreInPlace(
-  folders: AllFolders,
+  { folders, clock }: { folders: AllFolders; clock: Clock },
   typed: string,
   request: RestoreRequest,
 ): Promise<RestoredFolder> {
@@ -46,7 +52,10 @@ export async function restoreInPlace(
     const how = await optionsOf(folders, folder, request)
     const { report, skipped } = await plan(folder, names, atMs, how)
     if (skipped.size > 0 && !skipUnavailable) throw unavailable([...skipped])
-    const files = await state.restore(names, atMs, { ...how, allows: ({ path }) => !skipped.has(path) })
+    const files = await state.restore(names, atMs, {
+      ...how,
+      allows: (step) => !skipped.has(step.path) && (how.allows?.(step) ?? true),
+    })
     await folder.kept.reports.current({ signal, isFresh: true })
     return { folder, report: { ...report, changes: undefined, files } }
   })
@@ -58,7 +67,10 @@ export async function restoreInPlace(
     await folders.join({ name, path, mode, only, lean })
     return { ...restored, files: folder.state.state.top?.files ?? 0 }
   }
-  const { why } = folder.disk.status()
+  const written = async (signal: AbortSignal): Promise<void> => await folder.disk.untilWritten?.({ signal })
+  await withDeadline(clock, folderLimits.restoreWrittenMs, 'writing', written, { signal }).catch(() => {})
+  const { why: paused, failure } = folder.disk.status()
+  const why = paused ?? failure
   return why === undefined ? restored : { ...restored, note: `nothing is written here for now: ${why}` }
 }
 
@@ -78,7 +90,10 @@ export async function restoreTo(
     const { cid } = await resolvePath(reader, { root: top.picture, path: names }, { signal })
     await state.bring(cid, { signal })
     const asItWas = { preserveMode: true, preserveMtime: true, attributesAt: attributesBelow(nodes, top, names) }
-    return await writeTo({ reader, random }, cid, output, { ...asItWas, signal })
+    return await writeTo({ reader, random }, cid, output, { ...asItWas, signal }).catch((error: unknown) => {
+      if (codeOf(error) !== 'TARGET_EXISTS') throw error
+      throw new FilesError('TARGET_EXISTS', `'${output}' has other content already; choose a new path for -o`)
+    })
   }
   const how = { ...(await optionsOf(folders, handle.folder, request)), deletedOnly: false, omitsUnknown: true, allows }
   const { path, files } = await (how.source ? write(how.source) : state.picture(names, atMs, write, how))
@@ -97,7 +112,27 @@ async function optionsOf(
     return { source, deletedOnly, protectsRules, signal }
   }
   const evidence = await folders.history.evidence(folder, atMs, { signal })
-  return { deletedOnly, undo, protectsRules, evidence, keepMs: folder.retention.keepMs, signal }
+  const how = { deletedOnly, undo, protectsRules, evidence, keepMs: folder.retention.keepMs, signal }
+  if (!deletedOnly) return how
+  const renamed = await renamedSince(folder, names, atMs, how)
+  return { ...how, allows: ({ path }) => !renamed.has(path) }
+}
+
+/** The paths that seem deleted, but whose files are there under other names. */
+async function renamedSince(
+  { state }: OpenFolder,
+  names: readonly string[],
+  atMs: number,
+  how: RestoreOptions,
+): Promise<Set<string>> {
+  const departures: { path: string; by: Dot; atMs: number }[] = []
+  const allows = ({ path, coming }: RestoreStep): boolean => {
+    for (const { by, untilMs } of coming as Version[]) if (by) departures.push({ path, by, atMs: untilMs })
+    return true
+  }
+  await state.restore(names, atMs, { ...how, dryRun: true, allows })
+  const found = await destinationsOf(state.nodes, state.state.top, departures)
+  return new Set(found.keys().map(({ path }) => path))
 }
 
 /** `skipped`: the paths whose content no machine that is here has. */
@@ -108,7 +143,8 @@ async function plan(
   how: RestoreOptions & ChangeOptions,
 ): Promise<{ report: Report; skipped: Set<string> }> {
   const steps: RestoreStep[] = []
-  const files = await state.restore(names, atMs, { ...how, dryRun: true, allows: (step) => steps.push(step) > 0 })
+  const allows = (step: RestoreStep): boolean => (how.allows?.(step) ?? true) && steps.push(step) > 0
+  const files = await state.restore(names, atMs, { ...how, dryRun: true, allows })
   async function* contents(): AsyncGenerator<{ path: string; cid: CID }> {
     for (const { path, coming } of steps)
       for (const { item } of coming) if (item.type !== 'folder') yield { path, cid: item.cid }
