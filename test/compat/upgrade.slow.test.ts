@@ -74,6 +74,9 @@ const pipedListings = ['pin ls', 'name ls', 'name get album', 'ls album', 'folde
 const transient =
   /^(acks|wanted|held|holders|places|state|why|cause|note|behind|replication|bytesToGo|bytesPerSecond|extra|lastScan|lastRehash)$/
 
+/** 0.2.0 reported 1970 as the earliest date of every disk. */
+const corrected = 'earliestMs'
+
 async function snapshot(program: Program, home: string, withFolders: boolean): Promise<Record<string, unknown[]>> {
   const shown: Record<string, unknown[]> = {}
   for (const command of withFolders ? [...listings, ...folderListings] : listings) {
@@ -81,7 +84,9 @@ async function snapshot(program: Program, home: string, withFolders: boolean): P
     assert.equal(code, 0, `${command}: ${stderr}`)
     // A folder replaces the pin of its own snapshot on its own schedule.
     const stable = lines.filter(({ label }) => label !== 'docs')
-    shown[command] = JSON.parse(JSON.stringify(stable, (key, value) => (transient.test(key) ? undefined : value)))
+    shown[command] = JSON.parse(
+      JSON.stringify(stable, (key, value) => (transient.test(key) || key === corrected ? undefined : value)),
+    )
   }
   for (const command of withFolders ? pipedListings : [])
     shown[`piped ${command}`] = [
