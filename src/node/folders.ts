@@ -22,6 +22,7 @@ export type BeforeFolderRename = (components: Components, from: string, to: stri
 interface FoldersPorts {
   settings: () => Pick<Config, 'copies' | 'name' | 'bootstrap'>
   store: Store
+  onLetGo: () => void
   home: { space(): Promise<DiskSpace> }
   openDisk: OpenDisk
   beforeFolderRename?: BeforeFolderRename | undefined
@@ -32,11 +33,11 @@ interface FoldersPorts {
 
 /** Opens the folders of this machine; undefined where there are no members to share any with. */
 export async function openFolders(
-  { store, home, settings, openDisk, beforeFolderRename, clock, random, log }: FoldersPorts,
+  { store, home, onLetGo, settings, openDisk, beforeFolderRename, clock, random, log }: FoldersPorts,
   components: Components,
 ): Promise<AllFolders | undefined> {
   if (components.members.standing !== 'member') return undefined
-  const headroom = new Headroom({ space: () => home.space(), clock, log })
+  const headroom = new Headroom({ space: () => home.space(), collect: onLetGo, clock, log })
   const ports = {
     store,
     headroom,

@@ -139,7 +139,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
     ),
   )
   let inForce = config
-  const folders = await openFolders({ ...deps, settings: () => inForce }, components)
+  const folders = await openFolders({ ...deps, ...space, settings: () => inForce }, components)
   if (folders) scope.use(folders)
   const shared = { ...deps, ...space, components, settings: () => inForce }
   const { objects, loops: objectLoops = [] } = folders ? await openObjects({ ...shared, folders }, scope) : {}

@@ -17,7 +17,7 @@ async function saveAll(world, machine) {
     write(machine, 'mail', save)
     await world.cluster.time.run(8_000)
   }
-  await world.pass()
+  await world.cluster.time.run(120_000)
 }
 
 test('a machine whose disk fills with versions leaves them to one that proves them, and takes them back when there is room', async () => {

@@ -32,13 +32,16 @@ export class Headroom {
   readonly refused = new Map<string, number>()
   readonly refusals: Listeners<void>
   readonly space: () => Promise<DiskSpace>
+  /** Has the store collected soon. */
+  readonly collect: () => void
   readonly #clock: Clock
   /** Of claims that are open. */
   #claimedBytes = 0
   /** The last reading, less what was granted since. */
   #estimate = { spareBytes: 0, atMs: Number.NEGATIVE_INFINITY }
 
-  constructor({ space, clock, log }: { space: () => Promise<DiskSpace>; clock: Clock; log: Log }) {
+  constructor({ space, collect, clock, log }: Pick<Headroom, 'space' | 'collect'> & { clock: Clock; log: Log }) {
+    this.collect = collect
     this.space = space
     this.#clock = clock
     this.refusals = new Listeners(log, 'the space for folders')

@@ -1,5 +1,6 @@
 // Keeps current files flowing when earlier versions fill the disk of the home. The folder then becomes lean on this machine until
 // there is room again. Its blocks go as those of any lean folder do: only after other machines have proven their copies.
+import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
@@ -39,6 +40,8 @@ export class SpaceWatch implements Worker {
   /** By folder ID, the most spare bytes with which it was told to try. What a failed attempt stored is freed again and again. */
   readonly #triedWith = new Map<string, number>()
   #ids = new Set<string>()
+  /** Steps since a folder became lean, or since the start, that have asked for a collection. */
+  #collections = 0
   #isIdle = true
 
   constructor(folders: Folders, { headroom, log }: { headroom: Headroom; log: Log }) {
@@ -71,7 +74,15 @@ export class SpaceWatch implements Worker {
         this.#log.debug(`the space for ${folder.options.name} was not checked: ${sentenceOf(error)}`)
       })
     this.#isIdle = ids.isDisjointFrom(refused)
-    return { next: 'later', delayMs: this.#isIdle ? times.spaceAgainMs : times.fullDiskLookMs }
+    if (!this.#isIdle) return { next: 'later', delayMs: times.fullDiskLookMs }
+    if (!this.#folders.all().some(({ options }) => options.isShort))
+      return { next: 'later', delayMs: times.spaceAgainMs }
+    // The blocks are released group by group as proofs arrive, and a disk that has its reserve is under no pressure to collect them.
+    this.#headroom.collect()
+    return {
+      next: 'later',
+      delayMs: backOffMs(++this.#collections, { firstMs: times.collectSoonMs, mostMs: 6 * times.spaceAgainMs }),
+    }
   }
 
   /** True if the folder no longer waits, or has been told to try again because there is more room than it had before. */
@@ -111,6 +122,7 @@ export class SpaceWatch implements Worker {
       if (fitsAgain(sizes, space)) await this.#folders.configure(name, { lean: false, isShort: false }, { signal })
     } else if (isHistoryToBlame(sizes, space) && (await folder.replication.isOnAnotherMachine())) {
       await this.#folders.configure(name, { lean: true, isShort: true }, { signal })
+      this.#collections = 0
       this.#log.warn(`the disk of the home is full, so the folder '${name}' leaves its versions to other machines`)
     }
   }
