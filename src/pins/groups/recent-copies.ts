@@ -5,9 +5,13 @@ import type { Clock } from '../../base/clock.ts'
 import { type Parts, spreadOf } from '../safety/tolerance.ts'
 import { groupTimes } from './limits.ts'
 
+/** A commit is noted before it becomes the state, and a status may be asked of a state that later commits replace. */
+const statesMax = 16
+
 export class RecentCopies {
   readonly #clock: Clock
-  #last: { root: CID; parts: Parts; atMs: number } | undefined
+  /** By root, the oldest first. */
+  readonly #noted = new Map<string, { parts: Parts; atMs: number }>()
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -17,16 +21,16 @@ export class RecentCopies {
   note(root: CID, parts: Parts): void {
     if (spreadOf(this.of(root) ?? []) > spreadOf(parts)) return
     const distinct = new Map(parts.map((machines) => [machines.toSorted().join(), machines]))
-    this.#last = { root, parts: [...distinct.values()], atMs: this.#clock.monotonicMs() }
+    this.#noted.set(root.toString(), { parts: [...distinct.values()], atMs: this.#clock.monotonicMs() })
+    if (this.#noted.size > statesMax) this.#noted.delete(this.#noted.keys().next().value!)
   }
 
   of(root: CID | undefined): Parts | undefined {
-    const last = this.#last
-    const isRecent = last && this.#clock.monotonicMs() - last.atMs < groupTimes.recentCopiesMs
-    return isRecent && last.root.equals(root) ? last.parts : undefined
+    const noted = root && this.#noted.get(root.toString())
+    return noted && this.#clock.monotonicMs() - noted.atMs < groupTimes.recentCopiesMs ? noted.parts : undefined
   }
 
   forget(): void {
-    this.#last = undefined
+    this.#noted.clear()
   }
 }

@@ -92,7 +92,8 @@ export function withoutCopies({ tolerates: _, ...verdict }: Replication): Replic
 /** Adds the copies that were confirmed a moment ago, unless a driver knows better. They never make the state `safe`. */
 export function withRecentCopies(verdict: Replication, states: readonly GroupState[], recent: Parts): Replication {
   const doubted = new Set(placesOf(states).flatMap(({ peerId, state }) => (isHopeful(state) ? [] : [peerId])))
-  const settled = states.filter((state) => state.pin?.group.blocks !== 0 && !isMoving(state) && !isUntracked(state))
+  const isPlaced = ({ report }: GroupState): boolean => Boolean(report?.holders.length || report?.cause)
+  const settled = states.filter((state) => state.pin?.group.blocks !== 0 && !isMoving(state) && isPlaced(state))
   const parts = [...recent.map((some) => some.filter((peer) => !doubted.has(peer))), ...settled.map(holdersOf)]
   const copies = Math.max(verdict.copies, spreadOf(parts))
   return { ...verdict, copies, copiesWithAway: Math.max(verdict.copiesWithAway, copies) }
