@@ -7,6 +7,7 @@ import { encodeState } from '../../src/folders/map/encoding.ts'
 import { emptyState } from '../../src/folders/map/join.ts'
 import { hasWholeCopies } from '../../src/folders/replication/legacy.ts'
 import { Groups } from '../../src/pins/groups/groups.ts'
+import { RecentCopies } from '../../src/pins/groups/recent-copies.ts'
 import { byHolders, byOtherHolders, isJustified } from '../../src/pins/safety/deletion.ts'
 import { exposureOfCopies, levels } from '../../src/pins/safety/exposure.ts'
 import { holdersOf, summarize, withoutCopies, withRecentCopies } from '../../src/pins/safety/verdict.ts'
@@ -116,4 +117,19 @@ test('recent copies count while a group is being proven, unless its driver knows
   assert.equal(said({ A: 'held', B: 'held', C: 'held' }), 'copying 2')
   assert.equal(said({ A: 'fetching', B: 'failing', C: 'fetching' }), 'copying 1')
   assert.equal(said({ A: 'held', B: 'full', C: 'full' }), 'waiting 1')
+  assert.match(said({}), / 2$/, 'a new group has no holders yet')
+})
+
+test('a late proof of the state before a commit does not replace the copies of the commit', () => {
+  const recent = new RecentCopies({ monotonicMs: () => 0 })
+  const [before, after] = ['before', 'after'].map((text) => Block.of(codecs.raw, Buffer.from(text)).cid)
+  recent.note(after, [['A', 'B']])
+  recent.note(before, [['A', 'B', 'C']])
+  assert.deepEqual([recent.of(before), recent.of(after)], [[['A', 'B', 'C']], [['A', 'B']]])
+})
+
+test('the only member needs no report to know what its death loses', () => {
+  const evidence = { holders: undefined, isBehind: false, keepers: [], involved: [] }
+  const exposure = exposureOfCopies(evidence, { target: 'A', silent: new Set(), isAlone: true })
+  assert.deepEqual(exposure, { level: levels.loss, obstacles: [] })
 })

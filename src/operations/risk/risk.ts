@@ -53,6 +53,8 @@ export async function riskReport(
   const at = new Date(clock.nowMs()).toISOString()
   const check: FolderCheck = {
     ...{ target, self, clock, signal, silent: new Set<PeerId>() },
+    isAlone:
+      !hasMetNobody(components) && members.members().every(({ peer, state }) => peer === self || state === 'left'),
     isMember: (peer) => (members.member(peer)?.state ?? 'left') !== 'left',
     awayMs: (peer) => pins.awayMs(peer),
     hasOutdatedMembers: pins.pool.upgrades.pending().length > 0,

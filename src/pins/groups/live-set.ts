@@ -66,6 +66,8 @@ export class LiveSet implements StoredSet {
   readonly #stops = new Map<string, () => void>()
   /** Groups whose record is newer than the manifest that is kept here, or has ended. */
   readonly #stale = new Set<string>()
+  /** Groups whose record is on its way to its driver. */
+  readonly #publishing = new Set<string>()
   readonly #index: LiveIndex
   readonly #tails: Tails
   /** Called when another machine has changed a manifest or a placement. */
@@ -135,9 +137,12 @@ export class LiveSet implements StoredSet {
   }
 
   async states(options: Abortable): Promise<GroupState[]> {
+    const unpublished = new Set(this.#publishing)
     const states = await this.deps.groups.states(new Map(this.records), options)
     for (const { key, pin, report } of states) if (report && pin) this.note(key, pin)
-    return states.filter(({ key }) => this.records.has(key))
+    return states
+      .filter(({ key }) => this.records.has(key))
+      .map((state) => (!state.report && unpublished.has(state.key) ? { ...state, isBehind: true } : state))
   }
 
   async makesRedundant(options: Abortable): Promise<boolean> {
@@ -384,6 +389,8 @@ export class LiveSet implements StoredSet {
   }
 
   async #publish(key: string, pin: GroupPin, signal: AbortSignal | undefined): Promise<void> {
-    this.note(key, await this.deps.groups.publish(key, pin, { signal }))
+    this.#publishing.add(key)
+    const publishing = this.deps.groups.publish(key, pin, { signal })
+    this.note(key, await publishing.finally(() => this.#publishing.delete(key)))
   }
 }

@@ -18,6 +18,8 @@ export interface Scenario {
   target: PeerId
   /** Members that did not answer during this check, although they may not have been declared dead yet. */
   silent: ReadonlySet<PeerId>
+  /** The cluster has no other member, so no report is needed. */
+  isAlone?: boolean
 }
 
 /** What is known about the copies of a group or whole pin. */
@@ -44,8 +46,9 @@ const reasons: Record<ReportedHolder['state'], Obstacle['reason']> = {
   full: 'full',
 }
 
-export function exposureOfCopies(evidence: CopyEvidence, { target, silent }: Scenario): Exposure {
+export function exposureOfCopies(evidence: CopyEvidence, { target, silent, isAlone }: Scenario): Exposure {
   const { holders, isBehind, keepers, involved } = evidence
+  if (!holders && isAlone) return { level: levels.loss, obstacles: [] }
   if (!holders) return { level: levels.unknown, obstacles: [{ reason: isBehind ? 'copying' : 'untracked' }] }
   const others = holders.filter(({ peer }) => peer !== target)
   if (others.some(({ peer, state }) => state === 'held' && !silent.has(peer))) return proven
