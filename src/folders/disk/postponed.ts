@@ -22,10 +22,12 @@ function reasonOf(path: string, error: unknown): string {
 
 export class Postponed extends Map<string, Failure> {
   readonly #clock: Clock
+  readonly #isWanted: (path: string) => boolean
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, isWanted: (path: string) => boolean) {
     super()
     this.#clock = clock
+    this.#isWanted = isWanted
   }
 
   get commonestReason(): string | undefined {
@@ -40,6 +42,8 @@ export class Postponed extends Map<string, Failure> {
   }
 
   fail(path: string, error: unknown): void {
+    // A path that left the list during its write is never tried again, so nothing would end its failure.
+    if (!this.#isWanted(path)) return
     const [code, failures] = [codeOf(error), (this.get(path)?.failures ?? 0) + 1]
     // No event says that a file has been closed.
     const mostMs = code === 'FILE_IN_USE' ? times.folderInUseMs : times.folderRetryMostMs

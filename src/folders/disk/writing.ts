@@ -66,7 +66,7 @@ export class Writing implements AsyncDisposable {
 
   constructor(deps: WritingDeps) {
     this.#deps = deps
-    this.#postponed = new Postponed(deps.clock)
+    this.#postponed = new Postponed(deps.clock, (path) => deps.memory.wanted(path) !== undefined)
     this.#parents = new Parents(deps)
     this.#receiving = new Receiving(deps)
     deps.memory.onWrite((change) => {
