@@ -141,6 +141,13 @@ test('the last versions stay although the clock was set back during the burst, a
     }
 })
 
+test('the last versions stay under a clock that was set back if the program deletes the file before each save', () => {
+  const saves = burst(start - year, 60).map(([ms, text]) => [ms, `later ${text}`])
+  const writes = [...burst(start + 1, 150), ...saves.flatMap((save) => [[save[0] - 1, null], save])]
+  const kept = new Set(rowOf(writes).past.map(({ item }) => textOf(item)))
+  for (const [, text] of saves.slice(0, -1)) assert.ok(kept.has(text), text)
+})
+
 test('a file that was created by a clock that was ahead comes back after its deletion', () => {
   assert.deepEqual(
     ask(

@@ -29,19 +29,29 @@ export function thinned(newestFirst: readonly Version[], live: readonly Entry[] 
 function lastWritten(past: readonly Version[], live: readonly Entry[]): Version[] {
   const keyOf = ({ writer, count }: Dot): string => `${writer}.${count}`
   const endedBy = Map.groupBy(past, ({ by }) => (by ? keyOf(by) : ''))
-  const chainTo = (writes: string[]): Version[] => {
-    const chain = new Set(writes.flatMap((write) => endedBy.get(write) ?? []))
+  const writes = new Set([...live, ...past].map(({ dot }) => keyOf(dot)))
+  const deletions = past.flatMap(({ by }) => (by && !writes.has(keyOf(by)) ? [by] : []))
+  // A write that replaced nothing follows its writer's last deletion.
+  const deletionBefore = ({ writer, count }: Dot): Dot | undefined =>
+    deletions.reduce<Dot | undefined>(
+      (last, one) => (one.writer === writer && one.count < count && one.count > (last?.count ?? 0) ? one : last),
+      undefined,
+    )
+  const before = (dot: Dot): Version[] => {
+    const write = endedBy.has(keyOf(dot)) ? dot : deletionBefore(dot)
+    return write ? endedBy.get(keyOf(write))! : []
+  }
+  const chainTo = (last: readonly Dot[]): Version[] => {
+    const chain = new Set(last.flatMap(before))
     for (const { dot } of chain)
-      if (chain.size < limits.folderVersionsLast)
-        for (const earlier of endedBy.get(keyOf(dot)) ?? []) chain.add(earlier)
+      if (chain.size < limits.folderVersionsLast) for (const earlier of before(dot)) chain.add(earlier)
     return [...chain].slice(0, limits.folderVersionsLast)
   }
-  const current = live.map(({ dot }) => keyOf(dot))
-  // Nothing says which deletion was the last. Older chains have been cut by thinning, so it is taken to end the longest.
-  const writes = new Set([...current, ...past.map(({ dot }) => keyOf(dot))])
-  const deletions = [...endedBy.keys()].filter((write) => write !== '' && !writes.has(write))
-  const deleted = deletions.map((write) => chainTo([write])).reduce((a, b) => (b.length > a.length ? b : a), [])
-  return [...chainTo(current), ...deleted].slice(0, limits.folderVersionsLast)
+  // Nothing says which writer's deletion was the last. Older chains have been cut by thinning, so it is taken to end the longest.
+  const deleted = [...new Set(deletions.map(({ writer }) => writer))]
+    .map((writer) => chainTo([deletionBefore({ writer, count: Number.POSITIVE_INFINITY })!]))
+    .reduce((a, b) => (b.length > a.length ? b : a), [])
+  return [...new Set([...chainTo(live.map(({ dot }) => dot)), ...deleted])].slice(0, limits.folderVersionsLast)
 }
 
 /** False if every version that was current at this time is still listed, as far as thinning is concerned. */
