@@ -36,8 +36,15 @@ export async function checkDisks({ stage, machines }: DisksWorkload, judged: Jud
   }
 }
 
-/** The disk must have the state, and its status must say so. Of two names that a disk takes for one, it has one and reports the other. */
-export async function differencesOf({ state, disk }: OpenFolder, { tree, foldsCase }: UserDisk): Promise<string[]> {
+/**
+ * The disk must have the state, and its status must say so. Of two names that a disk takes for one, it has one and reports the other.
+ * `lost`: CIDs that a fault has taken from every machine.
+ */
+export async function differencesOf(
+  { state, disk }: OpenFolder,
+  { tree, foldsCase }: UserDisk,
+  lost: ReadonlySet<string> = new Set(),
+): Promise<string[]> {
   const { missing, why } = disk.status()
   const [sentences, extra]: [string[], Set<string>] = [[], new Set(tree.keys())]
   const collides = (path: string): boolean =>
@@ -50,7 +57,8 @@ export async function differencesOf({ state, disk }: OpenFolder, { tree, foldsCa
     extra.delete(path)
     if (tree.get(path) === (item?.type === 'folder' ? null : `${item?.cid}`)) continue
     lacks = true
-    if (!collides(path)) sentences.push(`${tree.has(path) ? 'has another' : 'lacks'} ${path}`)
+    const isLost = item?.type === 'file' && lost.has(`${item.cid}`)
+    if (!collides(path) && !isLost) sentences.push(`${tree.has(path) ? 'has another' : 'lacks'} ${path}`)
   }
   sentences.push(...extra.values().map((path) => `alone has ${path}`))
   if (lacks !== missing.files > 0 || why)

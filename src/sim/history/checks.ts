@@ -1,5 +1,6 @@
 // Compares a folder with the checker's record of its versions: each that is owed is listed and readable on every machine, what
 // nobody has replaced is current, and a restore to a version's time brings it back.
+import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../base/errors.ts'
 import { hasSeen, keyOfDot, machineOf } from '../../folders/map/entries.ts'
 import type { Entry, Row, Version } from '../../folders/map/types.ts'
@@ -40,9 +41,13 @@ export async function checkVersions(view: HistoryView, judged: Judged): Promise<
   const roots = new Set(users.map((peer) => view.folderAt(peer)?.state.root))
   if (!judged.check('all have the same', roots.size === 1 && !roots.has(undefined), `there are ${roots.size} states`))
     return
+  const isStored = (cid: CID): boolean => users.some((peer) => view.folderAt(peer)!.store.has(cid))
+  const lost = new Set(
+    record.all.flatMap(({ cid, wasRolledBack }) => (wasRolledBack && !isStored(cid) ? `${cid}` : [])),
+  )
   for (const peer of users) {
     const folder = view.folderAt(peer)!
-    const [difference] = await differencesOf(folder, machines.get(peer.name).disk)
+    const [difference] = await differencesOf(folder, machines.get(peer.name).disk, lost)
     judged.check('all have the same', difference === undefined, `${peer.name} ${difference}`)
   }
   const folder = view.folderAt(users[0]!)!
@@ -58,10 +63,9 @@ export async function checkVersions(view: HistoryView, judged: Judged): Promise<
         () => `${named(one)} is not current: ${endOf(past.find((version) => isEntryOf(one, version)))}`,
       )
     const isListed = isLive || past.some((version) => isEntryOf(one, version))
-    const isStored = users.some((peer) => view.folderAt(peer)!.store.has(one.cid))
     judged.check(
       'every shared version is kept',
-      isListed && isStored,
+      isListed && isStored(one.cid),
       `${named(one)} is not ${isListed ? 'stored' : 'listed'}`,
     )
   }

@@ -14,6 +14,8 @@ export interface Shared {
   readonly cid: CID
   readonly text: string
   readonly dot: Dot
+  /** The writes that its writer had seen. */
+  readonly seen: Vector
   /** The writer's clock after the write. */
   readonly atMs: number
   /** The real times of the first and the last change that may have ended it. */
@@ -57,7 +59,7 @@ export class VersionRecord {
     })
     const added = dots.filter((dot) => !hasSeen(before, dot))
     const open = { untilMs: Number.POSITIVE_INFINITY, wasRolledBack: false }
-    if (added[0]) this.all.push({ ...what, dot: added[0], ...open })
+    if (added[0]) this.all.push({ ...what, dot: added[0], seen: before, ...open })
   }
 
   restored(path: string, entries: number): void {
@@ -73,13 +75,14 @@ export class VersionRecord {
     return endedMs !== undefined && realMs - endedMs.first >= this.#keepMs
   }
 
-  /** A file keeps its last versions, and those that were current at a full hour. */
+  /** A file keeps its last versions, and those that were current at a full hour. Only their dates can order concurrent versions. */
   mayBeThinned(one: Shared): boolean {
     const { path, endedMs, atMs, untilMs } = one
     if (!endedMs || Math.ceil(atMs / hourMs) * hourMs < untilMs) return false
-    const later = this.all.filter(
-      (other) => other !== one && other.path === path && other.endedMs && other.endedMs.last >= endedMs.first,
-    )
+    const isLater = (other: Shared): boolean =>
+      other.endedMs !== undefined &&
+      (other.endedMs.last >= endedMs.first || (!hasSeen(one.seen, other.dot) && other.atMs >= untilMs))
+    const later = this.all.filter((other) => other !== one && other.path === path && isLater(other))
     return later.length + (this.#restored.get(path) ?? 0) >= limits.folderVersionsLast
   }
 
