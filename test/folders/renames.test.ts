@@ -118,6 +118,46 @@ for (const order of ['edit', 'rename'])
     assert.deepEqual(hub.tree, { new: 'two' })
   })
 
+for (const order of ['edit', 'rename'])
+  test(`a new file under the old name is not moved with an edit that crossed the rename (${order} first)`, async () => {
+    const machines = machinesOf(['anna', 'ben'])
+    const [anna, ben] = machines
+    await anna.write('log', 'one')
+    await converge(machines)
+    ;[anna.nowMs, ben.nowMs] = order === 'edit' ? [200, 100] : [100, 200]
+    await anna.rename('log', 'rotated')
+    await anna.write('log', 'fresh')
+    await ben.write('log', 'two')
+    await ben.hear(anna)
+    await anna.hear(ben)
+    await converge(machines)
+    const [path] = Object.entries(anna.tree).find(([, text]) => text === 'fresh')
+    assert.match(path, /^log( \(conflict|$)/)
+    assert.ok(Object.values(anna.tree).includes('two'))
+  })
+
+test('a conflict copy that gets a row of its own is no rename, and takes no file with it', async () => {
+  for (const texts of [
+    ['one', 'two'],
+    ['two', 'one'],
+  ]) {
+    const machines = machinesOf(['anna', 'ben', 'carl'])
+    const [anna, ben, carl] = machines
+    await anna.write('file', texts[0])
+    await ben.write('file', texts[1])
+    await carl.hear(ben).then(() => carl.writeOut())
+    await anna.hear(ben).then(() => anna.writeOut())
+    await anna.write('file', 'of anna')
+    carl.nowMs = 1_000
+    await carl.write('file', 'of carl')
+    await carl.hear(anna)
+    await anna.hear(carl)
+    await converge(machines)
+    assert.match(anna.tree.file, /^of /)
+    for (const path of Object.keys(anna.tree)) assert.doesNotMatch(path, /conflict.*conflict/)
+  }
+})
+
 test('a rename is linked although others have its deletion already', async () => {
   const [anna, ben] = machinesOf(['anna', 'ben'])
   await anna.write('old', 'one')

@@ -1,12 +1,13 @@
 // A rename is one write that ends a version in one row and adds an entry to another: the version's `by` is the entry's dot. This
 // file records such links and follows them in both directions. A search reads only nodes that changed around or after the rename.
+import { posix } from 'node:path'
 import type { Edit } from '../types.ts'
 import type { UpdateDeps } from './directories.ts'
 import { addEntry, endEntries, isSameDot, keyOfDot } from './entries.ts'
 import { mapLimits } from './limits.ts'
 import type { Nodes } from './nodes.ts'
 import { changeRows, searchRows } from './paths.ts'
-import { isShown } from './shown.ts'
+import { isShown, mayBeCopyName } from './shown.ts'
 import { parseTag } from './tags.ts'
 import type { Directory, Dot, Entry, Row, Summary, Version } from './types.ts'
 
@@ -24,6 +25,8 @@ export interface Stranded {
   atMs: number
   /** The version that was edited. Undefined for a directory, all of whose contents are stranded. */
   base: Entry | undefined
+  /** The entries at the path that belong to the file. Default: all. */
+  entries?: readonly Entry[]
 }
 
 export interface Located<T> {
@@ -127,6 +130,11 @@ export async function originsOf(
   return origins
 }
 
+/** A conflict copy that gets a row of its own is linked like a rename, but the file has kept its name. */
+function isConflictCopyOf(from: string, to: string, { isCopy }: Entry): boolean {
+  return isCopy && posix.dirname(from) === posix.dirname(to) && mayBeCopyName(posix.basename(to))
+}
+
 /** Where departed files and directories are now, after any number of renames and edits. Deleted ones are left out. */
 export async function destinationsOf<T extends Pick<Stranded, 'path' | 'by' | 'atMs'>>(
   nodes: Nodes,
@@ -144,6 +152,7 @@ export async function destinationsOf<T extends Pick<Stranded, 'path' | 'by' | 'a
     for await (const [path, row] of search) {
       for (const entry of [...row.live, ...row.past]) {
         for (const { first } of pending.get(keyOfDot(entry.dot)) ?? []) {
+          if (hop === 0 && isConflictCopyOf(first.path, path, entry)) continue
           const found = lastOf(row, entry)
           const further = departureOf(row, found)
           if (further) steps.push({ first, path, ...further })

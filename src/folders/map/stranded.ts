@@ -57,6 +57,8 @@ async function strandedBetween(nodes: Nodes, one: State, other: State): Promise<
   return stranded
 }
 
+const isAmong = (entries: readonly Entry[], { dot }: Entry): boolean => entries.some((one) => isSameDot(one.dot, dot))
+
 function strandedIn(path: string, renamer: Side, editor: Side): Stranded | undefined {
   const [last] = renamer.row.past
   if (!last || !isShown(editor.row)) return undefined
@@ -64,14 +66,19 @@ function strandedIn(path: string, renamer: Side, editor: Side): Stranded | undef
     const departure = isShown(renamer.row) ? undefined : departureOf(renamer.row, last)
     return departure && !hasSeen(editor.vector, departure.by) ? { path, ...departure, base: undefined } : undefined
   }
-  const isEditors = ({ dot }: Entry): boolean => editor.row.live.some((one) => isSameDot(one.dot, dot))
-  if (!renamer.row.live.every(isEditors)) return undefined
+  if (!renamer.row.live.every((entry) => isAmong(editor.row.live, entry))) return undefined
   for (const edited of editor.row.past) {
     const base = renamer.row.past.find(({ dot }) => isSameDot(dot, edited.dot))
-    if (!base?.by || !edited.by || isSameDot(base.by, edited.by) || !successorOf(editor.row, edited)) continue
+    if (!base?.by || !edited.by || isSameDot(base.by, edited.by)) continue
+    const successor = successorOf(editor.row, edited)
+    if (!successor) continue
     // A machine that does not follow renames may have merged the two already.
     const departure = departureOf(renamer.row, renamer.row.live.length > 0 ? base : lastOf(renamer.row, base))
-    if (departure) return { path, ...departure, base }
+    if (!departure) continue
+    // Whoever knew of the rename has given the old name to another file.
+    const unaware = hasSeen(editor.vector, departure.by) ? [] : editor.row.live
+    const others = unaware.filter((entry) => !isAmong(renamer.row.live, entry))
+    return { path, ...departure, base, entries: [lastOf(editor.row, successor), ...others] }
   }
   return undefined
 }
@@ -116,11 +123,11 @@ async function moveAll(
   const deepestFirst = [...(await destinationsOf(nodes, state.top, left))].sort(
     ([a], [b]) => b.path.length - a.path.length,
   )
-  for (const [{ path, base }, { path: to, found }] of deepestFirst) {
+  for (const [{ path, base, entries }, { path: to, found }] of deepestFirst) {
     // Two machines could move such entries back and forth for ever.
     if (sources.has(to) || to.startsWith(`${path}/`)) continue
     const { live, below } = rows.get(path)!
-    const files = live.filter(({ item }) => item.type !== 'folder')
+    const files = live.filter((one) => one.item.type !== 'folder' && isAmong(entries ?? live, one))
     if (base) move(path, to, files, isSameContent(found.item, base.item) ? found : undefined)
     else if (found.item.type === 'folder')
       for await (const [end, row] of shownBelow(nodes, below)) move(path + end, to + end, row.live)
