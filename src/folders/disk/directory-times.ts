@@ -30,7 +30,7 @@ export function hasReliableTimes(directory: Seen, volume: Capabilities | undefin
 
 export class DirectoryTimes {
   readonly #deps: DirectoryTimesDeps
-  /** Directories from which something was removed since the last scan. */
+  /** Directories from which something was removed since they were last recorded. */
   readonly #emptied = new Set<string>()
 
   constructor(deps: DirectoryTimesDeps) {

@@ -84,6 +84,11 @@ export class RolledBack {
     this.#replaced.clear()
   }
 
+  /** Records the deletions that have just been received, which the next scan may be too late for. */
+  async afterWriting(): Promise<void> {
+    if (!this.#isScanning) await this.#times.save({ dropsOthers: false })
+  }
+
   /** Returns the edits that may be shared, and adds holds for the others to `changes`. `read`: all paths of the batch. */
   async screen(read: readonly Read[], differing: Read[], changes: Change[]): Promise<Read[]> {
     const edited = this.#isScanning ? await this.#withoutDeselected(differing, changes) : differing

@@ -23,6 +23,7 @@ import { Parents, type ParentsDeps } from './parents.ts'
 import { PathSet } from './path-set.ts'
 import { Postponed } from './postponed.ts'
 import { Receiving, type ReceivingDeps } from './receiving.ts'
+import type { RolledBack } from './rolled-back.ts'
 import type { SelectionMoves } from './selection-moves.ts'
 import { bringTogether, isSmall, type SmallWanted } from './together.ts'
 import type { Seen } from './user-files.ts'
@@ -32,6 +33,7 @@ export interface WritingDeps extends ParentsDeps, ReceivingDeps {
   setAside: Asides
   held: HeldFiles
   leftOut: LeftOut
+  rolledBack: RolledBack
   selectionMoves: SelectionMoves
   mode: FolderMode
   /** Is told of paths that somebody has changed, which must be looked at before anything can be written there. */
@@ -204,6 +206,7 @@ export class Writing implements AsyncDisposable {
     const needsSpace = this.#needsSpace
     this.#needsSpace = false
     const hasFreed = await this.#deps.setAside.tidy({ ...options, needsSpace })
+    await this.#deps.rolledBack.afterWriting()
     return hasFreed && this.#postponed.retry(this.#postponed.failedWith('DISK_FULL'))
   }
 
