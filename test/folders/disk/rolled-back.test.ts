@@ -41,6 +41,22 @@ for (const [name, change] of Object.entries(changes))
     assert.deepEqual([world.onDisk, world.inState, heldIn(world).length], [onDisk, inState, 1])
   })
 
+test('a snapshot from before a received deletion is held although no scan has followed the deletion', async (context) => {
+  const world = await started(context)
+  // A deleted file would be set aside, which lets the program repeat its deletion.
+  world.save('d/same', 'same')
+  world.files.makeFolder(`${root}/d/empty`)
+  await world.rest(60_000)
+  assert.ok(world.state.live.has('d/empty'))
+  const restore = world.files.snapshot()
+  world.state.elsewhereDone('d/empty', undefined)
+  await world.clock.advance(500)
+  await world.kill()
+  restore()
+  await start(world)
+  assert.deepEqual([world.state.live.has('d/empty'), heldIn(world)], [false, ['d/empty']])
+})
+
 const all = [changes.edited, changes.added, changes.deleted]
 
 for (const decision of ['accept', 'revert'])
