@@ -1,0 +1,18 @@
+// A rollback can take a new group's record from every machine that stores it, after another machine has heard of the group.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { fileOf, worldOf } from './world.ts'
+
+test('whichever machine has heard of a group whose record is lost, the folder is safe again', async () => {
+  using world = await worldOf([{ role: 'whole' }, { role: 'whole' }])
+  await world.call(world[0].program.put('file', fileOf('file').bytes))
+  await world.pass()
+  for (const [at, { program }] of world.entries()) {
+    const { set } = program.folder.replication
+    const [key, pin] = [...set.records].find(([, { group }]) => group.kind === 'data')
+    set.note(`${key.slice(0, -4)}los${at}`, { ...pin, holders: [], proven: [] })
+    assert.equal((await world.call(set.status({}))).state, 'unknown')
+    await world.pass(0, 2)
+    assert.equal((await world.call(set.status({}))).state, 'safe')
+  }
+})
