@@ -1,7 +1,9 @@
-// Compares the verdict of `status` with the disks of a cluster at rest. It may say "safe" only if the current files of its plain
+// Compares the verdict of `status` with the disks of a cluster at rest. It may say "safe" only if the current files of its
 // folders and all pins survive the loss of any one machine, or have the one copy that was asked for. It must say so if nothing lacks
-// a copy. The ending of rights does the same for the private folder.
+// a copy. The ending of rights does the same for its private folder.
 import type { CID } from 'multiformats/cid'
+import { Breaks } from '../../base/breaks.ts'
+import { keptIn } from '../../folders/map/contents.ts'
 import type { Judged } from '../judged.ts'
 import { Dags } from './dags.ts'
 import { type Peer, programOf } from './program.ts'
@@ -39,7 +41,23 @@ export async function checkVerdicts(world: World, judged: Judged): Promise<void>
   await Promise.all(ledger.members().map(check))
 }
 
-async function contentsOf({ ledger, cluster, pool }: World, peer: Peer): Promise<Content[]> {
+/** The private folder of the history workload, by the plaintext that its readers have. */
+async function privateContentOf({ versions, ledger }: World, peer: Peer): Promise<Content[]> {
+  const folder = versions?.machines.folder.isPrivate ? versions.folderAt(peer) : undefined
+  if (!versions || !folder) return []
+  const { nodes, state } = folder.state
+  const content = { name: folder.options.name, wanted: programOf(peer).peer.settings.copies }
+  let [current, all] = [content.wanted, content.wanted]
+  for await (const { cid, isCurrent } of keptIn(nodes, state, new Breaks(peer.run!.clock), {})) {
+    const copies = ledger.members().filter((one) => versions.folderAt(one)?.store.has(cid)).length
+    all = Math.min(all, copies)
+    if (isCurrent) current = Math.min(current, copies)
+  }
+  return [{ ...content, current, all }]
+}
+
+async function contentsOf(world: World, peer: Peer): Promise<Content[]> {
+  const { ledger, cluster, pool } = world
   const dags = pool?.dags ?? Dags.onDisks(cluster.peers)
   const copiesOf = (roots: readonly CID[]): number =>
     Math.min(...roots.flatMap((root) => dags.blocksOf(root)).map((cid) => ledger.holdersOf(cid).length))
@@ -59,5 +77,5 @@ async function contentsOf({ ledger, cluster, pool }: World, peer: Peer): Promise
     current: copiesOf([root]),
     all: copiesOf([root]),
   }))
-  return [...(await Promise.all(folders)), ...pins]
+  return [...(await Promise.all(folders)), ...pins, ...(await privateContentOf(world, peer))]
 }
