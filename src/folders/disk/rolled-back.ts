@@ -16,9 +16,11 @@ interface RolledBackDeps extends DirectoryTimesDeps, SelectionMarkDeps {
   log: Log
 }
 
-/** When the index last saw a file change; 0 if unknown. After a crash, files that have just arrived have no change time. */
-const indexedAtMs = (known: Known | undefined): number =>
-  known && known.seen.kind !== 'folder' ? known.seen.changedMs || (known.receivedAtMs ?? 0) : 0
+/** When the index last saw a path change; 0 if unknown. After a crash, files that have just arrived have no change time. */
+function indexedAtMs(known: Known | undefined): number {
+  if (!known) return 0
+  return known.seen.kind === 'folder' ? known.seen.mtimeMs : known.seen.changedMs || (known.receivedAtMs ?? 0)
+}
 
 /** True if the disk shows a path as it was before the index saw it. `above`: the nearest directory that exists. Pure. */
 export function isOlderThanIndex({ known, now, volume }: Looked, above: Seen | undefined, nowMs: number): boolean {

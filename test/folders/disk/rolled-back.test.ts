@@ -9,6 +9,7 @@ const changes = {
   edited: (world) => world.save('d/edited', 'newer'),
   added: (world) => world.save('added', 'added'),
   deleted: (world) => world.delete('d/deleted'),
+  'new directory': (world) => world.files.makeFolder(`${root}/d/new`),
   'received edit': (world) => world.saveElsewhere('d/edited', 'received'),
   'received deletion': (world) => world.state.elsewhereDone('d/deleted', undefined),
 }
