@@ -16,3 +16,16 @@ test('whichever machine has heard of a group whose record is lost, the folder is
     assert.equal((await world.call(set.status({}))).state, 'safe')
   }
 })
+
+test('a revision that only one machine has heard of is published again, although it had been proven', async () => {
+  using world = await worldOf([{ role: 'whole' }, { role: 'whole' }])
+  await world.call(world[0].program.put('file', fileOf('file').bytes))
+  await world.pass()
+  const { set } = world[1].program.folder.replication
+  const [key, pin] = [...set.records].find(([, { group }]) => group.kind === 'data')
+  assert.ok(pin.proven.length > 0)
+  set.note(key, { ...pin, group: { ...pin.group, revision: pin.group.revision + 1 } })
+  assert.equal((await world.call(set.status({}))).state, 'copying')
+  await world.pass(0, 2)
+  assert.equal((await world.call(set.status({}))).state, 'safe')
+})

@@ -151,12 +151,13 @@ export class Upkeep {
     // The folder was removed and restored while this machine appended.
     if ([...this.#set.records.values()].some(isTrash)) await hooks.restore({ signal })
     if (isKeeper) await this.#joinSubjects(signal)
-    const unproven = [...this.#set.records].filter(([, { proven }]) => !proven?.length)
+    const unproven = [...this.#set.records].filter(([key, { proven }]) => !proven?.length || this.#set.ahead.has(key))
     for (const state of await groups.states(new Map(unproven), { signal })) {
       if (state.report && state.pin) this.#set.note(state.key, state.pin)
-      // Its record was lost with the machines that had it, and no other machine may have heard of it.
-      if (!state.report && !state.isBehind && state.pin) await groups.publish(state.key, state.pin, { signal })
-      if ((isKeeper || local.get(state.key)?.isMine) && isStuck(state)) await declareMissing(this.#set, state.key, { signal })
+      // Its record, or the last revision, was lost with the machines that had it, and no other machine may have heard of it.
+      if (!state.report && state.pin) await groups.publish(state.key, state.pin, { signal })
+      if ((isKeeper || local.get(state.key)?.isMine) && isStuck(state))
+        await declareMissing(this.#set, state.key, { signal })
     }
   }
 
