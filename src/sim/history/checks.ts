@@ -2,9 +2,11 @@
 // nobody has replaced is current, and a restore to a version's time brings it back.
 import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../base/errors.ts'
+import { times } from '../../core/times.ts'
 import { hasSeen, keyOfDot, machineOf } from '../../folders/map/entries.ts'
 import type { Entry, Row, Version } from '../../folders/map/types.ts'
 import type { SharedState } from '../../folders/state.ts'
+import { startWallMs } from '../clock.ts'
 import { differencesOf } from '../folders/ending.ts'
 import type { Judged } from '../judged.ts'
 import type { Peer } from '../peer/program.ts'
@@ -38,9 +40,12 @@ function usersOf({ stage, machines }: HistoryView): Peer[] {
 export async function checkVersions(view: HistoryView, judged: Judged): Promise<void> {
   const { record, machines, realMs } = view
   const users = usersOf(view)
-  const roots = new Set(users.map((peer) => view.folderAt(peer)?.state.root))
-  if (!judged.check('all have the same', roots.size === 1 && !roots.has(undefined), `there are ${roots.size} states`))
-    return
+  // A machine whose clock is behind keeps the versions that have expired for the others.
+  const timely = users.filter((peer) => view.momentAt(peer).clockMs > startWallMs + realMs - times.folderClockSlackMs)
+  const pictures = new Set(users.map((peer) => `${view.folderAt(peer)?.state.state.top?.picture}`))
+  const roots = new Set(timely.map((peer) => view.folderAt(peer)?.state.root))
+  const count = Math.max(pictures.size, roots.size)
+  if (!judged.check('all have the same', count === 1 && !pictures.has('undefined'), `there are ${count} states`)) return
   const isStored = (cid: CID): boolean => users.some((peer) => view.folderAt(peer)!.store.has(cid))
   const lost = new Set(
     record.all.flatMap(({ cid, wasRolledBack }) => (wasRolledBack && !isStored(cid) ? `${cid}` : [])),
@@ -50,8 +55,9 @@ export async function checkVersions(view: HistoryView, judged: Judged): Promise<
     const [difference] = await differencesOf(folder, machines.get(peer.name).disk, lost)
     judged.check('all have the same', difference === undefined, `${peer.name} ${difference}`)
   }
-  const folder = view.folderAt(users[0]!)!
-  const onDisk = new Set(machines.get(users[0]!.name).disk.tree.values())
+  const judge = timely[0] ?? users[0]!
+  const folder = view.folderAt(judge)!
+  const onDisk = new Set(machines.get(judge.name).disk.tree.values())
   for (const one of record.all.filter((one) => record.isOwed(one, realMs))) {
     const { live = [], past = [] } = (await rowOf(folder.state, one.path)) ?? {}
     // An edit follows its version to a conflict name.

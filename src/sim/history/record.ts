@@ -3,7 +3,7 @@
 import type { CID } from 'multiformats/cid'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
-import { hasSeen } from '../../folders/map/entries.ts'
+import { hasSeen, machineOf } from '../../folders/map/entries.ts'
 import { parseTag } from '../../folders/map/tags.ts'
 import type { Dot, Vector } from '../../folders/map/types.ts'
 
@@ -51,13 +51,13 @@ export class VersionRecord {
     }
   }
 
-  /** `before`: what the state had seen before the write. */
-  written(what: Pick<Shared, 'path' | 'cid' | 'text' | 'atMs'>, tag: string, before: Vector): void {
+  /** `before`: what the state had seen before the write. The tag may also name the same content of another machine. */
+  written(what: Pick<Shared, 'path' | 'cid' | 'text' | 'atMs'>, machine: string, tag: string, before: Vector): void {
     const dots = Array.from(parseTag(tag).dots, (key): Dot => {
       const at = key.lastIndexOf('.')
       return { writer: key.slice(0, at), count: Number(key.slice(at + 1)) }
     })
-    const added = dots.filter((dot) => !hasSeen(before, dot))
+    const added = dots.filter((dot) => machineOf(dot) === machine && !hasSeen(before, dot))
     const open = { untilMs: Number.POSITIVE_INFINITY, wasRolledBack: false }
     if (added[0]) this.all.push({ ...what, dot: added[0], seen: before, ...open })
   }

@@ -1,5 +1,6 @@
 // Snapshots of machines, and rollbacks of a whole machine, of its home or of its folder's disk. What a rollback takes from its last
 // machine is no longer owed. A folder's disk that goes back must not be shared until its user decides.
+import type { Edit, Held } from '../../folders/types.ts'
 import type { Faults } from '../faults.ts'
 import { differencesOf } from '../folders/ending.ts'
 import type { Peer, PeerProgram } from '../peer/program.ts'
@@ -23,8 +24,8 @@ const checker = 'an older disk is not shared'
 export class Snapshots {
   readonly #workload: HistoryView
   readonly #taken = new Map<Peer, Snapshot[]>()
-  /** Machines whose folder's disk has gone back, with the paths that must not be reported. */
-  readonly #doubtful = new Map<Peer, ReadonlySet<string>>()
+  /** Machines whose folder's disk has gone back, with what it has that must not be reported. */
+  readonly #doubtful = new Map<Peer, ReadonlyMap<string, string | null | undefined>>()
   /** Machines that have been rolled back. */
   readonly #disturbed = new Set<Peer>()
 
@@ -74,7 +75,10 @@ export class Snapshots {
     } else if (snapshot.wasInStep && !this.#disturbed.has(peer) && this.#hasRightClock(peer)) {
       const after = disk.tree
       const isDistinct = (path: string): boolean => before.get(path) !== after.get(path)
-      this.#doubtful.set(peer, new Set([...before.keys(), ...after.keys()].filter(isDistinct)))
+      this.#doubtful.set(
+        peer,
+        new Map([...before.keys(), ...after.keys()].filter(isDistinct).map((path) => [path, after.get(path)])),
+      )
     }
     this.#disturbed.add(peer)
     if (random.unit() < 0.5) {
@@ -96,13 +100,15 @@ export class Snapshots {
     return this.#doubtful.has(peer)
   }
 
-  reported(peer: Peer, path: string): void {
-    if (this.#doubtful.get(peer)?.has(path) && this.#hasRightClock(peer))
+  reported(peer: Peer, { path, now }: Edit): void {
+    const [older, content] = [this.#doubtful.get(peer), now && (now.type === 'folder' ? null : `${now.cid}`)]
+    if (older?.has(path) && older.get(path) === content && this.#hasRightClock(peer))
       this.#workload.stage.judged.check(checker, false, `${peer.name} has shared ${path} from its older disk`)
   }
 
-  deciding(peer: Peer): void {
-    const isExpected = this.#disturbed.has(peer) || !this.#hasRightClock(peer)
+  deciding(peer: Peer, { reasons }: Held): void {
+    const isExpected =
+      reasons.every(({ reason }) => reason === 'suspect') || this.#disturbed.has(peer) || !this.#hasRightClock(peer)
     this.#workload.stage.judged.check('files are held for a reason', isExpected, `${peer.name} holds files`)
     this.awaitsScan(peer)
   }

@@ -133,7 +133,7 @@ export class HistoryWorkload implements Workload, HistoryView {
     edits: readonly Edit[],
   ): Promise<(tags: (string | undefined)[]) => void> {
     const [{ vector }, before] = [shared.state, this.momentAt(peer)]
-    for (const { path } of edits) {
+    for (const { path } of edits.filter(({ isSuspect }) => !isSuspect)) {
       const row = await rowOf(shared, path)
       this.record.changing(path, (one) => isCurrentIn(row, one), before)
     }
@@ -141,11 +141,13 @@ export class HistoryWorkload implements Workload, HistoryView {
       const after = this.momentAt(peer)
       // Nothing is known of the write's time if the clock was set meanwhile.
       const isTimed = Math.abs(after.clockMs - before.clockMs - (after.realMs - before.realMs)) < 1
-      for (const [at, { path, now }] of edits.entries()) {
-        this.snapshots.reported(peer, path)
+      for (const [at, { path, now, isSuspect }] of edits.entries()) {
+        // A save at the moment at which the program sets the file's time is held like rot, until its user decides.
+        if (isSuspect) continue
+        this.snapshots.reported(peer, edits[at]!)
         const text = now?.type === 'file' && this.#texts.get(`${now.cid}`)
         const atMs = isTimed ? Math.ceil(after.clockMs) : Number.POSITIVE_INFINITY
-        if (text) this.record.written({ path, cid: now.cid, text, atMs }, tags[at]!, vector)
+        if (text) this.record.written({ path, cid: now.cid, text, atMs }, peer.name, tags[at]!, vector)
       }
     }
   }
@@ -153,7 +155,7 @@ export class HistoryWorkload implements Workload, HistoryView {
   async #decide(peer: Peer, folder: OpenFolder): Promise<void> {
     if (this.#deciding.has(folder) || folder.disk.status().state === 'scanning') return
     const decision = pick(this.stage.random, ['accept', 'revert'] as const)
-    this.snapshots.deciding(peer)
+    this.snapshots.deciding(peer, folder.disk.status().held!)
     this.#deciding.add(folder)
     await this.stage.users.call(peer, `runs ${decision}`, ({ folders }, options) =>
       folders[decision](folder.options.name, options),
