@@ -29,7 +29,7 @@ export function isOlderThanIndex({ known, now, volume }: Looked, above: Seen | u
   if (!known || !changedMs || changedMs > nowMs || !above || !hasReliableTimes(above, volume)) return false
   const isEarlier = (timeMs: number): boolean => timeMs + diskLimits.timesApartMs < changedMs
   if (!now) return isEarlier(above.mtimeMs)
-  if (now.kind === 'folder' || now.mtimeMs >= known.seen.mtimeMs) return false
+  if (now.kind === 'folder') return false
   const isReplaced = volume.stableInodes && known.seen.inode !== undefined && known.seen.inode !== now.inode
   return isEarlier(now.changedMs) || (isReplaced && isEarlier(above.mtimeMs))
 }

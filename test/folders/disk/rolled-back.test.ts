@@ -11,6 +11,7 @@ const changes = {
   deleted: (world) => world.delete('d/deleted'),
   'new directory': (world) => world.files.makeFolder(`${root}/d/new`),
   'received edit': (world) => world.saveElsewhere('d/edited', 'received'),
+  'received edit with an old date': (world) => world.saveElsewhere('d/edited', 'received', { mtimeMs: 1 }),
   'received deletion': (world) => world.state.elsewhereDone('d/deleted', undefined),
 }
 
