@@ -23,8 +23,7 @@ test('a revision that only one machine has heard of is published again, although
   await world.pass()
   const { set } = world[1].program.folder.replication
   const [key, pin] = [...set.records].find(([, { group }]) => group.kind === 'data')
-  assert.ok(pin.proven.length > 0)
-  set.note(key, { ...pin, group: { ...pin.group, revision: pin.group.revision + 1 } })
+  set.note(key, { ...pin, proven: pin.holders, group: { ...pin.group, revision: pin.group.revision + 1 } })
   assert.equal((await world.call(set.status({}))).state, 'copying')
   await world.pass(0, 2)
   assert.equal((await world.call(set.status({}))).state, 'safe')

@@ -62,8 +62,8 @@ export class LiveSet implements StoredSet {
   readonly deps: LiveSetDeps
   /** The newest known record of each group that has not ended. */
   readonly records = new Map<string, GroupPin>()
-  /** Groups of which this machine knows a later revision than it was last told. */
-  readonly ahead = new Set<string>()
+  /** Groups whose record was last found missing, or older than what this machine knows. */
+  readonly unrecorded = new Set<string>()
   readonly #id: string
   readonly #stops = new Map<string, () => void>()
   /** Groups whose record is newer than the manifest that is kept here, or has ended. */
@@ -123,8 +123,8 @@ export class LiveSet implements StoredSet {
     const known = this.records.get(key)
     const pin = (known ? { ...mergePins(known, told), holders: told.holders } : told) as GroupPin
     const isEnded = pin.wishes.length === 0
-    if (!isEnded && compareRevisions(pin, told) > 0) this.ahead.add(key)
-    else this.ahead.delete(key)
+    if (!isEnded && compareRevisions(pin, told) > 0) this.unrecorded.add(key)
+    else this.unrecorded.delete(key)
     if (isEnded) this.records.delete(key)
     else this.records.set(key, pin)
     const local = this.deps.local.get(key)
@@ -136,16 +136,21 @@ export class LiveSet implements StoredSet {
   }
 
   async refresh(options: Abortable & { unreached?: Set<PeerId> }): Promise<void> {
+    const unlisted = new Set(this.records.keys())
     for (const id of this.#stops.keys())
-      for (const [key, pin] of await this.deps.groups.list(id, options)) this.note(key, pin)
+      for (const [key, pin] of await this.deps.groups.list(id, options)) {
+        this.note(key, pin)
+        unlisted.delete(key)
+      }
+    for (const key of unlisted) this.unrecorded.add(key)
   }
 
   async states(options: Abortable): Promise<GroupState[]> {
     const unpublished = new Set(this.#publishing)
     const states = await this.deps.groups.states(new Map(this.records), options)
-    for (const { key, pin, report, isBehind } of states) {
+    for (const { key, pin, report } of states) {
       if (report && pin) this.note(key, pin)
-      if (isBehind) this.ahead.add(key)
+      else this.unrecorded.add(key)
     }
     return states
       .filter(({ key }) => this.records.has(key))

@@ -151,13 +151,17 @@ export class Upkeep {
     // The folder was removed and restored while this machine appended.
     if ([...this.#set.records.values()].some(isTrash)) await hooks.restore({ signal })
     if (isKeeper) await this.#joinSubjects(signal)
-    const unproven = [...this.#set.records].filter(([key, { proven }]) => !proven?.length || this.#set.ahead.has(key))
+    const isMinded = (key: string): boolean => isKeeper || local.get(key)?.isMine === true
+    const unproven = [...this.#set.records].filter(
+      ([key, { proven }]) => (!proven?.length && isMinded(key)) || this.#set.unrecorded.has(key),
+    )
     for (const state of await groups.states(new Map(unproven), { signal })) {
-      if (state.report && state.pin) this.#set.note(state.key, state.pin)
-      // Its record, or the last revision, was lost with the machines that had it, and no other machine may have heard of it.
-      if (!state.report && state.pin) await groups.publish(state.key, state.pin, { signal })
-      if ((isKeeper || local.get(state.key)?.isMine) && isStuck(state))
-        await declareMissing(this.#set, state.key, { signal })
+      const { key, pin, report, isBehind } = state
+      if (report && pin) this.#set.note(key, pin)
+      // Its record, or the last revision, was lost with the machines that had it. Holders bring back the record of a proven group.
+      else if (pin && (isBehind || !pin.proven?.length)) this.#set.note(key, await groups.publish(key, pin, { signal }))
+      else this.#set.unrecorded.delete(key)
+      if (isMinded(key) && isStuck(state)) await declareMissing(this.#set, key, { signal })
     }
   }
 
