@@ -2,7 +2,8 @@
 // versions at random times. No file is renamed or purged, so every version stays under its path.
 import { Block, codecs } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
-import { hasSeen } from '../../folders/map/entries.ts'
+import { hasSeen, keyOfDot } from '../../folders/map/entries.ts'
+import { parseTag } from '../../folders/map/tags.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { SharedState } from '../../folders/state.ts'
 import type { Edit } from '../../folders/types.ts'
@@ -133,9 +134,12 @@ export class HistoryWorkload implements Workload, HistoryView {
     edits: readonly Edit[],
   ): Promise<(tags: (string | undefined)[]) => void> {
     const [{ vector }, before] = [shared.state, this.momentAt(peer)]
-    for (const { path } of edits.filter(({ isSuspect }) => !isSuspect)) {
+    // Deleting what the folder has replaced already changes nothing.
+    const overtaken = new Set<string>()
+    for (const { path, before: tag } of edits.filter(({ isSuspect }) => !isSuspect)) {
       const row = await rowOf(shared, path)
       this.record.changing(path, (one) => isCurrentIn(row, one), before)
+      if (!row?.live.some(({ dot }) => tag && parseTag(tag).dots.has(keyOfDot(dot)))) overtaken.add(path)
     }
     return (tags) => {
       const after = this.momentAt(peer)
@@ -144,7 +148,7 @@ export class HistoryWorkload implements Workload, HistoryView {
       for (const [at, { path, now, isSuspect }] of edits.entries()) {
         // A save at the moment at which the program sets the file's time is held like rot, until its user decides.
         if (isSuspect) continue
-        this.snapshots.reported(peer, edits[at]!)
+        if (now || !overtaken.has(path)) this.snapshots.reported(peer, edits[at]!)
         const text = now?.type === 'file' && this.#texts.get(`${now.cid}`)
         const atMs = isTimed ? Math.ceil(after.clockMs) : Number.POSITIVE_INFINITY
         if (text) this.record.written({ path, cid: now.cid, text, atMs }, peer.name, tags[at]!, vector)
