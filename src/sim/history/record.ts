@@ -3,7 +3,7 @@
 import type { CID } from 'multiformats/cid'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
-import { hasSeen, machineOf } from '../../folders/map/entries.ts'
+import { hasSeen, keyOfDot, machineOf } from '../../folders/map/entries.ts'
 import { parseTag } from '../../folders/map/tags.ts'
 import type { Dot, Vector } from '../../folders/map/types.ts'
 
@@ -14,14 +14,16 @@ export interface Shared {
   readonly cid: CID
   readonly text: string
   readonly dot: Dot
-  /** The writes that its writer had seen. */
-  readonly seen: Vector
+  /** The version that was on its writer's disk before. */
+  readonly replaced: Shared | undefined
   /** The writer's clock after the write. */
   readonly atMs: number
   /** The real times of the first and the last change that may have ended it. */
   endedMs?: { first: number; last: number }
   /** The earliest reading of such a machine's clock. */
   untilMs: number
+  /** The latest date of its start or end. */
+  datedMs: number
   wasRolledBack: boolean
 }
 
@@ -48,18 +50,30 @@ export class VersionRecord {
       if (one.path !== path || !isCurrent(one)) continue
       one.endedMs = { first: one.endedMs?.first ?? realMs, last: realMs }
       one.untilMs = Math.min(one.untilMs, clockMs)
+      one.datedMs = Math.max(one.datedMs, clockMs)
     }
   }
 
   /** `before`: what the state had seen before the write. The tag may also name the same content of another machine. */
-  written(what: Pick<Shared, 'path' | 'cid' | 'text' | 'atMs'>, machine: string, tag: string, before: Vector): void {
+  written(
+    what: Pick<Shared, 'path' | 'cid' | 'text' | 'atMs' | 'replaced'>,
+    machine: string,
+    tag: string,
+    before: Vector,
+  ): void {
     const dots = Array.from(parseTag(tag).dots, (key): Dot => {
       const at = key.lastIndexOf('.')
       return { writer: key.slice(0, at), count: Number(key.slice(at + 1)) }
     })
     const added = dots.filter((dot) => machineOf(dot) === machine && !hasSeen(before, dot))
-    const open = { untilMs: Number.POSITIVE_INFINITY, wasRolledBack: false }
-    if (added[0]) this.all.push({ ...what, dot: added[0], seen: before, ...open })
+    const open = { untilMs: Number.POSITIVE_INFINITY, datedMs: what.atMs, wasRolledBack: false }
+    if (added[0]) this.all.push({ ...what, dot: added[0], ...open })
+  }
+
+  /** The versions that a disk's tag names. */
+  tagged(tag: string | undefined): Shared[] {
+    const dots = tag === undefined ? undefined : parseTag(tag).dots
+    return this.all.filter(({ dot }) => dots?.has(keyOfDot(dot)))
   }
 
   restored(path: string, entries: number): void {
@@ -75,13 +89,14 @@ export class VersionRecord {
     return endedMs !== undefined && realMs - endedMs.first >= this.#keepMs
   }
 
-  /** A file keeps its last versions, and those that were current at a full hour. Only their dates can order concurrent versions. */
+  /** A file keeps its last versions, and those that were current at a full hour. On the losing side of a conflict, dates decide. */
   mayBeThinned(one: Shared): boolean {
     const { path, endedMs, atMs, untilMs } = one
     if (!endedMs || Math.ceil(atMs / hourMs) * hourMs < untilMs) return false
+    let last = this.all.findLast((other) => other.path === path)
+    while (last && last !== one) last = last.replaced
     const isLater = (other: Shared): boolean =>
-      other.endedMs !== undefined &&
-      (other.endedMs.last >= endedMs.first || (!hasSeen(one.seen, other.dot) && other.atMs >= untilMs))
+      other.endedMs !== undefined && (other.endedMs.last >= endedMs.first || (!last && other.datedMs >= untilMs))
     const later = this.all.filter((other) => other !== one && other.path === path && isLater(other))
     return later.length + (this.#restored.get(path) ?? 0) >= limits.folderVersionsLast
   }

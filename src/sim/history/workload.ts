@@ -139,19 +139,23 @@ export class HistoryWorkload implements Workload, HistoryView {
     for (const { path, before: tag } of edits.filter(({ isSuspect }) => !isSuspect)) {
       const row = await rowOf(shared, path)
       this.record.changing(path, (one) => isCurrentIn(row, one), before)
+      // A conflict copy is a version of another name.
+      for (const copy of this.record.tagged(tag).filter((one) => one.path !== path))
+        this.record.changing(copy.path, (one) => one === copy, before)
       if (!row?.live.some(({ dot }) => tag && parseTag(tag).dots.has(keyOfDot(dot)))) overtaken.add(path)
     }
     return (tags) => {
       const after = this.momentAt(peer)
       // Nothing is known of the write's time if the clock was set meanwhile.
       const isTimed = Math.abs(after.clockMs - before.clockMs - (after.realMs - before.realMs)) < 1
-      for (const [at, { path, now, isSuspect }] of edits.entries()) {
+      for (const [at, { path, now, before: tag, isSuspect }] of edits.entries()) {
         // A save at the moment at which the program sets the file's time is held like rot, until its user decides.
         if (isSuspect) continue
         if (now || !overtaken.has(path)) this.snapshots.reported(peer, edits[at]!)
         const text = now?.type === 'file' && this.#texts.get(`${now.cid}`)
         const atMs = isTimed ? Math.ceil(after.clockMs) : Number.POSITIVE_INFINITY
-        if (text) this.record.written({ path, cid: now.cid, text, atMs }, peer.name, tags[at]!, vector)
+        const [replaced] = this.record.tagged(tag)
+        if (text) this.record.written({ path, cid: now.cid, text, atMs, replaced }, peer.name, tags[at]!, vector)
       }
     }
   }

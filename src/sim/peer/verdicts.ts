@@ -41,7 +41,7 @@ export async function checkVerdicts(world: World, judged: Judged): Promise<void>
   await Promise.all(ledger.members().map(check))
 }
 
-/** The private folder of the history workload, by the plaintext that its readers have. */
+/** The private folder of the history workload, of which only a loss is judged: no reader has a file. */
 async function privateContentOf({ versions, ledger }: World, peer: Peer): Promise<Content[]> {
   const folder = versions?.machines.folder.isPrivate ? versions.folderAt(peer) : undefined
   if (!versions || !folder) return []
@@ -49,7 +49,7 @@ async function privateContentOf({ versions, ledger }: World, peer: Peer): Promis
   const content = { name: folder.options.name, wanted: programOf(peer).peer.settings.copies }
   let [current, all] = [content.wanted, content.wanted]
   for await (const { cid, isCurrent } of keptIn(nodes, state, new Breaks(peer.run!.clock), {})) {
-    const copies = ledger.members().filter((one) => versions.folderAt(one)?.store.has(cid)).length
+    const copies = ledger.members().some((one) => versions.folderAt(one)?.store.has(cid)) ? content.wanted : 0
     all = Math.min(all, copies)
     if (isCurrent) current = Math.min(current, copies)
   }
