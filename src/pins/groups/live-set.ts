@@ -31,7 +31,7 @@ import {
 } from './manifest.ts'
 import { compareRevisions, type Placement } from './record.ts'
 import type { SetBuilderDeps } from './set-builder.ts'
-import { Tails } from './tails.ts'
+import { newGroup, Tails } from './tails.ts'
 
 export interface LiveSetDeps extends SetBuilderDeps, Omit<WalkDeps, 'readable'> {
   readable: SetBuilderDeps['store']
@@ -52,9 +52,6 @@ export interface Append extends Abortable {
   placement: (holding: ReadonlySet<PeerId>) => Promise<Placement>
   label: string
 }
-
-/** The same in all groups of folders, so that removing and restoring a folder works as for pins. */
-const wishId = 'folder'
 
 export const coveredRow = (id: string): string => `covered/${id}`
 
@@ -227,7 +224,7 @@ export class LiveSet implements StoredSet {
     const basis = (await sealing?.sealBytes(how.basis)) ?? how.basis
     const sizeOf = ({ sizeBytes }: Entry): number => (section === 'live' ? sizeBytes : 0)
     const tail = await this.#tails.find(kind, sizeOf(entries[0]!), { signal })
-    const before = tail ? this.records.get(tail)! : await this.#newGroup(how)
+    const before = tail ? this.records.get(tail)! : await newGroup(this.records, self, how)
     const key = tail ?? prefixOfSet(this.#id) + Buffer.from(random.bytes(9)).toString('base64url')
     let [count, sizeBytes] = [0, before.sizeBytes]
     while (count < Math.min(entries.length, groupLimits.blocksMax - before.group.blocks)) {
@@ -370,17 +367,6 @@ export class LiveSet implements StoredSet {
     if (isPending) return await local.set(key, pin, { isMine: false })
     await local.drop(key)
     this.#stale.add(key)
-  }
-
-  async #newGroup({ kind, placement }: Append): Promise<GroupPin> {
-    // The newest groups have not been placed yet, and say where they will go.
-    const placed = ({ holders, group }: GroupPin): readonly PeerId[] =>
-      holders.length > 0 && group.kind === 'data' ? holders : group.placement.first
-    const holding = new Set([...this.records.values()].flatMap(placed))
-    const counts = { revision: 0, rewrites: 0, blocks: 0, missing: 0, retired: 0 }
-    const group = { kind, ...counts, subject: undefined, set: undefined, placement: await placement(holding) }
-    const wish = { id: wishId, by: this.deps.self, copies: 1, expiresMs: undefined, offload: false }
-    return { cid: '', sizeBytes: 0, wishes: [wish], ended: [], holders: [], group }
   }
 
   async #store(

@@ -8,6 +8,7 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Kind } from '../../core/walk.ts'
 import { type GroupPin, isWanted } from '../pin.ts'
 import { groupLimits, groupTimes } from './limits.ts'
+import type { Placement } from './record.ts'
 import type { SetBuilderDeps } from './set-builder.ts'
 
 type TailsDeps = Pick<SetBuilderDeps, 'local' | 'groups' | 'self' | 'random'> & { clock: Clock }
@@ -68,4 +69,22 @@ export class Tails {
     if (pin.holders.includes(self) && pin.group.placement.excluded.includes(self)) return false
     return pin.group.blocks < groupLimits.blocksMax * part && pin.sizeBytes + sizeBytes <= groups.bytesMax * part
   }
+}
+
+/** The same in all groups of folders, so that removing and restoring a folder works as for pins. */
+const wishId = 'folder'
+
+export async function newGroup(
+  records: ReadonlyMap<string, GroupPin>,
+  self: PeerId,
+  { kind, placement }: { kind: Kind; placement: (holding: ReadonlySet<PeerId>) => Promise<Placement> },
+): Promise<GroupPin> {
+  // The newest groups have not been placed yet, and say where they will go.
+  const placed = ({ holders, group }: GroupPin): readonly PeerId[] =>
+    holders.length > 0 && group.kind === 'data' ? holders : group.placement.first
+  const holding = new Set([...records.values()].flatMap(placed))
+  const counts = { revision: 0, rewrites: 0, blocks: 0, missing: 0, retired: 0 }
+  const group = { kind, ...counts, subject: undefined, set: undefined, placement: await placement(holding) }
+  const wish = { id: wishId, by: self, copies: 1, expiresMs: undefined, offload: false }
+  return { cid: '', sizeBytes: 0, wishes: [wish], ended: [], holders: [], group }
 }
