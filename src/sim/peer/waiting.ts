@@ -14,7 +14,7 @@ const checker = 'wait returns only when the work is done'
 const timeoutMs = 60_000
 
 /** In a cluster that has all its copies, only files that the user must deal with may keep `wait` from returning. */
-export async function checkWaitEnds({ shape }: World, peer: Peer, judged: Judged): Promise<void> {
+export async function checkWaitEnds({ shape, faults }: World, peer: Peer, judged: Judged): Promise<void> {
   const failure = await programOf(peer)
     .peer.wait({ timeoutMs })
     .then(
@@ -26,9 +26,16 @@ export async function checkWaitEnds({ shape }: World, peer: Peer, judged: Judged
   const isPartial = programOf(peer)
     .online.folders!.all()
     .some(({ options }) => options.only)
+  // A machine that has lost its home opens the folder over its files, and holds those that the folder has replaced or deleted.
+  const holds = programOf(peer)
+    .online.folders!.all()
+    .flatMap(({ disk }) => disk.status().held?.reasons ?? [])
+  const isReopened =
+    faults.wiped.has(peer.name) && holds.every(({ reason }) => ['outdated', 'deleted'].includes(reason))
   const isExcused = (kind: string): boolean =>
     kind === 'localChanges' ||
     kind === 'revoked' ||
+    (kind === 'held' && isReopened) ||
     (kind === 'unshareable' && isPartial) ||
     (kind === 'unwritten' && (shape.disks || kinds!.includes('localChanges')))
   judged.check(
