@@ -9,6 +9,7 @@ import { Scope } from '../base/scope.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
 import { times } from '../core/times.ts'
 import type { FolderSet } from '../pins/folder-set.ts'
+import { type Scans, whileScanning } from '../pins/safety/verdict.ts'
 import { FoldersError } from './errors.ts'
 import { includes } from './map/join.ts'
 import type { State } from './map/types.ts'
@@ -92,6 +93,23 @@ export class FolderReplication implements AsyncDisposable {
   }
 
   async status(options: Abortable = {}): Promise<Replication> {
+    // A scan that ends meanwhile may have added files that the verdict is not about.
+    const scans = this.#scans
+    return whileScanning(await this.#statusOfState(options), scans)
+  }
+
+  /** The first scans, here or on a machine that answers, which may still find files that the state lacks. */
+  get #scans(): Scans {
+    const { disk, others } = this.#folder
+    const { state, failure } = disk.status()
+    const isElsewhere = others.some(
+      ({ peer, isScanning, trouble }) =>
+        isScanning && !trouble && this.#deps.membership.member(peer)?.liveness === 'alive',
+    )
+    return { isHere: state === 'scanning', isElsewhere, failure }
+  }
+
+  async #statusOfState(options: Abortable): Promise<Replication> {
     const wanted = this.#deps.copies()
     if (!this.#folder.state.cid) {
       const none = { wanted, copies: 0, copiesWithAway: 0, holders: [], groups: 0 }

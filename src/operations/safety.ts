@@ -57,7 +57,7 @@ export function copiesOfFolder(
 ): FolderCopies {
   const { state, cause, why, lost, copiesWithAway: copies } = replication
   if (state === 'unavailable') return { name, copies, is: 'lost', lost }
-  if (state === 'safe' || state === 'copying') return { name, copies, is: state }
+  if (state === 'safe' || state === 'copying') return { name, copies, is: state, ...(why !== undefined && { why }) }
   if (state === 'unknown' || cause === 'room' || cause === 'failing') return { name, copies, is: 'blocked', why }
   return { name, copies, is: copies > 1 ? 'safe' : isExpected ? 'awaited' : 'alone' }
 }
@@ -177,7 +177,10 @@ function safetyOfShared(facts: SafetyFacts): CheckResult {
   if (lost) return alone(lost, "start the machines that are away: 'potluck members' shows them")
   if (!check.ok) return exposed ? { ...check, message: `${exposed}, and ${check.message}` } : check
   const copying = named('copying')
-  if (copying) return { ...check, copying: true, message: `${copying} being copied to other machines` }
+  const doing = folders.some(({ is, why }) => is === 'copying' && !why)
+    ? 'copied to other machines'
+    : 'checked for changes'
+  if (copying) return { ...check, copying: true, message: `${copying} being ${doing}` }
   if (exposed) return { ...check, copying: true, message: `${exposed} until another one is back` }
   if (check.copying) return check
   // An empty folder has no blocks to copy.

@@ -15,7 +15,7 @@ import type { KeepingDeps } from './legacy.ts'
 
 export interface OwningFolder extends ReplicatedFolder {
   readonly state: SharedState
-  readonly disk: Pick<FolderDisk, 'isFetching'>
+  readonly disk: Pick<FolderDisk, 'isFetching' | 'status'>
   readonly options: OpenFolderOptions
   readonly kept: { watch: { allowsRemoval(signal: AbortSignal): Promise<boolean> } }
   readonly others: readonly Head[]

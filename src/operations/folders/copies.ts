@@ -54,7 +54,7 @@ export async function requireReplicated(
     const folder = folders.need(name)
     const { state, copiesWithAway } = await folder.replication.status({ signal })
     // Waiting does not bring lost files back.
-    if (state === 'safe' || state === 'unavailable' || copiesWithAway > 0) return
+    if (!folder.state.cid || state === 'safe' || state === 'unavailable' || copiesWithAway > 0) return
     folder.requireRunning()
     if (clock.monotonicMs() - sinceMs >= folderLimits.copiesStalledMs)
       throw new PinsError(

@@ -89,6 +89,24 @@ export function withoutCopies({ tolerates: _, ...verdict }: Replication): Replic
   return { ...verdict, state, copies: 0, copiesWithAway: 0, holders: [] }
 }
 
+export interface Scans {
+  isHere: boolean
+  isElsewhere: boolean
+  /** Why the scan on this machine cannot end. */
+  failure?: string | undefined
+}
+
+/** Copies prove nothing about files that have not been read yet, so a folder is not `safe` before its directories are scanned. */
+export function whileScanning(verdict: Replication, { isHere, isElsewhere, failure }: Scans): Replication {
+  if (verdict.state !== 'safe' || !(isHere || isElsewhere)) return verdict
+  if (isHere && failure !== undefined) return { ...verdict, state: 'waiting', cause: 'failing', why: failure }
+  return {
+    ...verdict,
+    state: 'copying',
+    why: `its directory ${isHere ? '' : 'on another machine '}is still being read`,
+  }
+}
+
 /** Adds the copies that were confirmed a moment ago, unless a driver knows better. They never make the state `safe`. */
 export function withRecentCopies(verdict: Replication, states: readonly GroupState[], recent: Parts): Replication {
   const doubted = new Set(placesOf(states).flatMap(({ peerId, state }) => (isHopeful(state) ? [] : [peerId])))
