@@ -52,6 +52,5 @@ test('a command waits for a peer that has the home and does not answer yet', asy
   await home.removeApi({ token: 'secret' })
   // This one ends instead.
   const none = new Context({ home: directory }).runningPeer()
-  await release()
-  await assert.rejects(none, { code: 'NO_PEER' })
+  await Promise.all([assert.rejects(none, { code: 'NO_PEER' }), release()])
 })
