@@ -15,6 +15,9 @@ export type MemberState = 'joined' | 'leaving' | 'left'
 /** What this peer thinks of a member now. */
 export type Liveness = 'alive' | 'suspect' | 'dead'
 
+/** Whether a machine stays on. */
+export type Presence = 'always' | 'sometimes'
+
 export interface Claim {
   peer: PeerId
   /** Grows with every claim that a member makes of itself; of two claims the higher one holds. */
@@ -26,6 +29,10 @@ export interface Claim {
   capacity: number
   /** Multiaddrs without the `/p2p/…` tail. */
   addresses: string[]
+  /** What its user has set, if anything. */
+  presence?: Presence | undefined
+  /** False or absent for a release before 0.3.0, which ignores everybody's presence. */
+  knowsPresence?: boolean
 }
 
 export interface Member extends Claim {
@@ -47,6 +54,29 @@ export interface RingMember {
   peer: PeerId
   zone: string
   capacity: number
+  /** Its presence is `sometimes`, and every member knows what that means. Neither the ring nor the epoch depends on it. */
+  sleeps?: true
+}
+
+/** Those that vote: the members that give space and stay on, or all if there is no such member. */
+export function votersOf<T extends RingMember>(members: readonly T[]): readonly T[] {
+  if (!members.some(({ sleeps }) => sleeps)) return members
+  const staying = members.filter(({ sleeps, capacity }) => !sleeps && capacity > 0)
+  return staying.length > 0 ? staying : members
+}
+
+/** Equal for views with the same ring and the same sleepers. */
+export function viewKey(view: View): string {
+  return [view.epoch, ...sleepersOf(view)].join(' ')
+}
+
+const sleepersOfView = new WeakMap<View, ReadonlySet<PeerId>>()
+
+export function sleepersOf(view: View): ReadonlySet<PeerId> {
+  return sleepersOfView.getOrInsertComputed(
+    view,
+    ({ members }) => new Set(members.flatMap(({ peer, sleeps }) => (sleeps ? [peer] : []))),
+  )
 }
 
 /** All joined members, sorted by PeerId, and the hash of that: equal epochs mean equal owners. */

@@ -280,6 +280,8 @@ export const times = {
   handOffRetryMs: 1_000,
   /** How often the ring is looked at, though changes wake the hand-off. */
   handOffPollMs: 30_000,
+  /** The copies of a machine that sleeps are not rebuilt for so long, by default: a holiday. */
+  sleepGraceMs: 14 * 24 * 3_600_000,
   /** A removed key is remembered for so long, and until every owner has confirmed it. */
   removalsKeptMs: 30 * 24 * 3_600_000,
   /** Away for longer, a peer may hold what was removed and forgotten: two days less than removals are kept, for bad clocks. */

@@ -5,8 +5,7 @@ import { hostname } from 'node:os'
 import { parseEditedJson } from '../core/input/edited-json.ts'
 import { isLabel } from '../core/input/names.ts'
 import { limits } from '../core/limits.ts'
-import { times } from '../core/times.ts'
-import { exactSize, exactTime, parseRate, parseSize, parseTime } from '../core/units.ts'
+import { exactSize, parseRate, parseSize } from '../core/units.ts'
 import { isBootstrapAllowed, requireBootstrapAllowed } from './bootstrap.ts'
 import {
   absolutePath,
@@ -24,12 +23,13 @@ import {
   textList,
   transferRate,
 } from './config-parsers.ts'
+import { type PresenceConfig, presenceKeys } from './config-presence.ts'
 import { requireSeparateOrigins, type WebConfig, webKeys } from './config-web.ts'
 import { dnslinksIn } from './dnslinks.ts'
 import { NodeError } from './errors.ts'
 import type { Home } from './home.ts'
 
-export interface Config extends WebConfig {
+export interface Config extends WebConfig, PresenceConfig {
   /** What people call this machine. */
   readonly name: string
   readonly listen: readonly string[]
@@ -63,8 +63,6 @@ export interface Config extends WebConfig {
   readonly zone: string
   readonly capacity: number
   readonly copies: number
-  /** Milliseconds. */
-  readonly 'repair.grace': number
   /** Bytes per second; 0 is no limit. */
   readonly 'repair.rate': number
   readonly 'repair.concurrency': number
@@ -262,18 +260,7 @@ export const configKeys: KeyDocs = {
     explain: 'machines that keep each record, and each pin that does not say otherwise; or as many as there are',
     parse: countTo(limits.copiesMax),
   },
-  'repair.grace': {
-    atOnce: true,
-    fallback: 12 * 3_600_000,
-    explain:
-      'how long a machine may be away before others make its copies anew, such as 12h; a bare number is seconds, a JSON number milliseconds',
-    show: exactTime,
-    parse: amount(
-      parseTime,
-      times.absenceMs,
-      `a time such as 12h, at most ${times.absenceMs / 86_400_000} days: whoever is away for longer counts as new`,
-    ),
-  },
+  ...presenceKeys,
   'repair.rate': {
     atOnce: true,
     fallback: 0,

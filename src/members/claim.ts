@@ -6,7 +6,7 @@
 import { sameBytes } from '../base/bytes.ts'
 import { sha256 } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
-import type { Claim } from '../core/member.ts'
+import type { Claim, Presence } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Signer } from '../core/ports.ts'
 import { bytes, count, list, message, peerId, rows, text, tuple, word } from '../core/shapes.ts'
@@ -60,9 +60,24 @@ const sealed = message(
   bounds,
 )
 
+// Earlier releases refuse a claim with another field. They pass on an address that they cannot dial, so presence travels as one.
+const presenceMark = '/unix/potluck-presence-'
+const presences: readonly Presence[] = ['always', 'sometimes']
+
+function markedAddresses({ addresses, presence, knowsPresence }: Claim): string[] {
+  return knowsPresence ? [...addresses, presenceMark + (presence ?? 'unset')] : addresses
+}
+
+function unmarked(addresses: readonly string[]): Pick<Claim, 'addresses' | 'presence' | 'knowsPresence'> {
+  const mark = addresses.at(-1)
+  if (!mark?.startsWith(presenceMark)) return { addresses: [...addresses] }
+  const presence = presences.find((word) => mark === presenceMark + word)
+  return { addresses: addresses.slice(0, -1), knowsPresence: true, ...(presence && { presence }) }
+}
+
 /** Signs a claim of this peer. */
 export function signClaim(signer: Signer, claim: Claim): ClaimEntry {
-  const bytes = seal(signer, bodies.encode({ kind: 'claim', ...claim }))
+  const bytes = seal(signer, bodies.encode({ kind: 'claim', ...claim, addresses: markedAddresses(claim) }))
   return { kind: 'claim', peer: claim.peer, author: claim.peer, claim, bytes, id: idOf(bytes) }
 }
 
@@ -84,7 +99,7 @@ export function decodeEntry(encoded: Uint8Array): Entry {
   const id = idOf(bytes)
   if (body.kind === 'forgotten') return { ...body, bytes, id }
   const { kind, ...fields } = body
-  const claim = { ...fields, addresses: [...fields.addresses] }
+  const claim = { ...fields, ...unmarked(fields.addresses) }
   if (!isZone(claim.zone)) throw refuse('a bad zone')
   return { kind, peer: claim.peer, author: claim.peer, claim, bytes, id }
 }

@@ -7,7 +7,7 @@ import type { Log } from '../base/log.ts'
 import { Turns } from '../base/turns.ts'
 import { isLoopback, withoutPeerId } from '../core/address.ts'
 import { limits } from '../core/limits.ts'
-import type { Claim, View } from '../core/member.ts'
+import { type Claim, type View, viewKey } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Signer, Table } from '../core/ports.ts'
 import type { Rights } from '../core/rights.ts'
@@ -33,7 +33,7 @@ export interface MemberListDeps {
 }
 
 /** What a member may change of its claim. */
-export type ClaimFields = Pick<Claim, 'state' | 'zone' | 'capacity' | 'addresses'>
+export type ClaimFields = Pick<Claim, 'state' | 'zone' | 'capacity' | 'addresses' | 'presence'>
 
 /** `by` is the peer that told us; undefined for what this peer made or kept itself. */
 export type OnNews = (news: { entries: Entry[]; by: PeerId | undefined; view: boolean }) => void
@@ -136,7 +136,7 @@ export class MemberList {
   readmit(): boolean {
     const before = this.view
     this.#hold(this.#entries, { view: true })
-    if (this.view.epoch === before.epoch) this.#view = before
+    if (viewKey(this.view) === viewKey(before)) this.#view = before
     return this.view !== before
   }
 
@@ -260,7 +260,7 @@ export class MemberList {
     if (this.isForgotten(self)) throw new MembersError('NOT_JOINED', 'this peer was forgotten by its cluster')
     const fields = { ...this.#fields, ...change }
     const incarnation = Math.max(this.own?.incarnation ?? 0, above) + 1
-    const entry = signClaim(signer, { peer: self, incarnation, ...fields })
+    const entry = signClaim(signer, { peer: self, incarnation, ...fields, knowsPresence: true })
     await table.write([{ put: prefix + self, value: entry.bytes }])
     this.#fields = fields
     this.#take([entry], undefined)
@@ -330,5 +330,6 @@ export class MemberList {
 export function claimedAddresses(addresses: string[]): string[] {
   const bare = addresses.map(withoutPeerId)
   const fit = [...new Set(bare)].filter((address) => address.length <= limits.addressCharactersMax).sort()
-  return [...fit.filter((one) => !isLoopback(one)), ...fit.filter(isLoopback)].slice(0, limits.claimAddressesMax)
+  // The last place is for the mark of presence.
+  return [...fit.filter((one) => !isLoopback(one)), ...fit.filter(isLoopback)].slice(0, limits.claimAddressesMax - 1)
 }

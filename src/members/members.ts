@@ -13,7 +13,7 @@ import type { Random } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
 import type { Worker } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
-import type { Member, MemberState, Trouble, View } from '../core/member.ts'
+import type { Member, MemberState, Presence, Trouble, View } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Admission, AnswerCall, Broadcast, Calls, Membership, Network, Signer, Table } from '../core/ports.ts'
 import { times } from '../core/times.ts'
@@ -45,6 +45,8 @@ export interface MembersOptions {
   zone: string
   /** Bytes given to the cluster; 0 holds nothing. */
   capacity: number
+  /** Empty or absent if the user has not said. */
+  presence?: Presence | '' | undefined
 }
 
 export interface Members extends Membership, AsyncDisposable {
@@ -78,10 +80,13 @@ export interface Members extends Membership, AsyncDisposable {
 }
 
 /** Joins, or comes back, with a higher incarnation than ever before. Throws ZONE_INVALID, CAPACITY_INVALID, what Table throws. */
-export async function openMembers(deps: MembersDeps, { zone, capacity }: MembersOptions): Promise<Members> {
+export async function openMembers(deps: MembersDeps, options: MembersOptions): Promise<Members> {
+  const { zone, capacity } = options
   checkOptions(zone, capacity)
   const addresses = claimedAddresses(deps.network.addresses())
-  const members = new ClusterMembers(deps, new MemberList(deps, { state: 'joined', zone, capacity, addresses }))
+  const presence = options.presence || undefined
+  const list = new MemberList(deps, { state: 'joined', zone, capacity, addresses, presence })
+  const members = new ClusterMembers(deps, list)
   await members.open()
   return members
 }
@@ -249,11 +254,12 @@ class ClusterMembers implements Members {
     return this.#reconciling.with(peer, options)
   }
 
-  async move({ zone, capacity }: MembersOptions): Promise<void> {
+  async move({ zone, capacity, ...options }: MembersOptions): Promise<void> {
+    const presence = options.presence || undefined
     checkOptions(zone, capacity)
     const { own } = this.#memberList
-    if (!own || (own.zone === zone && own.capacity === capacity)) return
-    await this.#memberList.claim({ zone, capacity })
+    if (!own || (own.zone === zone && own.capacity === capacity && own.presence === presence)) return
+    await this.#memberList.claim({ zone, capacity, presence })
     await this.#tellSome()
   }
 

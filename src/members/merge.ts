@@ -53,8 +53,10 @@ export function claimsOf(map: EntryMap): ClaimEntry[] {
 /** What the ring is made of: everyone who has joined and does not leave. */
 export function viewOf(map: EntryMap): View {
   const joined = claimsOf(map).filter(({ claim }) => claim.state === 'joined')
-  const members = joined.map(({ claim: { peer, zone, capacity } }): RingMember => {
-    return Object.freeze({ peer, zone, capacity })
+  // A member of an earlier release would choose other voters and holders than the rest.
+  const isUnderstood = joined.every(({ claim }) => claim.knowsPresence)
+  const members = joined.map(({ claim: { peer, zone, capacity, presence } }): RingMember => {
+    return Object.freeze({ peer, zone, capacity, ...(isUnderstood && presence === 'sometimes' && { sleeps: true }) })
   })
   return Object.freeze({ epoch: epochOf(members), members: Object.freeze(members) })
 }
@@ -64,7 +66,8 @@ export function changesView(known: Entry | undefined, entry: Entry): boolean {
   const [before, after] = [known, entry].map((one) => {
     return one?.kind === 'claim' && one.claim.state === 'joined' ? one.claim : undefined
   })
-  return before?.peer !== after?.peer || before?.zone !== after?.zone || before?.capacity !== after?.capacity
+  const fields = ['peer', 'zone', 'capacity', 'presence', 'knowsPresence'] as const
+  return fields.some((field) => before?.[field] !== after?.[field])
 }
 
 /** 32 bytes that are equal for equal lists only. */

@@ -62,6 +62,8 @@ export interface Settings extends ClusterOptions {
   private: boolean
   /** A holder that is away for longer is replaced. */
   graceMs: number
+  /** The same for one that sleeps. */
+  sleepMs?: number | undefined
   /** Contents being fetched at a time, to hold them. */
   concurrency: number
   /** What is unpinned can be restored for so long; default: not at all. */

@@ -3,7 +3,7 @@
 // a storage machine.
 import { Listeners } from '../base/listeners.ts'
 import type { Log } from '../base/log.ts'
-import type { Member, View } from '../core/member.ts'
+import { type Member, type View, viewKey } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import type { Rights } from '../core/rights.ts'
@@ -54,7 +54,7 @@ class SubsetCircle implements Circle {
   readonly #adjust: (member: Member) => Member
   readonly #listeners: Listeners<{ view: boolean }>
   #view: { of: View; state: Ledger['state']; view: View } | undefined
-  #toldEpoch: string
+  #toldKey: string
 
   constructor(deps: CirclesDeps, includes: (peer: PeerId) => boolean, adjust: (member: Member) => Member) {
     const { members, ledger, log } = deps
@@ -91,13 +91,13 @@ class SubsetCircle implements Circle {
       wasAdmin: (peer, atMs) => ledger.wasAdmin(peer, atMs),
       onChange: (listener) => ledger.onChange(listener),
     }
-    this.#toldEpoch = this.#currentView().epoch
+    this.#toldKey = viewKey(this.#currentView())
   }
 
   refresh(): void {
-    const { epoch } = this.#currentView()
-    const view = epoch !== this.#toldEpoch
-    this.#toldEpoch = epoch
+    const key = viewKey(this.#currentView())
+    const view = key !== this.#toldKey
+    this.#toldKey = key
     this.#listeners.tell({ view })
   }
 
@@ -108,8 +108,9 @@ class SubsetCircle implements Circle {
     if (!ledger.hasRoles) return all
     if (this.#view?.of !== all || this.#view.state !== state) {
       const listed = all.members.filter(({ peer }) => peer === members.self || this.includes(peer))
-      const view = viewOf(listed.map(({ peer }) => this.#adjust(members.member(peer)!)))
-      this.#view = { of: all, state, view: view.epoch === this.#view?.view.epoch ? this.#view.view : view }
+      const view = viewOf(listed.map((one) => ({ ...one, capacity: this.#adjust(members.member(one.peer)!).capacity })))
+      const before = this.#view?.view
+      this.#view = { of: all, state, view: before && viewKey(view) === viewKey(before) ? before : view }
     }
     return this.#view.view
   }

@@ -11,7 +11,7 @@ import { openCalls } from '../core/calls/calls.ts'
 import { membersOnly, restricted } from '../core/members-only.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Admission, AnswerCall, Broadcast, Calls, Network, Signer, Table } from '../core/ports.ts'
-import { type Members, openMembers } from '../members/members.ts'
+import { type Members, type MembersOptions, openMembers } from '../members/members.ts'
 import { openRecords } from '../records/records.ts'
 import { type Rules, realRules } from '../records/rules.ts'
 import type { Permits, Records } from '../records/types.ts'
@@ -33,7 +33,7 @@ export interface ClusterPorts {
   rules?: (real: Rules) => Rules
 }
 
-export interface ClusterOptions {
+export interface ClusterOptions extends Pick<MembersOptions, 'presence'> {
   zone: string
   /** Bytes given to the cluster; 0 holds nothing. */
   capacity: number
@@ -82,7 +82,7 @@ export async function openCluster(ports: ClusterPorts, options: ClusterOptions):
 /** The members and their rights alone. */
 export async function openMembership(
   ports: Omit<ClusterPorts, 'rules'>,
-  { zone, capacity }: Pick<ClusterOptions, 'zone' | 'capacity'>,
+  { zone, capacity, presence }: MembersOptions,
 ): Promise<Pick<ClusterComponents, 'members' | 'ledger' | 'circles' | 'loops'> & AsyncDisposable> {
   await using scope = new Scope()
   const { network, tables } = ports
@@ -104,7 +104,7 @@ export async function openMembership(
     calls = scope.use(
       await deps.openCalls({ protocol: ledgerProtocol, answer: (bytes, from) => sync.answer(bytes, from) }),
     )
-  members = scope.use(await openMembers(deps, { zone, capacity }))
+  members = scope.use(await openMembers(deps, { zone, capacity, presence }))
   const circles = scope.use(openCircles({ members, ledger, sync, log: ports.log }))
   ledger.links = linksOf(members, sync)
   scope.defer(network.onPeer(({ peer }) => sync.reset(peer)))

@@ -194,6 +194,7 @@ function keepingOf(config: Config) {
     copies: config.copies,
     capacity: config.capacity,
     graceMs: config['repair.grace'],
+    sleepMs: config['repair.sleep'],
     concurrency: config['repair.concurrency'],
   }
 }

@@ -271,11 +271,11 @@ class OpenPins implements Pins {
     return this.#parts.peers.ask(peer, { kind: 'used' }, 'noted', options)
   }
 
-  change({ copies, capacity, graceMs, concurrency }: Parameters<Pins['change']>[0]): void {
+  change({ copies, capacity, graceMs, sleepMs, concurrency }: Parameters<Pins['change']>[0]): void {
     const { driver, room, presence, holder } = this.#parts
     driver.copies = copies
     if (room.capacity !== capacity) room.capacity = capacity
-    presence.graceMs = graceMs
+    presence.change({ graceMs, sleepMs })
     holder.queue.places = concurrency
     holder.wake()
   }

@@ -115,6 +115,8 @@ export interface PinsSettings {
   capacity: number
   /** A holder that is away for longer is replaced. */
   graceMs: number
+  /** The same for one that sleeps; default: 14 days. */
+  sleepMs?: number | undefined
   /** Contents being fetched at a time, to hold them. */
   concurrency: number
   /** What is removed, or ends by itself, can be restored for so long; default: not at all. */

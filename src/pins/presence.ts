@@ -3,10 +3,11 @@
 // needed, and never one that was.
 import { decode, encode } from '@ipld/dag-cbor'
 import type { Clock } from '../base/clock.ts'
-import type { Member } from '../core/member.ts'
+import { type Member, sleepersOf } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership, Table } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import type { PinsSettings } from './ports.ts'
 
 const prefix = 'away/'
 const prefixEnd = 'away0'
@@ -19,13 +20,15 @@ interface PresenceDeps {
   standby?: ((peer: PeerId) => boolean) | undefined
 }
 
+/** A member that is away for longer is replaced. */
+type Graces = Pick<PinsSettings, 'graceMs' | 'sleepMs'>
+
 export class Presence {
   readonly #membership: Membership
   readonly #table: Table
   readonly #clock: Clock
   readonly #standby: (peer: PeerId) => boolean
-  /** A member that is away for longer is replaced. */
-  graceMs: number
+  #graces: Graces
   /** Wall time since when a member has been away. */
   readonly #awaySince = new Map<PeerId, number>()
   readonly #openedAtMs: number
@@ -35,12 +38,12 @@ export class Presence {
   /** Monotonic time since when a member has been here. */
   #hereSince = new Map<PeerId, number>()
 
-  constructor({ membership, table, clock, standby = () => false }: PresenceDeps, { graceMs }: { graceMs: number }) {
+  constructor({ membership, table, clock, standby = () => false }: PresenceDeps, graces: Graces) {
     this.#membership = membership
     this.#table = table
     this.#clock = clock
     this.#standby = standby
-    this.graceMs = graceMs
+    this.#graces = graces
     this.#openedAtMs = clock.monotonicMs()
     for (const [row, bytes] of table.range({ from: prefix, to: prefixEnd }))
       this.#awaySince.set(row.slice(prefix.length) as PeerId, Number(decode(bytes)))
@@ -68,6 +71,21 @@ export class Presence {
     for (const peer of this.#unresponsive.keys()) if (!this.#membership.member(peer)) this.#unresponsive.delete(peer)
   }
 
+  change(graces: Graces): void {
+    this.#graces = graces
+  }
+
+  /** True for a member that is on only sometimes. */
+  sleeps(peer: PeerId): boolean {
+    return sleepersOf(this.#membership.view()).has(peer)
+  }
+
+  /** How long a member may be away before it is replaced. */
+  graceOf(peer: PeerId): number {
+    const { graceMs, sleepMs = times.sleepGraceMs } = this.#graces
+    return this.sleeps(peer) ? sleepMs : graceMs
+  }
+
   isHere({ peer, state, liveness }: Member): boolean {
     return peer === this.#membership.self || (state !== 'left' && liveness !== 'dead')
   }
@@ -89,7 +107,7 @@ export class Presence {
     if (this.hasLeft(peer)) return true
     if (this.seesPeer(peer)) return false
     const sinceMs = this.#awaySince.get(peer)
-    return sinceMs !== undefined && this.#clock.nowMs() - sinceMs > this.graceMs
+    return sinceMs !== undefined && this.#clock.nowMs() - sinceMs > this.graceOf(peer)
   }
 
   /** A member was asked about pins. */
@@ -106,7 +124,7 @@ export class Presence {
   isUnresponsive(peer: PeerId, { hasCopy }: { hasCopy: boolean }): boolean {
     const silence = this.#unresponsive.get(peer)
     if (!silence || this.#clock.monotonicMs() - silence.lastMs > times.holderRetryMs) return false
-    return silence.lastMs - silence.sinceMs > (hasCopy ? this.graceMs : times.pinsUnresponsiveMs)
+    return silence.lastMs - silence.sinceMs > (hasCopy ? this.#graces.graceMs : times.pinsUnresponsiveMs)
   }
 
   /** True for one that has been away for longer than a restart takes: nothing new waits for it. */
@@ -125,7 +143,7 @@ export class Presence {
   /** Milliseconds until one that is away counts as gone; undefined if it is here. */
   goneInMs(peer: PeerId): number | undefined {
     const sinceMs = this.#awaySince.get(peer)
-    return sinceMs === undefined ? undefined : Math.max(0, sinceMs + this.graceMs - this.#clock.nowMs())
+    return sinceMs === undefined ? undefined : Math.max(0, sinceMs + this.graceOf(peer) - this.#clock.nowMs())
   }
 
   /** Members in the ring, and how many of them are seen, as of the last update. */

@@ -17,7 +17,9 @@ export interface Move {
 
 /** The view of these members, given in any order. A PeerId given twice, or a capacity that is no size, is a bug and throws. */
 export function viewOf(members: Iterable<RingMember>): View {
-  const sorted = [...members].map(({ peer, zone, capacity }) => Object.freeze({ peer, zone, capacity }))
+  const sorted = [...members].map(({ peer, zone, capacity, sleeps }) =>
+    Object.freeze({ peer, zone, capacity, ...(sleeps && { sleeps }) }),
+  )
   sorted.sort((a, b) => (a.peer < b.peer ? -1 : 1))
   for (const [index, { peer, capacity }] of sorted.entries()) {
     if (peer === sorted[index - 1]?.peer) throw new Error(`${peer} is in the view twice`)

@@ -24,6 +24,7 @@ const groups = [
     labels: {
       copies: 'Machines that keep each thing',
       'repair.grace': 'Wait for a machine that is away',
+      'repair.sleep': 'Wait for a machine that sleeps',
       'repair.rate': 'Speed of fetching copies',
       'repair.concurrency': 'Contents fetched at a time',
     },
