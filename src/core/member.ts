@@ -54,7 +54,7 @@ export interface RingMember {
   peer: PeerId
   zone: string
   capacity: number
-  /** Its presence is `sometimes`, and every member knows what that means. Neither the ring nor the epoch depends on it. */
+  /** Its presence is `sometimes`, and every member knows what that means. */
   sleeps?: true
 }
 
@@ -85,10 +85,17 @@ export interface View {
   readonly members: readonly RingMember[]
 }
 
-/** The hash of who is in the ring, in any order: 32 hex digits. */
+/** The hash of who is in the ring, in any order: 32 hex digits. Sleepers change the ring, and so the hash, only if a member stays on. */
 export function epochOf(members: readonly RingMember[]): string {
   const sorted = members.toSorted((a, b) => (a.peer < b.peer ? -1 : 1))
   // JSON says one thing in one way here: strings and whole numbers, in fixed places.
-  const text = JSON.stringify([placementVersion, ...sorted.map(({ peer, zone, capacity }) => [peer, zone, capacity])])
+  const isMixed = votersOf(members) !== members
+  const rows = sorted.map(({ peer, zone, capacity, sleeps }) => [
+    peer,
+    zone,
+    capacity,
+    ...(isMixed && sleeps ? ['sleeps'] : []),
+  ])
+  const text = JSON.stringify([placementVersion, ...rows])
   return Buffer.from(sha256(new TextEncoder().encode(text)).subarray(0, 16)).toString('hex')
 }

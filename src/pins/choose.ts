@@ -6,18 +6,26 @@ import type { PeerId } from '../core/peer.ts'
 export interface Candidate {
   peer: PeerId
   zone: string
+  /** It is on only sometimes. */
+  sleeps?: true
 }
 
 /**
  * The first `copies` of the walk, each from a zone that has fewest so far among the zones that still have somebody; fewer if
- * there are fewer. The walk holds each peer once.
+ * there are fewer. The first is one that stays on, if there is any. The walk holds each peer once.
  */
 export function chooseHolders(walk: readonly Candidate[], copies: number): PeerId[] {
   const left = [...walk]
   const taken = new Map<string, number>()
   const chosen: PeerId[] = []
   while (chosen.length < copies && left.length > 0) {
-    let best = 0
+    let best =
+      chosen.length === 0
+        ? Math.max(
+            0,
+            left.findIndex(({ sleeps }) => !sleeps),
+          )
+        : 0
     for (const [at, { zone }] of left.entries())
       if ((taken.get(zone) ?? 0) < (taken.get(left[best]!.zone) ?? 0)) best = at
     const [{ peer, zone }] = left.splice(best, 1) as [Candidate]

@@ -196,8 +196,10 @@ function whyNot(
   if (held >= possible && !isTooLarge && holders.length === held) return onAll
   // Other groups of the same content may have fewer copies, so only their summary gives a count.
   const away = (why: string) => ({ cause: 'away', why: why + (pin.group ? '' : keptText(kept)) }) as const
-  if (!presence.seesMost) {
-    const { joined, seen } = presence.counted
+  if (!presence.seesMost && !presence.mayAdd) {
+    const { joined, seen } = presence.votes
+    if (joined < presence.counted.joined)
+      return away('the other machines wait for those that stay on before they make more copies')
     return away(
       `only ${seen} of ${joined} machines ${seen === 1 ? 'is' : 'are'} here, and others get copies only while more than half are`,
     )
@@ -206,7 +208,10 @@ function whyNot(
   const isWaitedFor = ({ peer, state }: ReportedHolder) =>
     state === 'failing' || (state === 'away' && !presence.isGone(peer))
   const reason = holders.find(isWaitedFor)
-  if (reason?.state === 'away') return away(`${reason.peer} is away; another gets a copy if it stays away`)
+  if (reason?.state === 'away')
+    return away(
+      `${reason.peer} is ${presence.sleeps(reason.peer) ? 'asleep' : 'away'}; another gets a copy if it stays away`,
+    )
   if (reason) return { cause: 'failing', why: `${reason.peer}: ${reason.why}` }
   // Members that had no room may be asked again; until then that is what the pin waits for.
   const isMoving = holders.some(({ state }) => state === 'fetching' || state === 'asked')

@@ -7,6 +7,7 @@ import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
+import { viewKey } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
@@ -84,8 +85,8 @@ export class DriverWorker implements Worker {
   }
 
   status(): string {
-    const { joined, seen } = this.#deps.presence.counted
-    if (!this.#deps.presence.seesMost)
+    const { joined, seen } = this.#deps.presence.votes
+    if (!this.#deps.presence.seesMost && !this.#deps.presence.mayAdd)
       return `sees ${seen} of ${joined} members, and changes nothing until it sees more`
     const short = this.#unsettled.size
     return short === 0 ? 'every pin that it looks after is held' : `${short} pins are not held as they should be yet`
@@ -197,6 +198,7 @@ export class DriverWorker implements Worker {
     this.#steppedAtMs = clock.monotonicMs()
     const sinceMs = this.#steppedAtMs - beforeMs
     if (sinceMs >= times.driverSleptMs) for (const driven of this.#pins.values()) excuse(driven, sinceMs)
+    if (sinceMs >= times.driverSleptMs) presence.woke()
     await presence.update()
     this.#noticeMembers()
     const mayEnd = await mayEndWishes(this.#deps, this.copies, signal)
@@ -371,7 +373,7 @@ export class DriverWorker implements Worker {
     const { membership, presence } = this.#deps
     const here = new Map<PeerId, number>()
     for (const member of membership.members()) if (presence.isHere(member)) here.set(member.peer, member.incarnation)
-    const epoch = `${membership.view().epoch} ${this.#deps.upgrades.outdatedCount}`
+    const epoch = `${viewKey(membership.view())} ${this.#deps.upgrades.outdatedCount} ${presence.mayAdd}`
     const back = [...here].flatMap(([peer, incarnation]) => (this.#here.get(peer) === incarnation ? [] : [peer]))
     const isChanged = epoch !== this.#epoch || back.length > 0 || here.size !== this.#here.size
     this.#here = here

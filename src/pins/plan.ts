@@ -1,8 +1,8 @@
 // What is to be done about one pin, decided from what its driver knows: pure. The members that shall hold it are the first of
 // the ring's walk that can, over as many zones as there are. Whoever shall and is not named yet is asked, and named when it
 // has room; whoever is named and need not hold any more stays until all that shall have confirmed every block. So copies
-// never become fewer by moving. A driver that sees no more than half of the members changes nothing: it may be the one that
-// is cut off.
+// never become fewer by moving. A driver that sees no more than half of the voters drops nothing, and adds nothing while it
+// waits for them: it may be the one that is cut off.
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import { type Candidate, chooseHolders, isEven } from './choose.ts'
@@ -19,6 +19,8 @@ export interface Standing {
   full: boolean
   /** Cannot take it, or could not prove that it has it: passed over while others can. */
   unfit: boolean
+  /** Asleep, and without the latest revision. It keeps its place and catches up when it wakes. */
+  lags?: boolean
 }
 
 export interface Situation {
@@ -30,8 +32,10 @@ export interface Situation {
   /** Members of the walk that keep the content anyway: they hold it even if enough others do, and even in a minority. */
   preferred?: readonly PeerId[]
   standing: (peer: PeerId) => Standing
-  /** True while the driver sees more than half of the members. */
+  /** True while the driver sees more than half of the voters. */
   sees: boolean
+  /** Without `sees`: the absent voters are past their grace, so copies are added and none is dropped. */
+  mayAdd?: boolean
 }
 
 export interface Plan {
@@ -45,13 +49,13 @@ export interface Plan {
   isHeld: boolean
 }
 
-export function planPin({ named, copies, walk, preferred = [], standing, sees }: Situation): Plan {
-  const able = walk.filter(({ peer }) => canHold(standing(peer)))
-  const chosen = chooseHolders(able, copies)
-  const target = [...chosen, ...preferred.filter((peer) => !chosen.includes(peer) && canHold(standing(peer)))]
+export function planPin(situation: Situation): Plan {
+  const { named, preferred = [], standing, sees, mayAdd } = situation
+  const target = targetOf(situation)
   const isHeld = target.length > 0 && target.every((peer) => standing(peer).holds)
   const unnamed = target.filter((peer) => !named.includes(peer))
-  if (!sees) return { target, toAdd: unnamed.filter((peer) => preferred.includes(peer)), toRemove: [], isHeld }
+  if (!sees)
+    return { target, toAdd: unnamed.filter((peer) => mayAdd || preferred.includes(peer)), toRemove: [], isHeld }
   const extra = named.filter((peer) => !target.includes(peer))
   return {
     target,
@@ -60,6 +64,22 @@ export function planPin({ named, copies, walk, preferred = [], standing, sees }:
     toRemove: extra.filter((peer) => standing(peer).full || (target.length > 0 && (isHeld || standing(peer).left))),
     isHeld,
   }
+}
+
+function targetOf({ named, copies, walk, preferred = [], standing }: Situation): PeerId[] {
+  const able = walk.filter(({ peer }) => canHold(standing(peer)))
+  // What went to others while a member slept stays there when it wakes, unless that member adds a zone.
+  const holding = able.filter(({ peer }) => named.includes(peer))
+  const isPassedOver = ({ peer, zone, sleeps }: Candidate): boolean =>
+    sleeps === true && !named.includes(peer) && !preferred.includes(peer) && holding.some((one) => one.zone === zone)
+  const chosen = chooseHolders(holding.length < copies ? able : able.filter((one) => !isPassedOver(one)), copies)
+  const target = [...chosen, ...preferred.filter((peer) => !chosen.includes(peer) && canHold(standing(peer)))]
+  // New content does not stay on one machine until another wakes.
+  const missing = Math.min(2, copies) - target.filter((peer) => !standing(peer).lags).length
+  if (missing <= 0) return target
+  const spare = able.filter(({ peer }) => !target.includes(peer) && !standing(peer).lags)
+  const namedFirst = spare.toSorted((a, b) => Number(named.includes(b.peer)) - Number(named.includes(a.peer)))
+  return [...target, ...namedFirst.slice(0, missing).map(({ peer }) => peer)]
 }
 
 export interface OnRing extends Omit<Situation, 'walk'> {

@@ -3,7 +3,7 @@
 // needed, and never one that was.
 import { decode, encode } from '@ipld/dag-cbor'
 import type { Clock } from '../base/clock.ts'
-import { type Member, sleepersOf } from '../core/member.ts'
+import { type Member, sleepersOf, votersOf } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership, Table } from '../core/ports.ts'
 import { times } from '../core/times.ts'
@@ -23,6 +23,11 @@ interface PresenceDeps {
 /** A member that is away for longer is replaced. */
 type Graces = Pick<PinsSettings, 'graceMs' | 'sleepMs'>
 
+interface Count {
+  readonly joined: number
+  readonly seen: number
+}
+
 export class Presence {
   readonly #membership: Membership
   readonly #table: Table
@@ -34,7 +39,10 @@ export class Presence {
   readonly #openedAtMs: number
   /** Monotonic times of the first and the last request in a row that a member did not answer. */
   readonly #unresponsive = new Map<PeerId, { sinceMs: number; lastMs: number }>()
-  #counted = { joined: 0, seen: 0 }
+  #counted: Count = { joined: 0, seen: 0 }
+  #votes: Count = this.#counted
+  /** Monotonic time since when another member has been seen. */
+  #companySinceMs: number | undefined
   /** Monotonic time since when a member has been here. */
   #hereSince = new Map<PeerId, number>()
 
@@ -51,7 +59,11 @@ export class Presence {
 
   /** Notes who has gone and who is back, and counts. */
   async update(): Promise<void> {
-    this.#counted = this.#count()
+    const joined = this.#membership.members().filter(({ state }) => state === 'joined')
+    this.#counted = this.#count(joined)
+    this.#votes = this.#count(this.#voters())
+    const hasCompany = joined.some((member) => member.peer !== this.#membership.self && this.#isSeen(member))
+    this.#companySinceMs = hasCompany ? (this.#companySinceMs ?? this.#clock.monotonicMs()) : undefined
     const here = this.#membership.members().filter((member) => this.isHere(member))
     this.#hereSince = new Map(here.map(({ peer }) => [peer, this.#hereSince.get(peer) ?? this.#clock.monotonicMs()]))
     const nowMs = Math.max(0, Math.round(this.#clock.nowMs()))
@@ -147,14 +159,36 @@ export class Presence {
   }
 
   /** Members in the ring, and how many of them are seen, as of the last update. */
-  get counted(): { readonly joined: number; readonly seen: number } {
+  get counted(): Count {
     return this.#counted
   }
 
-  /** True while more than half of the members are seen: who sees fewer may be the one that is cut off. */
+  /** The same for those that vote. */
+  get votes(): Count {
+    return this.#votes
+  }
+
+  /** True while more than half of the voters are seen: who sees fewer may be the one that is cut off. */
   get seesMost(): boolean {
-    const { joined, seen } = this.#counted
+    const { joined, seen } = this.#votes
     return 2 * seen > joined
+  }
+
+  /**
+   * True if sleepers have waited long enough for the absent voters, and make copies without them. One that has only just met another
+   * member may be about to meet a voter too.
+   */
+  get mayAdd(): boolean {
+    if (this.seesMost || sleepersOf(this.#membership.view()).size === 0) return false
+    const companyMs = this.#clock.monotonicMs() - (this.#companySinceMs ?? Number.POSITIVE_INFINITY)
+    return (
+      companyMs >= times.membersSeenMs && this.#voters().every(({ peer }) => this.seesPeer(peer) || this.isGone(peer))
+    )
+  }
+
+  /** This machine has slept, and knows nothing about the others' time in between. */
+  woke(): void {
+    this.#companySinceMs = undefined
   }
 
   /** True if a member has left, or has been here for long enough to deliver what it wrote while it was cut off. */
@@ -163,8 +197,12 @@ export class Presence {
     return this.hasLeft(peer) || hereMs >= times.pinsConfirmedMs
   }
 
-  #count(): { joined: number; seen: number } {
-    const joined = this.#membership.members().filter(({ state }) => state === 'joined')
+  #voters(): Member[] {
+    const voters = new Set(votersOf(this.#membership.view().members).map(({ peer }) => peer))
+    return this.#membership.members().filter(({ peer }) => voters.has(peer))
+  }
+
+  #count(joined: Member[]): Count {
     const among = (some: Member[]) => ({ joined: some.length, seen: some.filter((one) => this.#isSeen(one)).length })
     const [all, standby] = [among(joined), among(joined.filter(({ peer }) => this.#standby(peer)))]
     return 2 * all.seen <= all.joined && 2 * standby.seen > standby.joined ? standby : all

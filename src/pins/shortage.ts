@@ -5,6 +5,7 @@ import { type Abortable, withDeadline } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import { limits } from '../core/limits.ts'
+import { votersOf } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
@@ -99,7 +100,9 @@ export async function waitingAnywhere(
   const distinct = reasons.filter(({ pins }) => pins > 0)
   const owners = membership.view().members.filter(({ capacity }) => capacity > 0)
   const away = owners.filter(({ peer }) => !presence.seesPeer(peer)).length
-  const isPartial = away > 0 && away >= Math.min(deps.driver.copies, owners.length)
+  // Every record has an owner among the voters.
+  const isVoterAway = votersOf(owners).some(({ peer }) => !presence.seesPeer(peer))
+  const isPartial = isVoterAway && away >= Math.min(deps.driver.copies, owners.length)
   return {
     pins: pins + counted.size,
     reasons: distinct,

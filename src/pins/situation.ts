@@ -27,7 +27,8 @@ export function planFor(deps: SituationDeps, driven: DrivenPin, isOptimistic: bo
   const view = membership.view()
   const gaveAway = offloadersOf(pin)
   const standing = (peer: PeerId): Standing => standingOf(deps, driven, peer, isOptimistic)
-  const situation = { named: pin.holders, copies: copiesOf(pin), standing, sees: presence.seesMost }
+  const { seesMost: sees, mayAdd } = presence
+  const situation = { named: pin.holders, copies: copiesOf(pin), standing, sees, mayAdd }
   if (!pin.group) {
     const candidates = (most: number) => walkOfPin(view, key, pin, most)
     return planOnRing({ ...situation, candidates, gaveAway })
@@ -106,7 +107,10 @@ function standingOf(
   const mayHaveCopy = isNamed && (!group || proven?.includes(peer) || isConfirmed(driven, peer, nowMs))
   // Holders of a damaged group take turns at the last free space, and each has some of it.
   const mayHavePart = group !== undefined && !others && !group.placement.excluded.includes(peer)
+  const isBehind = !mayHaveCopy && presence.isAwayForLong(peer)
+  const lags = isBehind && presence.sleeps(peer) && (isNamed || group?.placement.preferred.includes(peer) === true)
   return {
+    lags,
     holds: isConfirmed(driven, peer, nowMs) && presence.seesPeer(peer),
     gone: presence.isGone(peer),
     left: presence.hasLeft(peer),
@@ -115,6 +119,6 @@ function standingOf(
       (answer !== undefined && isUnfit(answer, nowMs, { isOptimistic, others })) ||
       presence.isUnresponsive(peer, { hasCopy: isNamed }) ||
       // Who may have a copy is waited for for long; for a new one others are there.
-      (!mayHaveCopy && presence.isAwayForLong(peer)),
+      (isBehind && !lags),
   }
 }

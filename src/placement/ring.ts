@@ -3,10 +3,10 @@
 // nodes (Karger and others 1997) on fixed partitions, over zones.
 import { Lru } from '../base/lru.ts'
 import { limits, partitionCount } from '../core/limits.ts'
-import { epochOf, type RingMember, type View } from '../core/member.ts'
+import { epochOf, type RingMember, type View, votersOf } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import { tokensOf } from './tokens.ts'
-import { orderTokens, ownerRows, type TokenOrder } from './walk.ts'
+import { orderTokens, ownerRows, putFirst, type TokenOrder } from './walk.ts'
 
 /** A partition whose owners change, with those that are new to it and those that no longer own it, in ring order. */
 export interface Move {
@@ -43,6 +43,8 @@ export function ringOf(view: View): Ring {
 export class Ring {
   readonly #peers: readonly PeerId[]
   readonly #tokenOrder: TokenOrder
+  /** If some members sleep: for every partition, the index of the member that stays on and is its first owner. */
+  readonly #anchors: Uint16Array | undefined
   /** Of every partition the first `#width` owners, as indices of `#peers`; grown when more are asked for. */
   #rows: Uint16Array = new Uint16Array()
   #width = 0
@@ -56,6 +58,11 @@ export class Ring {
       Uint16Array.from(holders, ({ zone }) => zoneIndices.get(zone)!),
       holders.map(tokensOf),
     )
+    const staying = votersOf(holders)
+    if (staying.length === holders.length) return
+    const indices = staying.map((member) => holders.indexOf(member))
+    const among = orderTokens(new Uint16Array(staying.length), staying.map(tokensOf))
+    this.#anchors = ownerRows(among, 1).map((at) => indices[at]!)
   }
 
   /** The owners of a partition, primary first: n distinct members, or all that hold anything if there are fewer. */
@@ -89,6 +96,10 @@ export class Ring {
     if (count <= this.#width) return
     this.#width = Math.min(2 ** Math.ceil(Math.log2(count)), this.#peers.length)
     this.#rows = ownerRows(this.#tokenOrder, this.#width)
+    for (const [partition, anchor] of this.#anchors?.entries() ?? []) {
+      const from = partition * this.#width
+      putFirst(this.#rows.subarray(from, from + this.#width), anchor, this.#tokenOrder.zones)
+    }
   }
 }
 

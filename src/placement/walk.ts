@@ -91,6 +91,24 @@ export function ownerRows({ zones, zoneCount, ring, starts }: TokenOrder, width:
   return rows
 }
 
+/**
+ * Makes `member` the first owner of a row. It takes its zone's first place and the rest of that zone move back by one, so zones stay
+ * as even as they were, and fewer owners are still the beginning of more.
+ */
+export function putFirst(row: Uint16Array, member: number, zones: Uint16Array): void {
+  let displaced = member
+  for (let at = 0; at < row.length; at++) {
+    const owner = row[at]!
+    if (zones[owner] !== zones[member]) continue
+    row[at] = displaced
+    displaced = owner
+    if (owner === member) break
+  }
+  const place = row.indexOf(member)
+  row.copyWithin(1, 0, place === -1 ? row.length - 1 : place)
+  row[0] = member
+}
+
 // Linked lists of small numbers: each is alone until it is brought to the front of the list that begins with `head`.
 class Order {
   readonly next: Uint16Array

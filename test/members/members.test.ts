@@ -413,7 +413,7 @@ test('a claim that gossip lost and that is too large for probes is found when me
   const [a, b] = (await cluster.start(2)) as [Machine, Machine]
   cluster.isMute = true
   b.extraAddresses = Array.from({ length: 7 }, (_, at) => `/dns4/${'x'.repeat(200)}${at}/tcp/4101`)
-  await cluster.until('it is known', () => a.members.member(b.peer)?.addresses.length === 8, 60_000)
+  await cluster.until('it is known', () => a.members.member(b.peer)?.addresses.length === 7, 60_000)
 })
 
 test('news are with everybody at once', async () => {

@@ -65,6 +65,8 @@ function reported(scene: Scene) {
     isGone: (peer: PeerId) => away.get(peer) === 0,
     goneInMs: (peer: PeerId) => away.get(peer),
     counted: { joined: 5, seen: 2 },
+    votes: { joined: 5, seen: 2 },
+    sleeps: () => false,
     seesMost,
   }
   return reportOn({ driver, presence } as unknown as Pick<ReportDeps, 'driver' | 'presence'>, 'pin/one')

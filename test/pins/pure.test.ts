@@ -405,7 +405,7 @@ test('the time of the cluster is that of its middle clock', () => {
 })
 
 test('a driver forgets a pin whose record has gone to others', () => {
-  const presence = { counted: {}, seesMost: true }
+  const presence = { votes: {}, seesMost: true }
   const driver = new DriverWorker({ presence } as DriverDeps, { copies: 3 })
   const key = pinKey(block)
   const value = encodePin({ cid, sizeBytes: 5, wishes: [], ended: [], holders: [] })
@@ -450,7 +450,7 @@ test('a pin is not told to be held by enough while one of those that shall hold 
   const pin: Pin = { cid: cid.toString(), sizeBytes: 1, wishes: [wish], ended: [], holders: ['B' as PeerId] }
   const driven = newDriven('pin/one', { pin, context: '', isSplit: false })
   const plan = { target: ['A', 'B'] as PeerId[], toRemove: [], isHeld: true }
-  const presence = { seesPeer: () => true, isUnresponsive: () => false, counted: {} } as unknown as Presence
+  const presence = { seesPeer: () => true, isUnresponsive: () => false, counted: {}, votes: {} } as unknown as Presence
   const enough = (toAdd: string[]) => {
     const driver = { get: () => driven, drives: () => true, plan: () => ({ ...plan, toAdd }), largestRoom: 1 }
     const parts = { driver: { ...driver, possibleFor: () => 2 } as unknown as DriverWorker, presence }

@@ -278,3 +278,29 @@ test('a ring is worked out once', () => {
   const members = equalMembers(3, 1, seededRandom(8))
   assert.equal(ringOf(viewOf(members)), ringOf(viewOf(members.toReversed())))
 })
+
+test('a member that stays on is the first owner of everything, and zones stay as even as without sleepers', () => {
+  const random = seededRandom(40)
+  for (let round = 0; round < 12; round++) {
+    const plain = equalMembers(2 + (round % 6), 1 + (round % 3), random)
+    const members = plain.map((one, at) =>
+      at === 0 || (at > 1 && random.unit() < 0.3) ? one : { ...one, sleeps: true },
+    )
+    const [before, view] = [viewOf(plain), viewOf(members)]
+    const zones = zonesOf(view)
+    const spread = (owners) =>
+      [...Map.groupBy(owners, (peer) => zones.get(peer)).values()].map(({ length }) => length).sort()
+    assert.notEqual(view.epoch, before.epoch)
+    for (let partition = round; partition < partitionCount; partition += 97) {
+      // Fewer are asked for first, so that the rows are computed at several widths.
+      const lists = members.map((_, at) => ringOf(view).owners(partition, at + 1))
+      assert.ok(!members.find(({ peer }) => peer === lists[0][0]).sleeps)
+      assert.equal(new Set(lists.at(-1)).size, members.length)
+      for (const owners of lists) {
+        assert.deepEqual(owners, lists.at(-1).slice(0, owners.length))
+        assert.deepEqual(spread(owners), spread(ringOf(before).owners(partition, owners.length)))
+      }
+    }
+    assert.equal(viewOf(plain.map((one) => ({ ...one, sleeps: true }))).epoch, before.epoch)
+  }
+})
