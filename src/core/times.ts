@@ -124,6 +124,8 @@ export const times = {
   neighboursRefreshMs: 300_000,
   /** First wait before a lost peer is dialed again; doubled each time. */
   redialFirstMs: 1_000,
+  /** How often the local network is asked for peers. */
+  mdnsEveryMs: 10_000,
   /** Longest wait before a lost peer is dialed again: a machine that comes back is met within a minute. */
   redialMostMs: 60_000,
   /** What libp2p writes is made durable together after this long; a crash loses no more. */

@@ -112,7 +112,7 @@ export const configKeys: KeyDocs = {
     },
   },
   listen: {
-    fallback: ['/ip4/0.0.0.0/tcp/4101'],
+    fallback: ['/ip4/0.0.0.0/tcp/4101', '/ip6/::/tcp/4101'],
     explain:
       'multiaddrs to listen on for other peers; port 0 takes a free one; /p2p-circuit alone: none, others come through relays',
     parse: (value) => textList(value).filter((address) => address !== '/p2p-circuit'),
@@ -219,7 +219,8 @@ export const configKeys: KeyDocs = {
   announce: {
     atOnce: true,
     fallback: [],
-    explain: 'multiaddrs to tell other peers instead of those that were found, such as /dns4/home.example/tcp/4101',
+    explain:
+      'multiaddrs to tell other peers before those that it listens on (in the open network: instead), such as /dns4/home.example/tcp/4101',
     parse: textList,
   },
   'relay.rate': {

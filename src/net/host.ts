@@ -28,10 +28,12 @@ import { GossipBroadcast } from './gossip/broadcast.ts'
 import { reopenGossipStreams } from './gossip/reopen-streams.ts'
 import { peerIdOf } from './identity.ts'
 import { TableDatastore } from './libp2p/datastore.ts'
-import { createNode } from './libp2p/node.ts'
+import { createNode, type Node } from './libp2p/node.ts'
+import { LocalDiscovery, servicesOf } from './local-discovery.ts'
 import { Libp2pNetwork } from './network.ts'
 import { libp2pPeerId, plainPeerId, remotePeerOf } from './peer-id.ts'
 import { startPunching } from './punch/puncher.ts'
+import { announcedAddresses } from './reach/announced-addresses.ts'
 import { keepReachable, type Reachable, type ReachOptions } from './reach/keep-reachable.ts'
 import type { Reach } from './reach/verdict.ts'
 import type { RelayStatus } from './relay/server.ts'
@@ -132,7 +134,8 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
   const signer = new Ed25519Signer(options.identity)
   const created = await createNode({ ...deps, datastore, signer }, { ...options, keyring })
   const { node, gossip, dhts, ownCopy } = created
-  const network = new Libp2pNetwork({ node, ownCopy, clock, log })
+  const listening = (): Multiaddr[] => created.components.transportManager.getAddrs()
+  const network = new Libp2pNetwork({ node, ownCopy, clock, log, ...(keyring && { listening }) })
   const dht = new Libp2pDht({ node, network, networks: dhts, datastore, clock, log })
   scope.defer(() => stopNode(node, clock, log))
   await startPunching({ ...created, clock, log }, scope)
@@ -149,7 +152,7 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
     { ...(options.relay ?? { alwaysRelay: false, relayRate: 0 }), private: keyring !== undefined },
     scope,
   )
-  const autoDialer = startAutoDialer({ ...deps, node, network }, options, scope)
+  const autoDialer = startAutoDialer({ ...deps, node, network, ownCopy, keyring, listening }, options, scope)
   const protectedPeers = () =>
     new Set([...autoDialer.bootstrapPeers(), ...reachable.relayPeers(), ...(keyring?.provenPeers() ?? [])])
   limitConnections(
@@ -269,11 +272,27 @@ function closeOthers(node: Libp2p, kept: ReadonlySet<PeerId>): void {
       connection.abort(new NetError('OTHER_NETWORK', 'this peer was shut out of the cluster'))
 }
 
-function startAutoDialer(
-  deps: HostDeps & { node: Libp2p; network: Network },
-  options: HostOptions,
-  scope: Scope,
-): AutoDialer {
+interface LocalParts extends Pick<Node, 'node' | 'ownCopy'> {
+  network: Network
+  keyring: Keyring | undefined
+  listening(): Multiaddr[]
+}
+
+function startLocalDiscovery(deps: HostDeps & LocalParts, onPeer: (info: PeerInfo) => void, scope: Scope): void {
+  const { network, ownCopy, keyring, listening } = deps
+  const discovery = new LocalDiscovery({
+    ...deps,
+    services: () => servicesOf(keyring?.keyIds()),
+    addresses: () => announcedAddresses({ listening: listening() }, network.self).map(String),
+    onFound(info) {
+      if (info.peer === network.self) ownCopy.suspect(dialableAddresses(info.peer, info.addresses))
+      else if (!network.connected().some(({ peer }) => peer === info.peer)) onPeer(info)
+    },
+  })
+  runWorkers(scope, deps, [scope.use(discovery)])
+}
+
+function startAutoDialer(deps: HostDeps & LocalParts, options: HostOptions, scope: Scope): AutoDialer {
   const { node, network, clock, random, log } = deps
   const isPrivate = options.network.kind === 'private'
   const onOtherNetwork = (peer: PeerId) => void node.peerStore.delete(libp2pPeerId(peer)).catch(() => {})
@@ -288,6 +307,7 @@ function startAutoDialer(
   const found = (id: { toString(): string }, addresses: string[]) => {
     if (autoDialer.found({ peer: plainPeerId(id), addresses })) loop.wake()
   }
+  if (options.mdns) startLocalDiscovery(deps, (info) => autoDialer.moved(info) && loop.wake(), scope)
   node.addEventListener('peer:discovery', ({ detail }) => {
     // A dial that failed makes an entry in the peer store, and libp2p calls that a discovery.
     if (detail.multiaddrs.length > 0) found(detail.id, detail.multiaddrs.map(bareAddress))

@@ -56,6 +56,11 @@ export function shareNetwork(networks: readonly string[], a: string, b: string):
   })
 }
 
+/** True for two IPv6 addresses with the same first 64 bits. */
+export function isSameIpv6Network(a: string, b: string): boolean {
+  return familyOf(a) === 'ipv6' && familyOf(b) === 'ipv6' && new IpNetworks([`${a}/64`]).has(b)
+}
+
 // To ask `isIPv6` has V8 compile large regular expressions, which takes longer than all else here.
 function familyOf(ip: string): 'ipv4' | 'ipv6' {
   return ip.includes(':') ? 'ipv6' : 'ipv4'

@@ -25,6 +25,7 @@ import { dialFailure } from './failures.ts'
 import { optimistic } from './libp2p/optimistic-negotiation.ts'
 import type { OwnCopy } from './own-copy.ts'
 import { libp2pPeerId, plainPeerId, remotePeerOf } from './peer-id.ts'
+import { announcedAddresses } from './reach/announced-addresses.ts'
 
 /** What a peer says of itself. */
 interface Identity {
@@ -41,6 +42,7 @@ export class Libp2pNetwork implements Network {
   readonly self: PeerId
   readonly #node: Libp2p
   readonly #ownCopy: Pick<OwnCopy, 'ask'> | undefined
+  readonly #listening: (() => Multiaddr[]) | undefined
   readonly #clock: Clock
   readonly #log: Log
   readonly #listeners: Listeners<PeerEvent>
@@ -49,7 +51,15 @@ export class Libp2pNetwork implements Network {
   readonly #identified = new Map<PeerId, Identity>()
   readonly #useful = new WeakSet<Connection>()
 
-  constructor(deps: { node: Libp2p; ownCopy?: Pick<OwnCopy, 'ask'>; clock: Clock; log: Log }) {
+  /** `listening`: for a private cluster, whose members are told these addresses whatever else is announced. */
+  constructor(deps: {
+    node: Libp2p
+    ownCopy?: Pick<OwnCopy, 'ask'>
+    listening?: () => Multiaddr[]
+    clock: Clock
+    log: Log
+  }) {
+    this.#listening = deps.listening
     this.#node = deps.node
     this.#ownCopy = deps.ownCopy
     this.#clock = deps.clock
@@ -64,7 +74,10 @@ export class Libp2pNetwork implements Network {
   }
 
   addresses(): string[] {
-    return this.#node.getMultiaddrs().map((address) => address.toString())
+    return announcedAddresses(
+      { believed: this.#node.getMultiaddrs(), listening: this.#listening?.() ?? [] },
+      this.self,
+    ).map(String)
   }
 
   connected(): Connected[] {

@@ -50,7 +50,8 @@ export function placesOfInvite(
   { hub = false }: { hub?: boolean } = {},
 ): string | undefined {
   const all = addresses.map(parseAddress)
-  if (all.some((address) => !isLocalAddress(address))) return undefined
+  // Home routers block what comes in over IPv6, and not every network has it.
+  if (all.some((address) => !isLocalAddress(address) && !`${address}`.startsWith('/ip6/'))) return undefined
   if (hub)
     return "a hub elsewhere cannot reach this machine by itself: when it runs, connect to it from here, once, with 'potluck connect' and the address that its 'potluck start' shows"
   const port = all.flatMap((address) => tcpEndpoint(address)?.port ?? [])[0] ?? 4101

@@ -37,7 +37,7 @@ export const registerStart: Register = (parent) =>
     summary: 'run a peer in the foreground; the first start creates the home directory and saves its flags as settings',
     flags: [
       ['--open', 'also open the web page in a browser; if a peer is running already, only open its page'],
-      ['--listen <multiaddr...>', 'addresses to listen on for peers (default /ip4/0.0.0.0/tcp/4101)'],
+      ['--listen <multiaddr...>', 'addresses to listen on for peers (default: port 4101 on IPv4 and IPv6)'],
       ['--api <host:port>', 'HTTP API address, loopback only (default 127.0.0.1:5101); port 0 picks a free port'],
       ['--api-published', "in a container: allow the API port to be published on the host's 127.0.0.1"],
       ['--gateway <host:port>', 'HTTP gateway address (default 127.0.0.1:8101); port 0 picks a free port'],

@@ -61,6 +61,15 @@ export class AutoDialer implements Worker {
     return true
   }
 
+  /** A peer has just said where it listens. True if that is news, and it is dialed there without a backoff. */
+  moved(info: PeerInfo): boolean {
+    const target = this.#targets.get(info.peer)
+    if (!target) return this.found(info)
+    if (typeof target.dial === 'string' || target.dial.addresses.join() === info.addresses.join()) return false
+    Object.assign(target, { dial: info, failures: 0, dueMs: 0 })
+    return true
+  }
+
   /** The last connection to a peer has closed: it is dialed again after a backoff. */
   disconnected(peer: PeerId): void {
     this.found({ peer, addresses: [] })

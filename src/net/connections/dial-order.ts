@@ -45,7 +45,7 @@ export class DialOrder {
     if (relay !== undefined && !isConnected && this.#hasFailed(text.split('/p2p-circuit')[0]!)) return 6
     if (relay !== undefined) return isConnected ? 3 : 4
     const ip = ipOfAddress(address)
-    if (ip === undefined || !isLocalIp(ip)) return 1
+    if (ip === undefined || !isLocalIp(ip)) return ip?.includes(':') ? 1.5 : 1
     if (isLoopbackAddress(address)) return 2
     return this.#ownNetworks().has(ip) ? 0 : 5
   }

@@ -3,7 +3,6 @@ import { gossipsub } from '@libp2p/gossipsub'
 import { type Identify, identify, identifyPush } from '@libp2p/identify'
 import type { Connection, Libp2p } from '@libp2p/interface'
 import { type KadDHTInit, kadDHT, passthroughMapper } from '@libp2p/kad-dht'
-import { mdns } from '@libp2p/mdns'
 import { ping } from '@libp2p/ping'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p, type Libp2pInit } from 'libp2p'
@@ -38,8 +37,7 @@ export interface NodeOptions {
   identity: Uint8Array
   listen: string[]
   /** Of a private network; undefined in the open one. */
-  keyring: Pick<Keyring, 'keyId' | 'isStorage' | 'attach' | 'apply'> | undefined
-  mdns: boolean
+  keyring: Pick<Keyring, 'isStorage' | 'attach' | 'apply'> | undefined
   /** Whether to ask a router to map a port. */
   upnp?: boolean | undefined
   /** Multiaddrs to tell others instead of those that were found; none if empty. */
@@ -71,7 +69,7 @@ export async function createNode(
   deps: { datastore: TableDatastore; signer: Signer; clock: Clock; random: Random; log: Log },
   options: NodeOptions,
 ): Promise<Node> {
-  const { identity, listen, keyring, mdns: findByMdns, upnp = false, announce = [], version = 'unreleased' } = options
+  const { identity, listen, keyring, upnp = false, announce = [], version = 'unreleased' } = options
   const { datastore } = deps
   const kads = keyring ? privateKads.map((kad) => ({ ...kad, clientMode: keyring.isStorage })) : openKads
   const door = new Door(deps, identity)
@@ -103,7 +101,6 @@ export async function createNode(
     // An address counts from when it was first seen and is not renewed, so by default a server of the DHT forgets the
     // addresses of a provider after an hour, though it is connected. The datastore bounds what is kept instead.
     peerStore: { maxAddressAge: Number.POSITIVE_INFINITY, maxPeerAge: Number.POSITIVE_INFINITY },
-    peerDiscovery: findByMdns ? [mdnsOf(keyring?.keyId, ownCopy)] : [],
     services: servicesOf(kads, deps, { upnp }),
   })
   keyring?.apply()
@@ -150,18 +147,6 @@ function servicesOf(
     gossip: gossipsub(gossipOptions),
     ...(upnp && { portMapping: portMapping(deps) }),
     ...Object.fromEntries(kads.map((init) => [init.protocol, kadDHT(withIpns(init, deps))])),
-  }
-}
-
-// libp2p drops what is said of a peer's own identity.
-function mdnsOf(keyId: string | undefined, ownCopy: OwnCopy): NonNullable<Libp2pInit['peerDiscovery']>[number] {
-  const make = mdns(keyId === undefined ? {} : { serviceTag: `_potluck-${keyId}._udp.local` })
-  return (components) => {
-    const discovery = make(components)
-    discovery.addEventListener('peer', ({ detail: { id, multiaddrs } }) => {
-      if (id.equals(components.peerId)) ownCopy.suspect(multiaddrs)
-    })
-    return discovery
   }
 }
 

@@ -1,7 +1,8 @@
 // Puts together the addresses that this peer announces, in the order in which others dial them: direct ones that work from
-// anywhere, those of its own network, then its relays.
+// anywhere, those of its own network, IPv6, which home routers mostly block, then its relays.
 import type { Multiaddr } from '@multiformats/multiaddr'
-import { isLocalAddress } from '../addresses.ts'
+import { ipOfAddress, isLocalAddress, tcpEndpoint } from '../addresses.ts'
+import { isSameIpv6Network } from '../ip.ts'
 
 export interface AnnouncedParts {
   /** What libp2p would announce, which is without unverified addresses. With `/p2p/` tail. */
@@ -16,7 +17,7 @@ export interface AnnouncedParts {
 
 /** Each address once, with the `/p2p/` tail of this peer. */
 export function announcedAddresses(
-  { believed, listening, confirmed, relayed }: AnnouncedParts,
+  { believed = [], listening = [], confirmed = [], relayed = [] }: Partial<AnnouncedParts>,
   self: string,
 ): Multiaddr[] {
   const found = new Map<string, Multiaddr>()
@@ -26,13 +27,22 @@ export function announcedAddresses(
     found.set(whole.toString(), whole)
   }
   const direct = [...found.values()].filter((address) => !isRelayed(address))
+  const { ipv6 = [], other = [] } = Object.groupBy(direct, (one) =>
+    ipOfAddress(one)?.includes(':') ? 'ipv6' : 'other',
+  )
   return [
-    ...direct.filter((address) => !isLocalAddress(address)),
-    ...direct.filter(isLocalAddress),
+    ...other.filter((address) => !isLocalAddress(address)),
+    ...other.filter(isLocalAddress),
+    // An interface has many temporary addresses in one network, which would crowd the relays out of invites and claims.
+    ...ipv6.filter((address, at) => !ipv6.slice(0, at).some((before) => isAlias(before, address))),
     ...[...found.values()].filter(isRelayed),
   ]
 }
 
 function isRelayed(address: Multiaddr): boolean {
   return address.getComponents().some(({ name }) => name === 'p2p-circuit')
+}
+
+function isAlias(a: Multiaddr, b: Multiaddr): boolean {
+  return tcpEndpoint(a)?.port === tcpEndpoint(b)?.port && isSameIpv6Network(ipOfAddress(a)!, ipOfAddress(b)!)
 }

@@ -14,6 +14,7 @@ import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
 import { ipOfAddress, isLocalAddress } from '../addresses.ts'
+import { isSameIpv6Network } from '../ip.ts'
 import { remotePeerOf } from '../peer-id.ts'
 import type { DialBackAnswer } from './dial-back.ts'
 import { confirmedAddresses, type DialBackResult, type Verdict, verdictOf } from './verdict.ts'
@@ -137,7 +138,13 @@ export class Reachability implements Worker {
     const peer = remotePeerOf(connection)
     try {
       const ask = (each: AbortSignal) => this.#deps.ask(connection, addresses, each)
-      const { observed, worked, nowMs } = await withDeadline(clock, times.dialBackMs, `asking ${peer}`, ask, { signal })
+      const {
+        observed: seen,
+        worked,
+        nowMs,
+      } = await withDeadline(clock, times.dialBackMs, `asking ${peer}`, ask, { signal })
+      // A neighbour sees a public IPv6 address too, and knows nothing about the router's firewall.
+      const observed = isSameIpv6Network(seen, ipOfAddress(connection.remoteAddr) ?? '') ? 'fe80::' : seen
       const before = this.#answers.get(peer)
       const failures = worked.length > 0 ? 0 : (before?.failures ?? 0) + 1
       const waitMs = failures === 0 ? times.reachEveryMs : againMs(failures)

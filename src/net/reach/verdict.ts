@@ -28,7 +28,7 @@ export interface DialBackResult {
 export type Verdict = 'dialable' | 'undialable' | 'unknown'
 
 /**
- * Whether this peer can be dialed. One success from a public network is enough. Otherwise one is needed for every IP address
+ * Whether this peer can be dialed. One success from a public IPv4 network is enough. Otherwise one is needed for every IP address
  * at which peers saw this one: neighbours do not know what a router lets in. If some that saw the same address failed, that is
  * their own problem. Strangers may lie, so most of them must agree.
  */
@@ -41,7 +41,7 @@ export function verdictOf(
   if (strangers)
     return 2 * results.filter(({ worked }) => worked.length > 0).length > results.length ? 'dialable' : 'undialable'
   const reached = new Set(results.filter(({ worked }) => worked.length > 0).map(({ observed }) => observed))
-  if ([...reached].some((ip) => !isLocalIp(ip))) return 'dialable'
+  if ([...reached].some((ip) => !isLocalIp(ip) && !ip.includes(':'))) return 'dialable'
   return results.every(({ observed }) => reached.has(observed)) ? 'dialable' : 'undialable'
 }
 

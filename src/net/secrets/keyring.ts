@@ -50,9 +50,9 @@ export class Keyring implements Admission {
     return this.secrets.current.kind === 'storage'
   }
 
-  /** Tells the current secret from others. */
-  get keyId(): string {
-    return this.#valid.current.keys.keyId
+  /** What tells apart the secrets that connect now. */
+  keyIds(): string[] {
+    return this.#valid.list().map(({ keys }) => keys.keyId)
   }
 
   /** What libp2p is given; the other encrypters follow with `apply`, once there is an upgrader. */

@@ -31,6 +31,8 @@ export interface Place {
   isolate(isolated: boolean): Promise<void>
   /** Nothing leaves or reaches the place any more, and nobody is told. */
   cut(): Promise<void>
+  /** Gives its interface this address, such as `fd00::2/64`, in place of all others. */
+  renumber(address: string): Promise<void>
   /** Limits what leaves the place, in megabits per second. */
   slow(rateMbit: number): Promise<void>
   /** Starts Node.js there. It is killed when the laboratory closes. */
@@ -163,6 +165,11 @@ export class Lab implements AsyncDisposable {
       isolate: (isolated) =>
         nft(this.#internet, `${isolated ? 'add' : 'delete'} element bridge segment isolated { "to${number}" }`),
       cut: () => ip(namespace, ['link set wan down']),
+      renumber: (to) =>
+        ip(namespace, [
+          'address flush dev wan scope global',
+          `address add ${to} dev wan${to.includes(':') ? ' nodad' : ''}`,
+        ]),
       slow: async (rateMbit) => {
         const limit = ['rate', `${rateMbit}mbit`, 'burst', '64kb', 'latency', '100ms']
         await run('ip', ['netns', 'exec', namespace, 'tc', 'qdisc', 'add', 'dev', 'wan', 'root', 'tbf', ...limit])

@@ -10,6 +10,7 @@ import { type CreatePeerOptions, createPeer, type Status } from '../../../src/in
 export interface LabCalls {
   peers: { asks: []; gets: { peerId: string; relayed: boolean; addresses: string[] }[] }
   connect: { asks: [address: string]; gets: unknown }
+  rotate: { asks: []; gets: unknown }
   addresses: { asks: []; gets: string[] }
   /** Stores bytes that nobody else has, and keeps them here only. */
   add: { asks: [seed: number, sizeBytes: number]; gets: string }
@@ -42,6 +43,7 @@ let gotBytes = 0
 const calls: { [Name in keyof LabCalls]: (...asks: LabCalls[Name]['asks']) => Promise<LabCalls[Name]['gets']> } = {
   peers: () => Array.fromAsync(peer.peers()),
   connect: (address) => peer.connect(address),
+  rotate: () => peer.rotate(),
   addresses: async () => ((await peer.status()) as Status).addresses ?? [],
   add: async (seed, sizeBytes) => (await peer.add(bytesOf(seed, sizeBytes), { pin: false })).cid,
   cat: async (cid) => {

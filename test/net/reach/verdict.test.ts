@@ -190,3 +190,16 @@ test('public addresses are announced first, relays last, each once and with the 
     [far, local, relayed[0]].map((address) => `${address}/p2p/${self}`),
   )
 })
+
+test('being reached over IPv6 does not excuse a failure over IPv4, and temporary addresses are told once', () => {
+  const verdict = (...results) => verdictOf(results, { listens: true, strangers: false })
+  assert.equal(verdict(yes('2001:db8::1')), 'dialable')
+  assert.equal(verdict(yes('2001:db8::1'), no('8.8.8.8')), 'undialable')
+  const self = peerIdOf(newIdentity())
+  const hosts = ['ip6/2001:db8::1', 'ip6/2001:db8::2', 'ip6/fd00::1', 'ip4/192.168.1.5']
+  const told = announcedAddresses({ listening: hosts.map((host) => multiaddr(`/${host}/tcp/1`)) }, self)
+  assert.deepEqual(
+    told.map(String),
+    [hosts[3], hosts[0], hosts[2]].map((host) => `/${host}/tcp/1/p2p/${self}`),
+  )
+})

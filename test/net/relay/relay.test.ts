@@ -261,11 +261,16 @@ function statusOf(host: Host): string {
   return host.loops.map((loop) => loop.status().status).join()
 }
 
-test('what the user announces is told instead of what was found, and places at relays with it', async () => {
+test('what the user announces is told first, and to the cluster also where it listens and its places at relays', async () => {
   await using relay = await testHost()
   const announce = ['/dns4/home.example/tcp/4101']
   await using here = await testHost({ announce })
-  assert.deepEqual(here.network.addresses(), [`${announce}/p2p/${here.network.self}`])
+  assert.deepEqual(
+    here.network.addresses().map((address) => address.split('/')[2]),
+    ['home.example', '127.0.0.1'],
+  )
+  await using open = await testHost({ announce, network: { kind: 'open' } })
+  assert.deepEqual(open.network.addresses(), [`${announce}/p2p/${open.network.self}`])
   await using there = await hidden([relay], { announce })
   await until('it has a place', () => relayed(there).length > 0)
   assert.ok(there.network.addresses()[0]?.startsWith(announce[0]!))
@@ -277,7 +282,7 @@ test('other addresses can be announced while it runs, and those that were found 
   const { self } = here.network
   const found = here.network.addresses()
   await here.change({ announce: ['/dns4/home.example/tcp/4101'], relayRate: 0 })
-  assert.deepEqual(here.network.addresses(), [`/dns4/home.example/tcp/4101/p2p/${self}`])
+  assert.deepEqual(here.network.addresses(), [`/dns4/home.example/tcp/4101/p2p/${self}`, ...found])
   // From where libp2p tells those that are connected.
   assert.deepEqual((await here.findPeer(self))?.addresses, ['/dns4/home.example/tcp/4101'])
   await assert.rejects(here.change({ announce: ['home.example:4101'], relayRate: 0 }), { code: 'ADDRESS_INVALID' })
