@@ -136,15 +136,21 @@ async function handOff(
     // What others have not noticed yet comes on top later.
     for (const each of [partitions, bytes]) each.total = Math.max(each.total, each.left())
     const done = ({ total, left }: typeof bytes) => ({ done: total - left(), total })
+    const absent = members.members().filter(({ state, liveness }) => state === 'joined' && liveness === 'dead')
+    const awaited =
+      absent.length > 0
+        ? `(may wait for ${absent.map(({ peer }) => peer).join(', ')}; wake or start them, or forget one that is lost)`
+        : undefined
     if (!records.drained()) {
-      const absent = members.members().filter(({ state, liveness }) => state === 'joined' && liveness === 'dead')
       const content = bytes.left() > 0 ? `and ${formatSize(bytes.left())} of content` : undefined
-      const note =
-        absent.length > 0
-          ? `(may wait for ${absent.map(({ peer }) => peer).join(', ')}; start or forget them)`
-          : content
-      onProgress?.({ phase: 'handing off', ...done(partitions), unit: 'partitions', note })
-    } else onProgress?.({ phase: 'copying', ...done(bytes), unit: 'bytes', note: 'to those who hold it from now on' })
+      onProgress?.({ phase: 'handing off', ...done(partitions), unit: 'partitions', note: awaited ?? content })
+    } else
+      onProgress?.({
+        phase: 'copying',
+        ...done(bytes),
+        unit: 'bytes',
+        note: awaited ?? 'to those who hold it from now on',
+      })
     await sleep(clock, times.drainPollMs, signal)
   }
 }
@@ -163,7 +169,7 @@ function findHeirs({ records, pins }: Keeping, others: readonly Member[]): boole
     'NO_HEIR',
     heirs.length === 0
       ? 'no other member gives any space, so nobody can take over what this peer keeps; to end it for good, stop it and delete its home'
-      : 'none of the members that could take over what this peer keeps is alive now; try again when one is back',
+      : `none of the members that could take over what this peer keeps is alive now; try again when ${heirs.map(({ peer }) => peer).join(' or ')} is back`,
     { retryable: heirs.length > 0 },
   )
 }

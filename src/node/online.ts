@@ -38,6 +38,7 @@ import { openObjects } from './objects.ts'
 import { offerRecovery } from './recovery.ts'
 import { announceKept, rootsOf } from './roots.ts'
 import { type Access, openClusterSecrets } from './rotate.ts'
+import { uptimeTable, uptimeWorker } from './uptime.ts'
 
 export interface OnlineDeps {
   home: Home
@@ -154,7 +155,8 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   const answer = answerTries({ fetch: fetchLate, clock })
   const linkTries = scope.use(await components.openCalls({ protocol: tryProtocol, answer }))
   const kept = announceKept(store.pins, components.announcer)
-  const housekeeping: Worker[] = [collecting, scrub, missing, deps.pieces, machines, kept, ...workers]
+  const uptime = uptimeWorker({ table: store.table(uptimeTable), clock }, () => inForce.presence === '')
+  const housekeeping: Worker[] = [collecting, scrub, missing, deps.pieces, machines, kept, uptime, ...workers]
   const loops = [...host.loops, ...components.loops, ...objectLoops, ...runWorkers(scope, deps, housekeeping)]
   const closing = scope.move()
   return {

@@ -20,6 +20,8 @@ import { realEnvironment } from '../node/environment.ts'
 import { openStore } from '../store/open.ts'
 import { followingRenames } from './folders/follow-rename.ts'
 import { LocalPeer } from './local-peer.ts'
+import { adviceOn, suggestPresence } from './presence/advice.ts'
+import { presenceFacts } from './presence/facts.ts'
 
 export interface OpenOptions extends Abortable {
   home: Home
@@ -69,6 +71,9 @@ export async function openPeer({
   if (!online) return peer
   scope.use(peer)
   await peer.goOnline()
+  const isUndecided = doing === 'start' && config.presence === '' && config.network === 'private'
+  const suggestion = isUndecided && suggestPresence(await presenceFacts(store))
+  if (suggestion) log.info(adviceOn(suggestion))
   scope.move()
   return peer
 }

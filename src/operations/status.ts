@@ -20,14 +20,13 @@ import { upgradeText } from '../pins/upgrades.ts'
 import { isPrivateId } from '../rights/statement.ts'
 import { certificateCheck } from './certificate-check.ts'
 import { diagnose, membersCheck, type OnlineFacts, outdatedSecret } from './doctor.ts'
-
 import { massChangeText } from './folders/mass-change-text.ts'
 import { massChangesOf } from './folders/snapshots.ts'
-
 import { shortagesOf } from './folders/space.ts'
-
 import { lostContent } from './lost.ts'
 import type { PageLinks } from './page-links.ts'
+import { presenceCheck } from './presence/advice.ts'
+import { presenceFacts } from './presence/facts.ts'
 import { copiesOfFolder, type FolderCopies, ill, lostCatalog, type SafetyFacts, safetyOf } from './safety.ts'
 
 interface OwnFacts extends Pick<OnlineDeps, 'store' | 'home' | 'clock'> {
@@ -226,6 +225,12 @@ export async function* checkup(
   for (const { what, mend } of await shortagesOf(online?.folders?.all() ?? [], options)) yield ill('space', what, mend)
   const certificate = await certificateCheck(config, clock.nowMs())
   if (certificate) yield certificate
+  const members = online?.components.members
+  if (members?.standing !== 'member') return
+  const isIgnored =
+    config.presence === 'sometimes' &&
+    members.view().members.some(({ peer, sleeps }) => peer === members.self && !sleeps)
+  yield presenceCheck(config.presence, { ...(await presenceFacts(store)), isIgnored })
 }
 
 async function factsOf(all: Online, store: OwnFacts['store'], options: Abortable): Promise<OnlineFacts> {

@@ -59,6 +59,7 @@ const house: Record<string, Room> = {
   net: component([
     'libp2p',
     '@libp2p/*',
+    'multicast-dns',
     '@chainsafe/*',
     '@multiformats/*',
     '@ipld/dag-cbor',
@@ -214,6 +215,8 @@ export function dependencies(
       else if (!Object.hasOwn(declared, name))
         missing.push(`${source.path}:${line}: '${name}' is not among the dependencies in package.json`)
       unused.delete(name)
+      // The published declarations refer to its types.
+      unused.delete(`@types/${name}`)
     }
   }
   return [...missing, ...[...unused].map((name) => `package.json: nothing in src imports '${name}'; remove it`)]

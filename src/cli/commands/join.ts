@@ -1,8 +1,11 @@
 // `potluck join`: joins a cluster, and says what of this machine its members can see from then on. It works with or without a
 // running peer.
+
 import type { Joined, Visible } from '../../api/cluster.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { givenSize } from '../../core/units.ts'
+import { adviceOn, suggestPresence } from '../../operations/presence/advice.ts'
+import { hasBattery } from '../../operations/presence/battery.ts'
 import { define, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { readInvite } from '../read-invite.ts'
@@ -34,6 +37,9 @@ export const registerJoin: Register = (parent) =>
         output.say(
           `this machine may now fetch up to ${givenSize(Number(capacity))} to keep for the others; 'potluck config capacity 20GB' sets another limit`,
         )
+      // A running peer of an earlier release does not have the setting.
+      if ((await peer.config()).presence === '')
+        output.say(adviceOn(suggestPresence({ hasBattery: await hasBattery() })))
     },
   })
 
