@@ -276,6 +276,7 @@ async function startPeer(name: string, home: string): Promise<DemoPeer> {
   ]
   const child = spawn(process.execPath, [potluck, '--home', home, '--json', '--quiet', 'start', ...flags], {
     stdio: ['ignore', 'pipe', 'inherit'],
+    env: { ...process.env, POTLUCK_DESKTOP: 'off' },
   })
   running.push(child)
   const ended = once(child, 'exit').then(() => {

@@ -9,6 +9,7 @@ import { serveDevices } from './http/devices/serve.ts'
 import type { LocalPeer } from './operations/local-peer.ts'
 import { openPeer } from './operations/open.ts'
 
+export type { AlertsTested, ProblemInfo, ProblemKind } from './api/alerts.ts'
 export type { Joined, MemberInfo, PeerConnection, Rotated } from './api/cluster.ts'
 export type {
   Added,
@@ -61,7 +62,9 @@ export async function createPeer({ home, log, signal, ...settings }: CreatePeerO
   const entries = Object.entries(settings).filter(([, value]) => value !== undefined)
   const flags = Object.fromEntries(entries.map(([key, value]) => [key, parseSetting(key, value, 'createPeer')]))
   for (const warning of entries.flatMap(([key, value]) => settingWarning(key, value) ?? [])) log?.warn(warning)
-  const peer = await openPeer({ home: opened, online: true, doing: 'start', flags, ...(log && { log }), signal })
+  // A program that embeds a peer has to ask for notifications.
+  const given = { flags, hasDesktop: flags['alerts.desktop'] === true, ...(log && { log }), signal }
+  const peer = await openPeer({ home: opened, online: true, doing: 'start', ...given })
   await serveDevices(peer)
   return peer
 }

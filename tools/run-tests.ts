@@ -32,7 +32,7 @@ if (files.length === 0) {
 
 // Tests start the program hundreds of times. A current bundle and the compile cache each halve the cost of a start.
 execFileSync(process.execPath, ['tools/bundle.js', '--if-stale'], { cwd: root, stdio: 'inherit' })
-const env = { NODE_COMPILE_CACHE: join(root, 'node_modules/.cache/compiled'), ...process.env }
+const env = { NODE_COMPILE_CACHE: join(root, 'node_modules/.cache/compiled'), ...process.env, POTLUCK_DESKTOP: 'off' }
 
 const defaults = [
   // Many tests wait for sockets or the disk, so one file per core would leave the cores idle. Slow ones also wait for timers.

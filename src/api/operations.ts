@@ -1,5 +1,6 @@
 // All that a peer can do, in one table. A new command is a row here, a method of the peer in src/operations/local-peer.ts, and a
 // file in src/cli/commands; the HTTP API, its description and the client of the commands come from the row.
+import { alertOperations } from './alerts.ts'
 import { serviceOperations } from './autostart.ts'
 import { clusterOperations } from './cluster.ts'
 import { contentOperations } from './content.ts'
@@ -27,6 +28,7 @@ export const operations = {
   links: linkOperations,
   overview: overviewOperations,
   service: serviceOperations,
+  alerts: alertOperations,
 }
 
 /** A peer in this process, or the client of a running one: whoever holds it need not know which. */

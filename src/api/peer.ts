@@ -1,6 +1,7 @@
 // Operations on this peer itself: how it is, what is wrong with it, and how it is set.
 import type { Abortable } from '../base/abort.ts'
 import type { PeerId } from '../core/peer.ts'
+import { problem } from './alerts.ts'
 import { addresses } from './content.ts'
 import { ui } from './devices.ts'
 import { operation, positional } from './operation.ts'
@@ -104,7 +105,8 @@ export const peerStatus = object({
   relaying: optional(relaying),
   dhtServers: optional(count()),
   membership: optional(text("description of this peer's membership")),
-  troubles: optional(list(text(), 'cluster problems that need manual action, with suggested fixes')),
+  problems: optional(list(problem, 'everything that needs attention, the most urgent first')),
+  troubles: optional(list(text(), 'the problems as sentences with suggested fixes, except one that `safety` states')),
   members: optional(count('cluster members, including this peer and excluding those that left')),
   membersAlive: optional(count()),
   records: optional(count('records that this peer keeps as an owner')),

@@ -106,7 +106,8 @@ export class Context {
     const { openPeer } = await import('../operations/open.ts')
     countBuffersAsHeap()
     try {
-      return await openPeer({ home: this.#scratch?.home ?? this.home, online: false, doing, signal: this.signal })
+      const home = this.#scratch?.home ?? this.home
+      return await openPeer({ home, online: false, doing, hasDesktop: true, signal: this.signal })
     } catch (error) {
       // It has begun to start since.
       const begun = codeOf(error) === 'ALREADY_RUNNING' ? await this.#running() : undefined

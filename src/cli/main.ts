@@ -8,6 +8,7 @@ import { leave } from '../base/leave.ts'
 import { describeError, exitCodes } from '../home/errors.ts'
 import { version } from '../home/version.ts'
 import { registerAdd } from './commands/add.ts'
+import { registerAlerts } from './commands/alerts.ts'
 import { registerBench } from './commands/bench.ts'
 import { registerCar } from './commands/car.ts'
 import { registerCluster } from './commands/cluster.ts'
@@ -64,6 +65,7 @@ export function program(): Command {
     registerCluster,
     registerMembers,
     registerStatus,
+    registerAlerts,
     registerWait,
     registerRisk,
     registerOverview,

@@ -16,6 +16,7 @@ interface Deps {
   records: FolderRecords
   membership: Membership
   machine: () => string
+  onNews?: () => void
   clock: Clock
 }
 
@@ -39,6 +40,7 @@ export class HeadPublisher implements Worker {
   readonly #turns = new Turns()
   #isClosed = false
   #told = ''
+  #noted = ''
   #toldRoot: CID | undefined
   #toldAtMs = Number.NEGATIVE_INFINITY
   /** Since when it has had something to tell that can wait. */
@@ -92,6 +94,8 @@ export class HeadPublisher implements Worker {
     // Once a day anyway: 0.2.0 forgets versions only while others say that it is as late as it believes.
     const day = Math.floor(clock.nowMs() / times.folderForgetEveryMs)
     const now = JSON.stringify([root?.toString(), files, bytes, why, trouble, replica, day])
+    if (now !== this.#noted) this.#deps.onNews?.()
+    this.#noted = now
     // What is in it is nobody's business in a cluster that does not know it.
     if (root && now !== this.#told && this.#folder.isKnown) {
       const waitMs = isUrgent ? 0 : this.#waitMs(replica.grouped ?? root)

@@ -49,6 +49,8 @@ export interface OpenFolderDeps
   /** What this machine may do with the folders; default: write. It does not change while they are open. */
   access?: 'write' | 'read' | 'none'
   headroom?: Headroom
+  /** Called when the folder has another state, or its disk has stopped or gone on. */
+  onNews?: () => void
   random: Random
   clock: Clock
   log: Log

@@ -7,6 +7,7 @@ import { isLabel } from '../core/input/names.ts'
 import { limits } from '../core/limits.ts'
 import { exactSize, parseRate, parseSize } from '../core/units.ts'
 import { isBootstrapAllowed, requireBootstrapAllowed } from './bootstrap.ts'
+import { type AlertsConfig, alertKeys } from './config-alerts.ts'
 import {
   absolutePath,
   amount,
@@ -29,7 +30,7 @@ import { dnslinksIn } from './dnslinks.ts'
 import { NodeError } from './errors.ts'
 import type { Home } from './home.ts'
 
-export interface Config extends WebConfig, PresenceConfig {
+export interface Config extends WebConfig, PresenceConfig, AlertsConfig {
   /** What people call this machine. */
   readonly name: string
   readonly listen: readonly string[]
@@ -262,6 +263,7 @@ export const configKeys: KeyDocs = {
     parse: countTo(limits.copiesMax),
   },
   ...presenceKeys,
+  ...alertKeys,
   'repair.rate': {
     atOnce: true,
     fallback: 0,

@@ -16,6 +16,7 @@ import type { StoreErrorCode } from '../store/errors.ts'
 export type NodeErrorCode =
   | 'ACCESS_DENIED'
   | 'ADD_INCOMPLETE'
+  | 'ALERT_FAILED'
   | 'ALREADY_RUNNING'
   | 'API_FAILED'
   | 'CLIENT_GONE'
@@ -271,6 +272,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   REQUESTS_FULL: [failed, 409],
   ADD_INCOMPLETE: [failed, 422],
   ALREADY_RUNNING: [failed, 409],
+  ALERT_FAILED: [failed, 500],
   API_FAILED: [failed, 500],
   CLIENT_GONE: [interrupted, 499],
   DOCTOR_FOUND: [failed, 500],

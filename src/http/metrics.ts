@@ -1,5 +1,6 @@
 // The figures of a peer for Prometheus. They name no content and no other machine, so that whoever watches needs no token. What
 // they mean is in docs/MONITORING.md.
+import { problemKinds } from '../api/alerts.ts'
 import type { Status } from '../api/peer.ts'
 
 type Sample = readonly [value: number | boolean | undefined, labels?: Record<string, string>]
@@ -33,6 +34,11 @@ export function metricsOf(status: Status, { cpuSeconds, memoryBytes }: ProcessUs
       status.safety?.ok && !status.safety.unknown,
       '1 if all stored content has its replicas or is getting them; members only',
     ),
+    {
+      name: 'potluck_problems',
+      help: 'current problems of each kind',
+      samples: problemKinds.map((kind) => [status.problems?.filter((one) => one.kind === kind).length, { kind }]),
+    },
     one(
       'potluck_pins_waiting',
       waiting?.pins,

@@ -68,6 +68,7 @@ export class Belonging implements AsyncDisposable {
     this.#session = new AbortController()
     this.#wayOnline = undefined
     this.#failure = undefined
+    this.#deps.observer?.wake()
   }
 
   /** Throws INVITE_INVALID, INVITE_REFUSED, IN_CLUSTER, JOIN_UNREACHED, and what kept the peer from opening with the line. */
@@ -197,6 +198,7 @@ export class Belonging implements AsyncDisposable {
         await this.#appliers.get(key as ConfigKey)?.(config)
         await this.#online?.change(config)
         this.#config = config
+        this.#deps.observer?.wake()
       }
       return await configure(home, key, value)
     })

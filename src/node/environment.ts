@@ -17,7 +17,7 @@ import { serveHubPort } from '../routing/hub-port.ts'
 import { assemble } from './assemble.ts'
 import { assembleOnline, type Environment, type Online, type OnlineDeps, type OnlinePorts } from './online.ts'
 
-export function realEnvironment(home: Home, random: Random): Environment {
+export function realEnvironment(home: Home, random: Random): Omit<Environment, 'alerts'> {
   return {
     openOnline,
     withReserve: (work) => withReserve(home, work),

@@ -16,6 +16,7 @@ import type { Config } from '../home/config.ts'
 import type { DiskSpace } from '../store/disk-space.ts'
 import type { Store } from '../store/open.ts'
 import type { Components } from './assemble.ts'
+import type { Observer } from './observer.ts'
 
 export type BeforeFolderRename = (components: Components, from: string, to: string) => Promise<void>
 
@@ -26,6 +27,7 @@ interface FoldersPorts {
   home: { space(): Promise<DiskSpace> }
   openDisk: OpenDisk
   beforeFolderRename?: BeforeFolderRename | undefined
+  observer?: Observer | undefined
   clock: Clock
   random: Random
   log: Log
@@ -33,7 +35,7 @@ interface FoldersPorts {
 
 /** Opens the folders of this machine; undefined where there are no members to share any with. */
 export async function openFolders(
-  { store, home, onLetGo, settings, openDisk, beforeFolderRename, clock, random, log }: FoldersPorts,
+  { store, home, onLetGo, settings, openDisk, beforeFolderRename, observer, clock, random, log }: FoldersPorts,
   components: Components,
 ): Promise<AllFolders | undefined> {
   if (components.members.standing !== 'member') return undefined
@@ -47,6 +49,7 @@ export async function openFolders(
     log,
     copies: () => settings().copies,
     machine: () => settings().name,
+    onNews: () => observer?.folderChanged(),
   }
   const { members, records, exchange, pins, circles, ledger, keys, sealed, openVault } = components
   const table = store.table('folders')

@@ -9,7 +9,7 @@ import { isSameMachineName } from '../core/input/names.ts'
 import type { Member } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import { times } from '../core/times.ts'
-import { formatSize } from '../core/units.ts'
+import { formatSize, lastDateMs } from '../core/units.ts'
 import { NodeError } from '../home/errors.ts'
 import { sentenceOfTrouble } from '../members/problems.ts'
 import { ringOf } from '../placement/ring.ts'
@@ -39,10 +39,15 @@ export function requireMember<T extends Pick<Components, 'members'>>(components:
 export async function memberInfos(
   components: Cluster,
   names: MachineNames,
-  { clock, ...options }: Abortable & { clock: Clock },
+  { clock, lastSeen, ...options }: Abortable & { clock: Clock; lastSeen?: ReadonlyMap<PeerId, number | undefined> },
 ): Promise<MemberInfo[]> {
   const { members, ledger } = components
-  const roleOf = (peer: PeerId) => (ledger.hasRoles ? { role: ledger.roleOf(peer) } : {})
+  const roleOf = (peer: PeerId) => ({ role: ledger.hasRoles ? ledger.roleOf(peer) : ('admin' as const) })
+  const seenOf = ({ peer, liveness }: Member): Pick<MemberInfo, 'lastSeen'> => {
+    // To the minute, so that the list of those who are here does not change all the time.
+    const atMs = liveness === 'alive' ? Math.floor(clock.nowMs() / 60_000) * 60_000 : lastSeen?.get(peer)
+    return atMs === undefined ? {} : { lastSeen: new Date(Math.min(atMs, lastDateMs)).toISOString() }
+  }
   const ring = ringOf(members.view())
   const infos = members.members().map(async (member) => ({
     peerId: member.peer,
@@ -51,6 +56,8 @@ export async function memberInfos(
     state: member.state,
     ...roleOf(member.peer),
     liveness: member.liveness,
+    ...(member.presence && { presence: member.presence }),
+    ...seenOf(member),
     zone: member.zone,
     capacity: member.capacity,
     ...(await spaceOf(components, member, clock, options)),

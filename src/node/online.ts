@@ -35,6 +35,7 @@ import { type BeforeFolderRename, openFolders } from './folders.ts'
 import { answerTries, tryProtocol } from './link-tries.ts'
 import { Machines } from './machines.ts'
 import { openObjects } from './objects.ts'
+import { type AlertPorts, type Observer, problemsProtocol } from './observer.ts'
 import { offerRecovery } from './recovery.ts'
 import { announceKept, rootsOf } from './roots.ts'
 import { type Access, openClusterSecrets } from './rotate.ts'
@@ -54,12 +55,14 @@ export interface OnlineDeps {
   hubPort: HubPort
   environment: Environment
   beforeFolderRename?: BeforeFolderRename
+  observer?: Observer
 }
 
 /** Everything that a peer needs from the operating system, except its home and its store. */
 export interface Environment {
   /** Starts a host, and calls `assembleOnline` with it. */
   openOnline(deps: OnlineDeps, config: Config): Promise<Online>
+  alerts: AlertPorts
   /** Runs the work again with the home's reserved space if the disk is too full for it. */
   withReserve<T>(work: () => Promise<T>): Promise<T>
   makeReserve(): Promise<void>
@@ -99,14 +102,14 @@ export interface Online extends AsyncDisposable {
   readonly machines: Machines
   /** Asks members whether links of this machine open. */
   readonly linkTries: Calls
+  /** Exchanges problems with members. */
+  readonly problemCalls: Calls
   /** The hubs that this peer asks. */
   readonly hubs: HubIndex
   /** Takes over those settings that need no restart. */
   change(config: Config): Promise<void>
   /** What is not needed any more goes in some seconds. */
   collectSoon(): void
-  /** Blocks that could not be read again since the start, or whose files were gone. */
-  rotten(): number
   /** All background work. */
   readonly loops: readonly WorkerLoop[]
 }
@@ -154,22 +157,28 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   const machines = scope.use(new Machines({ ...components, table }, config))
   const answer = answerTries({ fetch: fetchLate, clock })
   const linkTries = scope.use(await components.openCalls({ protocol: tryProtocol, answer }))
+  const problemCalls = await observe(deps.observer, components, scope)
   const kept = announceKept(store.pins, components.announcer)
   const uptime = uptimeWorker({ table: store.table(uptimeTable), clock }, () => inForce.presence === '')
   const housekeeping: Worker[] = [collecting, scrub, missing, deps.pieces, machines, kept, uptime, ...workers]
   const loops = [...host.loops, ...components.loops, ...objectLoops, ...runWorkers(scope, deps, housekeeping)]
   const closing = scope.move()
   return {
-    ...{ host, components, folders, objects, machines, linkTries, hubs, loops },
+    ...{ host, components, folders, objects, machines, linkTries, problemCalls, hubs, loops },
     ...secrets,
     async change(config) {
       await changeParts({ host, hubs, components, machines, collecting }, config)
       inForce = config
     },
     collectSoon: () => collecting.soon(),
-    rotten: () => scrub.problems + missing.lost,
     [Symbol.asyncDispose]: () => closing.close(),
   }
+}
+
+async function observe(observer: Observer | undefined, components: Components, scope: Scope): Promise<Calls> {
+  scope.defer(components.members.onChange(() => observer?.membersChanged()))
+  const answer = observer?.answer ?? (async (): Promise<Uint8Array> => new Uint8Array())
+  return scope.use(await components.openCalls({ protocol: problemsProtocol, answer }))
 }
 
 type Changing = Pick<Online, 'host' | 'hubs' | 'components' | 'machines'> & { collecting: Collecting }

@@ -10,11 +10,12 @@ import type { Member, Trouble } from '../core/member.ts'
 import { times } from '../core/times.ts'
 import { formatSize, formatTime, givenSize } from '../core/units.ts'
 import { publicBootstrapAddresses, publicBootstrapHint } from '../home/bootstrap.ts'
-import type { Members } from '../members/members.ts'
 import type { Reach } from '../net/reach/verdict.ts'
 import type { HubState } from '../routing/hub-index.ts'
 import type { DiskSpace } from '../store/disk-space.ts'
-import { ill, lostCatalog, type SafetyFacts, safetyOf, well } from './safety.ts'
+import { freeText } from './problems/list.ts'
+import type { Problem } from './problems/problem.ts'
+import { ill, type SafetyFacts, safetyOf, well } from './safety.ts'
 
 /** What a running peer knows beyond its disk. */
 export interface OnlineFacts extends SafetyFacts {
@@ -22,10 +23,7 @@ export interface OnlineFacts extends SafetyFacts {
   /** How far the clocks of others are ahead of ours, milliseconds; empty if nobody told. */
   clocksAheadMs: readonly number[]
   members: readonly Pick<Member, 'peer' | 'state' | 'liveness' | 'zone' | 'trouble'>[]
-  /** Of this peer itself. */
-  trouble?: Trouble | undefined
   self: string
-  standing: Members['standing']
   membership: string
   /** Whether it is in the open network. */
   isOpen?: boolean
@@ -35,8 +33,6 @@ export interface OnlineFacts extends SafetyFacts {
   /** Those of them that answer, and have another secret. */
   refusing?: readonly string[]
   workers: readonly WorkerStatus[]
-  /** Blocks that could not be read again since the start, or whose files were gone. */
-  rotten: number
   /** For how long something should have been announced to the DHT; 0 if nobody is there to be told. */
   announcedLateMs: number
   needsRecovery?: boolean
@@ -49,22 +45,47 @@ export interface Facts {
   disk: DiskSpace
   storeBytes: number
   capacity: number
-  hasLostCatalog?: boolean
+  problems: readonly Problem[]
   online: OnlineFacts | undefined
 }
 
-/** All checks in the order in which somebody would look. */
+/** The name under which each kind of problem is listed, where that is not the kind itself. */
+const checkNames: Partial<Record<Problem['kind'], string>> = {
+  absent: 'members',
+  isolated: 'members',
+  membership: 'members',
+  upgrade: 'members',
+  lost: 'copies',
+  rot: 'store',
+  paused: 'folders',
+  'mass-change': 'folders',
+}
+
+/** The problems, and then the checks of the setup. A check that passes is left out if a problem contradicts it. */
 export function diagnose(facts: Facts): CheckResult[] {
-  const { online } = facts
-  const catalog = facts.hasLostCatalog ? [ill('catalog', lostCatalog.what, lostCatalog.mend)] : []
-  const local = [diskCheck(facts), capacityCheck(facts), ...catalog]
+  const nameOf = ({ kind, folder }: Problem): string =>
+    kind === 'space' && folder === undefined ? 'disk' : (checkNames[kind] ?? kind)
+  const found = facts.problems.map((problem) => ill(nameOf(problem), problem.what, problem.mend))
+  const isCovered = ({ check, ok, message }: CheckResult): boolean =>
+    found.some((one) => one.message === message || (ok && one.check === check))
+  const checks = checksOf(facts).filter((check) => !isCovered(check))
+  return facts.online ? [...found, ...checks] : [...checks, ...found]
+}
+
+function checksOf(facts: Facts): CheckResult[] {
+  const { online, disk, home } = facts
+  const local = [well('disk', freeText({ ...disk, path: home })), capacityCheck(facts)]
   if (!online) return [notRunning(facts), ...local]
-  return [
+  const network = [
     reachCheck(online),
     online.isOpen ? openBootstrapCheck(online) : bootstrapCheck(online),
     ...online.hubs.map(hubCheck),
+  ]
+  // Nobody answers a laptop on a train, or a machine whose only companions sleep.
+  const isExpected = (online.isOffline || isAmongSleepers(online)) && !online.refusing?.length
+  return [
+    ...(isExpected ? network.map(({ check, message }) => well(check, message)) : network),
     clockCheck(online),
-    ...troubleChecks(online),
     membersCheck(online),
     ...(online.needsRecovery
       ? [
@@ -77,10 +98,15 @@ export function diagnose(facts: Facts): CheckResult[] {
       : []),
     safetyOf(online),
     ...local,
-    storeCheck(online),
+    well('store', 'no block was found damaged or missing lately'),
     announcingCheck(online),
     workersCheck(online),
   ]
+}
+
+function isAmongSleepers({ isAlone, sleepers = [], members, self }: OnlineFacts): boolean {
+  const others = members.filter(({ peer, state }) => peer !== self && state !== 'left')
+  return isAlone === true && others.every(({ peer }) => sleepers.includes(peer))
 }
 
 function notRunning({ home }: Facts): CheckResult {
@@ -161,24 +187,7 @@ export function clockCheck({ clocksAheadMs }: Pick<OnlineFacts, 'clocksAheadMs'>
   )
 }
 
-/** What keeps members from each other and does not mend itself. */
-export function troubleChecks({ members, trouble }: Pick<OnlineFacts, 'members' | 'trouble'>): CheckResult[] {
-  const all = [{ trouble }, ...members].flatMap((one) => one.trouble ?? [])
-  const troubles = [...new Map(all.map((trouble) => [trouble.what, trouble])).values()]
-  return troubles.slice(0, 3).map(({ what, mend }) => ill('members', what, mend))
-}
-
-export function membersCheck({
-  members,
-  self,
-  standing,
-  membership,
-}: Pick<OnlineFacts, 'members' | 'self' | 'standing' | 'membership'>): CheckResult {
-  // The others are well: this machine is the one that cannot reach them.
-  if (standing === 'forgotten') {
-    const [what = membership, mend = ''] = membership.split('; ')
-    return ill('members', `${what}, so nobody keeps copies for it`, mend)
-  }
+export function membersCheck({ members, self, membership }: OnlineFacts): CheckResult {
   const others = members.filter(({ peer, state }) => peer !== self && state !== 'left')
   const dead = others.filter(({ liveness, trouble }) => liveness === 'dead' && !trouble)
   if (dead.length === 0) return well('members', membership)
@@ -191,17 +200,6 @@ export function membersCheck({
   )
 }
 
-export function diskCheck({ disk, home }: Pick<Facts, 'disk' | 'home'>): CheckResult {
-  const { freeBytes, totalBytes } = disk
-  const message = `${formatSize(freeBytes)} of ${formatSize(totalBytes)} are free on the disk of ${home}`
-  if (freeBytes >= totalBytes * limits.diskFreePart) return well('disk', message)
-  return ill(
-    'disk',
-    `only ${message}`,
-    "'potluck gc' frees what nothing needs, and 'potluck folder status --disk' shows what folders and their versions take; or give it a larger disk",
-  )
-}
-
 export function capacityCheck({ disk, storeBytes, capacity, online }: Facts): CheckResult {
   if (online && !online.replicas) return well('capacity', 'this machine gives no space to a cluster')
   const held = online?.replicas?.heldBytes ?? 0
@@ -209,21 +207,10 @@ export function capacityCheck({ disk, storeBytes, capacity, online }: Facts): Ch
     ? `; its store has ${formatSize(storeBytes)} in all, with the open folders and their versions, which do not count`
     : ''
   const message = `${formatSize(held)} of the ${givenSize(capacity)} that this machine gives are taken${own}`
-  if (capacity > 0 && held > capacity * limits.highWaterPart)
-    return ill('capacity', message, "give more with 'potluck config capacity SIZE', or add a member")
   // Whoever has no room left says so in time, and others are asked: a small disk is no fault.
   const roomBytes = disk.freeBytes + storeBytes
   if (capacity <= roomBytes) return well('capacity', message)
   return well('capacity', `${message}; its disk has room for no more than ${formatSize(roomBytes)}`)
-}
-
-export function storeCheck({ rotten }: Pick<OnlineFacts, 'rotten'>): CheckResult {
-  if (rotten === 0) return well('store', 'no block was found damaged or missing since the start')
-  return ill(
-    'store',
-    `${rotten} ${rotten === 1 ? 'block was' : 'blocks were'} found damaged or missing since the start`,
-    "what others hold is fetched again by itself; 'potluck verify' reads everything, and a disk that rots wants replacing",
-  )
 }
 
 export function announcingCheck({ announcedLateMs }: Pick<OnlineFacts, 'announcedLateMs'>): CheckResult {

@@ -37,7 +37,7 @@ import { forgetMember, memberInfos, requireMember } from '../node/membership.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { add } from './adding.ts'
 import { peerService } from './autostart/autostart.ts'
-import { importContent, rootOf } from './content.ts'
+import { importContent } from './content.ts'
 import { ContentReads } from './content-reads.ts'
 import { Devices, wantsPairing } from './devices/devices.ts'
 import { peerFolders } from './folders/folders.ts'
@@ -50,17 +50,19 @@ import { peerNames } from './names.ts'
 import { Operations } from './operations.ts'
 import { Overview } from './overview/overview.ts'
 import { PageLinks } from './page-links.ts'
-import { calledBy, listPins, type PinningDeps, pinContent, pinStatus, requireWish, waitForCopies } from './pins.ts'
-import { previewChange } from './preview.ts'
+import { calledBy, listPins, type PinningDeps, pinContent, requireWish, waitForCopies } from './pins.ts'
+import { Monitor } from './problems/monitor.ts'
 import { Reading } from './reading.ts'
 import { guardOperations } from './role-guard.ts'
 import { type RoutingIndex, routingIndex } from './routing-index.ts'
 import { Rpc } from './rpc/rpc.ts'
 import { ServedFolders } from './served/folders.ts'
 import { Uploads } from './served/uploads.ts'
-import { checkup, connectionsOf, wholeStatus } from './status.ts'
+import { checkup, connectionsOf, type OwnFacts } from './status.ts'
+import { statusFor } from './status-for.ts'
 import { Thumbnails, type ThumbnailsDeps } from './thumbnails/thumbnails.ts'
 import { peerTrash } from './trash.ts'
+import { verifyStore } from './verify.ts'
 import { peerWait } from './wait/wait.ts'
 
 export class LocalPeer implements Peer {
@@ -86,6 +88,8 @@ export class LocalPeer implements Peer {
   readonly overview: Overview
   readonly service: Peer['service']
   readonly wait: Peer['wait']
+  readonly alerts: Peer['alerts']
+  readonly #monitor: Monitor
   /** Who can open links. */
   readonly opening: Opening
   /** Resolves when the peer has ended by itself, with the reason. */
@@ -119,12 +123,14 @@ export class LocalPeer implements Peer {
     this.served = new ServedFolders({ ...parts, reading: this.reading, folders: this.folders })
     this.uploads = new Uploads({ ...parts, space: () => this.served.diskSpace() })
     this.rpc = new Rpc({ ...parts, peer: this, pinning: () => this.#pinning })
-    this.#belonging = new Belonging(deps, config)
+    const settings = { config: () => this.#config, online: () => this.#online }
+    this.#monitor = new Monitor({ ...parts, ...settings, spaceSamples: () => this.overview.spaceSamples })
+    this.alerts = { test: this.#monitor.alerts.test }
+    this.#belonging = new Belonging({ ...deps, observer: this.#monitor }, config)
     this.opening = openingOf(deps, this.#belonging)
     const linked = { reading: this.reading, opening: this.opening, peer: this.#belonging }
     this.links = new Links({ ...deps, ...linked, operations: this.#operations })
     const pins = (options: Abortable) => listPins(this.#pinning, options)
-    const settings = { config: () => this.#config, online: () => this.#online }
     this.overview = new Overview({ ...parts, ...settings, pins })
     this.service = peerService(parts)
     const trash = { pinning: () => this.#pinning, online: () => this.#online }
@@ -139,6 +145,7 @@ export class LocalPeer implements Peer {
     guardOperations(this, { home: deps.home, online: () => this.#online })
     this.#scope.use(opened)
     this.#scope.use(this.#belonging)
+    this.#scope.use(this.#monitor)
     this.#scope.use(this.thumbnails)
     this.#scope.defer(() => this.#operations.stop())
     this.#scope.use(this.devices)
@@ -152,7 +159,13 @@ export class LocalPeer implements Peer {
 
   async goOnline(): Promise<void> {
     await this.#belonging.open()
-    runWorkers(this.#scope, this.#deps, [this.links, this.overview, this.uploads, this.thumbnails])
+    runWorkers(this.#scope, this.#deps, [
+      this.links,
+      this.overview,
+      this.uploads,
+      this.thumbnails,
+      ...this.#monitor.workers,
+    ])
     await this.#scope.use(this.rpc).resume()
   }
 
@@ -202,12 +215,7 @@ export class LocalPeer implements Peer {
   }
 
   verify(options: LongOptions = {}): Promise<Verified> {
-    return this.#operations.run(options, async (signal) => {
-      const { blocks, bytes, problems } = await this.#deps.store.verify({ signal, onProgress: options.onProgress })
-      const components = problems.length > 0 ? this.#online?.components : undefined
-      await Promise.all([components?.pins.mend(), components?.vault()?.pins.mend()])
-      return { blocks, bytes, problems: problems.map(({ cid, problem }) => ({ cid: cid.toString(), problem })) }
-    })
+    return this.#operations.run(options, (signal) => verifyStore(this.#own, { ...options, signal }))
   }
 
   get(ref: string, options: GetOptions = {}): Promise<Got> {
@@ -243,9 +251,9 @@ export class LocalPeer implements Peer {
   }
 
   async *members(options: Abortable = {}): AsyncGenerator<MemberInfo> {
-    const [components, names, { clock }] = [this.#needMember(), this.machineNames, this.#deps]
+    const [components, names, { clock, monitor }] = [this.#needMember(), this.machineNames, this.#own]
     yield* this.#operations.stream(options, async function* (signal) {
-      yield* await memberInfos(components, names, { clock, signal })
+      yield* await memberInfos(components, names, { clock, signal, lastSeen: monitor.lastSeen() })
     })
   }
 
@@ -295,35 +303,12 @@ export class LocalPeer implements Peer {
   status(options: Abortable): Promise<Status>
   status(asked?: string | Partial<PreviewOptions>, options: Partial<PreviewOptions> = {}): Promise<never> {
     const [ref, given] = typeof asked === 'object' ? [undefined, asked] : [asked, options]
-    return this.#statusOf(ref, given) as Promise<never>
-  }
-
-  async #statusOf(
-    ref: string | undefined,
-    { preview, ...options }: Partial<PreviewOptions>,
-  ): Promise<Status | PinInfo | PreviewInfo> {
-    if (preview !== undefined) {
-      if (ref !== undefined) throw new NodeError('REQUEST_INVALID', 'a preview is of all pins, not of one')
-      const components = this.#needMember()
-      return await this.#naming(/^forget=(.+)$/su.exec(preview)?.slice(1) ?? [], options, (signal) =>
-        previewChange(components, this.machineNames, preview, { signal }),
-      )
-    }
-    const own = {
-      ...this.#deps,
-      online: this.#online,
-      config: this.#config,
-      page: this.page,
-      startedMs: this.#startedMs,
-    }
-    if (ref === undefined) return await this.#operations.run(options, (signal) => wholeStatus(own, { signal }))
-    return await this.reading.run(ref, 'status', options, async (content, resolved, signal) =>
-      pinStatus(this.#pinning, await rootOf(content, resolved, signal), { signal }),
-    )
+    const parts = { operations: this.#operations, reading: this.reading, pinning: this.#pinning }
+    return statusFor({ ...this.#own, ...parts, needOnline: () => this.#needOnline() }, ref, given) as Promise<never>
   }
 
   async *doctor(options: Abortable = {}): AsyncGenerator<CheckResult> {
-    yield* this.#operations.stream(options, (signal) => checkup(this.#deps, this.#config, this.#online, { signal }))
+    yield* this.#operations.stream(options, (signal) => checkup(this.#own, { signal }))
     yield await this.#operations.run(options, (signal) => this.thumbnails.check({ signal }))
   }
 
@@ -382,6 +367,11 @@ export class LocalPeer implements Peer {
 
   get #config(): Config {
     return this.#belonging.config
+  }
+
+  get #own(): OwnFacts {
+    const parts = { page: this.page, monitor: this.#monitor, startedMs: this.#startedMs }
+    return { ...this.#deps, ...parts, online: this.#online, config: this.#config }
   }
 
   get #pinning(): PinningDeps {

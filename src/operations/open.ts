@@ -18,6 +18,7 @@ import { lockHome } from '../home/lock.ts'
 import { makeReserve, withReserve } from '../home/reserve.ts'
 import { realEnvironment } from '../node/environment.ts'
 import { openStore } from '../store/open.ts'
+import { realAlertPorts } from './alerts/delivery.ts'
 import { followingRenames } from './folders/follow-rename.ts'
 import { LocalPeer } from './local-peer.ts'
 import { adviceOn, suggestPresence } from './presence/advice.ts'
@@ -32,6 +33,8 @@ export interface OpenOptions extends Abortable {
   /** Settings that go before config.json. */
   flags?: Partial<Config>
   log?: Log
+  /** Alerts may appear on the desktop. Default: no. */
+  hasDesktop?: boolean
 }
 
 /** A command holds the home for moments, a second one can wait for it; a peer that starts should not hang for long. */
@@ -44,6 +47,7 @@ export async function openPeer({
   doing,
   flags = {},
   log = silentLog,
+  hasDesktop = false,
   signal,
 }: OpenOptions): Promise<LocalPeer> {
   await using scope = new Scope()
@@ -65,7 +69,7 @@ export async function openPeer({
   const pieces = new WrittenPieces({ ...deps, table: store.table('pieces'), references: store.references })
   // On a full disk the home must still open, so that 'potluck gc' can run.
   await pieces.migrate().catch((error) => log.warn(`cannot upgrade the list of fetched files: ${sentenceOf(error)}`))
-  const environment = realEnvironment(home, systemRandom)
+  const environment = { ...realEnvironment(home, systemRandom), alerts: realAlertPorts({ hasDesktop }) }
   const parts = { environment, store, pieces, readable: store.readable, beforeFolderRename: followingRenames(store) }
   const peer = new LocalPeer({ ...deps, ...parts }, config, scope.move())
   if (!online) return peer

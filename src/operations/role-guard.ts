@@ -13,7 +13,7 @@ import type { Reading } from './reading.ts'
 /** They work on a storage machine. Those that take a REF, as `status` may, are refused when they resolve it. */
 const storageOperations = new Set([
   ...['status', 'doctor', 'config', 'stop', 'ui', 'events', 'gc', 'verify', 'overview.space', 'overview.settings'],
-  ...['overview.risk', 'overview.setup', 'service.status', 'service.install', 'service.remove'],
+  ...['overview.risk', 'overview.setup', 'alerts.test', 'service.status', 'service.install', 'service.remove'],
   ...['peers', 'connect', 'members', 'machines', 'join', 'joinPreview', 'leave', 'wait'],
 ])
 

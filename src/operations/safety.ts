@@ -4,6 +4,7 @@
 import type { CheckResult } from '../api/peer.ts'
 import type { LostFiles, Replication } from '../api/pins.ts'
 import type { Trouble } from '../core/member.ts'
+import type { PeerId } from '../core/peer.ts'
 import type { DiskStatus } from '../folders/types.ts'
 import type { Doubt } from '../pins/messages.ts'
 import type { PinsSummary, Shortage } from '../pins/ports.ts'
@@ -23,6 +24,12 @@ export interface SafetyFacts {
   /** This machine was invited, and has not reached any other yet. */
   hasMetNobody?: boolean
   hasLostCatalog?: boolean
+  /** The cluster has other machines, and none of them is here. */
+  isAlone?: boolean
+  /** That is no surprise: this machine sleeps at times, or has left its usual network. */
+  isOffline?: boolean
+  /** Machines whose presence is `sometimes`, unless they have been gone for too long. */
+  sleepers?: readonly PeerId[]
   /** Machines that can keep copies, this one included. */
   machines: number
 }
@@ -37,6 +44,9 @@ export interface FolderCopies {
    */
   is: 'safe' | 'copying' | 'awaited' | 'alone' | 'blocked' | 'lost'
   why?: string | undefined
+  isPrivate?: boolean
+  /** It is `blocked` only because no machine that is here tracks its copies. */
+  isUnknown?: boolean
   lost?: LostFiles | undefined
   /** Earlier versions that no machine that is here has. */
   lostVersions?: number | undefined
@@ -69,6 +79,17 @@ export function lostText({ files, paths }: Pick<LostFiles, 'files' | 'paths'>): 
   return `${files === 1 ? '1 file' : `${files} files`} cannot be read from any machine that is here: ${named.join(', ')}${more}`
 }
 
+export function lostTrouble(lost: LostFiles & { name: string }): Trouble {
+  const mend =
+    lost.away.length > 0 ? `start ${lost.away.join(', ')}, which may have them` : 'add them again from a backup'
+  return { what: `in ${lost.name} ${lostText(lost)}`, mend: `${mend}; everything else can be read` }
+}
+
+/** True if a machine that may have the files is merely asleep, and no other is missing. */
+export function isOnSleepers({ away }: LostFiles, { sleepers = [] }: SafetyFacts): boolean {
+  return away.length > 0 && away.every((peer) => sleepers.includes(peer))
+}
+
 export const lostCatalog: Trouble = {
   what: 'this machine has lost its catalog, and with it its open folders and all versions and pins that no other machine has',
   mend: "restore the home from a backup, or open, share and add everything again; then 'potluck gc' deletes the rescued blocks that are left and ends this warning",
@@ -92,15 +113,12 @@ export function safetyOf(facts: SafetyFacts): CheckResult {
   }
   // Other members know what they keep, so their evidence decides.
   if (facts.hasLostCatalog && facts.machines < 2) return ill('copies', lostCatalog.what, lostCatalog.mend)
-  const [lost] = [
+  const losses = [
     ...facts.folders.flatMap(({ name, lost }) => (lost ? [{ ...lost, name }] : [])),
     ...(facts.lost ?? []),
   ]
-  if (lost) {
-    const mend =
-      lost.away.length > 0 ? `start ${lost.away.join(', ')}, which may have them` : 'add them again from a backup'
-    return ill('copies', `in ${lost.name} ${lostText(lost)}`, `${mend}; everything else can be read`)
-  }
+  const lost = facts.isOffline ? undefined : losses.find((one) => !isOnSleepers(one, facts))
+  if (lost) return ill('copies', lostTrouble(lost).what, lostTrouble(lost).mend)
   const failing = facts.folders.find(({ disk }) => disk?.failure !== undefined)
   if (failing)
     return ill(
@@ -108,7 +126,7 @@ export function safetyOf(facts: SafetyFacts): CheckResult {
       `in the folder ${failing.name} ${failing.disk?.failure}`,
       'it goes on by itself once that is mended',
     )
-  const check = safetyOfShared(facts)
+  const check = withAbsences(safetyOfShared(facts), facts, losses)
   const exceptions = facts.folders.flatMap(({ name, disk, lostVersions }) => {
     if (lostVersions) return `some earlier versions in ${name} cannot be read`
     if (disk?.state === 'paused') return `${name} is paused here`
@@ -118,11 +136,11 @@ export function safetyOf(facts: SafetyFacts): CheckResult {
     return disk?.pending ? `the latest changes in ${name} have no copies yet` : []
   })
   const { isPartial, doubt } = facts.waiting ?? {}
-  if (check.ok && isPartial) {
+  if (check.ok && isPartial && !check.unknown) {
     const message = 'so many machines are away that the copies of some pins and folders cannot be checked'
     return { ...ill('copies', message, "'potluck members' shows which"), unknown: true }
   }
-  if (check.ok && doubt) return { ...well('copies', doubts[doubt]), copying: true, unknown: true }
+  if (check.ok && doubt && !check.unknown) return { ...well('copies', doubts[doubt]), copying: true, unknown: true }
   const revoked = (facts.revoked ?? []).map(
     (name) => `changes to ${name} stay on this disk, since this machine has lost its access`,
   )
@@ -131,6 +149,24 @@ export function safetyOf(facts: SafetyFacts): CheckResult {
   const more = facts.isStorage ? '' : ": see 'potluck folder status'"
   return { ...check, message: `${check.message}, but ${shown.join(', and ')}${more}` }
 }
+
+/** What merely waits for a machine to wake or to reconnect is no failure, and is not being copied either. */
+function withAbsences(check: CheckResult, facts: SafetyFacts, losses: NonNullable<SafetyFacts['lost']>): CheckResult {
+  const { isOffline, isAlone, folders, machines, waiting } = facts
+  const unknown = (message: string): CheckResult => ({ ...well('copies', message), copying: true, unknown: true })
+  const [first] = losses
+  const canBeCopied = machines > 1 && !folders.some(({ hasOnlyStorage }) => hasOnlyStorage)
+  if (isOffline && (first || (canBeCopied && (!check.ok || waiting?.isPartial)))) return unknown(offlineText)
+  if (first && check.ok) {
+    const files = first.files === 1 ? '1 file' : `${first.files} files`
+    return unknown(`${files} in ${first.name} can be read when ${first.away.join(' or ')} is awake again`)
+  }
+  const isCopying = waiting?.isCopying || folders.some(({ is, why }) => is === 'copying' && !why)
+  return isAlone && check.ok && isCopying ? { ...check, copying: true, message: waitingAloneText } : check
+}
+
+const offlineText = 'no other machine is connected; changes are kept here, and are copied when one is back'
+const waitingAloneText = 'what is new is on this machine alone until another one is back'
 
 function safetyOfShared(facts: SafetyFacts): CheckResult {
   const { folders, machines } = facts
@@ -188,7 +224,7 @@ function safetyOfShared(facts: SafetyFacts): CheckResult {
   return { ...check, message: `${which} safe on ${least} ${least === 1 ? 'machine' : 'machines'}` }
 }
 
-function copiesCheck({ replicas, waiting, isStorage }: SafetyFacts): CheckResult {
+export function copiesCheck({ replicas, waiting, isStorage }: SafetyFacts): CheckResult {
   if (!replicas || !waiting) return well('copies', 'this machine keeps nothing for a cluster')
   if (waiting.pins > 0) {
     const explained = waiting.reasons.reduce((sum, { pins }) => sum + pins, 0)

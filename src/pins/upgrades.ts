@@ -94,11 +94,17 @@ export class Upgrades implements Worker {
 
   /** Members that are here and answer that they support groups, but not form 3. */
   async withoutForm3({ signal }: Abortable = {}): Promise<PeerId[]> {
-    const { presence, table } = this.#deps
+    const { presence } = this.#deps
     const present = this.#pendingMembers(levels.form3).filter(({ peer }) => presence.seesPeer(peer))
     await Promise.all(present.map((member) => this.#ask(member, signal)))
+    return this.knownWithoutForm3().filter((peer) => presence.seesPeer(peer))
+  }
+
+  /** The same by what they said last, with those that are away. */
+  knownWithoutForm3(): PeerId[] {
     const isBetween = (level: number): boolean => level >= levels.groups && level < levels.form3
-    return present.map(({ peer }) => peer).filter((peer) => isBetween(levelOf(table.get(prefix + peer))))
+    const pending = this.#pendingMembers(levels.form3).map(({ peer }) => peer)
+    return pending.filter((peer) => isBetween(levelOf(this.#deps.table.get(prefix + peer))))
   }
 
   async #requireLevel(level: number, feature: string, { signal }: Abortable): Promise<void> {

@@ -34,6 +34,8 @@ export interface MachinePorts {
   /** Opens the store of the machine. */
   openStore(linksOf: LinksOf, userFile?: UserFile): Promise<Store>
   isDiskFull(): boolean
+  /** True while the machine has no network at all. */
+  isUnplugged?(): boolean
   /** Default: a large disk that stays empty. */
   space?: (() => { freeBytes: number; totalBytes: number } | undefined) | undefined
   /** Calls back if this run ends in a power cut. */
@@ -199,6 +201,7 @@ export class Cluster<P extends AsyncDisposable> {
           clones: false,
         }),
       isDiskFull: () => peer.disk.faults.isFull,
+      isUnplugged: () => this.fabric.unplugged.has(peer.machine),
       onPowerLoss: (listener) => void run.onPowerLoss.push(listener),
       zone: machine.zone,
       capacity: peer.capacity,

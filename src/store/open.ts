@@ -90,6 +90,8 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   readonly #endLease = (lease: StoreLease): void => void this.#leases.delete(lease)
   readonly #garbage: GarbageEstimate
   readonly #lossListeners = new Set<(cid: CID) => void>()
+  /** Hears how many blocks were found rotten or gone, whether or not they could be repaired. */
+  onDamage = (_blocks: number): void => {}
   #collecting: Promise<unknown> = Promise.resolve()
   #tidying: Promise<void> | undefined
   readonly #closing = new AbortController()
@@ -371,6 +373,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   // Only the very copies that failed: they may have been fetched again meanwhile. Gives those that were still listed.
   async #discard(failed: Listed[]): Promise<Listed[]> {
     if (failed.length === 0) return []
+    this.onDamage(failed.length)
     for (const { key, entry } of failed)
       if (entry.kind === 'file') await this.#files.quarantine({ key, fileId: entry.fileId })
     const deps = { catalog: this.#catalog, files: this.#files, references: this.references }

@@ -72,6 +72,7 @@ test('every operation answers as it is described', async () => {
     members: {},
     peers: {},
     doctor: {},
+    'alerts/test': {},
     config: {},
     invite: {},
     rotate: {},

@@ -5,6 +5,9 @@ import { test } from 'node:test'
 import type { PeerId } from '../../src/core/peer.ts'
 import { publicBootstrapAddresses } from '../../src/home/bootstrap.ts'
 import { diagnose, type Facts, type OnlineFacts } from '../../src/operations/doctor.ts'
+import { exclusionOf } from '../../src/operations/problems/evidence.ts'
+import { problemsOf } from '../../src/operations/problems/list.ts'
+import { evidenceOf } from '../alerts/evidence.ts'
 
 const member = (name: string, liveness: 'alive' | 'dead') => ({
   peer: name as PeerId,
@@ -18,7 +21,6 @@ const online: OnlineFacts = {
   clocksAheadMs: [-20, 5, 3_000],
   members: [member('self', 'alive'), member('ben', 'alive')],
   self: 'self',
-  standing: 'member',
   membership: 'this peer is a member of its cluster; 1 of 1 other members are alive',
   connections: 1,
   unreached: [],
@@ -27,7 +29,6 @@ const online: OnlineFacts = {
   folders: [],
   machines: 2,
   workers: [{ name: 'scrub', status: 'sleeping', errors: 0, failuresInARow: 0 }],
-  rotten: 0,
   announcedLateMs: 0,
   hubs: [{ url: 'https://a', from: 'config', isWell: true, sentence: 'the hub https://a answers in 5 ms' }],
 }
@@ -37,6 +38,7 @@ const facts: Facts = {
   disk: { freeBytes: 50e9, totalBytes: 100e9 },
   storeBytes: 1e9,
   capacity: 10e9,
+  problems: [],
   online,
 }
 
@@ -46,6 +48,7 @@ function ills(changed: Partial<Facts>): string[] {
     .map(({ check, message, mend }) => `${check}: ${message} / ${mend}`)
 }
 
+const troubled = (changed) => ills({ problems: problemsOf(evidenceOf(changed)) })
 const sick = (changed: Partial<OnlineFacts>) => ills({ online: { ...online, ...changed } })
 
 test('a peer that is well has nothing to mend, and every check says something', () => {
@@ -81,8 +84,7 @@ const cases: [what: string, ills: () => string[], expected: RegExp][] = [
   ['the clock is early', () => sick({ clocksAheadMs: [-90_000] }), /^clock: .*ahead of/],
   [
     'a member has another secret',
-    () =>
-      sick({ members: [...online.members, { ...member('cleo', 'dead'), trouble: { what: 'cleo', mend: 'invite' } }] }),
+    () => troubled({ machines: [{ peer: 'cleo', trouble: { what: 'cleo', mend: 'invite' } }] }),
     /^members: cleo \/ invite$/,
   ],
   [
@@ -90,10 +92,14 @@ const cases: [what: string, ills: () => string[], expected: RegExp][] = [
     () => sick({ waiting: { pins: 3, reasons: [{ why: '2 members have no room', pins: 3 }], unreached: [] } }),
     /^copies: 3 pins have fewer copies .*2 members have no room/,
   ],
-  ['the disk is full', () => ills({ disk: { freeBytes: 1e9, totalBytes: 1e12 }, capacity: 1.5e9 }), /^disk: only .*gc/],
+  [
+    'the disk is full',
+    () => troubled({ disks: [{ path: '/', freeBytes: 1e9, totalBytes: 1e12 }] }),
+    /^disk: only .*gc/,
+  ],
   [
     'it has given all',
-    () => sick({ replicas: { ...online.replicas!, heldBytes: 9.5e9 } }),
+    () => troubled({ capacity: { heldBytes: 9.5e9, bytes: 10e9 } }),
     /^capacity: .*are taken \/ give more/,
   ],
   [
@@ -101,7 +107,7 @@ const cases: [what: string, ills: () => string[], expected: RegExp][] = [
     () => sick({ announcedLateMs: 20 * 3_600_000 }),
     /^announcing: some of what this machine has .* 20 h ago, so others may not find it/,
   ],
-  ['blocks rotted', () => sick({ rotten: 2 }), /^store: 2 blocks were found damaged .*verify/],
+  ['blocks rotted', () => troubled({ rotten: 2 }), /^store: 2 blocks were found damaged .*verify/],
   [
     'background work fails',
     () =>
@@ -110,12 +116,11 @@ const cases: [what: string, ills: () => string[], expected: RegExp][] = [
   ],
   [
     'it was shut out',
-    () =>
-      sick({
-        members: [member('self', 'alive'), member('ben', 'dead')],
-        standing: 'forgotten',
-        membership: "this peer was forgotten by ben and is no member any more; 'potluck join LINE' brings it back",
-      }),
+    () => {
+      const status = () =>
+        "this peer was forgotten by ben and is no member any more; 'potluck join LINE' brings it back"
+      return troubled({ exclusion: exclusionOf({ components: { members: { standing: 'forgotten', status } } }) })
+    },
     /^members: this peer was forgotten by ben .*nobody keeps copies.*potluck join LINE/,
   ],
   ['no peer runs', () => ills({ online: undefined }), /^running: no peer is running .*potluck start/],

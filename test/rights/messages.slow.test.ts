@@ -17,6 +17,7 @@ import { Home } from '../../src/home/home.ts'
 import { signNotice } from '../../src/members/claim.ts'
 import * as membership from '../../src/members/messages.ts'
 import { realEnvironment } from '../../src/node/environment.ts'
+import { realAlertPorts } from '../../src/operations/alerts/delivery.ts'
 import * as pins from '../../src/pins/messages.ts'
 import { encodeSet, signWrites } from '../../src/records/encoding.ts'
 import * as records from '../../src/records/messages.ts'
@@ -37,7 +38,7 @@ async function bare(machine) {
   const pieces = new WrittenPieces({ ...deps, table: store.table('pieces'), references: store.references })
   const local = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
   const config = mergeConfig(local, await readSettings(home))
-  const environment = realEnvironment(home, systemRandom)
+  const environment = { ...realEnvironment(home, systemRandom), alerts: realAlertPorts({ hasDesktop: false }) }
   return scope.use(
     await environment.openOnline({ ...deps, environment, store, pieces, readable: store.readable }, config),
   )

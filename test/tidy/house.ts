@@ -92,6 +92,8 @@ const house: Record<string, Room> = {
       ...disk,
       'node:child_process',
       'node:crypto',
+      'node:http',
+      'node:https',
       'node:net',
       'node:os',
       'node:sea',

@@ -119,7 +119,7 @@ async function start(
     form,
     now: () => new Date(systemClock.nowMs()).toISOString(),
   })
-  await using peer = await openPeer({ home, online: true, doing: 'start', flags, log, signal })
+  await using peer = await openPeer({ home, online: true, doing: 'start', flags, log, signal, hasDesktop: true })
   peer.shutDown = async () => stop.abort(new Interrupted('request'))
   await using scope = new Scope()
   // Before the flags are saved, so that one that cannot work is not.

@@ -33,12 +33,6 @@ export async function spaceOf(folder: OpenFolder, options: Abortable & { measure
   return { ...budget, history, shortage: { state: isLean ? 'lean' : 'waiting', why: trouble.what, mend: trouble.mend } }
 }
 
-/** One for each open folder that the disk of the home has no room for. */
-export async function shortagesOf(folders: readonly OpenFolder[], options: Abortable): Promise<Trouble[]> {
-  const all = await Promise.all(folders.map((folder) => spaceOf(folder, options)))
-  return all.flatMap(({ shortage }) => (shortage ? [{ what: shortage.why, mend: shortage.mend }] : []))
-}
-
 /** Throws REQUEST_INVALID. */
 export function requireBudget(historyMax: unknown): void {
   if (historyMax === undefined || historyMax === 0) return

@@ -99,6 +99,11 @@ export class Overview implements PeerOverview, Worker {
     })
   }
 
+  /** Of the disk of the home, oldest first. */
+  get spaceSamples(): readonly Sample[] {
+    return this.#space.samples
+  }
+
   status(): string {
     return 'notes when machines come and go, and how full this peer is'
   }

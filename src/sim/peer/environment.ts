@@ -7,6 +7,7 @@ import { WrittenPieces } from '../../files/write/written-pieces.ts'
 import { type Config, mergeConfig } from '../../home/config.ts'
 import { Home } from '../../home/home.ts'
 import { decodeSecrets, type Secrets, secretsOf } from '../../net/secrets/secrets.ts'
+import type { Alert, AlertPorts } from '../../node/observer.ts'
 import { assembleOnline, type Environment, type Online, type OnlineHost, type OnlinePorts } from '../../node/online.ts'
 import { LocalPeer } from '../../operations/local-peer.ts'
 import { ledgerRows } from '../../rights/ledger.ts'
@@ -29,6 +30,11 @@ export interface LocalPeerOptions extends Pick<OnlinePorts, 'assemble'> {
   /** One for each folder that may have a directory. */
   disks: readonly UserDisk[]
   ticket?: Ticket | undefined
+  /**
+   * Gets every alert of this machine, as its desktop would. Skipped time counts as sleep, except on a machine whose presence is
+   * `always`; any other machine sees a member gone only while time runs.
+   */
+  onAlert?: ((alert: Alert) => void) | undefined
 }
 
 export interface Started {
@@ -64,6 +70,7 @@ export async function startLocalPeer(ports: MachinePorts, options: LocalPeerOpti
       online = await assembleOnline({ ...deps, host, openDisk, assemble }, config, opening)
       return online
     },
+    alerts: alertPortsOf(ports, options),
     withReserve: (work) => work(),
     makeReserve: nothing,
     realPath: async (path) => path,
@@ -80,6 +87,18 @@ export async function startLocalPeer(ports: MachinePorts, options: LocalPeerOpti
   opened.defer(meetInviters(ports))
   scope.move()
   return { peer, online: online!, store }
+}
+
+function alertPortsOf(ports: MachinePorts, { onAlert }: LocalPeerOptions): AlertPorts {
+  return {
+    post: nothing,
+    heartbeat: nothing,
+    async notify(alert) {
+      onAlert?.(alert)
+      return 'sent'
+    },
+    networks: () => (ports.isUnplugged?.() ? [] : ['192.168.0.2/24']),
+  }
 }
 
 class SimulatedHome extends Home {

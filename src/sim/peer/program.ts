@@ -35,7 +35,7 @@ export interface FolderSpec {
   isPrivate?: boolean
 }
 
-export interface ProgramOptions extends Pick<LocalPeerOptions, 'disks' | 'ticket'> {
+export interface ProgramOptions extends Pick<LocalPeerOptions, 'disks' | 'ticket' | 'onAlert'> {
   copies?: number
   bug?: Bug | undefined
   /** Called at each start, before the folders are opened. */

@@ -130,6 +130,7 @@ const rows: Record<string, Row> = {
   'service.remove': ['all', cancelled, 'CANCELLED'],
   status: ['all'],
   doctor: ['all'],
+  'alerts.test': ['all'],
   events: ['all'],
   config: ['all', () => ['zone', 'cellar']],
   ui: ['all', () => [], 'API_FAILED'],

@@ -1,0 +1,57 @@
+// The problems that a peer reports, and the alerts that it sends about them. The list itself is a field of `status`.
+import type { PeerId } from '../core/peer.ts'
+import { operation } from './operation.ts'
+import { list, object, optional, type TypeOf, text, word } from './schema.ts'
+
+export const problemKinds = [
+  'absent',
+  'isolated',
+  'membership',
+  'majority',
+  'lost',
+  'copies',
+  'disk',
+  'rot',
+  'catalog',
+  'space',
+  'capacity',
+  'paused',
+  'mass-change',
+  'upgrade',
+] as const
+export type ProblemKind = (typeof problemKinds)[number]
+
+export const problem = object({
+  id: text('stays the same while the problem lasts'),
+  kind: word(problemKinds, 'later releases may add kinds'),
+  message: text('what is wrong'),
+  mend: text('what to do about it'),
+  peerId: optional(text<PeerId>('the machine that it concerns')),
+  folder: optional(text('the folder that it concerns')),
+})
+export type ProblemInfo = TypeOf<typeof problem>
+
+export const alertChannels = ['url', 'heartbeat', 'desktop'] as const
+
+const tested = object({
+  channels: list(
+    object({
+      channel: word(alertChannels),
+      state: word(
+        ['sent', 'failed', 'off', 'unavailable'],
+        'off: it is not configured; unavailable: this machine has no desktop',
+      ),
+      why: optional(text('why it failed; never includes the URL')),
+    }),
+  ),
+})
+export type AlertsTested = TypeOf<typeof tested>
+
+export const alertOperations = {
+  test: operation({
+    path: 'alerts/test',
+    summary: 'Send a test alert to `alerts.url` and the desktop, and request `alerts.heartbeat`',
+    allows: 'manage',
+    result: tested,
+  }),
+}

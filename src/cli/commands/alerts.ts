@@ -1,0 +1,27 @@
+// `potluck alerts test`: tries every channel through which this machine sends alerts.
+import type { AlertsTested } from '../../api/alerts.ts'
+import { NodeError } from '../../home/errors.ts'
+import { define, type Register } from '../define.ts'
+
+export const registerAlerts: Register = (parent) => {
+  const alerts = parent.command('alerts').description('try the alerts that this machine sends about problems')
+  define(alerts, {
+    name: 'test',
+    summary: 'send a test alert to alerts.url and the desktop, and request alerts.heartbeat',
+    examples: ['potluck config alerts.url https://ntfy.sh/TOPIC', 'potluck alerts test'],
+    async action(context) {
+      await using peer = await context.anyPeer('alerts test')
+      const tested = await peer.alerts.test({ signal: context.signal })
+      await context.output.result(tested, tested.channels.map(line).join('\n'))
+      const failed = tested.channels.filter(({ state }) => state === 'failed')
+      if (failed.length > 0) throw new NodeError('ALERT_FAILED', failed.map(line).join('; '))
+      if (!tested.channels.some(({ state }) => state === 'sent'))
+        throw new NodeError('ALERT_FAILED', "nothing was sent; 'potluck config alerts.url URL' sets where alerts go")
+    },
+  })
+}
+
+function line({ channel, state, why }: AlertsTested['channels'][number]): string {
+  const texts = { sent: 'sent', off: 'off', unavailable: 'this machine has no desktop', failed: `failed: ${why}` }
+  return `alerts.${channel}: ${texts[state]}`
+}

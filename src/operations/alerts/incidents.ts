@@ -1,0 +1,55 @@
+// Decides when a problem is announced and when it is called resolved. Pure. Each happens once, after the problem has held still;
+// one that keeps returning must stay away longer each time.
+import { alertLimits } from '../problems/limits.ts'
+
+export interface Incident {
+  /** `pending`: not announced yet. `clearing`: announced, and out of the list. `closed`: remembered in case it returns. */
+  state: 'pending' | 'open' | 'clearing' | 'closed'
+  /** Monotonic time at which it entered that state. */
+  sinceMs: number
+  /** How often it has been resolved lately. */
+  repeats: number
+}
+
+export interface Moment {
+  nowMs: number
+  holdMs: number
+  /** False while a problem may be missing from the list only because it has not been looked for. */
+  isComplete: boolean
+}
+
+export interface Step {
+  /** Undefined: forget it. */
+  incident: Incident | undefined
+  event?: 'begin' | 'end'
+  /** When to ask again, if no change of the list comes first. */
+  dueMs?: number
+}
+
+/** `hasWaited`: the problem is listed only after it has lasted, so it is announced at once. */
+export function nextStep(
+  before: Incident | undefined,
+  listed: { hasWaited: boolean } | undefined,
+  { nowMs, holdMs, isComplete }: Moment,
+): Step {
+  const { state = 'closed', repeats = 0, sinceMs = nowMs } = before ?? {}
+  const enter = (next: Incident['state']): Incident => ({
+    state: next,
+    repeats,
+    sinceMs: next === state ? sinceMs : nowMs,
+  })
+  const isAnnounced = state === 'open' || state === 'clearing'
+  if (listed && isAnnounced) return { incident: enter('open') }
+  if (listed) {
+    const dueMs = enter('pending').sinceMs + (listed.hasWaited ? 0 : holdMs)
+    return dueMs <= nowMs ? { incident: enter('open'), event: 'begin' } : { incident: enter('pending'), dueMs }
+  }
+  if (!isAnnounced) {
+    const isRemembered = repeats > 0 && nowMs - enter('closed').sinceMs < alertLimits.rememberedMs
+    return { incident: isRemembered ? enter('closed') : undefined }
+  }
+  if (!isComplete) return { incident: before }
+  const dueMs = enter('clearing').sinceMs + Math.min(holdMs * alertLimits.holdFactor ** repeats, alertLimits.holdMostMs)
+  if (dueMs > nowMs) return { incident: enter('clearing'), dueMs }
+  return { incident: { ...enter('closed'), repeats: repeats + 1 }, event: 'end' }
+}

@@ -1,0 +1,81 @@
+// Gathers what this machine knows about its own membership, folders and disks. It reads memory and the free space of the disks.
+import type { Abortable } from '../../base/abort.ts'
+import type { Trouble } from '../../core/member.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { OpenFolder } from '../../folders/open-folder.ts'
+import type { Config } from '../../home/config.ts'
+import { missingAdmission } from '../../node/access/give-role.ts'
+import type { Online, OnlineDeps } from '../../node/online.ts'
+import { upgradeText } from '../../pins/upgrades.ts'
+import { outdatedSecret } from '../doctor.ts'
+import { massChangeText } from '../folders/mass-change-text.ts'
+import { massChangesOf } from '../folders/snapshots.ts'
+import { spaceOf } from '../folders/space.ts'
+import type { Sample } from '../overview/space-log.ts'
+import type { Evidence, FolderEvidence } from './list.ts'
+import { fullInMs } from './trend.ts'
+
+export interface EvidenceDeps extends Pick<OnlineDeps, 'home' | 'store' | 'clock'> {
+  config: () => Config
+  online: () => Online | undefined
+  /** Of the disk of the home, oldest first. */
+  spaceSamples: () => readonly Sample[]
+}
+
+/** The rest has a history, which the monitor keeps. */
+export type LocalEvidence = Omit<Evidence, 'machines' | 'isolatedMs' | 'content' | 'rotten' | 'listed'>
+
+export async function localEvidence(deps: EvidenceDeps, options: Abortable): Promise<LocalEvidence> {
+  const { home, store, clock } = deps
+  const [online, settings] = [deps.online(), deps.config()]
+  const space = await home.space().catch(() => undefined)
+  const trend = space && fullInMs(deps.spaceSamples(), { ...space, atMs: clock.nowMs() })
+  const pins = online?.components.members.standing === 'member' ? online.components.pins : undefined
+  const open = online?.folders?.all() ?? []
+  const outdatedFor = online ? outdatedMembers(online) : () => []
+  return {
+    settings,
+    self: online?.components.members.self,
+    exclusion: online && exclusionOf(online),
+    folders: await Promise.all(open.map((folder) => folderEvidence(folder, outdatedFor(folder), options))),
+    disks: space ? [{ path: home.path, ...space, fullInMs: trend }] : [],
+    capacity: pins && { heldBytes: store.heldBytes ?? pins.summary().heldBytes, bytes: settings.capacity },
+    hasLostCatalog: store.hasLostCatalog,
+  }
+}
+
+/** Whoever the others do not count on has to be told so: nothing else here looks ill. */
+export function exclusionOf({ components, host }: Online): Trouble | undefined {
+  const { members } = components
+  // Members know of each other who has missed a secret; a hub has nothing else to go by.
+  const refusal = members.standing === 'none' ? outdatedSecret(host.status().refusing) : undefined
+  const trouble = missingAdmission(components) ?? members.trouble ?? refusal
+  if (trouble || members.standing !== 'forgotten') return trouble
+  const [what, mend = ''] = members.status().split('; ')
+  return { what: `${what}, so nobody keeps copies for it`, mend }
+}
+
+/** A member of an earlier release that joins later cannot open folders of a newer form, and does not say why. */
+function outdatedMembers({ components }: Online): (folder: OpenFolder) => PeerId[] {
+  const { upgrades } = components.pins.pool
+  const formOf = ({ state }: OpenFolder): number => state.state.form
+  const withoutGroups = upgrades.pending().filter((peer) => upgrades.isOutdated(peer))
+  const withoutForm3 = upgrades.knownWithoutForm3()
+  return (folder) => [...(formOf(folder) >= 2 ? withoutGroups : []), ...(formOf(folder) === 3 ? withoutForm3 : [])]
+}
+
+async function folderEvidence(folder: OpenFolder, outdated: PeerId[], options: Abortable): Promise<FolderEvidence> {
+  const { id, name, isPaused } = folder.options
+  const { state, why, failure, held } = folder.disk.status()
+  const { shortage } = await spaceOf(folder, options)
+  const changes = await massChangesOf(folder, options)
+  const [what = '', ...advice] = upgradeText(`opening the folder ${name}`, outdated).split('; ')
+  return {
+    ...{ id, name, failure, isPrivate: folder.isPrivate },
+    pause: state === 'paused' && !isPaused && folder.access !== 'none' ? why : undefined,
+    suspects: held?.reasons.find(({ reason }) => reason === 'suspect')?.files ?? 0,
+    massChanges: changes.map((one) => ({ snapshot: one.snapshot, ...massChangeText(name, one) })),
+    shortage: shortage && { what: shortage.why, mend: shortage.mend },
+    outdated: outdated.length > 0 ? { what, mend: advice.join('; ') } : undefined,
+  }
+}

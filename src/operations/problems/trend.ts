@@ -1,0 +1,20 @@
+// When a disk will be full. Pure.
+const halfMs = 2 * 24 * 3_600_000
+
+interface Reading {
+  atMs: number
+  freeBytes: number
+}
+
+/**
+ * By the slower of two consecutive periods of at least two days, so that one large import predicts nothing. Undefined unless the disk
+ * has filled in both. `earlier` is oldest first.
+ */
+export function fullInMs(earlier: readonly Reading[], now: Reading): number | undefined {
+  const middle = earlier.findLast(({ atMs }) => atMs <= now.atMs - halfMs)
+  const first = middle && earlier.findLast(({ atMs }) => atMs <= middle.atMs - halfMs)
+  if (!first) return undefined
+  const rate = (from: Reading, to: Reading): number => (from.freeBytes - to.freeBytes) / (to.atMs - from.atMs)
+  const bytesPerMs = Math.min(rate(first, middle), rate(middle, now))
+  return bytesPerMs > 0 ? now.freeBytes / bytesPerMs : undefined
+}

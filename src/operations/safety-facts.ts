@@ -1,0 +1,83 @@
+// Gathers what the safety model knows about the copies of all pins and folders.
+// It asks every member that is here.
+import type { Abortable } from '../base/abort.ts'
+import { times } from '../core/times.ts'
+import type { OpenFolder } from '../folders/open-folder.ts'
+import type { Circle } from '../node/circles.ts'
+import { hasMetNobody } from '../node/membership.ts'
+import type { Online } from '../node/online.ts'
+import type { Shortage } from '../pins/ports.ts'
+import { isPrivateId } from '../rights/statement.ts'
+import type { Store } from '../store/open.ts'
+import { lostContent } from './lost.ts'
+import { copiesOfFolder, type FolderCopies, type SafetyFacts } from './safety.ts'
+
+/** What is known of the copies of everything, and of folders that are open here. */
+export async function safetyFacts(
+  { components, folders }: Pick<Online, 'components' | 'folders'>,
+  { hasLostCatalog }: Pick<Store, 'hasLostCatalog'>,
+  options: Abortable,
+): Promise<SafetyFacts> {
+  const { members, pins } = components
+  if (members.standing !== 'member') return { replicas: undefined, waiting: undefined, folders: [], machines: 0 }
+  const ableIn = ({ membership }: Circle): number =>
+    membership.members().filter(({ state, capacity }) => state === 'joined' && capacity > 0).length
+  const { readable, vault: everybody } = components.circles
+  const isStorage = components.ledger.roleOf(members.self) === 'storage'
+  // After leaving a cluster, a folder without a directory has nothing here.
+  const here = (folders?.all() ?? []).filter(({ isKnown, options }) => isKnown !== false || options.path !== undefined)
+  const hasAccess = ({ access }: OpenFolder): boolean => access !== 'none' && !isStorage
+  const open = here.filter(hasAccess)
+  const revoked = here.flatMap((one) => (hasAccess(one) || one.options.path === undefined ? [] : one.options.name))
+  const copiesOf = async ({
+    options: { name, id },
+    replication,
+    others,
+    disk,
+    state,
+  }: OpenFolder): Promise<FolderCopies> => {
+    const isExpected = others.some(({ peer }) => pins.awayMs(peer) > 0 && pins.awayMs(peer) < times.folderAwayMs)
+    const verdict = await replication.status(options)
+    const copies = copiesOfFolder(name, verdict, { isExpected })
+    const { keeps } = state.roots
+    const hasOnlyStorage = !isPrivateId(id) && ableIn(readable) < 2 && ableIn(everybody) > 1
+    return {
+      ...copies,
+      hasOnlyStorage,
+      isPrivate: isPrivateId(id),
+      isUnknown: verdict.state === 'unknown',
+      lostVersions: verdict.lost?.versions,
+      isSparse: keeps !== 'all',
+      hasDirectory: keeps !== 'nothing',
+      disk: disk.status(),
+    }
+  }
+  const asked = { ...options, except: open.flatMap(({ ids }) => ids) }
+  const vault = components.vault()?.pins
+  const shortages = await Promise.all(
+    [...(isStorage ? [] : [pins]), ...(vault ? [vault] : [])].map((one) => one.waiting(asked)),
+  )
+  const waiting = jointShortage(shortages)
+  // The groups of private folders do not say which folder they belong to.
+  const down = isStorage ? undefined : shortages[0]?.down
+  const lost = down ? await lostContent({ components, folders }, down, options) : []
+  const [replicas, sealed] = [pins.summary(), vault?.summary()]
+  replicas.pins += sealed?.pins ?? 0
+  replicas.reservedBytes += sealed?.reservedBytes ?? 0
+  // The list of problems goes by what members said last about their release.
+  if (open.some(({ state }) => state.state.form === 3)) await pins.pool.upgrades.withoutForm3(options)
+  const copies = await Promise.all(open.map(copiesOf))
+  const machine = { isStorage, hasMetNobody: hasMetNobody(components), hasLostCatalog }
+  return { ...machine, replicas, waiting, lost, revoked, folders: copies, machines: ableIn(everybody) }
+}
+
+function jointShortage(all: readonly Shortage[]): Omit<Shortage, 'down'> {
+  return {
+    pins: all.reduce((sum, { pins }) => sum + pins, 0),
+    reasons: all.flatMap(({ reasons }) => reasons),
+    unreached: [...new Set(all.flatMap(({ unreached }) => unreached))],
+    ...(all.some(({ isPartial }) => isPartial) && { isPartial: true }),
+    isCopying: all.some(({ isCopying }) => isCopying),
+    doubt: all.find(({ doubt }) => doubt)?.doubt,
+  }
+}
