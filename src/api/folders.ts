@@ -71,6 +71,13 @@ const changed = object({
 })
 export type FolderChange = TypeOf<typeof changed>
 
+const reads = optional(
+  word(
+    ['strict', 'available'],
+    '`available`: without a majority, S3 reads get the latest state of the machine that answers',
+  ),
+)
+
 const retention = {
   keepMs: count('how long earlier versions are kept, milliseconds'),
   keep: text('the same period as text, such as `30 days`'),
@@ -113,6 +120,7 @@ export const folderStatus = object({
   size: count('bytes'),
   extra: count('bytes of files replaced by other machines and kept temporarily'),
   ...retention,
+  reads,
   ...snapshotsStatus,
   replication: optional(replication),
   private: isPrivate,
@@ -277,7 +285,7 @@ export const folderOperations = {
   set: operation({
     path: 'folder/set',
     summary:
-      'Change the retention period and snapshot schedule of a folder on all machines, or lean mode and its directory on this one',
+      'Change the retention period, snapshot schedule and read policy of a folder on all machines, or lean mode and its directory on this one',
     allows: 'write',
     positional: byName,
     options: {
@@ -288,8 +296,9 @@ export const folderOperations = {
         quantity('size', 'delete versions beyond this many bytes, on all machines; 0 for no budget'),
       ),
       path: optional(text('an absolute path: move the folder there, or find it there')),
+      reads,
     },
-    result: object({ name: text(), ...retention, ...scheduleOptions, lean, directory: optional(relocated) }),
+    result: object({ name: text(), ...retention, ...scheduleOptions, lean, reads, directory: optional(relocated) }),
   }),
   list: operation({
     path: 'folder/ls',

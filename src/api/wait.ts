@@ -7,7 +7,7 @@ import { count, list, nullable, object, optional, quantity, type TypeOf, text, w
 export const waitReason = object({
   kind: word(
     [
-      ...['joining', 'asking', 'unreached', 'excluded', 'failed'],
+      ...['joining', 'asking', 'unreached', 'excluded', 'failed', 'voting'],
       ...['paused', 'directory', 'revoked', 'foreign', 'arriving', 'merging', 'unmerged'],
       ...['scanning', 'changing', 'unshareable', 'localChanges', 'writing', 'unwritten', 'full', 'deselecting'],
       ...['held'],

@@ -193,6 +193,11 @@ export class OpenFolder implements AsyncDisposable {
     return this.#subscriber.ask(signal)
   }
 
+  /** The cluster's records; those of a private folder are encrypted. */
+  get records(): OpenFolderDeps['records']['access'] {
+    return this.#deps.records.access
+  }
+
   /** Merges the newest states that can be reached, unless a directory follows them anyway. Throws FOLDER_PAUSED if there is none. */
   async catchUp(signal: AbortSignal): Promise<void> {
     const { path, isPaused, isView, id } = this.options

@@ -168,7 +168,7 @@ export class FolderRecords {
 
   /** Throws QUORUM_UNAVAILABLE unless a majority of the machines that keep this name answers. */
   async requireMajority(name: string, options: Abortable = {}): Promise<void> {
-    await this.#records.get(keyOf(name), { ...options, r: 'quorum' })
+    await this.#records.get(keyOf(name), { ...options, r: 'quorum', amongVoters: true })
   }
 
   /**

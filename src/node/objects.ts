@@ -58,6 +58,7 @@ export async function openObjects(
       ...{ ...common, staging, calls, table: store.table('objects'), roots: store.pins },
       copies: () => settings().copies,
       unlimited: new Set(),
+      slowUntilMs: new Map(),
       isUploadLimited: () => settings()['limit.upload'] > 0,
       holders: ({ options }) => circles[isPrivateId(options.id) ? 'vault' : 'readable'].membership,
     }),

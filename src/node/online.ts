@@ -155,6 +155,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   const scrub = new Scrub({ store, table: store.table('scrub'), clock, log, onRot: () => components.pins.mend() })
   const missing = new MissingFiles({ store, log, onMissing: () => components.pins.mend() })
   const machines = scope.use(new Machines({ ...components, table }, config))
+  components.records.votes.useNames(machines.names)
   const answer = answerTries({ fetch: fetchLate, clock })
   const linkTries = scope.use(await components.openCalls({ protocol: tryProtocol, answer }))
   const problemCalls = await observe(deps.observer, components, scope)
@@ -167,8 +168,11 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
     ...{ host, components, folders, objects, machines, linkTries, problemCalls, hubs, loops },
     ...secrets,
     async change(config) {
+      const isPresenceNew = config.presence !== inForce.presence
       await changeParts({ host, hubs, components, machines, collecting }, config)
       inForce = config
+      // The lid may be closed next.
+      if (isPresenceNew) await components.records.votes.followPresence({})
     },
     collectSoon: () => collecting.soon(),
     [Symbol.asyncDispose]: () => closing.close(),

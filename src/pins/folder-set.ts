@@ -62,8 +62,11 @@ export interface FolderSet extends StoredSet {
   noteStaged(next: OpaqueState, stagers: Parts): void
   /** The members that hold some of the folder. */
   holders(): Set<PeerId>
-  /** What at least `count` machines have proven of the covered state. Undefined while the groups are changing. */
-  provenBy(count: number, covered: OpaqueState, options: Abortable): Promise<Proven | undefined>
+  /**
+   * What at least `count` machines have proven of the covered state. Undefined while the groups are changing. With `voters`,
+   * one of those must have a group before it replaces a manifest, unless it has all its copies elsewhere.
+   */
+  provenBy(count: number, covered: OpaqueState, options: ProvenOptions): Promise<Proven | undefined>
 }
 
 export interface Probed {
@@ -97,6 +100,10 @@ export interface Listed {
   /** The name under which other machines know the last block. */
   last: CID
   sizeBytes: number
+}
+
+export interface ProvenOptions extends Abortable {
+  voters?: ReadonlySet<PeerId> | undefined
 }
 
 export interface Proven {

@@ -15,8 +15,10 @@ import { times } from '../core/times.ts'
 import type { BatchedPuts } from './batched-puts.ts'
 import { decodeSet, encodeSet } from './encoding.ts'
 import { RecordsError, shownKey } from './errors.ts'
+import { strictTimes } from './limits.ts'
 import type { Answer, Carried, Request } from './messages.ts'
 import { type Peers, setsOf } from './peers.ts'
+import { type Asked, planOf, tooFewOwners } from './plan.ts'
 import { countOf, needOf, type Plan } from './quorum.ts'
 import { QuorumCall, type Ticker } from './quorum-call.ts'
 import type { Readiness } from './readiness.ts'
@@ -24,13 +26,15 @@ import type { Replica } from './replica.ts'
 import type { Rings } from './rings.ts'
 import type { Rules } from './rules.ts'
 import { isConclusive, type SearchDeps, search } from './search.ts'
-import type { Level, Sources } from './types.ts'
+import { absenceAdvice, hasNonVoters, type MachineLabels } from './strict/voting.ts'
+import type { Sources } from './types.ts'
 import type { Verifier } from './verifier.ts'
 import { emptySet, isRemoved, type SiblingSet, type Write } from './version.ts'
 
 export interface CoordinatorDeps extends SearchDeps {
   membership: Membership
   rings: Rings
+  labels: MachineLabels
   readiness: Readiness
   replica: Replica
   peers: Peers
@@ -54,12 +58,7 @@ interface Issued {
   readonly known: Map<PeerId, Answer>
 }
 
-export interface Asked {
-  /** Undefined: as much as can be had. */
-  level: Level | undefined
-  isStrict: boolean
-  signal?: AbortSignal | undefined
-}
+export type { Asked }
 
 /** What a call came to. */
 export interface Outcome {
@@ -71,6 +70,8 @@ export interface Outcome {
   isEnough: boolean
   /** Members of earlier releases, because of which a strict operation ran without a layout. */
   older?: PeerId[]
+  /** Why a strict read answered as a plain one. */
+  refusal?: string
 }
 
 export class Coordinator {
@@ -87,7 +88,7 @@ export class Coordinator {
    */
   async read(key: string, asked: Asked, what: 'read' | 'write' = 'read'): Promise<Outcome> {
     return await this.#planned(async () => {
-      const plan = this.#plan(key, asked, { asksAll: false })
+      const plan = planOf(this.#deps, key, asked, { asksAll: false })
       const request: Request = { type: 'get', key, strict: asked.isStrict, isSearch: false }
       const { self } = this.#deps.membership
       const known = new Map<PeerId, Answer>()
@@ -127,7 +128,7 @@ export class Coordinator {
     if (asked.isStrict) {
       const outcome = await this.read(key, asked, 'write')
       if (!outcome.isEnough)
-        throw this.#unavailable(this.#plan(key, asked, { asksAll: false }), outcome, asked, 'write', 'none')
+        throw this.#unavailable(planOf(this.#deps, key, asked, { asksAll: false }), outcome, asked, 'write', 'none')
       return outcome.set
     }
     const { self } = this.#deps.membership
@@ -140,11 +141,15 @@ export class Coordinator {
   async replicate(key: string, set: SiblingSet, asked: Asked): Promise<Outcome> {
     const record: Carried = [key, encodeSet(set)]
     return await this.#planned(async () => {
-      const whole = this.#plan(key, asked, { asksAll: true })
+      const { rings, membership } = this.#deps
+      const whole = planOf(this.#deps, key, asked, { asksAll: true })
+      const isAmongVoters = asked.among === 'voters' && hasNonVoters(rings.view)
       // Former owners store nothing, and the layout has already fenced them.
-      const plan = { ...whole, groups: whole.groups.slice(0, 1) }
+      const plan = { ...whole, groups: whole.groups.slice(0, isAmongVoters ? 2 : 1) }
       const call = this.#newCall(plan, asked, new Map(), (peer) => this.#deps.batchedPuts.put(peer, record))
       const isEnough = await call.run().finally(() => void this.#leaveHints(key, record[1], plan, call))
+      const awake = plan.groups[0]!.owners.filter((peer) => membership.member(peer)?.liveness === 'alive')
+      if (isEnough && isAmongVoters && awake.length > 1) await call.untilAnswers(2, strictTimes.secondCopyMs)
       const outcome = { ...this.#outcome(key, plan, call, isEnough), set }
       if (!isEnough) throw this.#unavailable(plan, outcome, asked, 'write')
       return outcome
@@ -178,7 +183,7 @@ export class Coordinator {
 
   async #writeOnce(write: Write, asked: Asked): Promise<Outcome> {
     const { key } = write
-    const plan = this.#plan(key, asked, { asksAll: true })
+    const plan = planOf(this.#deps, key, asked, { asksAll: true })
     const issued = await this.#issue(write, plan, asked)
     const record: Carried = [key, issued.set]
     const missing = plan.groups[0]!.owners
@@ -248,34 +253,6 @@ export class Coordinator {
     const standIns = plan.standIns.length > 0 && rings.stays ? [...plan.standIns, self] : plan.standIns
     const others = [...live('alive'), ...live('suspect'), ...standIns]
     return [...new Set(plan.isPatient ? [...others, ...live('dead')] : others)]
-  }
-
-  #plan(key: string, { level, isStrict }: Asked, { asksAll }: { asksAll: boolean }): Plan {
-    const { membership, rings } = this.#deps
-    const partition = partitionOf(key)
-    const groups = rings.groups(partition)
-    const livenessOf = (peer: PeerId) =>
-      peer === membership.self ? 'alive' : (membership.member(peer)?.liveness ?? 'dead')
-    const need = (owners: number) => {
-      const wanted = needOf(level ?? 'quorum', owners)
-      if (wanted === undefined) throw tooFewOwners(level as Level, owners)
-      return isStrict ? Math.max(wanted, needOf('quorum', owners)!) : wanted
-    }
-    const [present = [], ...earlier] = groups
-    if (present.length === 0) throw tooFewOwners(level ?? 'quorum', 0)
-    const standIns = rings.standIns(partition).filter((peer) => livenessOf(peer) === 'alive')
-    // The last resort is this peer itself, whatever it holds otherwise; but who leaves takes nothing with it.
-    const isLone = !present.includes(membership.self) && !standIns.includes(membership.self) && rings.stays
-    return {
-      groups: [
-        { owners: present, need: need(present.length) },
-        ...earlier.map((owners) => ({ owners, need: level === 'one' ? 1 : needOf('quorum', owners.length)! })),
-      ],
-      standIns: isStrict ? [] : isLone && asksAll ? [...standIns, membership.self] : standIns,
-      asksAll,
-      isPatient: isStrict || level !== undefined,
-      livenessOf,
-    }
   }
 
   #counts(peer: PeerId, plan: Plan): boolean {
@@ -358,19 +335,23 @@ export class Coordinator {
   #unavailable(
     plan: Plan,
     outcome: Outcome | undefined,
-    { level, isStrict }: Asked,
+    { level, isStrict, among }: Asked,
     what: 'read' | 'write',
     stored: 'some' | 'none' = 'some',
   ): RecordsError {
-    const group = plan.groups[0]!
+    const group = (among && hasNonVoters(this.#deps.rings.view) && plan.groups[1]) || plan.groups[0]!
+    const silent = group.owners.filter((peer) => !outcome?.from.owners.includes(peer))
     const members = this.#deps.membership.members().filter(({ state }) => state === 'joined').length
-    const answered = outcome?.acks ?? 0
+    const answered = group === plan.groups[0] ? (outcome?.acks ?? 0) : group.owners.length - silent.length
     const fewer = `, or ask for fewer with ${what === 'read' ? '-r' : '-w'}`
-    const advice = isStrict ? ', or try without --strict' : level !== undefined ? fewer : ''
+    const advice =
+      isStrict || among
+        ? absenceAdvice(this.#deps, silent)
+        : `wait until more are back${level !== undefined ? fewer : ''}`
     const trace = what === 'write' && answered > 0 && stored === 'some'
     return new RecordsError(
       'QUORUM_UNAVAILABLE',
-      `this ${what} wants ${group.need} of ${group.owners.length} owners and ${answered} answered (the cluster has ${members} members); wait until more are back${advice}${trace ? '. What was stored stays, and may spread later' : ''}`,
+      `this ${what} wants ${group.need} of ${group.owners.length} owners and ${answered} answered (the cluster has ${members} members); ${advice}${trace ? '. What was stored stays, and may spread later' : ''}`,
       { retryable: true },
     )
   }
@@ -378,17 +359,3 @@ export class Coordinator {
 
 // A store that is being filled does not answer strict reads, not even its own peer's.
 function noAnswer(): void {}
-
-function tooFewOwners(level: Level, owners: number): RecordsError {
-  if (owners === 0)
-    return new RecordsError(
-      'QUORUM_UNAVAILABLE',
-      "no member gives any space, so nothing can be kept: 'potluck config capacity 10GB' on one of them, and start it again",
-    )
-  const members = owners === 1 ? 'one member' : `${owners} members`
-  const choices = owners === 1 ? 'choose one' : `choose one, quorum, all, or a number up to ${owners}`
-  return new RecordsError(
-    'QUORUM_UNAVAILABLE',
-    `${level} copies were asked for, and each name is kept by ${members} here; ${choices}`,
-  )
-}

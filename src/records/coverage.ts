@@ -17,6 +17,7 @@ import { type Rings, ring } from './rings.ts'
 import { coverageRow } from './rows.ts'
 import { copies, voterId } from './strict/layout.ts'
 import type { LayoutStore } from './strict/layout-store.ts'
+import { recordOwners } from './strict/voting.ts'
 import { expect } from './sync.ts'
 
 const rows = message(row('coverage', { id: voterId, members: ring, copies }), { refuse: invalid })
@@ -55,7 +56,7 @@ export class Coverage {
     // A store that was alone knows nothing about the records of the members it has met since.
     if (base.view.members.length === 1) return false
     return [base.view, ...rings.earlier].every((view) =>
-      ringOf(view).owners(partition, base.copies).includes(membership.self),
+      recordOwners(view, partition, base.copies).includes(membership.self),
     )
   }
 
@@ -134,7 +135,7 @@ export class CatchUpWorker implements Worker {
         if (!expect(await peers.ask(peer, { type: 'settled' }, { signal }), 'done').isDone) continue
         // A member with a lower `copies` setting compares only some of the partitions that this one owns.
         const theirs = expect(await peers.ask(peer, { type: 'hashes', ranges: [] }, { signal }), 'hashes').copies
-        if (theirs !== undefined && theirs < rings.owners(0).length) continue
+        if (theirs !== undefined && theirs < Math.min(rings.copies, rings.owners(0).length)) continue
         await antiEntropy.compareWith(peer, signal)
         compared.add(peer)
       } catch (error) {

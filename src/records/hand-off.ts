@@ -1,6 +1,7 @@
 // Hand-off: after the ring has changed, what this peer holds and others own now goes to all of them, partition by partition.
-// A partition is deleted here only when every one of its owners has confirmed that it keeps everything that was in it. The
-// same worker finds out when everybody has done so, and the earlier ring may be forgotten.
+// A partition is deleted here only when every one of its owners has confirmed that it keeps everything that was in it;
+// only a member that leaves does not wait for owners that are asleep. The same worker finds out when everybody has done so,
+// and the earlier ring may be forgotten.
 import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
@@ -13,6 +14,7 @@ import type { Readiness } from './readiness.ts'
 import type { Replica } from './replica.ts'
 import type { Rings } from './rings.ts'
 import type { Rules } from './rules.ts'
+import { isAsleep } from './strict/voting.ts'
 import { expect, sendPartition } from './sync.ts'
 
 export interface HandOffDeps {
@@ -75,8 +77,9 @@ export class HandOffWorker implements Worker {
     // Without any owner there is nobody to hold it instead.
     const owners = rings.owners(partition)
     if (owners.length === 0) return false
+    const awaited = rings.stays ? owners : owners.filter((peer) => !isAsleep(this.#deps.membership, peer))
     const hash = replica.digests.of(partition)
-    for (const owner of rules.confirmers(owners)) {
+    for (const owner of rules.confirmers(awaited)) {
       if (this.#deps.membership.member(owner)?.liveness === 'dead') return false
       try {
         await sendPartition(this.#deps, owner, partition, { known: this.#deps.readiness.wasAway, signal })

@@ -13,6 +13,7 @@ import type { Request } from './messages.ts'
 import type { Peers } from './peers.ts'
 import type { Replica } from './replica.ts'
 import type { Rings } from './rings.ts'
+import { isAsleep } from './strict/voting.ts'
 import { batches, expect } from './sync.ts'
 
 export interface HintsDeps {
@@ -67,7 +68,7 @@ export class HintDelivery implements Worker {
   async #deliver(owner: PeerId, signal: AbortSignal): Promise<boolean> {
     const { replica, peers } = this.#deps
     const keys = replica.hints.keysOf(owner, limits.recordsPerMessage)
-    const owned = keys.filter((key) => this.#isTheirs(key, owner))
+    const owned = keys.filter((key) => this.#isTheirs(key, owner) && !this.#isPassedOver(owner))
     for (const key of keys) if (!owned.includes(key)) await this.#redirect(key, owner)
     for (const records of batches(owned, (key) => replica.bytesOf(key))) {
       const request: Request = { type: 'put', records, missing: [], tells: true, known: false }
@@ -86,7 +87,9 @@ export class HintDelivery implements Worker {
   async #redirect(key: string, owner: PeerId): Promise<void> {
     const { replica, rings, membership } = this.#deps
     const bytes = replica.bytesOf(key)
-    const owners = rings.owners(partitionOf(key)).filter((peer) => peer !== membership.self)
+    const owners = rings
+      .owners(partitionOf(key))
+      .filter((peer) => peer !== membership.self && !this.#isPassedOver(peer))
     if (bytes) await replica.merge(key, bytes, rings.isOwner(partitionOf(key)) ? [] : owners)
     if (bytes) await replica.delivered(key, owner, bytes, undefined)
   }
@@ -95,7 +98,13 @@ export class HintDelivery implements Worker {
     return this.#deps.rings.isOwner(partitionOf(key), owner)
   }
 
+  /** A member that leaves gives its hints to the other owners instead of waiting for one that is asleep. */
+  #isPassedOver(owner: PeerId): boolean {
+    return !this.#deps.rings.stays && isAsleep(this.#deps.membership, owner)
+  }
+
   #isAway(owner: PeerId): boolean {
+    if (this.#isPassedOver(owner)) return false
     const member = this.#deps.membership.member(owner)
     // Whoever was forgotten gets nothing any more; redirecting does not need them.
     return member !== undefined && member.state === 'joined' && member.liveness === 'dead'

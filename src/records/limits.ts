@@ -38,6 +38,8 @@ export const strictTimes = {
   followMs: 2_000,
   /** A strict operation starts no further ballot after this time. */
   operationMs: 10_000,
+  /** How long a write that only one voter has waits for a member without a vote to store it too. */
+  secondCopyMs: 500,
   /** Pause between attempts at a layout change or a catch-up. */
   retry: { firstMs: 100, mostMs: 30_000 },
 } as const

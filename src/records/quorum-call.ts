@@ -60,6 +60,7 @@ export class QuorumCall {
   readonly #drained = Promise.withResolvers<void>()
   #hasEnded = false
   #inFlight = 0
+  #onSettled: (() => void) | undefined
 
   constructor(deps: QuorumCallDeps, options: QuorumCallOptions) {
     this.#deps = deps
@@ -84,6 +85,16 @@ export class QuorumCall {
   /** Resolves when everybody who was asked has answered or failed. */
   async drained(): Promise<void> {
     if (this.#inFlight > 0) await this.#drained.promise
+  }
+
+  /** Waits for further answers, until there are so many, nobody else can answer, or the time is over. */
+  async untilAnswers(count: number, mostMs: number): Promise<void> {
+    if (this.answers.size >= count || this.#inFlight === 0) return
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#onSettled = () => void ((this.answers.size >= count || this.#inFlight === 0) && resolve())
+    const cancel = this.#deps.clock.timer(mostMs, resolve)
+    await promise
+    cancel()
   }
 
   get #elapsedMs(): number {
@@ -129,5 +140,6 @@ export class QuorumCall {
     if (!isHeard || this.#inFlight === 0) this.#step()
     else if (!this.#hasEnded && isEnough(this.#options.plan, this.answers)) this.#finish(true)
     if (this.#inFlight === 0) this.#drained.resolve()
+    this.#onSettled?.()
   }
 }

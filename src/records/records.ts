@@ -37,6 +37,8 @@ import { isUnavailable, StrictOperations } from './strict/operations.ts'
 import { Reconfigurer } from './strict/reconfigure.ts'
 import { Registers } from './strict/registers.ts'
 import { Transfer } from './strict/transfer.ts'
+import { votesOf } from './strict/votes.ts'
+import { MachineLabels } from './strict/voting.ts'
 import { TombstoneCollector } from './tombstones.ts'
 import type { PutResult, Records, RecordsDeps, RecordsOptions, RemoveOptions } from './types.ts'
 import { Verifier } from './verifier.ts'
@@ -78,7 +80,7 @@ async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvite
   }
   replica.onGone = (key) => followers.tell(key, emptySet)
   const stores = { table, clusterTable, rings, dots, replica, acceptor, readiness, layouts, coverage, registers }
-  return { ...deps, ...stores, rules, verifier, watchers, followers }
+  return { ...deps, ...stores, rules, verifier, watchers, followers, labels: new MachineLabels() }
 }
 
 /** Opens this peer's part of the records. Its workers run only when something runs them. Closing leaves the table as it is. */
@@ -173,6 +175,7 @@ type OpenComponents = Components & {
 
 class OpenRecords implements Records {
   readonly workers: Records['workers']
+  readonly votes: Records['votes']
   readonly #components: OpenComponents
   readonly #scope: Scope
 
@@ -180,19 +183,29 @@ class OpenRecords implements Records {
     this.#components = components
     this.#scope = scope
     this.workers = components.workers
+    this.votes = votesOf(components)
   }
 
   async get(key: string, options: Parameters<Records['get']>[1] = {}): ReturnType<Records['get']> {
     requireKey(key)
     const { coordinator, layouts, strict } = this.#components
-    const { r: level, strict: isStrict = false, ownersOnly = false, signal } = options
-    const plainly = () => coordinator.read(key, { level, isStrict: ownersOnly, signal })
+    const { r: level, strict: isStrict = false, ownersOnly = false, amongVoters, signal } = options
+    const plainly = () =>
+      coordinator.read(key, { level, isStrict: ownersOnly, ...(amongVoters && { among: 'voters' }), signal })
     const strictly = () => strict.read(key, { level, isStrict: true, signal })
     const allowsStale = (level === 'one' || level === 1) && (!isStrict || layouts.policyOf(key) !== undefined)
     const outcome = await (allowsStale ? plainly() : isStrict ? strictly() : this.#byPolicy(key, plainly, strictly))
-    const { set, acks, wanted, from, isEnough, older } = outcome
+    const { set, acks, wanted, from, isEnough, older, refusal } = outcome
     const stale = !isEnough || (allowsStale && layouts.policyOf(key) !== undefined)
-    return { ...foundOf(key, set), acks, wanted, from, ...(stale && { stale }), ...(older && { older }) }
+    return {
+      ...foundOf(key, set),
+      acks,
+      wanted,
+      from,
+      ...(stale && { stale }),
+      ...(older && { older }),
+      ...(refusal && { refusal }),
+    }
   }
 
   async put(key: string, value: Uint8Array, options: RemoveOptions = {}): Promise<PutResult> {

@@ -2,16 +2,17 @@
 // quorum of the owners by each of them. Earlier rings survive a restart; when one may be forgotten is decided by who has
 // said that it holds nothing any more that others own.
 import { limits, partitionCount } from '../core/limits.ts'
-import type { View } from '../core/member.ts'
+import type { RingMember, View } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership, Table } from '../core/ports.ts'
-import { count, list, message, row, text } from '../core/shapes.ts'
-import { ringOf, viewOf } from '../placement/ring.ts'
+import { count, list, message, row, type Shape, text } from '../core/shapes.ts'
+import { viewOf } from '../placement/ring.ts'
 import { peer } from './encoding.ts'
 import { invalid } from './errors.ts'
 import { majorityOf } from './quorum.ts'
 import { ringsRow } from './rows.ts'
 import type { Rules } from './rules.ts'
+import { recordOwners } from './strict/voting.ts'
 
 export interface RingsDeps {
   membership: Membership
@@ -19,7 +20,15 @@ export interface RingsDeps {
   rules: Rules
 }
 
-const ringMember = row('member of a ring', { peer, zone: text('zone', 256), capacity: count('capacity') })
+const placed = row('member of a ring', { peer, zone: text('zone', 256), capacity: count('capacity') })
+/** Only a member that sleeps has a fourth field. */
+const ringMember: Shape<RingMember> = {
+  pack: (member) => [...(placed.pack(member) as unknown[]), ...(member.sleeps ? [true] : [])],
+  read: (packed, refuse) => ({
+    ...placed.read(packed, refuse),
+    ...((packed as unknown[])[3] === true && { sleeps: true }),
+  }),
+}
 export const ring = list('ring', ringMember, limits.membersMax)
 const kept = message(list('list of rings', ring, limits.recordRingsMax + 1), { refuse: invalid })
 
@@ -67,6 +76,10 @@ export class Rings {
     return this.#present.epoch
   }
 
+  get view(): View {
+    return this.#present
+  }
+
   get earlier(): readonly View[] {
     return this.#earlier
   }
@@ -87,7 +100,7 @@ export class Rings {
     if (this.#owners.epoch !== this.epoch) this.#owners = { epoch: this.epoch, lists: new Map() }
     const known = this.#owners.lists.get(partition)
     if (known) return known
-    const owners = ringOf(this.#present).owners(partition, this.#copies)
+    const owners = recordOwners(this.#present, partition, this.#copies)
     this.#owners.lists.set(partition, owners)
     return owners
   }
@@ -104,14 +117,14 @@ export class Rings {
 
   /** True if this peer is an owner for a member whose `copies` setting is higher. */
   isOwnerWith(partition: number, copies: number): boolean {
-    return copies > this.#copies && ringOf(this.#present).owners(partition, copies).includes(this.#deps.membership.self)
+    return copies > this.#copies && recordOwners(this.#present, partition, copies).includes(this.#deps.membership.self)
   }
 
   /** Whose quorums a call needs, the present owners first. */
   groups(partition: number): readonly (readonly PeerId[])[] {
     const present = this.owners(partition)
     if (this.#earlier.length === 0) return [present]
-    const earlier = this.#earlier.map((view) => this.#known(ringOf(view).owners(partition, this.#copies)))
+    const earlier = this.#earlier.map((view) => this.#known(recordOwners(view, partition, this.#copies)))
     return this.#deps.rules.groups(
       present,
       earlier.filter((owners) => owners.length > 0),
@@ -121,7 +134,7 @@ export class Rings {
   /** Members that come after the owners on the ring, and may stand in for them. */
   standIns(partition: number): readonly PeerId[] {
     const owners = this.owners(partition)
-    const more = ringOf(this.#present).owners(partition, this.#copies + limits.recordStandInsMax)
+    const more = recordOwners(this.#present, partition, this.#copies + limits.recordStandInsMax)
     return more.filter((peer) => !owners.includes(peer))
   }
 
@@ -134,9 +147,8 @@ export class Rings {
     if (known) return known
     const shared: number[] = []
     this.#shared.byPeer.set(`${copies} ${peer}`, shared)
-    const ring = ringOf(this.#present)
     for (let partition = 0; partition < partitionCount; partition++) {
-      const owners = ring.owners(partition, copies)
+      const owners = recordOwners(this.#present, partition, copies)
       if (owners.includes(peer) && owners.includes(self)) shared.push(partition)
     }
     return shared
@@ -163,10 +175,9 @@ export class Rings {
   #isSettled(view: View, done: ReadonlySet<PeerId>): boolean {
     const known = new Set(this.#known(view.members.map(({ peer }) => peer)))
     if (known.isSubsetOf(done)) return true
-    const [before, now] = [ringOf(view), ringOf(this.#present)]
     for (let partition = 0; partition < partitionCount; partition++) {
       let [owners, settled] = [0, 0]
-      const all = before.owners(partition, this.#copies)
+      const all = recordOwners(view, partition, this.#copies)
       for (const owner of all) {
         if (!known.has(owner)) continue
         owners++
@@ -174,7 +185,7 @@ export class Rings {
       }
       if (settled >= Math.min(majorityOf(owners), owners)) continue
       // Where the owners are the same, nothing has to move.
-      const present = now.owners(partition, this.#copies)
+      const present = recordOwners(this.#present, partition, this.#copies)
       if (owners !== present.length || all.some((owner) => known.has(owner) && !present.includes(owner))) return false
     }
     return true

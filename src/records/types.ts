@@ -48,6 +48,8 @@ export interface GetOptions extends Abortable {
   strict?: boolean
   /** A plain read that counts no stand-ins and needs no layout. With too few owners it is marked `stale`. */
   ownersOnly?: boolean
+  /** With `r: 'quorum'`: if some members have no vote, a majority of the key's voters is needed instead. */
+  amongVoters?: boolean
 }
 
 export interface RemoveOptions extends Abortable {
@@ -101,6 +103,8 @@ export interface GetResult extends Found {
   from: Sources
   /** Members of earlier releases, because of which a strict operation is safe only while the membership does not change. */
   older?: PeerId[]
+  /** For a strict read that is `stale`: which machines are missing, and what to do. */
+  refusal?: string
 }
 
 export interface PutResult extends Pick<GetResult, 'older'> {
@@ -126,6 +130,35 @@ export interface Recovery {
   recovered: boolean
   /** Voters that were forgotten, have left or have lost their data. */
   lost: PeerId[]
+}
+
+export interface Voting {
+  /** `waiting`: some or all strict operations and commits fail until absent voters are back. `lost`: until a recovery. */
+  state: 'available' | 'waiting' | 'lost'
+  voters: PeerId[]
+  /** Voters that are away, or are no longer members. */
+  absent: PeerId[]
+  /** False if this member knows that nobody has used strict operations or commits. */
+  isInUse: boolean
+  /** Unless available: the machines and commands that end it. */
+  advice?: string
+}
+
+/** The voters of strict operations, as this member knows them. Only `followPresence` asks anybody. */
+export interface Votes {
+  status(): Voting
+  /** The voters, if some members have no vote because they sleep. */
+  restrictedTo(): readonly PeerId[] | undefined
+  /** False if a strict operation on this key would probably fail. */
+  hasMajority(key: string): boolean
+  /** This replica's record. `hasAllAcknowledged`: it is one of two voters, and lacks no acknowledged strict write. */
+  readAlone(key: string): Found & { hasAllAcknowledged: boolean }
+  /** Moves the vote after a change of presence. Returns the members that this waits for, perhaps none; undefined when it is over. */
+  followPresence(options: Abortable): Promise<PeerId[] | undefined>
+  /** Names these absent machines, and the commands that end the wait for them. */
+  advise(absent: readonly PeerId[]): string
+  /** Refusals call machines by these names from now on. */
+  useNames(names: ReadonlyMap<PeerId, string>): void
 }
 
 export interface ListOptions extends StaleOptions {
@@ -210,6 +243,7 @@ export interface Records extends AsyncDisposable {
   setPolicy(prefix: string, isStrict: boolean, options?: Abortable): Promise<PeerId[]>
   /** Reports whether a majority is lost; with `acceptLoss` the remaining members take over. Throws QUORUM_UNAVAILABLE. */
   recover(options: Abortable & { acceptLoss?: boolean | undefined }): Promise<Recovery>
+  readonly votes: Votes
   /** Calls back with every new version of keys that begin with `prefix`, once each; the returned function stops that. */
   watch(prefix: string, listener: (found: Found) => void): () => void
   /**

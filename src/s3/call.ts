@@ -55,7 +55,14 @@ export class Call {
   }
 
   bucket(use: Use, name = this.request.bucket): Promise<Bucket> {
-    return this.served.buckets.open(this.grant, name, use, { signal: this.signal })
+    // The source of a copy is read for a write.
+    const isRead = use === 'read' && ['GET', 'HEAD'].includes(this.request.method)
+    const mark = (consistency: string): void =>
+      void this.#parts.response.setHeader('x-potluck-consistency', consistency)
+    return this.served.buckets.open(this.grant, name, use, {
+      signal: this.signal,
+      onMinorityRead: isRead ? mark : undefined,
+    })
   }
 
   body(options?: BodyOptions): DigestedContent {

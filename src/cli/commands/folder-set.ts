@@ -27,6 +27,10 @@ export const registerFolderSet: Register = (folder) =>
         '--history-max <size>',
         "delete the oldest versions of the largest histories beyond this size, on all machines; or 'none'",
       ],
+      [
+        '--reads <policy>',
+        "'available': S3 serves what a machine has even without a majority; 'strict' is the default",
+      ],
       ['--path <directory>', 'move the folder on this machine, or find it where you have moved it'],
       leanFlag,
       ['--no-lean', 'store a copy of the files on this machine again'],
@@ -36,6 +40,7 @@ export const registerFolderSet: Register = (folder) =>
       "potluck folder set photos --keep '1 year'",
       'potluck folder set photos --keep-monthly 12 --keep-yearly 5',
       'potluck folder set photos --lean',
+      'potluck folder set backups --reads available',
       'potluck folder set photos --path /mnt/big/photos',
     ],
     action: onPeer(async ({ peer, output, signal }, [name = ''], flags) => {
@@ -47,14 +52,25 @@ export const registerFolderSet: Register = (folder) =>
       const budget = flags.historyMax as string | undefined
       const historyMax = budget === undefined ? undefined : budget === 'none' ? 0 : parseSize(budget)
       const isScheduled = (keepMonthly ?? keepYearly) !== undefined
-      if ((keepMs ?? historyMax) === undefined && lean === undefined && path === undefined && !isScheduled)
+      const reads = flags.reads as FolderInfo['reads']
+      if ((keepMs ?? historyMax ?? reads) === undefined && lean === undefined && path === undefined && !isScheduled)
         throw new NodeError('REQUEST_INVALID', 'nothing to change; give a setting such as --keep 90d')
-      const settings = await peer.folders.set(name, { keepMs, historyMax, keepMonthly, keepYearly, lean, path, signal })
+      const settings = await peer.folders.set(name, {
+        keepMs,
+        historyMax,
+        keepMonthly,
+        keepYearly,
+        lean,
+        path,
+        reads,
+        signal,
+      })
       const { directory } = settings
       const changed = [
         (keepMs ?? historyMax) !== undefined && retentionText(settings),
         isScheduled && scheduleText(settings),
         lean !== undefined && `lean mode is ${lean ? 'on' : 'off'} here`,
+        reads && readsText(reads),
         directory && `${directory.moved ? 'moved to' : 'is at'} ${directory.path}`,
       ]
       await output.result(settings, `${settings.name}  ${changed.filter(Boolean).join('; ')}`)
@@ -80,6 +96,12 @@ function countFlag(flag: string, value: unknown): number | undefined {
   if (value === undefined) return undefined
   if (/^\d{1,9}$/.test(String(value))) return Number(value)
   throw new NodeError('REQUEST_INVALID', `${flag} takes a whole number, such as 12`)
+}
+
+export function readsText(reads: NonNullable<FolderInfo['reads']>): string {
+  return reads === 'available'
+    ? 'S3 reads are answered without a majority, and may then be out of date'
+    : 'S3 reads never miss an acknowledged write'
 }
 
 export function retentionText({

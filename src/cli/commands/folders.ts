@@ -15,7 +15,7 @@ import { checkLines, registerFolderChecks, sayExisting } from './folder-checks.t
 import { copyLines } from './folder-copies.ts'
 import { registerFolderFiles } from './folder-files.ts'
 import { registerFolderLocal, warnMissing } from './folder-local.ts'
-import { leanFlag, registerFolderMerge, registerFolderSet, retentionText } from './folder-set.ts'
+import { readsText, leanFlag, registerFolderMerge, registerFolderSet, retentionText } from './folder-set.ts'
 import { massChangeLines, registerFolderSnapshots, snapshotLines } from './folder-snapshots.ts'
 import { registerFolderThumbnail } from './folder-thumbnail.ts'
 import { count, line, registerVersions } from './folder-versions.ts'
@@ -250,6 +250,7 @@ function text({
     ...snapshotLines(checks),
     // A running peer of an older release does not report it.
     ...(keep ? [`  ${retentionText({ keep, keepLimit, ...checks })}`] : []),
+    ...(checks.reads === 'available' ? [`  ${readsText(checks.reads)}`] : []),
   ]
   return lines.map(oneLine).join('\n')
 }

@@ -17,13 +17,14 @@ import type { State } from '../map/types.ts'
 import type { OpenFolder } from '../open-folder.ts'
 import { readState } from '../state.ts'
 import { commitLimits, commitTimes } from './limits.ts'
+import { type Majority, majorityFor } from './majority.ts'
+import { MinorityReads } from './minority-reads.ts'
 import { OrderedView, type OrderedViewDeps, unavailable } from './ordered-view.ts'
 import { type Commit, manifestsIn, mayFollow, type Register, stagedId, withCommit, withoutSettled } from './register.ts'
 import { type Read, readRegister, writeRegister } from './register-record.ts'
 import { nodesSince, type StagersDeps, stageOnMajority } from './stagers.ts'
 
-export interface CommitterDeps extends OrderedViewDeps, StagersDeps {
-  copies: () => number
+export interface CommitterDeps extends OrderedViewDeps, Omit<StagersDeps, 'records'> {
   /** Something is staged, so `settle` has work. */
   onStaged: () => void
 }
@@ -51,6 +52,7 @@ interface Waiting {
 
 export class Committer {
   readonly view: OrderedView
+  readonly reads: MinorityReads
   readonly #deps: CommitterDeps
   readonly #folder: OpenFolder
   /** Writes of the register. */
@@ -69,6 +71,7 @@ export class Committer {
     this.#deps = deps
     this.#folder = folder
     this.view = new OrderedView(deps, folder)
+    this.reads = new MinorityReads(deps, folder, this.view)
   }
 
   /** Resolves with the state right after the change. Throws NO_ROOM, COPIES_UNAVAILABLE, QUORUM_UNAVAILABLE and what it throws. */
@@ -230,7 +233,7 @@ export class Committer {
       const written = await this.#write({ ...read, register: named }, signal)
       this.#written = read === first ? written : undefined
       if (written) return true
-      read = await readRegister(this.#deps, this.view.id, { signal })
+      read = this.view.withoutLost(await readRegister(this.#deps, this.view.id, { signal }))
     }
     return false
   }
@@ -253,7 +256,8 @@ export class Committer {
     const inlineMax = { bytes: commitLimits.pushedBytesMax, blocks: commitLimits.pushedBlocksMax / 2 }
     const listed = await set.list(blocks, inlineMax, { signal })
     if (!listed) throw new FoldersError('FOLDER_PAUSED', 'some blocks of this write cannot be read')
-    const wanted = { count: this.#majority().staging, sizeBytes: listed.sizeBytes, holders: set.holders(), signal }
+    const { staging: count, voters } = this.#majority()
+    const wanted = { count, voters, sizeBytes: listed.sizeBytes, holders: set.holders(), signal }
     const stagers = await stageOnMajority(this.#deps, { ...listed, id: this.view.id, contentBytes }, wanted)
     return { ...listed, stagers }
   }
@@ -268,9 +272,9 @@ export class Committer {
   async #proven(signal: AbortSignal): Promise<(Proven & { state: State }) | undefined> {
     const { store, replication } = this.#folder
     const { covered } = replication.set
-    const { wanted } = this.#majority()
+    const { wanted, voters } = this.#majority()
     const state = covered && (await readState(store, covered, { signal }).catch(() => undefined))
-    const proven = state && (await replication.set.provenBy(wanted, state, { signal }))
+    const proven = state && (await replication.set.provenBy(wanted, state, { voters, signal }))
     return proven && { ...proven, state }
   }
 
@@ -286,14 +290,10 @@ export class Committer {
     return settled
   }
 
-  /** Storage machines count towards the majority of a private folder, and stage nothing. */
-  #majority(): { wanted: number; staging: number } {
-    const { holders, membership, copies } = this.#deps
-    const [all = 0, staging = 0] = [holders(this.#folder), membership].map(
-      (circle) => circle.view().members.filter(({ capacity }) => capacity > 0).length,
-    )
-    const wanted = Math.floor(Math.min(copies(), all) / 2) + 1
-    return { wanted, staging: all > staging ? Math.min(wanted, staging) : wanted }
+  #majority(): Majority {
+    const { holders, membership, records, copies } = this.#deps
+    const views = { members: membership.view(), holders: holders(this.#folder).view() }
+    return majorityFor({ ...views, voters: records.votes.restrictedTo(), copies: copies() })
   }
 
   /** Waits until no commit that a state includes is only staged. */

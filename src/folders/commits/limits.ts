@@ -29,6 +29,13 @@ export const commitTimes = {
   deadlineMs: 20_000,
   /** A member that has not answered by then is not waited for alone. */
   hedgeMs: 2_000,
+  /** How long a write waits for a second copy on a machine without a vote: at least, besides the transfer, and at most. */
+  secondCopy: { leastMs: 1_000, mostMs: 5_000 },
+  /** Such a machine is not waited for again so soon after it was too slow. */
+  slowMs: 10_000,
+  /** For a read without a majority to merge the last commits, and how long a failure to do so is remembered. */
+  minorityMergeMs: 5_000,
+  minorityRetryMs: 30_000,
   /** The longest random pause after a lost race, for each attempt. */
   contentionMs: 10,
   /** How often the groups are asked while something is staged. */

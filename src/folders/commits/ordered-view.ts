@@ -64,12 +64,28 @@ export class OrderedView {
       readRegister(this.#deps, this.id, { signal }),
       this.#deps.requireCurrent(this.#folder, signal),
     ])
-    const { writers } = read.register
-    if (writers.some((one) => !this.#hasSeen(one))) await this.committing
+    await this.catchUp(read.register, signal)
+    return this.withoutLost(read)
+  }
+
+  /** Merges the commits of a register. It must be a value that was chosen. */
+  async catchUp(register: Register, signal: AbortSignal): Promise<void> {
+    if (!this.includes(register)) await this.committing
     // The latest commit usually includes the others.
-    for (const position of writers.toReversed())
-      if (!this.#hasSeen(position)) await this.#merge(read.register, position, signal)
-    return read
+    for (const position of register.writers.toReversed())
+      if (!this.#hasSeen(position)) await this.#merge(register, position, signal)
+  }
+
+  includes({ writers }: Register): boolean {
+    return writers.every((position) => this.#hasSeen(position))
+  }
+
+  /** A lost commit would never be settled, and no commit of the same key could follow it. */
+  withoutLost(read: Read): Read {
+    if (this.#lost.size === 0) return read
+    const { vector } = this.#folder.state.state
+    const writers = read.register.writers.filter((one) => hasSeen(vector, one) || !this.#lost.has(one.state.toString()))
+    return { ...read, register: { ...read.register, writers } }
   }
 
   #hasSeen(position: Position): boolean {
@@ -84,14 +100,21 @@ export class OrderedView {
     const isStaged = position.staged.length > 0
     if (!isStaged) await this.#folder.mergeHeads(signal)
     if (this.#hasSeen(position)) return
-    const probed = isStaged && !set.isSealed ? undefined : await set.probe([position.state], { signal })
+    const holders = this.#deps.holders(this.#folder)
+    // The only machine that staged it may have been forgotten.
+    const isIntact = isStaged && !set.isSealed && holders.claims().length === holders.members().length
+    const probed = isIntact ? undefined : await set.probe([position.state], { signal })
     if (!probed?.absent.length) {
       await state.join(await set.stateOf(position.state, manifestsIn(register), { signal }), { signal })
       return
     }
-    const members = this.#deps.holders(this.#folder).members()
-    if (!probed.isComplete || members.some(({ state, liveness }) => state !== 'left' && liveness !== 'alive'))
-      throw new Error('no machine that is here has its last commit')
+    const away = holders.members().filter(({ state, liveness }) => state !== 'left' && liveness !== 'alive')
+    if (!probed.isComplete || away.length > 0) {
+      const advice = this.#deps.records.votes.advise([...away.map(({ peer }) => peer), ...probed.silent])
+      throw new RecordsError('QUORUM_UNAVAILABLE', `no machine that is here has the folder's last commit; ${advice}`, {
+        retryable: true,
+      })
+    }
     this.#deps.log.warn(
       `no member has the last commit of ${position.writer} in the folder '${options.name}'; it is lost`,
     )

@@ -12,7 +12,7 @@ export interface Read {
 }
 
 export interface RegisterDeps {
-  records: Pick<Records, 'get' | 'put' | 'watch'>
+  records: Pick<Records, 'get' | 'put' | 'watch' | 'votes'>
   /** True for a machine whose states of this folder are merged. */
   isAuthor: (id: string, peer: PeerId) => boolean
 }
@@ -23,7 +23,7 @@ export async function readRegister(deps: RegisterDeps, id: string, { signal }: A
   if (found.stale)
     throw new RecordsError(
       'QUORUM_UNAVAILABLE',
-      `only ${found.acks} of the ${found.wanted} machines that must confirm the folder's latest state can be reached`,
+      `the folder's latest state cannot be confirmed: ${found.refusal ?? deps.records.votes.advise(deps.records.votes.status().absent)}`,
       { retryable: true },
     )
   return { register: registerIn(deps, found), version: found.context }

@@ -1,12 +1,13 @@
 // Has the blocks of a commit staged on a majority: finds the new nodes of its map, and asks members until enough have them on disk.
 import type { CID } from 'multiformats/cid'
-import type { Abortable } from '../../base/abort.ts'
+import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
-import { sentenceOf } from '../../base/errors.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Calls, Membership } from '../../core/ports.ts'
 import { PinsError } from '../../pins/errors.ts'
+import type { Records } from '../../records/types.ts'
 import { below, type Nodes } from '../map/nodes.ts'
 import type { Directory } from '../map/types.ts'
 import { commitLimits, commitTimes } from './limits.ts'
@@ -15,6 +16,10 @@ import { type StageRequest, type Staging, stageAnswers, stageRequests } from './
 export interface StagersDeps {
   /** Admins and members. */
   membership: Membership
+  records: Pick<Records, 'votes'>
+  copies: () => number
+  /** Members without a vote that were too slow with a second copy, and until when they are passed over. */
+  slowUntilMs: Map<PeerId, number>
   staging: Staging
   calls: Calls
   /** Members that have said that they take blocks in a request. Those bypass the limits of block traffic. */
@@ -53,6 +58,8 @@ export async function nodesSince(
 interface Wanted extends Abortable {
   /** Machines that must have it. */
   count: number
+  /** If given, only these count. */
+  voters: ReadonlySet<PeerId> | undefined
   sizeBytes: number
   /** Asked first, since they will fetch these blocks anyway. */
   holders: ReadonlySet<PeerId>
@@ -60,16 +67,60 @@ interface Wanted extends Abortable {
 
 /** The machines that have it. Throws NO_ROOM or COPIES_UNAVAILABLE. This machine keeps the blocks in any case, and counts if it gives space. */
 export async function stageOnMajority(deps: StagersDeps, request: StageRequest, wanted: Wanted): Promise<PeerId[]> {
-  const { membership, staging, clock } = deps
-  const { count, sizeBytes, holders, signal } = wanted
+  const { membership, staging, copies } = deps
+  const isAlone = wanted.count === 1 && wanted.voters?.has(membership.self) && copies() > 1
+  const [staged, second] = await Promise.all([
+    stageOnVoters(deps, request, wanted),
+    isAlone ? stageSecondCopy(deps, request, wanted) : [],
+  ])
+  if (!staged.includes(membership.self)) await staging.keep({ ...request, contentBytes: 0 })
+  return [...staged, ...second]
+}
+
+/** Gives a machine that is awake a moment to take a copy. Never throws: the folder's groups bring the copy later otherwise. */
+async function stageSecondCopy(deps: StagersDeps, request: StageRequest, wanted: Wanted): Promise<PeerId[]> {
+  const { membership, slowUntilMs, clock } = deps
+  const { voters, sizeBytes, holders, signal } = wanted
+  const isReady = (peer: PeerId): boolean =>
+    !voters?.has(peer) &&
+    membership.member(peer)?.liveness === 'alive' &&
+    clock.monotonicMs() >= (slowUntilMs.get(peer) ?? 0)
+  const awake = giversIn(membership)
+    .filter(isReady)
+    .sort((a, b) => Number(holders.has(b)) - Number(holders.has(a)))
+  const { leastMs, mostMs } = commitTimes.secondCopy
+  const untilMs = clock.monotonicMs() + Math.min(mostMs, leastMs + sizeBytes / commitLimits.bytesPerMsExpected)
+  for (const peer of awake) {
+    const timeoutMs = untilMs - clock.monotonicMs()
+    if (timeoutMs <= 0 || signal?.aborted) break
+    const stage = (signal: AbortSignal): Promise<string | undefined> =>
+      stageAt(deps, peer, request, { signal, timeoutMs: 2 * mostMs })
+    try {
+      if ((await withDeadline(clock, timeoutMs, 'staging a second copy', stage, { signal })) === undefined)
+        return [peer]
+    } catch (error) {
+      if (codeOf(error) === 'TIMED_OUT') slowUntilMs.set(peer, clock.monotonicMs() + commitTimes.slowMs)
+    }
+  }
+  return []
+}
+
+function giversIn(membership: Membership): PeerId[] {
+  return membership.view().members.flatMap(({ peer, capacity }) => (capacity > 0 ? [peer] : []))
+}
+
+async function stageOnVoters(deps: StagersDeps, request: StageRequest, wanted: Wanted): Promise<PeerId[]> {
+  const { membership, records, clock } = deps
+  const { count, voters, sizeBytes, holders, signal } = wanted
   const rank = (peer: PeerId): number =>
     peer === membership.self ? 0 : (membership.member(peer)?.liveness === 'alive' ? 1 : 3) + Number(!holders.has(peer))
-  const givers = membership.view().members.flatMap(({ peer, capacity }) => (capacity > 0 ? [peer] : []))
+  const givers = giversIn(membership).filter((peer) => voters?.has(peer) ?? true)
   const waiting = givers
     .filter((peer) => membership.member(peer)?.liveness !== 'dead')
     .sort((a, b) => rank(a) - rank(b))
   const [refusals, failures]: [string[], string[]] = [[], []]
   const staged: PeerId[] = []
+  const failed = new Set<PeerId>()
   let running = 0
   let progress = Promise.withResolvers<void>()
   const timeoutMs = commitTimes.deadlineMs + sizeBytes / commitLimits.bytesPerMsMin
@@ -81,6 +132,7 @@ export async function stageOnMajority(deps: StagersDeps, request: StageRequest, 
       else refusals.push(noRoom)
     } catch (error) {
       failures.push(sentenceOf(error))
+      if (peer !== membership.self) failed.add(peer)
     }
     running--
     progress.resolve()
@@ -88,7 +140,10 @@ export async function stageOnMajority(deps: StagersDeps, request: StageRequest, 
   for (let spare = 0; staged.length < count; ) {
     while (staged.length + running < count + spare && waiting.length > 0) void ask(waiting.shift()!)
     signal?.throwIfAborted()
-    if (staged.length + running < count) throw shortage({ count, refusals, failures })
+    if (staged.length + running < count) {
+      const absent = givers.filter((peer) => failed.has(peer) || membership.member(peer)?.liveness === 'dead')
+      throw shortage({ count, refusals, failures }, records.votes.advise(absent))
+    }
     const cancel = clock.timer(commitTimes.hedgeMs + sizeBytes / commitLimits.bytesPerMsExpected, () => {
       spare++
       progress.resolve()
@@ -97,7 +152,6 @@ export async function stageOnMajority(deps: StagersDeps, request: StageRequest, 
     cancel()
     progress = Promise.withResolvers()
   }
-  if (!staged.includes(membership.self)) await staging.keep({ ...request, contentBytes: 0 })
   return [...staged]
 }
 
@@ -115,10 +169,13 @@ async function stageAt(
   return answer.noRoom
 }
 
-function shortage({ count, refusals, failures }: { count: number; refusals: string[]; failures: string[] }): Error {
+function shortage(
+  { count, refusals, failures }: { count: number; refusals: string[]; failures: string[] },
+  absenceAdvice: string,
+): Error {
   const needs = `a write must be stored on ${count} ${count === 1 ? 'machine' : 'machines'}`
   const advice = "try again in a moment, raise 'capacity', or shorten 'folder set --keep'"
   if (refusals[0]) return new PinsError('NO_ROOM', `${needs}, and too few have room: ${refusals[0]}; ${advice}`)
-  const why = `${needs}, and too few that give space can be reached${failures[0] ? `: ${failures[0]}` : ''}`
+  const why = `${needs}, and too few that give space can be reached${failures[0] ? `: ${failures[0]}` : ''}; ${absenceAdvice}`
   return new PinsError('COPIES_UNAVAILABLE', why, { retryable: true })
 }

@@ -19,6 +19,7 @@ import type { ShareOptions } from '../../folders/folders.ts'
 import { attributesBelow } from '../../folders/map/attributes.ts'
 import { originalOf } from '../../folders/map/conflict-names.ts'
 import { Nodes } from '../../folders/map/nodes.ts'
+import { readPolicies, readPolicyOf, setReadPolicy } from '../../folders/objects/read-policy.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { type FolderStatus, statusOfFolder } from '../../folders/status.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -116,13 +117,14 @@ function openings(deps: Deps): Pick<PeerFolders, 'create' | 'share' | 'open' | '
 
 function settings(deps: Deps): PeerFolders['set'] {
   const { operations, needFolders } = deps
-  return (name, { keepMs: given, historyMax, lean, path, keepMonthly, keepYearly, ...options } = {}) =>
+  return (name, { keepMs: given, historyMax, lean, path, keepMonthly, keepYearly, reads, ...options } = {}) =>
     operations.run(options, async (signal) => {
       const folders = needFolders()
       requireFlag('lean', lean)
       requireSchedule({ keepMonthly, keepYearly })
       requireBudget(historyMax)
-      if ((historyMax ?? lean ?? path ?? keepMonthly ?? keepYearly) === undefined || given !== undefined)
+      if (reads !== undefined) requireChoice('reads', reads, readPolicies)
+      if ((historyMax ?? lean ?? path ?? keepMonthly ?? keepYearly ?? reads) === undefined || given !== undefined)
         validKeepMs(given)
       const schedule = await scheduleIfAsked(folders, name, { keepMonthly, keepYearly, signal })
       const directory = await relocateIfAsked(deps, name, path, { ...options, signal })
@@ -133,6 +135,7 @@ function settings(deps: Deps): PeerFolders['set'] {
       const change = { keepMs: given, historyMaxBytes: historyMax }
       const setting =
         (given ?? historyMax) === undefined ? undefined : await folders.setRetention(name, change, { signal })
+      if (reads) await setReadPolicy(await folders.attach(name, signal), reads, { signal })
       const folder = folders.get(name)
       return {
         name,
@@ -140,6 +143,7 @@ function settings(deps: Deps): PeerFolders['set'] {
         ...(setting?.historyMaxBytes && { historyMax: setting.historyMaxBytes }),
         ...schedule,
         ...(lean !== undefined && { lean }),
+        ...(reads && { reads }),
         ...(directory && { directory }),
       }
     })
@@ -181,7 +185,10 @@ function folderMethods(deps: Deps): PeerFolders {
         if (name !== undefined) await folders.requireNotClosed(name, { signal })
         using handle = name === undefined ? undefined : await folders.read(name, signal)
         for (const folder of handle ? [handle.folder] : folders.all()) {
-          const status = await statusOf(folder, signal, disk)
+          const status = {
+            ...(await statusOf(folder, signal, disk)),
+            ...(handle && { reads: await readPolicyOf(folder, { signal }) }),
+          }
           yield disk ? { ...status, disk: await onDisk(folder, status.extra, signal) } : status
         }
       }),

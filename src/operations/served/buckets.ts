@@ -13,7 +13,7 @@ import { objectIn, type Place, placeAt, putsFor, versionsIn } from '../../folder
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Online } from '../../node/online.ts'
-import type { Bucket, Buckets, ObjectInfo, ObjectVersion, Page } from './objects.ts'
+import type { Bucket, BucketOptions, Buckets, ObjectInfo, ObjectVersion, Page } from './objects.ts'
 
 const keyBytesMax = 1_024
 
@@ -23,11 +23,12 @@ interface Served {
 
 export function bucketsOf(served: Served, needOnline: () => Online): Buckets {
   return {
-    async open(grant, name, use, { signal }) {
+    async open(grant, name, use, options) {
+      const { signal } = options
       const folder = await served.open(grant, name, use, { signal })
       const { objects, components } = needOnline()
       if (!folder.state.mayUpgrade()) await components.pins.requireUpgraded('S3', { signal })
-      return new FolderBucket(objects!, folder, signal)
+      return new FolderBucket(objects!, folder, options)
     },
   }
 }
@@ -37,16 +38,18 @@ class FolderBucket implements Bucket {
   readonly #committer: Committer
   readonly #index: ObjectIndex
   readonly #signal: AbortSignal
+  readonly #onMinorityRead: BucketOptions['onMinorityRead']
 
-  constructor(objects: ObjectFolders, folder: OpenFolder, signal: AbortSignal) {
+  constructor(objects: ObjectFolders, folder: OpenFolder, { signal, onMinorityRead }: BucketOptions) {
     this.folder = folder
     this.#committer = objects.committerOf(folder)
     this.#index = objects.indexOf(folder)
     this.#signal = signal
+    this.#onMinorityRead = onMinorityRead
   }
 
   head: Bucket['head'] = async (key, versionId) => {
-    await this.#committer.view.sync(this.#signal)
+    await this.#sync()
     const { row } = await this.#placeOf(key, this.folder.state.state)
     return versionId === undefined
       ? objectIn(key, row)
@@ -116,8 +119,14 @@ class FolderBucket implements Bucket {
     return placeAt(this.folder.state.nodes, top, pathOfKey(key))
   }
 
+  async #sync(): Promise<void> {
+    if (!this.#onMinorityRead) return void (await this.#committer.view.sync(this.#signal))
+    const consistency = await this.#committer.reads.sync(this.#signal)
+    if (consistency !== 'linearizable') this.#onMinorityRead(consistency)
+  }
+
   async #updateIndex(): Promise<void> {
-    await this.#committer.view.sync(this.#signal)
+    await this.#sync()
     if (!this.#index.isCurrent) await this.#index.update({ signal: this.#signal })
   }
 }

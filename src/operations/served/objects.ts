@@ -1,12 +1,13 @@
 // A folder as a bucket of objects: flat keys in byte order, and reads and writes that are linearizable across all members.
 // Shapes only. buckets.ts implements them.
 import type { CID } from 'multiformats/cid'
+import type { Consistency } from '../../folders/commits/minority-reads.ts'
 import type { ListQuery } from '../../folders/objects/listing.ts'
 import type { DeleteMarker, ObjectInfo } from '../../folders/objects/rows.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { Grant } from '../keys/record.ts'
 
-export type { DeleteMarker, ListQuery, ObjectInfo }
+export type { Consistency, DeleteMarker, ListQuery, ObjectInfo }
 
 /** Content in the store that no folder refers to yet. Garbage collection spares it until it is disposed of. */
 export interface Ingested extends AsyncDisposable {
@@ -50,7 +51,13 @@ export interface Bucket {
   write(write: ObjectWrite): Promise<ObjectInfo | undefined>
 }
 
+export interface BucketOptions {
+  signal: AbortSignal
+  /** Allows reads without a majority, and is called before each one is answered. Nothing that they return may lead to a write. */
+  onMinorityRead?: ((consistency: Exclude<Consistency, 'linearizable'>) => void) | undefined
+}
+
 export interface Buckets {
   /** Throws as `ServedFolders.open` does. Call it inside `ServedFolders.run`. */
-  open(grant: Grant, name: string, use: Use, options: { signal: AbortSignal }): Promise<Bucket>
+  open(grant: Grant, name: string, use: Use, options: BucketOptions): Promise<Bucket>
 }

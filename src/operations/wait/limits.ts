@@ -45,6 +45,7 @@ export const patienceMs: Record<WaitReason['kind'], number> = {
   lost: brief,
   joining: long,
   unreached: long,
+  voting: long,
   failed: long,
   foreign: long,
   arriving: long,

@@ -12,6 +12,8 @@ const sentences: Record<WaitReason['kind'], (reason: WaitReason) => string> = {
   joining: () => 'this machine has not reached a member of its cluster yet',
   asking: () => 'asking the other members',
   unreached: (reason) => `no answer from ${peersOf(reason)}`,
+  voting: (reason) =>
+    `the change of presence is not in effect yet${reason.peers?.length ? `; it needs ${peersOf(reason)}` : ''}`,
   excluded: () => 'the cluster does not accept this machine',
   failed: () => 'an error occurred',
   paused: () => "it is paused; 'potluck folder resume' continues it",

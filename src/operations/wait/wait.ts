@@ -90,6 +90,7 @@ class Waiting {
   async run(name: string | undefined): Promise<Settled> {
     const sinceMs = this.#deps.clock.monotonicMs()
     await this.#follow(() => this.#memberReasons(sinceMs))
+    await this.#follow(() => this.#votingReasons())
     const settled = name === undefined ? await this.#everything() : { folders: await this.#named(name), pins: 0 }
     if (this.#reasons.size > 0) throw unsettled('cannot finish', this.reasons)
     return settled
@@ -107,6 +108,11 @@ class Waiting {
     const isAlone =
       host.network.connected().length > 0 && this.#deps.clock.monotonicMs() - sinceMs >= waitLimits.aloneMs
     return isAlone ? [] : [{ kind: 'joining' }]
+  }
+
+  async #votingReasons(): Promise<WaitReason[]> {
+    const peers = await this.#online.components.records.votes.followPresence({ signal: this.#signal })
+    return peers ? [{ kind: 'voting', peers }] : []
   }
 
   async #everything(): Promise<Settled> {

@@ -10,8 +10,17 @@ import { keyOfBlock } from '../../core/block.ts'
 import { BlockIndex } from '../../core/block-index.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { walkBlocks } from '../../core/walk.ts'
-import type { BlockLevels, FolderSet, Listed, OpaqueState, Probed, Proven, ReplicatedFolder } from '../folder-set.ts'
-import type { GroupPin } from '../pin.ts'
+import type {
+  BlockLevels,
+  FolderSet,
+  Listed,
+  OpaqueState,
+  Probed,
+  Proven,
+  ProvenOptions,
+  ReplicatedFolder,
+} from '../folder-set.ts'
+import { copiesOf, type GroupPin } from '../pin.ts'
 import { byOtherHolders } from '../safety/deletion.ts'
 import { type Parts, spreadOf, zonesIn } from '../safety/tolerance.ts'
 import {
@@ -189,13 +198,20 @@ export class FolderGroups extends LiveSet implements FolderSet {
     return new Set(this.records.values().flatMap(({ holders }) => holders))
   }
 
-  async provenBy(count: number, { top }: OpaqueState, options: Abortable): Promise<Proven | undefined> {
+  async provenBy(
+    count: number,
+    { top }: OpaqueState,
+    { voters, ...options }: ProvenOptions,
+  ): Promise<Proven | undefined> {
     const { groups, sealing } = this.deps
     if (!this.isCurrent) return undefined
     const listing = this.#listing()
-    const unproven = listing.filter(([, { proven = [] }]) => proven.length < count)
+    const isEnough = (pin: GroupPin | undefined, provers: readonly PeerId[]): boolean =>
+      provers.length >= count &&
+      (!voters || !pin || provers.some((peer) => voters.has(peer)) || provers.length >= copiesOf(pin))
+    const unproven = listing.filter(([, pin]) => !isEnough(pin, pin.proven ?? []))
     const states = await groups.states(new Map(unproven), options)
-    const weak = states.filter((one) => holdersOf(one).length < count)
+    const weak = states.filter((one) => !isEnough(one.pin, holdersOf(one)))
     const provers = new Map(listing.map(([key, { proven = [] }]) => [key, proven]))
     for (const state of states) provers.set(state.key, holdersOf(state))
     const { covered } = this
@@ -209,7 +225,8 @@ export class FolderGroups extends LiveSet implements FolderSet {
     // The record may count machines that have gone away since.
     const unconfirmed = lazy(async () => {
       const cases = Array.from(provers, ([key, provers]) => ({ key, provers, needed: count }))
-      return new Set(provers.keys()).difference(new Set((await groups.justified(cases, options)).map(({ key }) => key)))
+      const confirmed = new Set((await groups.justified(cases, options)).map(({ key }) => key))
+      return new Set([...provers.keys().filter((key) => !confirmed.has(key)), ...weak.map(({ key }) => key)])
     })
     const replaces = async (manifest: CID): Promise<boolean> => {
       if (!isReady) return false

@@ -31,6 +31,11 @@ export function isStrictStore(store: string): boolean {
   return store.startsWith(strictStorePrefix)
 }
 
+/** How many strict writes of a lineage a value has seen. */
+export function strictWrites({ seen }: SiblingSet, lineage: string): number {
+  return seen.get(strictStorePrefix + lineage) ?? 0
+}
+
 export class Change {
   readonly #rules: Rules
   readonly #request: WriteRequest
@@ -39,6 +44,10 @@ export class Change {
   constructor(rules: Rules, request: WriteRequest) {
     this.#rules = rules
     this.#request = request
+  }
+
+  get isConditional(): boolean {
+    return this.#request.expected !== undefined
   }
 
   get wasProposed(): boolean {

@@ -114,6 +114,15 @@ export class LayoutStore {
     return this.#stamp
   }
 
+  get isFounder(): boolean {
+    return this.#state.isFounder
+  }
+
+  /** True if this member has voted for a next layout, which may be in effect elsewhere. */
+  get hasVotedForNext(): boolean {
+    return this.#state.accepted !== null
+  }
+
   get hasMetNobody(): boolean {
     return !this.#state.isFounder && this.#deps.membership.claims().length < 2
   }

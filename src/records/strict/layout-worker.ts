@@ -3,12 +3,16 @@ import { abortable } from '../../base/abort.ts'
 import { backOffMs, withJitter } from '../../base/backoff.ts'
 import { sleep } from '../../base/clock.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
+import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
 import { strictLimits, strictTimes } from '../limits.ts'
-import { isVoter, type Voter, type Voters, viewOfVoters } from './layout.ts'
+import type { Voting } from '../types.ts'
+import { deciders, isMet, isVoter, majority, ownersOf, type Voter, type Voters, viewOfVoters } from './layout.ts'
+import { isMember } from './layout-store.ts'
 import type { ReconfigureDeps, Reconfigurer } from './reconfigure.ts'
 import type { Registers } from './registers.ts'
 import { seemsUp } from './vote.ts'
+import { absenceAdvice, electorateOf, recoverCommand } from './voting.ts'
 
 type LayoutWorkerDeps = ReconfigureDeps & { reconfigurer: Reconfigurer; registers: Registers }
 
@@ -62,10 +66,10 @@ export class LayoutWorker implements Worker {
   }
 
   /** Gives the layout a moment to follow a recent membership change, and founds it if there is none. */
-  async catchUp(signal: AbortSignal | undefined): Promise<void> {
+  async catchUp(signal: AbortSignal | undefined, sinceMs = this.#changedMs): Promise<void> {
     const { layouts, reconfigurer, clock, random } = this.#deps
     const isDue = (): boolean => !this.#isCurrent() && layouts.older().length === 0
-    const untilMs = (layouts.current ? this.#changedMs : clock.monotonicMs()) + strictTimes.followMs
+    const untilMs = (layouts.current ? sinceMs : clock.monotonicMs()) + strictTimes.followMs
     while (clock.monotonicMs() < untilMs && isDue()) {
       await abortable(reconfigurer.follow(), signal)
       if (!isDue() || (layouts.current && reconfigurer.obstacle)) return
@@ -82,18 +86,64 @@ export class LayoutWorker implements Worker {
     if (reconfigurer.obstacle === 'lost') return true
     // Those who make no use of strict operations do not wait for absent members because of them.
     const isBlocked =
-      layouts.older().length > 0 || membership.view().members.some(({ peer }) => !seemsUp(membership, peer))
+      layouts.older().length > 0 ||
+      electorateOf(membership.view()).members.some(({ peer }) => !seemsUp(membership, peer))
     return reconfigurer.obstacle === 'unreachable' && isBlocked && registers.isEmpty && current.policies.length === 0
   }
 
   /** Those who make no use of strict operations are not told of a lost majority. */
   get needsRecovery(): boolean {
-    const { layouts, reconfigurer, registers } = this.#deps
-    return (
-      reconfigurer.obstacle === 'lost' &&
+    return this.#deps.reconfigurer.obstacle === 'lost' && !this.#isCurrent() && this.#isInUse()
+  }
+
+  /** By what this member knows now; it asks nobody. */
+  voting(): Voting {
+    const { layouts, membership, reconfigurer } = this.#deps
+    const layout = layouts.current
+    const planned = electorateOf(membership.view()).members.filter(({ capacity }) => capacity > 0)
+    const voters = layout ? [...deciders(layout.voters).owners] : planned.map(({ peer }) => peer)
+    const absent = voters.filter((peer) => !seemsUp(membership, peer))
+    const quorum = layout ? majority(ownersOf(layout.voters, 0)) : { owners: voters, need: voters.length }
+    const isOutvoted = layout !== undefined && !isMet(deciders(layout.voters), (peer) => isMember(membership, peer))
+    const isLost = isOutvoted || (reconfigurer.obstacle === 'lost' && !this.#isCurrent())
+    const common = { voters, absent, isInUse: this.#isInUse() }
+    if (isLost) return { ...common, state: 'lost', advice: `run '${recoverCommand}'` }
+    if (absent.length <= quorum.owners.length - quorum.need) return { ...common, state: 'available' }
+    return { ...common, state: 'waiting', advice: absenceAdvice(this.#deps, absent) }
+  }
+
+  /**
+   * Tries to bring the layout in line with the members' presence. Returns the members that this still waits for, perhaps none, or
+   * undefined if there is nothing to wait for. Absent members matter only while this machine has a vote that it is to give up.
+   */
+  async followPresence(signal: AbortSignal | undefined): Promise<PeerId[] | undefined> {
+    const { layouts, membership, reconfigurer, clock } = this.#deps
+    const isDue = (): boolean =>
       !this.#isCurrent() &&
-      (!registers.isEmpty || Boolean(layouts.current?.policies.length))
+      layouts.older().length === 0 &&
+      membership.view().members.length > 1 &&
+      membership.members().some(({ presence }) => presence !== undefined)
+    if (isDue()) await this.catchUp(signal, clock.monotonicMs())
+    if (!isDue() || reconfigurer.obstacle === 'lost') return undefined
+    const { voters = [], previous } = layouts.current ?? {}
+    const involved = [...electorateOf(membership.view()).members, ...voters, ...(previous ?? [])]
+    const absent = [...new Set(involved.map(({ peer }) => peer))].filter(
+      (peer) => isMember(membership, peer) && !seemsUp(membership, peer),
     )
+    const isGivingUp = !this.#isElected() && isVoter(voters, membership.self, layouts.id)
+    return isGivingUp || (!reconfigurer.obstacle && layouts.current && absent.length === 0) ? absent : undefined
+  }
+
+  /** A member without a vote keeps no registers, so it cannot tell, and assumes that they are. */
+  #isInUse(): boolean {
+    const { layouts, membership, registers } = this.#deps
+    const hasSleepers = membership.view().members.some(({ sleeps }) => sleeps)
+    return !registers.isEmpty || Boolean(layouts.current?.policies.length) || hasSleepers
+  }
+
+  #isElected(): boolean {
+    const { membership } = this.#deps
+    return electorateOf(membership.view()).members.some(({ peer }) => peer === membership.self)
   }
 
   /** False if absent members are enough to explain why a majority cannot be reached. */
@@ -101,7 +151,7 @@ export class LayoutWorker implements Worker {
     const { membership } = this.#deps
     return (
       !this.#isCurrent() ||
-      membership.view().members.every(({ peer }) => peer === membership.self || membership.proven(peer))
+      electorateOf(membership.view()).members.every(({ peer }) => peer === membership.self || membership.proven(peer))
     )
   }
 
@@ -109,7 +159,7 @@ export class LayoutWorker implements Worker {
     const { layouts, membership } = this.#deps
     const layout = layouts.current
     if (!layout || layout.previous || layouts.older().length > 0) return false
-    return viewOfVoters(layout.voters).epoch === membership.view().epoch && this.#isOwnEntryCurrent()
+    return viewOfVoters(layout.voters).epoch === electorateOf(membership.view()).epoch && this.#isOwnEntryCurrent()
   }
 
   /** Only this member knows that its store or its `copies` has changed. */
@@ -118,7 +168,7 @@ export class LayoutWorker implements Worker {
     const find = (voters: Voters | null | undefined): Voter | undefined =>
       voters?.find(({ peer }) => peer === membership.self)
     const own = find(layouts.current?.voters)
-    return rings.stays
+    return rings.stays && this.#isElected()
       ? own?.id === layouts.id && own.copies === rings.copies
       : !own && !find(layouts.current?.previous)
   }

@@ -17,6 +17,7 @@ import { blocking, ownersOf } from './layout.ts'
 import type { LayoutWorker } from './layout-worker.ts'
 import { type Chosen, Proposer, type ProposerDeps } from './proposer.ts'
 import { type Reconfigurer, unavailable } from './reconfigure.ts'
+import { absenceAdvice, electorateOf } from './voting.ts'
 
 type StrictDeps = ProposerDeps & ListingDeps & { reconfigurer: Reconfigurer; layoutWorker: LayoutWorker }
 
@@ -49,7 +50,11 @@ export class StrictOperations {
       if (!isUnavailable(error) || layouts.hasMetNobody) throw error
       if (layouts.policyOf(key))
         throw unavailable(`${sentenceOf(error)}. The name has a strict policy; -r one reads a possibly stale value`)
-      return { ...(await coordinator.read(key, { level: undefined, isStrict: false, signal })), isEnough: false }
+      return {
+        ...(await coordinator.read(key, { level: undefined, isStrict: false, signal })),
+        isEnough: false,
+        refusal: sentenceOf(error),
+      }
     }
   }
 
@@ -115,7 +120,10 @@ export class StrictOperations {
     const { owners, need } = blocking(ownersOf(voters, 0))
     if (missing.length > owners.length - need)
       throw unavailable(
-        `${missing.length} members did not answer, and these names have a strict policy; -r one lists possibly stale values`,
+        `${missing.length} members did not answer; ${absenceAdvice(
+          this.#deps,
+          missing.map(({ peer }) => peer),
+        )}. These names have a strict policy; -r one lists possibly stale values`,
       )
   }
 
@@ -130,10 +138,18 @@ export class StrictOperations {
   #run(key: string, change: Change | undefined, signal: AbortSignal | undefined): Promise<Chosen> {
     const running = this.#deps.layouts.current
       ? this.#proposer.run(key, change, signal)
-      : Promise.reject(
-          unavailable('strict operations start once all members have been online together; start or forget the others'),
-        )
+      : Promise.reject(this.#unfounded())
     return this.#explained(running, signal)
+  }
+
+  #unfounded(): RecordsError {
+    const { layouts, membership, labels } = this.#deps
+    const { members } = layouts.isFounder ? electorateOf(membership.view()) : membership.view()
+    const absent = members.flatMap(({ peer }) => (membership.member(peer)?.liveness === 'alive' ? [] : [peer]))
+    const whom = absent.length > 0 ? labels.list(absent) : 'the others'
+    return unavailable(
+      `strict operations start once all members have been online together; start ${whom}, or run 'potluck forget MACHINE' for each that is gone`,
+    )
   }
 
   /** Points to recovery when waiting will not help. */
@@ -154,7 +170,8 @@ export class StrictOperations {
 
   async #publish(key: string, value: SiblingSet, asked: Asked): Promise<Outcome> {
     const { coordinator, membership, peers, log } = this.#deps
-    const outcome = await coordinator.replicate(key, value, asked)
+    const wantsMore = ![undefined, 'one', 1].includes(asked.level)
+    const outcome = await coordinator.replicate(key, value, wantsMore ? asked : { ...asked, among: 'voters' })
     const { owners } = outcome.from
     peers
       .ask(owners.includes(membership.self) ? membership.self : owners[0]!, { type: 'announce', key })

@@ -9,7 +9,7 @@ import { partitionOf } from '../../core/keyspace.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
-import type { Coordinator } from '../coordinator.ts'
+import type { Asked, Coordinator } from '../coordinator.ts'
 import { encodeSet } from '../encoding.ts'
 import { RecordsError, shownKey } from '../errors.ts'
 import { strictLimits, strictTimes } from '../limits.ts'
@@ -34,11 +34,13 @@ import {
 import { type LayoutStore, uniqueId } from './layout-store.ts'
 import { type Registers, successor, verifiedSet } from './registers.ts'
 import { type Quorum, seemsUp, type Vote, type VoteDeps, vote } from './vote.ts'
+import { absenceAdvice, electorateOf, hasNonVoters, type MachineLabels } from './voting.ts'
 
 export interface ProposerDeps extends VoteDeps {
   layouts: LayoutStore
   registers: Registers
   rings: Rings
+  labels: MachineLabels
   coordinator: Coordinator
   verifier: Verifier
   rules: Rules
@@ -161,7 +163,7 @@ export class Proposer {
 
   /** The prepare round; without a ballot it only reads. */
   async #observe(operation: Operation, layout: Layout, ballot: Ballot | null): Promise<Observed | undefined> {
-    const { rules, verifier } = this.#deps
+    const { membership, rules, verifier } = this.#deps
     const { key, signal, defeated } = operation
     const quorum = this.#owners(layout, key)
     const { previous } = layout
@@ -181,7 +183,9 @@ export class Proposer {
     let replicated = replicas.reduce((a, b) => rules.merge(a, b))
     const since = strictPolicyOf(layout.policies, key)?.since
     const ignoresPlain = latest !== undefined && since !== undefined && latest[0][0] >= since
-    if (!ignoresPlain && (!this.#matchesRing(layout) || answers.some(({ isPartial }) => isPartial)))
+    // After a recovery, a member without a vote may be the only one that has the last value.
+    const mayBeElsewhere = !latest && hasNonVoters(membership.view())
+    if (!ignoresPlain && (mayBeElsewhere || !this.#matchesRing(layout) || answers.some(({ isPartial }) => isPartial)))
       replicated = rules.merge(replicated, await this.#readReplicas(operation, latest !== undefined))
     const value = ignoresPlain || includes(registered, replicated) ? registered : rules.merge(registered, replicated)
     const voters = quorum.owners.filter((peer) => queried.answers.has(peer))
@@ -194,9 +198,12 @@ export class Proposer {
 
   /** Plain writes follow the ring, so the voters do not hold them while ring and layout differ. */
   async #readReplicas({ key, signal, change }: Operation, hasRegister: boolean): Promise<SiblingSet> {
+    const { coordinator, membership } = this.#deps
     try {
-      const asked = { level: 'quorum', isStrict: false, signal } as const
-      return (await this.#deps.coordinator.read(key, asked, change ? 'write' : 'read')).set
+      const asked: Asked = hasNonVoters(membership.view())
+        ? { level: undefined, isStrict: false, among: 'awake', signal }
+        : { level: 'quorum', isStrict: false, signal }
+      return (await coordinator.read(key, asked, change ? 'write' : 'read')).set
     } catch (error) {
       if (!hasRegister || signal?.aborted) throw error
       return emptySet
@@ -205,7 +212,7 @@ export class Proposer {
 
   #matchesRing({ voters, previous }: Layout): boolean {
     const { rings } = this.#deps
-    const isSame = viewOfVoters(voters).epoch === rings.epoch && copiesOf(voters) === rings.copies
+    const isSame = viewOfVoters(voters).epoch === electorateOf(rings.view).epoch && copiesOf(voters) === rings.copies
     return isSame && !previous && rings.earlier.length === 0
   }
 
@@ -215,14 +222,18 @@ export class Proposer {
   }
 
   /** False if another ballot is worth trying. Throws QUORUM_UNAVAILABLE if too few voters answered. */
-  #isWon(operation: Operation, layout: Layout, { missed, rejections }: Vote<'done' | 'register'>): boolean {
+  #isWon(operation: Operation, layout: Layout, { missed, rejections, answers }: Vote<'done' | 'register'>): boolean {
     if (!missed) return true
     operation.round = Math.max(operation.round, ...rejections) + strictLimits.roundsSkipped
     if (rejections.length > 0 || this.#deps.layouts.stamp !== stampOf(layout)) return false
     const counts = `wants ${missed.need} of ${missed.owners.length} owners and ${missed.votes} answered`
     const doubt = operation.change?.wasProposed ? ' (it may still take effect)' : ''
-    const otherwise = strictPolicyOf(layout.policies, operation.key) ? '' : ', or try without --strict'
-    const sentence = `this ${operation.change ? 'write' : 'read'} ${counts}${doubt}; wait until more are back${otherwise}`
+    const mayBePlain = operation.change?.isConditional === false && !strictPolicyOf(layout.policies, operation.key)
+    const advice = absenceAdvice(
+      this.#deps,
+      missed.owners.filter((peer) => !answers.has(peer)),
+    )
+    const sentence = `this ${operation.change ? 'write' : 'read'} ${counts}${doubt}; ${advice}${mayBePlain ? '. It also works without --strict' : ''}`
     throw new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true })
   }
 }

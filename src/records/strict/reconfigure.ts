@@ -28,10 +28,12 @@ import {
 } from './layout.ts'
 import { isMember, type LayoutStore, uniqueId } from './layout-store.ts'
 import { seemsUp, type VoteDeps, vote } from './vote.ts'
+import { absenceAdvice, electorateOf, hasNonVoters, type MachineLabels } from './voting.ts'
 
 export interface ReconfigureDeps extends VoteDeps {
   layouts: LayoutStore
   rings: Rings
+  labels: MachineLabels
   random: Random
 }
 
@@ -43,7 +45,7 @@ interface Survey {
   /** The voters that the member list calls for, as far as their IDs are known. */
   target: Voters
   older: PeerId[]
-  /** Members of the ring that did not answer. */
+  /** Members that are to vote and did not answer. */
   silent: PeerId[]
   answered: (voter: Voter) => boolean
   exists: (voter: Voter) => boolean
@@ -96,25 +98,31 @@ export class Reconfigurer {
         return await this.#announce()
       await sleep(clock, strictTimes.staggerMs * random.unit(), signal)
     } while (clock.monotonicMs() < deadlineMs)
-    throw unavailable('changing a policy needs a majority of the members; try again when more are back')
+    const { silent } = await this.#survey()
+    throw unavailable(`changing a policy needs a majority of the members; ${absenceAdvice(this.#deps, silent)}`)
   }
 
   /** Starts a new lineage among the remaining members if a majority is lost. Throws QUORUM_UNAVAILABLE. */
   async recover(acceptLoss: boolean): Promise<Recovery> {
-    const { layouts, membership } = this.#deps
+    const { layouts, membership, labels } = this.#deps
     await this.follow()
     const survey = await this.#survey()
-    const { layout, exists } = survey
+    const { layout, exists, answered } = survey
     const obstacle = this.#obstacleOf(survey)
     if (!obstacle) return { needed: false, recovered: false, lost: [] }
     // A member that missed the recovery could go on voting in the old lineage.
-    const silent = survey.silent.filter((peer) => (membership.member(peer)?.capacity ?? 0) > 0)
-    if (silent.length > 0)
-      throw unavailable(
-        `${silent.join(', ')} did not answer; start them, or run 'potluck forget' for each one that is lost`,
-      )
-    if (obstacle !== 'lost') throw unavailable('too few members are reachable; try again when more are back')
     const former = [...(layout?.voters ?? []), ...(layout?.previous ?? [])]
+    const unheard = former.filter((voter) => exists(voter) && !answered(voter)).map(({ peer }) => peer)
+    const silent = membership
+      .view()
+      .members.filter(({ peer, capacity }) => capacity > 0 && [...survey.silent, ...unheard].includes(peer))
+    if (silent.length > 0) {
+      const alone = silent.every(({ sleeps }) => sleeps) && !hasNonVoters(membership.view())
+      throw unavailable(
+        `${labels.list(silent.map(({ peer }) => peer))} did not answer; start them, or run 'potluck forget' for each one that is lost${alone ? ". After 'potluck config presence always', this machine can recover without them" : ''}`,
+      )
+    }
+    if (obstacle !== 'lost') throw unavailable('too few members are reachable; try again when more are back')
     const lost = [...new Set(former.filter((voter) => !exists(voter)).map(({ peer }) => peer))]
     if (!acceptLoss) return { needed: true, recovered: false, lost }
     await layouts.adopt(this.#newLineage(survey))
@@ -179,9 +187,11 @@ export class Reconfigurer {
 
   /** One ballot. The layout that is chosen, if any, may be another member's proposal. */
   async #choose(current: Layout | undefined, proposal: Layout): Promise<void> {
-    const { layouts, random } = this.#deps
-    // Member lists can differ before the first layout, so founding is unanimous: any two lists that overlap then agree.
-    const founders = proposal.voters.map(({ peer }) => peer)
+    const { layouts, membership, random } = this.#deps
+    // Member lists can differ before the first layout, so founding is unanimous: any two lists that overlap then agree. The
+    // cluster's first machine is on every list, and so need not wait for members without a vote.
+    const view = membership.view()
+    const founders = (hasNonVoters(view) && !layouts.isFounder ? view.members : proposal.voters).map(({ peer }) => peer)
     const quorums = [current ? deciders(current.voters) : { owners: founders, need: founders.length }]
     const ballot: Ballot = [proposal.number, ++this.#round, uniqueId(random)]
     const request: Request = { type: 'elect', stamp: stampOf(current), ballot, next: null }
@@ -211,8 +221,8 @@ export class Reconfigurer {
     const reported = layout ? [] : [...statuses.values()].flatMap(({ older }) => older)
     for (const peer of reported) if (!statuses.has(peer) && !seemsUp(membership, peer)) layouts.noteRelease(peer, true)
     const older = layouts.older().filter((peer) => !statuses.has(peer))
-    const members = membership.view().members.filter(({ peer }) => !older.includes(peer))
-    const target = members.flatMap((member): Voter[] => {
+    const members = electorateOf(membership.view()).members.filter(({ peer }) => !older.includes(peer))
+    const target = members.flatMap(({ sleeps: _, ...member }): Voter[] => {
       const known = statuses.get(member.peer) ?? layout?.voters.find(({ peer }) => peer === member.peer)
       return known ? [{ ...member, id: known.id, copies: known.copies }] : []
     })

@@ -13,6 +13,7 @@ import type { Replica } from '../replica.ts'
 import { kinds, partsOfRow, rowOf, rowsOf } from '../rows.ts'
 import type { Verifier } from '../verifier.ts'
 import { emptySet, includes, type SiblingSet } from '../version.ts'
+import { strictWrites } from './change.ts'
 import {
   type Ballot,
   ballot,
@@ -67,6 +68,30 @@ export class Registers {
   hasValue(key: string): boolean {
     const layout = this.#deps.layouts.current
     return layout !== undefined && this.#load(layout, key).accepted !== null
+  }
+
+  /**
+   * True if this replica has every acknowledged write of a key. That holds for each of two voters, since a write needs both, once
+   * the replica has caught up with what was chosen before they became the voters.
+   */
+  hasAllAcknowledged(key: string): boolean {
+    const { layouts, replica, verifier } = this.#deps
+    const layout = layouts.current
+    if (!layout || layout.previous || layouts.hasVotedForNext || layouts.older().length > 0) return false
+    const voters = layout.voters.filter(({ capacity }) => capacity > 0)
+    if (voters.length !== 2 || voters.some(({ copies }) => copies < 2)) return false
+    if (!this.#votes(layout.voters, partitionOf(key))) return false
+    const { accepted } = this.#load(layout, key)
+    if (!accepted) return true
+    const [proposed, stored] = [verifiedSet(verifier, key, accepted[1]), replica.read(key)?.set ?? emptySet]
+    if (includes(stored, proposed)) return true
+    // One write may have been interrupted when the other voter went away. It was not acknowledged, since the replica lacks it.
+    const [number, round] = accepted[0]
+    return (
+      number === layout.number &&
+      round > 0 &&
+      strictWrites(proposed, layout.lineage) <= strictWrites(stored, layout.lineage) + 1
+    )
   }
 
   promisedRound(layout: Layout, key: string): number {

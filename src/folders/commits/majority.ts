@@ -1,0 +1,31 @@
+// Which machines must have the blocks of a commit before it is acknowledged. Pure.
+import type { View } from '../../core/member.ts'
+import type { PeerId } from '../../core/peer.ts'
+
+export interface Majority {
+  /** Machines that must have them. */
+  wanted: number
+  /** How many of those stage them. Storage machines count towards the majority of a private folder, and stage nothing. */
+  staging: number
+  /** If some members have no vote: those whose staged copies count. */
+  voters: ReadonlySet<PeerId> | undefined
+}
+
+interface Machines {
+  /** Admins and members. */
+  members: View
+  /** Everybody who may hold some of the folder. */
+  holders: View
+  voters: readonly PeerId[] | undefined
+  copies: number
+}
+
+export function majorityFor({ members, holders, voters, copies }: Machines): Majority {
+  const givers = members.members.flatMap(({ peer, capacity }) => (capacity > 0 ? [peer] : []))
+  const storage = holders.members.filter(
+    ({ peer, capacity, sleeps }) => capacity > 0 && !sleeps && !givers.includes(peer),
+  )
+  const staging = (voters ?? givers).length
+  const wanted = Math.floor(Math.min(copies, staging + storage.length) / 2) + 1
+  return { wanted, staging: storage.length > 0 ? Math.min(wanted, staging) : wanted, voters: voters && new Set(voters) }
+}

@@ -1,0 +1,76 @@
+// Reads of a bucket when a majority cannot confirm its latest state. They merge only commits that were chosen, so they never affect
+// the order of writes, but a write that is under way can be visible to one read and not to the next.
+import { abortable, withDeadline } from '../../base/abort.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { shellWord } from '../../base/shell-word.ts'
+import { RecordsError } from '../../records/errors.ts'
+import { readPolicyOf } from '../objects/read-policy.ts'
+import type { OpenFolder } from '../open-folder.ts'
+import { commitTimes } from './limits.ts'
+import type { OrderedView, OrderedViewDeps } from './ordered-view.ts'
+import { registerPrefix } from './register.ts'
+import { registerIn } from './register-record.ts'
+
+/** `acknowledged`: the state has every acknowledged write. `local`: it is the latest that this machine can get. */
+export type Consistency = 'linearizable' | 'acknowledged' | 'local'
+
+export class MinorityReads {
+  readonly #deps: OrderedViewDeps
+  readonly #folder: OpenFolder
+  readonly #view: OrderedView
+  /** The last attempt to merge a version of the register. Reads share it, and do not repeat a failed one at once. */
+  #attempt: { version: string; untilMs: number; isMerged: Promise<boolean> } | undefined
+
+  constructor(deps: OrderedViewDeps, folder: OpenFolder, view: OrderedView) {
+    this.#deps = deps
+    this.#folder = folder
+    this.#view = view
+  }
+
+  /** Brings the state as far as the folder's policy requires. Throws QUORUM_UNAVAILABLE. */
+  async sync(signal: AbortSignal): Promise<Consistency> {
+    const isDoubtful = !this.#deps.records.votes.hasMajority(registerPrefix + this.#view.id)
+    const early = isDoubtful ? await this.#withoutMajority(signal) : undefined
+    if (early) return early
+    try {
+      await this.#view.sync(signal)
+      return 'linearizable'
+    } catch (error) {
+      if (codeOf(error) !== 'QUORUM_UNAVAILABLE') throw error
+      const late = isDoubtful ? undefined : await this.#withoutMajority(signal)
+      if (late) return late
+      const command = `potluck folder set ${shellWord(this.#folder.options.name)} --reads available`
+      const why = `${sentenceOf(error)}. After '${command}', reads get the latest state that this machine has`
+      throw new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true, cause: error })
+    }
+  }
+
+  async #withoutMajority(signal: AbortSignal): Promise<Consistency | undefined> {
+    const found = this.#deps.records.votes.readAlone(registerPrefix + this.#view.id)
+    const isMerged = (): Promise<boolean> => abortable(this.#merge(found), signal)
+    const isComplete = found.hasAllAcknowledged && (await isMerged())
+    if (!isComplete && (await readPolicyOf(this.#folder, { signal })) === 'strict') return undefined
+    if (!isComplete) await isMerged()
+    await this.#deps.requireCurrent(this.#folder, signal).catch((error: unknown) => {
+      if (codeOf(error) !== 'QUORUM_UNAVAILABLE') throw error
+    })
+    return isComplete ? 'acknowledged' : 'local'
+  }
+
+  #merge(found: Parameters<typeof registerIn>[1]): Promise<boolean> {
+    const { clock, log, stopped } = this.#deps
+    const [version, nowMs, register] = [found.context, clock.monotonicMs(), registerIn(this.#deps, found)]
+    if (this.#view.includes(register)) return Promise.resolve(true)
+    if (this.#attempt?.version === version && nowMs < this.#attempt.untilMs) return this.#attempt.isMerged
+    const merge = (signal: AbortSignal): Promise<void> => this.#view.catchUp(register, signal)
+    const isMerged = withDeadline(clock, commitTimes.minorityMergeMs, 'merging', merge, { signal: stopped }).then(
+      () => true,
+      (error: unknown) => {
+        log.debug(`the last commits of '${this.#folder.options.name}' are not here: ${sentenceOf(error)}`)
+        return false
+      },
+    )
+    this.#attempt = { version, untilMs: nowMs + commitTimes.minorityRetryMs, isMerged }
+    return isMerged
+  }
+}

@@ -1,0 +1,31 @@
+// Whether a bucket answers reads without a majority. It is a plain record, so that it can be changed on the last machine.
+import type { Abortable } from '../../base/abort.ts'
+import type { RecordAccess } from '../records.ts'
+
+export const readPolicies = ['strict', 'available'] as const
+export type ReadPolicy = (typeof readPolicies)[number]
+
+interface Folder {
+  readonly ids: readonly string[]
+  readonly records: RecordAccess
+}
+
+const prefix = 'folder-reads/'
+
+/** Of concurrent settings `strict` wins. It also applies if the record cannot be read. */
+export async function readPolicyOf({ ids, records }: Folder, { signal }: Abortable): Promise<ReadPolicy> {
+  const found = await Promise.all(
+    ids.map((id) => records.get(prefix + id, { signal }).catch(() => signal?.throwIfAborted())),
+  )
+  const values = found
+    .flatMap((record) => record?.siblings ?? [])
+    .map(({ value }) => value && Buffer.from(value).toString())
+  return values.length > 0 && values.every((value) => value === 'available') ? 'available' : 'strict'
+}
+
+export async function setReadPolicy({ ids, records }: Folder, policy: ReadPolicy, options: Abortable): Promise<void> {
+  for (const id of ids) {
+    const { context } = await records.get(prefix + id, options).catch(() => ({ context: 'none' }))
+    await records.put(prefix + id, Buffer.from(policy), { ...options, context })
+  }
+}
