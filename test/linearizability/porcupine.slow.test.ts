@@ -1,4 +1,5 @@
-// Histories of real peers, judged by Porcupine (https://github.com/anishathalye/porcupine). SEED chooses other victims and operations.
+// Histories of real peers, judged by Porcupine (https://github.com/anishathalye/porcupine). SEED chooses other victims and operations,
+// and FAULTS another sequence for the test of presence.
 import assert from 'node:assert/strict'
 import { execFile, execFileSync, spawnSync } from 'node:child_process'
 import { join } from 'node:path'
@@ -26,6 +27,11 @@ test('strict operations are linearizable under splits, kills, joins and forgets'
     Object.entries(verdicts).filter(([, verdict]) => verdict !== 'Ok'),
     [],
   )
+})
+
+test('strict operations are linearizable while presence changes', { skip }, async (context) => {
+  const verdicts = await judge(context, process.env.FAULTS ?? 'alone,flip,lid')
+  assert.deepEqual(new Set(Object.values(verdicts)), new Set(['Ok']))
 })
 
 test('a planted bug is rejected', { skip }, async (context) => {

@@ -1,5 +1,6 @@
-// Records a history of strict operations on real peers under splits, kills, joins and forgets, and prints it as JSON. It changes the
-// firewall, so it must run in a network namespace of its own: `unshare --net node record.ts SEED FAULT,FAULT,... [LAUNCH]`.
+// Records a history of strict operations on real peers under splits, kills, joins, forgets and changes of presence, and prints it as
+// JSON. It changes the firewall, so it must run in a network namespace of its own:
+// `unshare --net node record.ts SEED FAULT,FAULT,... [LAUNCH]`.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -118,6 +119,32 @@ const faults = {
     await progress(10, { isNeeded: false })
     await start(member)
   },
+  /** All but one member give up their votes, and that one goes on while they are killed. */
+  async alone() {
+    const stays = pick(members)
+    const rest = members.filter((each) => each !== stays)
+    await declare(stays, 'always')
+    for (const member of rest) await declare(member, 'sometimes')
+    for (const member of rest) await ask(member, 'wait', {})
+    await Promise.all(rest.map(({ peer }) => peer.end('SIGKILL')))
+    await progress(10, { isNeeded: true })
+    await Promise.all(rest.map(start))
+  },
+  /** On both sides of a split, each member declares the opposite. */
+  flip: () =>
+    split([pick(members)], () =>
+      Promise.all(members.map((member) => declare(member, member.presence === 'sometimes' ? 'always' : 'sometimes'))),
+    ),
+  /** A member is killed while its vote moves. */
+  async lid() {
+    const member = pick(members)
+    const declaring = declare(member, member.presence === 'sometimes' ? 'always' : 'sometimes').catch(() => {})
+    await sleep(systemClock, 150 * random.unit())
+    await member.peer.end('SIGKILL')
+    await declaring
+    await progress(10, { isNeeded: false })
+    await start(member)
+  },
   /** One member is cut off, and both sides forget each other while clients use both. */
   async forget() {
     const lost = pick(members)
@@ -129,6 +156,11 @@ const faults = {
       await lost.peer.end('SIGKILL')
     })
   },
+}
+
+function declare(member, presence) {
+  member.presence = presence
+  return ask(member, 'config', { key: 'presence', value: presence })
 }
 
 /** A member can be forgotten once it counts as away. */

@@ -95,7 +95,10 @@ test('a refusal names what was tried, and advises only what was not', async () =
   cluster.partition(['a'], ['b', 'c'])
   const records = cluster.records('a')
   const refusals: [() => Promise<unknown>, RegExp][] = [
-    [() => records.put('k', bytes('no'), { strict: true }), /^this write .*; start .*'potluck forget .* without --strict$/],
+    [
+      () => records.put('k', bytes('no'), { strict: true }),
+      /^this write .*; start .*'potluck forget .* without --strict$/,
+    ],
     [() => records.put('k', bytes('no'), { w: 'all' }), /^this write .* ask for fewer with -w\. What was stored stays/],
     [() => records.get('k', { r: 'all' }), /^this read .* or ask for fewer with -r$/],
   ]

@@ -4,14 +4,12 @@ import { randomBytes } from 'node:crypto'
 import { mkdir, readFile, rm, stat, utimes, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { run } from '../../src/bench/others/program.ts'
 import { Program } from '../twins/program.ts'
 import { until } from '../twins/until.ts'
 import { Client } from './harness.ts'
 import { sdk, sdkClient, skipSdk } from './sdk/load.ts'
+import { skip, toolsFor } from './tools.ts'
 
-const isInstalled = (command) => run(command, ['version']).then(Boolean, () => false)
-const skip = !((await isInstalled('restic')) && (await isInstalled('rclone'))) && 'restic or rclone is not installed'
 const eventually = (what, holds) => until(what, holds, { everyMs: 200 })
 
 async function startCluster(program) {
@@ -26,30 +24,6 @@ async function startCluster(program) {
     })
   const [{ id, secret }] = (await peers[0].run('key', 'create', 'clients')).lines
   return peers.map((peer) => ({ ...peer, client: new Client({ address: peer.s3, id, secret }) }))
-}
-
-/** The programs get no settings of the user's. */
-function toolsFor(program, { address, id, secret }) {
-  const env = {
-    PATH: process.env.PATH,
-    HOME: program.directory,
-    AWS_EC2_METADATA_DISABLED: 'true',
-    AWS_ACCESS_KEY_ID: id,
-    AWS_SECRET_ACCESS_KEY: secret,
-    RESTIC_REPOSITORY: `s3:${address}/backups`,
-    RESTIC_PASSWORD: 'password',
-    RCLONE_CONFIG_POOL_TYPE: 's3',
-    RCLONE_CONFIG_POOL_PROVIDER: 'Other',
-    RCLONE_CONFIG_POOL_ENDPOINT: address,
-    RCLONE_CONFIG_POOL_ACCESS_KEY_ID: id,
-    RCLONE_CONFIG_POOL_SECRET_ACCESS_KEY: secret,
-    RCLONE_S3_UPLOAD_CUTOFF: '5M',
-  }
-  const options = { env, cwd: program.directory }
-  return {
-    restic: (...args) => run('restic', ['--no-cache', ...args], options),
-    rclone: (...args) => run('rclone', args, options),
-  }
 }
 
 test('restic, rclone and the SDK work through any member, also while one is killed', { skip }, async (context) => {

@@ -15,7 +15,7 @@ import { checkLines, registerFolderChecks, sayExisting } from './folder-checks.t
 import { copyLines } from './folder-copies.ts'
 import { registerFolderFiles } from './folder-files.ts'
 import { registerFolderLocal, warnMissing } from './folder-local.ts'
-import { readsText, leanFlag, registerFolderMerge, registerFolderSet, retentionText } from './folder-set.ts'
+import { leanFlag, readsText, registerFolderMerge, registerFolderSet, retentionText } from './folder-set.ts'
 import { massChangeLines, registerFolderSnapshots, snapshotLines } from './folder-snapshots.ts'
 import { registerFolderThumbnail } from './folder-thumbnail.ts'
 import { count, line, registerVersions } from './folder-versions.ts'
