@@ -23,6 +23,7 @@ export type {
   ImportOptions,
   KeepOptions,
 } from './api/content.ts'
+export type { DiskInfo, RemovedDisk } from './api/disks.ts'
 export type { KeyInfo } from './api/keys.ts'
 export type { LinkInfo } from './api/links.ts'
 export type { NameInfo, NameReadOptions, NameWriteOptions, PastValue } from './api/names.ts'

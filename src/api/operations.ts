@@ -4,6 +4,7 @@ import { alertOperations } from './alerts.ts'
 import { serviceOperations } from './autostart.ts'
 import { clusterOperations } from './cluster.ts'
 import { contentOperations } from './content.ts'
+import { diskOperations } from './disks.ts'
 import { eventOperations } from './events.ts'
 import { folderOperations } from './folders.ts'
 import { keyOperations } from './keys.ts'
@@ -29,6 +30,7 @@ export const operations = {
   overview: overviewOperations,
   service: serviceOperations,
   alerts: alertOperations,
+  disks: diskOperations,
 }
 
 /** A peer in this process, or the client of a running one: whoever holds it need not know which. */

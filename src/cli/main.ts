@@ -13,6 +13,7 @@ import { registerBench } from './commands/bench.ts'
 import { registerCar } from './commands/car.ts'
 import { registerCluster } from './commands/cluster.ts'
 import { registerConfig } from './commands/config.ts'
+import { registerDisks } from './commands/disks.ts'
 import { registerFolders } from './commands/folders.ts'
 import { registerKeys } from './commands/keys.ts'
 import { registerLinks } from './commands/links.ts'
@@ -57,6 +58,7 @@ export function program(): Command {
     registerRead,
     registerPins,
     registerUpkeep,
+    registerDisks,
     registerCar,
     registerNames,
     registerFolders,

@@ -129,8 +129,8 @@ export interface BlockStore extends BlockReader {
 export interface Losses {
   /** True from the loss of a block until a garbage collection finds that no root needs it. */
   readonly hasLosses: boolean
-  /** The returned function stops that. */
-  onLost(listener: (cid: CID) => void): () => void
+  /** Without a CID, a whole disk has gone or returned. The returned function stops that. */
+  onLost(listener: (cid?: CID) => void): () => void
 }
 
 /**

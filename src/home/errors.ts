@@ -166,6 +166,8 @@ const meanings: Record<AnyErrorCode, Row> = {
   REFERENCE_CHANGED: [corrupt, 500],
   STORE_FULL: [failed, 507],
   STORE_FAILED: [failed, 500],
+  DISK_REFUSED: [failed, 409],
+  DISK_UNKNOWN: [notFound, 404],
   HOME_GONE: [failed, 500],
   HOME_TOO_NEW: [failed, 500],
   CATALOG_DAMAGED: [corrupt, 500],

@@ -9,7 +9,16 @@ import { codeOf, sentenceOf } from '../base/errors.ts'
 import type { PeerId } from '../core/peer.ts'
 import { times } from '../core/times.ts'
 import { changeHome, finishChange, wayBack, writeDown } from '../home/change.ts'
-import { type Config, type ConfigKey, configKeys, configure, mergeConfig, parseSetting } from '../home/config.ts'
+import {
+  type Config,
+  type ConfigKey,
+  configKeys,
+  configure,
+  mergeConfig,
+  parseSetting,
+  readSettings,
+} from '../home/config.ts'
+import { withDiskDefaults } from '../home/config-disks.ts'
 import { NodeError } from '../home/errors.ts'
 import { requireMayLeave } from './access/role-checks.ts'
 import { visibleAfterJoin } from './arriving.ts'
@@ -29,10 +38,15 @@ export class Belonging implements AsyncDisposable {
   /** How to go online again, while that has failed, and why it has. */
   #wayOnline: (() => Promise<void>) | undefined
   #failure: string | undefined
+  /** What `capacity` is unless it is set. */
+  #defaultCapacity: number
 
   constructor(deps: OnlineDeps, config: Config) {
     this.#deps = deps
     this.#config = config
+    this.#defaultCapacity = this.#capacityOfDisks()
+    // A removal can end in the background.
+    deps.store.disks.changes.add(() => void this.followDisks().catch(() => {}))
   }
 
   /** The settings in force. */
@@ -189,7 +203,7 @@ export class Belonging implements AsyncDisposable {
 
   configure(key?: string, value?: string): Promise<Partial<Config>> {
     const { home } = this.#deps
-    if (value === undefined) return configure(home, key)
+    if (value === undefined) return this.#show(key)
     return this.#inTurn({}, async () => {
       const set = { [key as ConfigKey]: parseSetting(key as ConfigKey, value) }
       if (configKeys[key as ConfigKey].atOnce) {
@@ -202,6 +216,31 @@ export class Belonging implements AsyncDisposable {
       }
       return await configure(home, key, value)
     })
+  }
+
+  /** Lets `capacity` follow the disks, unless it is set. */
+  followDisks(): Promise<void> {
+    return this.#inTurn({}, async () => {
+      const [before, capacity] = [this.#defaultCapacity, this.#capacityOfDisks()]
+      const follows = capacity !== before && this.#config.capacity === before
+      if (follows && (await readSettings(this.#deps.home)).capacity === undefined) {
+        const config = mergeConfig({ capacity }, this.#config)
+        await this.#online?.change(config)
+        this.#config = config
+      }
+      this.#defaultCapacity = capacity
+    })
+  }
+
+  #capacityOfDisks(): number {
+    return mergeConfig({}, withDiskDefaults({}, this.#deps.store.disks)).capacity
+  }
+
+  async #show(key: string | undefined): Promise<Partial<Config>> {
+    const { home, store } = this.#deps
+    const shown = await configure(home, key)
+    if (shown.capacity === undefined || !store.disks.areUsed) return shown
+    return { ...shown, capacity: (await readSettings(home)).capacity ?? this.#capacityOfDisks() }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -13,7 +13,7 @@ import { PrivateFolders } from '../folders/private/private-folders.ts'
 import { FolderRecords } from '../folders/records.ts'
 import { Headroom } from '../folders/space/headroom.ts'
 import type { Config } from '../home/config.ts'
-import type { DiskSpace } from '../store/disk-space.ts'
+import { blockSpace, type DiskSpace } from '../store/disk-space.ts'
 import type { Store } from '../store/open.ts'
 import type { Components } from './assemble.ts'
 import type { Observer } from './observer.ts'
@@ -39,7 +39,7 @@ export async function openFolders(
   components: Components,
 ): Promise<AllFolders | undefined> {
   if (components.members.standing !== 'member') return undefined
-  const headroom = new Headroom({ space: () => home.space(), collect: onLetGo, clock, log })
+  const headroom = new Headroom({ space: () => blockSpace({ home, store }), collect: onLetGo, clock, log })
   const ports = {
     store,
     headroom,

@@ -15,7 +15,6 @@ import type { WrittenPieces } from '../files/write/written-pieces.ts'
 import type { AllFolders } from '../folders/all-folders.ts'
 import type { ObjectFolders } from '../folders/objects/object-folders.ts'
 import type { OpenDisk } from '../folders/private/private-folder.ts'
-import { spareOf } from '../folders/space/headroom.ts'
 import type { Config } from '../home/config.ts'
 import type { Home } from '../home/home.ts'
 import { removable } from '../home/reserve.ts'
@@ -26,6 +25,8 @@ import type { Rotations } from '../net/secrets/rotation.ts'
 import { HubIndex } from '../routing/hub-index.ts'
 import type { HubPort } from '../routing/hub-port.ts'
 import { Collecting } from '../store/collecting.ts'
+import { blockSpace, spareOf } from '../store/disk-space.ts'
+import { DiskMonitor } from '../store/disks/monitor.ts'
 import { MissingFiles } from '../store/missing.ts'
 import type { Store } from '../store/open.ts'
 import { Scrub } from '../store/scrub.ts'
@@ -116,11 +117,11 @@ export interface Online extends AsyncDisposable {
 
 /** Wires everything above the ports, and starts it. The result takes over the scope. */
 export async function assembleOnline(deps: OnlinePorts, config: Config, scope: Scope): Promise<Online> {
-  const { home, host, store, clock, log } = deps
+  const { host, store, clock, log } = deps
   await prepareArrival(store)
   const hubs = openHubs(deps, config)
-  const collecting = new Collecting({ store, space: () => home.space(), clock, log }, config)
-  const space = { diskFreeBytes: async () => spareOf(await home.space()), onLetGo: () => collecting.soon() }
+  const collecting = new Collecting({ store, space: () => blockSpace(deps), clock, log }, config)
+  const space = { diskFreeBytes: async () => spareOf(await blockSpace(deps)), onLetGo: () => collecting.soon() }
   const components: Components = scope.use(
     await deps.assemble(
       {
@@ -154,6 +155,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   // Work that needs the host or the disk, and so is none of the components'.
   const scrub = new Scrub({ store, table: store.table('scrub'), clock, log, onRot: () => components.pins.mend() })
   const missing = new MissingFiles({ store, log, onMissing: () => components.pins.mend() })
+  const disks = scope.use(new DiskMonitor(store, space.onLetGo))
   const machines = scope.use(new Machines({ ...components, table }, config))
   components.records.votes.useNames(machines.names)
   const answer = answerTries({ fetch: fetchLate, clock })
@@ -161,7 +163,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   const problemCalls = await observe(deps.observer, components, scope)
   const kept = announceKept(store.pins, components.announcer)
   const uptime = uptimeWorker({ table: store.table(uptimeTable), clock }, () => inForce.presence === '')
-  const housekeeping: Worker[] = [collecting, scrub, missing, deps.pieces, machines, kept, uptime, ...workers]
+  const housekeeping: Worker[] = [collecting, scrub, missing, disks, deps.pieces, machines, kept, uptime, ...workers]
   const loops = [...host.loops, ...components.loops, ...objectLoops, ...runWorkers(scope, deps, housekeeping)]
   const closing = scope.move()
   return {

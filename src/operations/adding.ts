@@ -1,5 +1,6 @@
 // `add`: stores content, pins it, and waits for the copies that were asked for.
 // With `offload`, content that is larger than a group passes through this machine instead of being stored first.
+
 import { basename } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import type { Added, AddOptions } from '../api/content.ts'
@@ -10,6 +11,7 @@ import type { Config } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Home } from '../home/home.ts'
 import type { Pins } from '../pins/types.ts'
+import { blockSpace } from '../store/disk-space.ts'
 import type { Store } from '../store/open.ts'
 import { addContent } from './content.ts'
 import { OffloadingWriter } from './offloading.ts'
@@ -51,6 +53,7 @@ export async function add(deps: AddingDeps, source: Source, given: AddOptions & 
   const options = {
     ...given,
     except: home.path,
+    exceptBlocks: deps.store.disks.places().map(({ directory }) => directory),
     label: given.label ?? (typeof source === 'string' ? basename(source) : undefined),
   }
   const pins = given.offload && !given.reference ? await streamingPins(pinning, options) : undefined
@@ -76,9 +79,9 @@ async function store(
 }
 
 async function stream(deps: AddingDeps, pins: Pins, source: Source, options: Options): Promise<Stored> {
-  const { pinning, home, config } = deps
+  const { pinning, config } = deps
   const { copies = config.copies, signal } = options
-  const roomBytes = Math.min((await home.space()).freeBytes, config.capacity || Number.POSITIVE_INFINITY)
+  const roomBytes = Math.min((await blockSpace(deps)).freeBytes, config.capacity || Number.POSITIVE_INFINITY)
   let totalBytes = 0
   const onProgress = (progress: Progress): void => {
     if (progress.unit === 'bytes') totalBytes = progress.total ?? totalBytes

@@ -43,6 +43,8 @@ export interface OnlineFacts extends SafetyFacts {
 export interface Facts {
   home: string
   disk: DiskSpace
+  /** Of the added disks together, if there are any. */
+  added?: DiskSpace | undefined
   storeBytes: number
   capacity: number
   problems: readonly Problem[]
@@ -73,8 +75,9 @@ export function diagnose(facts: Facts): CheckResult[] {
 }
 
 function checksOf(facts: Facts): CheckResult[] {
-  const { online, disk, home } = facts
-  const local = [well('disk', freeText({ ...disk, path: home })), capacityCheck(facts)]
+  const { online, disk, added, home } = facts
+  const spaces = [{ ...disk, path: home }, ...(added ? [{ ...added, path: undefined }] : [])]
+  const local = [well('disk', spaces.map(freeText).join('; ')), capacityCheck(facts)]
   if (!online) return [notRunning(facts), ...local]
   const network = [
     reachCheck(online),
@@ -200,7 +203,7 @@ export function membersCheck({ members, self, membership }: OnlineFacts): CheckR
   )
 }
 
-export function capacityCheck({ disk, storeBytes, capacity, online }: Facts): CheckResult {
+export function capacityCheck({ disk, added = disk, storeBytes, capacity, online }: Facts): CheckResult {
   if (online && !online.replicas) return well('capacity', 'this machine gives no space to a cluster')
   const held = online?.replicas?.heldBytes ?? 0
   const own = online?.folders.length
@@ -208,7 +211,7 @@ export function capacityCheck({ disk, storeBytes, capacity, online }: Facts): Ch
     : ''
   const message = `${formatSize(held)} of the ${givenSize(capacity)} that this machine gives are taken${own}`
   // Whoever has no room left says so in time, and others are asked: a small disk is no fault.
-  const roomBytes = disk.freeBytes + storeBytes
+  const roomBytes = added.freeBytes + storeBytes
   if (capacity <= roomBytes) return well('capacity', message)
   return well('capacity', `${message}; its disk has room for no more than ${formatSize(roomBytes)}`)
 }

@@ -40,6 +40,7 @@ import { peerService } from './autostart/autostart.ts'
 import { importContent } from './content.ts'
 import { ContentReads } from './content-reads.ts'
 import { Devices, wantsPairing } from './devices/devices.ts'
+import { peerDisks } from './disks.ts'
 import { peerFolders } from './folders/folders.ts'
 import { invitation } from './invited.ts'
 import { AccessKeys } from './keys/access-keys.ts'
@@ -87,6 +88,7 @@ export class LocalPeer implements Peer {
   readonly links: Links
   readonly overview: Overview
   readonly service: Peer['service']
+  readonly disks: Peer['disks']
   readonly wait: Peer['wait']
   readonly alerts: Peer['alerts']
   readonly #monitor: Monitor
@@ -133,6 +135,7 @@ export class LocalPeer implements Peer {
     const pins = (options: Abortable) => listPins(this.#pinning, options)
     this.overview = new Overview({ ...parts, ...settings, pins })
     this.service = peerService(parts)
+    this.disks = peerDisks({ ...parts, followDisks: () => this.#belonging.followDisks() })
     const trash = { pinning: () => this.#pinning, online: () => this.#online }
     this.#trash = peerTrash({ ...trash, operations: this.#operations, reading: this.reading })
     this.wait = peerWait({ ...parts, ...settings, ...trash })

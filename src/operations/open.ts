@@ -12,6 +12,7 @@ import { linksOf } from '../files/unixfs/links.ts'
 import { WrittenPieces } from '../files/write/written-pieces.ts'
 import { finishChange } from '../home/change.ts'
 import { type Config, mergeConfig, readSettings } from '../home/config.ts'
+import { withDiskDefaults } from '../home/config-disks.ts'
 import { settingWarning } from '../home/config-warnings.ts'
 import type { Home } from '../home/home.ts'
 import { lockHome } from '../home/lock.ts'
@@ -65,7 +66,7 @@ export async function openPeer({
     const warning = !Object.hasOwn(flags, key) && settingWarning(key, value)
     if (warning) log.warn(`config.json: ${warning}`)
   }
-  const config = mergeConfig(flags, settings)
+  const config = mergeConfig(flags, withDiskDefaults(settings, store.disks))
   const pieces = new WrittenPieces({ ...deps, table: store.table('pieces'), references: store.references })
   // On a full disk the home must still open, so that 'potluck gc' can run.
   await pieces.migrate().catch((error) => log.warn(`cannot upgrade the list of fetched files: ${sentenceOf(error)}`))

@@ -95,6 +95,7 @@ export async function* checkup(own: OwnFacts, options: Abortable): AsyncGenerato
   yield* diagnose({
     home: home.path,
     disk: await home.space(),
+    added: await store.disks.space(),
     storeBytes: store.stats().inlineBytes + store.stats().fileBytes,
     capacity: config.capacity,
     online: online && (await factsOf(online, monitor, options)),

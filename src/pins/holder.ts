@@ -189,6 +189,16 @@ export class HolderWorker implements Worker {
     return { [Symbol.dispose]: () => void (this.#gates.get(set) === gate && this.#gates.delete(set)) }
   }
 
+  /** A disk has gone or returned. Fetches may be waiting for blocks that are here again, so they start over. */
+  restartFetches(): void {
+    for (const held of this.#deps.holdings.all()) {
+      if (held.isHeld) continue
+      Object.assign(held, { retryAtMs: 0, failures: 0 })
+      this.#fetching.get(held)?.abort(new Error('a disk has gone or returned'))
+    }
+    this.wake()
+  }
+
   /** Everything held is looked through, and what is missing fetched. */
   recheckAll(): void {
     this.#noteRecheck(true)

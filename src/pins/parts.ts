@@ -129,6 +129,7 @@ function connect(parts: Parts, scope: Scope): void {
   // A command may have found damage while no peer was running.
   if (store.hasLosses) onLoss()
   scope.defer(store.onLost(onLoss))
+  scope.defer(store.onLost((cid) => cid ?? holder.restartFetches()))
   for (const prefix of [pinPrefix, groupPrefix])
     scope.defer(
       records.follow(prefix, (record) => {

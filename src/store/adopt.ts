@@ -9,6 +9,8 @@ import { Block, codecs, matches } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import { type BlockFiles, type FileName, isClone, type Place } from './block-files.ts'
 import type { Catalog } from './catalog.ts'
+import { decodePack } from './disks/packs.ts'
+import { isPack } from './file-ids.ts'
 
 export interface StorePlace {
   directory: string
@@ -43,6 +45,7 @@ export async function adoptFiles(
  * disk cannot read now it may read another day.
  */
 export async function adopt(catalog: Catalog, files: BlockFiles, name: FileName): Promise<boolean> {
+  if (isPack(name.fileId)) return await adoptPack(catalog, files, name)
   if (isClone(name)) return await adoptClone(catalog, files, name)
   const { key, fileId } = name
   const bytes = await readable(files, name)
@@ -54,6 +57,23 @@ export async function adopt(catalog: Catalog, files: BlockFiles, name: FileName)
   await catalog.change(() =>
     catalog.set(key, { kind: 'file', fileId, sizeBytes: bytes.byteLength, generation, since: 0 }),
   )
+  return true
+}
+
+async function adoptPack(catalog: Catalog, files: BlockFiles, name: FileName): Promise<boolean> {
+  const { fileId } = name
+  const pack = await readable(files, name)
+  if (pack === 'unreadable') return true
+  const all = pack ? decodePack(pack) : []
+  const found = all.filter(({ key, bytes }) => !catalog.entry(key) && isWhole(key, bytes))
+  if (found.length === 0) return false
+  await files.syncShards([name])
+  const { generation } = catalog
+  await catalog.change(() => {
+    for (const { key, offset, sizeBytes } of found)
+      catalog.set(key, { kind: 'cloned', fileId, offset, sizeBytes, generation, since: 0 })
+    if (found.length < all.length) catalog.clones.note({ fileId, isUnneeded: true, isLost: false })
+  })
   return true
 }
 

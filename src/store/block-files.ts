@@ -4,6 +4,8 @@
 //
 // Beside them are clones, `blocks/clones/ID`: files of users as they were at a moment, whose bytes lie on the disk once where the file
 // system can do that (btrfs, XFS and ZFS on Linux). Each holds many blocks; see clones.ts.
+//
+// An added disk has the same layout in its own directory, and also packs, `packs-SHARD/ID`.
 
 import { constants } from 'node:fs'
 import { chmod, copyFile, lstat, mkdir, open, readdir, rename, rm } from 'node:fs/promises'
@@ -17,6 +19,7 @@ import type { Clone } from '../core/ports.ts'
 import { BlockMemory } from './block-memory.ts'
 import { DurableFiles } from './durable-files.ts'
 import { StoreError, writeError } from './errors.ts'
+import { homeTag, isPack, newFileId, tagOf } from './file-ids.ts'
 import type { HomeWatch } from './home-watch.ts'
 import { syncDirectory } from './sync-directory.ts'
 
@@ -44,7 +47,7 @@ export interface Place {
 export interface BlockFiles {
   /** What is to be written had better lie here. */
   readonly memory: BlockMemory
-  /** Writes a file, which is durable after `syncShards`. Returns the id of the file. */
+  /** Writes a file, which is durable after `syncShards`. Returns the id of the file. An empty key makes it a pack. */
   write(key: Uint8Array, bytes: Uint8Array): Promise<string>
   /**
    * Copies a user's file so that both share their bytes, until one of them is changed. Its name is durable after `syncShards`.
@@ -75,13 +78,21 @@ const cannotClone = ['ENOTSUP', 'EOPNOTSUPP', 'EXDEV', 'ENOTTY', 'ENOSYS']
 
 const retry = sharingRetry()
 
+export interface DiskFilesDeps {
+  random: Random
+  home: HomeWatch
+  /** Shared by all disks of a store. */
+  memory?: BlockMemory
+}
+
 export class DiskFiles implements BlockFiles {
   readonly #directory: string
   readonly #quarantine: string
   readonly #random: Random
   readonly #home: HomeWatch
-  readonly memory = new BlockMemory(limits.fileWritesMax)
-  readonly #durable = new DurableFiles(this.memory)
+  readonly #tag: string
+  readonly memory: BlockMemory
+  readonly #durable: DurableFiles
   readonly #shards = new Map<string, Promise<void>>()
   /** Makes the names of all shards durable that have been used so far; undefined while some is not. */
   #shardNamesSynced: Promise<void> | undefined
@@ -90,19 +101,22 @@ export class DiskFiles implements BlockFiles {
   /** Disks whose files cannot be cloned to here. */
   readonly #strange = new Set<number>()
 
-  /** `blocks` is there already. */
-  constructor(deps: { random: Random; home: HomeWatch }, home: string) {
-    this.#directory = join(home, 'blocks')
-    this.#quarantine = join(home, 'quarantine')
+  /** `blocks` is there already. The directory of an `added` disk is never created here. */
+  constructor(deps: DiskFilesDeps, home: string, added?: { directory: string; tag: string }) {
+    this.#directory = added?.directory ?? join(home, 'blocks')
+    this.#quarantine = join(added?.directory ?? home, 'quarantine')
+    this.#tag = added?.tag ?? homeTag
+    this.memory = deps.memory ?? new BlockMemory(limits.fileWritesMax)
+    this.#durable = new DurableFiles(this.memory)
     this.#random = deps.random
     this.#home = deps.home
   }
 
   async write(key: Uint8Array, bytes: Uint8Array): Promise<string> {
-    const fileId = Buffer.from(this.#random.bytes(6)).toString('hex')
+    const fileId = newFileId(this.#random, this.#tag, { isPack: key.byteLength === 0 })
     this.#underway.add(fileId)
     try {
-      await this.#writeTo(shardOf(key), this.#path({ key, fileId }), bytes)
+      await this.#writeTo(shardOf({ key, fileId }), this.#path({ key, fileId }), bytes)
     } catch (error) {
       this.#underway.delete(fileId)
       throw writeError(error, this.#directory)
@@ -126,12 +140,12 @@ export class DiskFiles implements BlockFiles {
   async clone(path: string): Promise<Clone | undefined> {
     const disk = (await lstat(path).catch(() => undefined))?.dev
     if (disk === undefined || this.#strange.has(disk)) return undefined
-    const fileId = Buffer.from(this.#random.bytes(6)).toString('hex')
+    const fileId = newFileId(this.#random, this.#tag)
     const name = cloneName(fileId)
     const to = this.#path(name)
     this.#underway.add(fileId)
     try {
-      await this.#makeShard(shardOf(name.key))
+      await this.#makeShard(shardOf(name))
       await whenFree(() => copyFile(path, to, constants.COPYFILE_FICLONE_FORCE))
       await chmod(to, 0o600)
       await using file = await whenFree(() => open(to, 'r+'))
@@ -148,9 +162,10 @@ export class DiskFiles implements BlockFiles {
 
   async syncShards(names: FileName[]): Promise<void> {
     try {
-      await this.#durable.sync(names.filter((name) => !isClone(name)).map((name) => this.#path(name)))
+      const written = names.filter((name) => !isClone(name) || isPack(name.fileId))
+      await this.#durable.sync(written.map((name) => this.#path(name)))
       await this.#syncShardNames()
-      const shards = new Set(names.map(({ key }) => shardOf(key)))
+      const shards = new Set(names.map(shardOf))
       await Promise.all(Array.from(shards, (shard) => syncDirectory(join(this.#directory, shard))))
     } catch (error) {
       if (codeOf(error) !== 'ENOENT') throw writeError(error, this.#directory)
@@ -217,8 +232,8 @@ export class DiskFiles implements BlockFiles {
   // Files with other names are not ours and are passed over.
   async *list(): AsyncGenerator<FileName[]> {
     for (const shard of await namesIn(this.#directory)) {
-      const names = await namesIn(join(this.#directory, shard))
-      yield names.map(parseFileName).filter((name) => name !== undefined)
+      const names = shard === 'quarantine' ? [] : await namesIn(join(this.#directory, shard))
+      yield names.map((name) => parseFileName(name, this.#tag)).filter((name) => name !== undefined)
     }
   }
 
@@ -251,27 +266,29 @@ export class DiskFiles implements BlockFiles {
   // Never the home itself: where that is gone, another one must not appear.
   async #makeFolders(shard: string): Promise<void> {
     this.#home.requireBlocks()
-    if (await makeFolder(this.#directory)) await syncDirectory(dirname(this.#directory))
+    if (this.#tag === homeTag && (await makeFolder(this.#directory))) await syncDirectory(dirname(this.#directory))
     await makeFolder(shard)
   }
 
   #path(name: FileName): string {
-    return join(this.#directory, shardOf(name.key), fileName(name))
+    return join(this.#directory, shardOf(name), fileName(name))
   }
 }
 
 // The multihash itself may begin alike for all blocks (its code and length), so the shard comes from its end.
-function shardOf(key: Uint8Array): string {
-  return key.byteLength === 0 ? 'clones' : Buffer.from(key.subarray(-1)).toString('hex')
+function shardOf({ key, fileId }: FileName): string {
+  if (key.byteLength > 0) return Buffer.from(key.subarray(-1)).toString('hex')
+  return isPack(fileId) ? `packs-${fileId.at(-1)}` : 'clones'
 }
 
 function fileName({ key, fileId }: FileName): string {
-  return key.byteLength === 0 ? fileId : `${Buffer.from(key).toString('base64url')}-${fileId}`
+  const id = fileId.slice(tagOf(fileId).length)
+  return key.byteLength === 0 ? id : `${Buffer.from(key).toString('base64url')}-${id}`
 }
 
-function parseFileName(text: string): FileName | undefined {
-  const match = /^(?:([\w-]+)-)?([0-9a-f]{12})$/.exec(text)
-  return match ? { key: new Uint8Array(Buffer.from(match[1] ?? '', 'base64url')), fileId: match[2]! } : undefined
+function parseFileName(text: string, tag: string): FileName | undefined {
+  const match = (tag === homeTag ? /^(?:([\w-]+)-)?([0-9a-f]{12})$/ : /^(?:([\w-]+)-)?([0-9a-z]{11})$/).exec(text)
+  return match ? { key: new Uint8Array(Buffer.from(match[1] ?? '', 'base64url')), fileId: tag + match[2]! } : undefined
 }
 
 /** Makes the folder for blocks if it is missing. */

@@ -17,6 +17,7 @@ import { commitFlusher } from './commit-flush.ts'
 import { withoutCommitTraces } from './commit-traces.ts'
 import { decodeEntry, type Entry, encodeEntry, ownBytesOf } from './entry.ts'
 import { catalogDamaged, StoreError, writeError } from './errors.ts'
+import { diskTags, homeTag, tagOf } from './file-ids.ts'
 import { DiskHomeWatch, type HomeWatch, noHome } from './home-watch.ts'
 import { Locations } from './locations.ts'
 import { prepareLockFile } from './lock-file.ts'
@@ -57,6 +58,9 @@ const countNames = [
 ] as const
 /** Version 2 added clones; version 3 added metadata-only roots, loss records and locations. Earlier versions open in place. */
 const formatVersion = 3
+/** Written only once a disk is added, so that earlier releases refuse such a home and open every other. */
+const versionWithDisks = 4
+const [registryRow, diskPrefix] = ['disks/registry', 'disk:']
 
 function countsOf(count: (name: keyof Counts) => number): Counts {
   return Object.fromEntries(countNames.map((name) => [name, count(name)])) as Record<keyof Counts, number>
@@ -86,6 +90,10 @@ export class Catalog implements AsyncDisposable {
   readonly inline: OrderedMap
   readonly clones: Clones
   readonly locations: Locations
+  /** The tags of disks that cannot be read now. Their blocks stay listed, but `has` and `entry` do not show them. */
+  readonly absentDisks = new Set<string>()
+  /** By tag, the bytes of the blocks on each added disk. */
+  readonly #diskBytes = new Map<string, number>()
   readonly #root: Environment
   readonly #flush: (() => Promise<void>) | undefined
   readonly #index: OrderedMap
@@ -114,12 +122,14 @@ export class Catalog implements AsyncDisposable {
     this.#flush = flush
     this.#meta = root.openDB<number, string>({ name: 'meta' })
     const version = this.#meta.get('version') ?? 1
-    if (version > formatVersion)
+    if (version > versionWithDisks)
       throw new StoreError(
         'HOME_TOO_NEW',
         `${directory} was written by a newer potluck; use that one, or a newer one still`,
       )
-    this.#isCurrent = version === formatVersion
+    this.#isCurrent = version >= formatVersion
+    for (const tag of version === versionWithDisks ? diskTags : [])
+      if (this.#meta.get(diskPrefix + tag)) this.#diskBytes.set(tag, this.#meta.get(diskPrefix + tag)!)
     const map = (name: string) => new ReadableMap(root.openDB<Uint8Array, Uint8Array>({ name, ...binary }), directory)
     this.#index = map('index')
     this.inline = map('inline')
@@ -174,10 +184,38 @@ export class Catalog implements AsyncDisposable {
   }
 
   has(key: Uint8Array): boolean {
-    return this.#index.doesExist(key)
+    return this.absentDisks.size === 0 ? this.#index.doesExist(key) : this.entry(key) !== undefined
   }
 
   entry(key: Uint8Array): Entry | undefined {
+    const entry = this.listed(key)
+    return entry && !this.isAbsent(entry) ? entry : undefined
+  }
+
+  isAbsent(entry: Entry): boolean {
+    return this.absentDisks.size > 0 && 'fileId' in entry && this.absentDisks.has(tagOf(entry.fileId))
+  }
+
+  /** The bytes of the blocks in the files of a disk. */
+  bytesOn(tag: string): number {
+    if (tag !== homeTag) return this.#diskBytes.get(tag) ?? 0
+    return this.#diskBytes.values().reduce((rest, bytes) => rest - bytes, this.counts.fileBytes)
+  }
+
+  get diskRegistry(): string | undefined {
+    const value = this.tables.get(registryRow)
+    return value && Buffer.from(value).toString()
+  }
+
+  async putDiskRegistry(text: string, { hasDisks }: { hasDisks: boolean }): Promise<void> {
+    await this.change(() => {
+      if (hasDisks) this.#meta.put('version', versionWithDisks)
+      this.tables.put(registryRow, Buffer.from(text))
+    })
+  }
+
+  /** The entry, also if its disk is absent. */
+  listed(key: Uint8Array): Entry | undefined {
     const bytes = this.#index.get(key)
     return bytes && decodeEntry(bytes)
   }
@@ -191,17 +229,20 @@ export class Catalog implements AsyncDisposable {
   /** Runs `work` in a transaction of its own; resolves when its changes are durable. Throws STORE_FULL, STORE_FAILED, HOME_GONE. */
   async change<T>(work: () => T): Promise<T> {
     const gained = countsOf(() => 0)
+    const gainedOn = new Map<string, number>()
     const transaction = () => {
-      const before = { ...this.counts }
+      const [before, beforeOn] = [{ ...this.counts }, new Map(this.#diskBytes)]
       // First, because LMDB keeps the changes of work that throws.
-      if (!this.#isCurrent) this.#meta.put('version', formatVersion)
+      if (!this.#isCurrent && this.#meta.get('version') !== versionWithDisks) this.#meta.put('version', formatVersion)
       const done = work()
       for (const name of countNames) gained[name] = this.counts[name] - before[name]
+      for (const [tag, bytes] of this.#diskBytes) gainedOn.set(tag, bytes - (beforeOn.get(tag) ?? 0))
       this.#putMeta()
       return done
     }
     const undo = () => {
       for (const name of countNames) this.counts[name] -= gained[name]
+      for (const [tag, bytes] of gainedOn) this.#diskBytes.set(tag, this.bytesOn(tag) - bytes)
     }
     const result = await this.#commit(() => this.#root.transaction(transaction), undo)
     this.#isCurrent = true
@@ -242,14 +283,14 @@ export class Catalog implements AsyncDisposable {
       ...this.counts,
       ...held,
       generation: this.generation,
-
+      ...Object.fromEntries(Array.from(this.#diskBytes, ([tag, bytes]) => [diskPrefix + tag, bytes])),
       recovered: Number(this.isRecovered),
     }
     for (const [name, value] of Object.entries(all)) if (this.#meta.get(name) !== value) this.#meta.put(name, value)
   }
 
   /** Within `change`: sets an entry and keeps the counts; `old` is what was there, if that is known. Inline bytes are put before. */
-  set(key: Uint8Array, entry: Entry, { old } = { old: this.entry(key) }): void {
+  set(key: Uint8Array, entry: Entry, { old } = { old: this.listed(key) }): void {
     if (old) this.#count(old, -1)
     this.#count(entry, 1)
     this.counts.uncollectedBytes += ownBytesOf(entry) - (old ? ownBytesOf(old) : 0)
@@ -262,7 +303,7 @@ export class Catalog implements AsyncDisposable {
 
   /** Within `change`: removes an entry with its inline bytes. Unless it is lost, nobody needs the block any more. */
   remove(key: Uint8Array, { isLost = false } = {}): void {
-    const entry = this.entry(key)
+    const entry = this.listed(key)
     if (!entry) return
     this.#count(entry, -1)
     void this.#index.remove(key)
@@ -303,6 +344,8 @@ export class Catalog implements AsyncDisposable {
   #count(entry: Entry, by: 1 | -1): void {
     this.counts.blocks += by
     this.counts[countOf[entry.kind]] += by * entry.sizeBytes
+    const tag = 'fileId' in entry ? tagOf(entry.fileId) : homeTag
+    if (tag !== homeTag) this.#diskBytes.set(tag, this.bytesOn(tag) + by * entry.sizeBytes)
     if (this.countsAsHeld(entry)) this.counts.heldBytes += by * entry.sizeBytes
   }
 

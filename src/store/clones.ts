@@ -24,8 +24,13 @@ export class Clones {
     void this.#map.put(blockKey(fileId, key), none)
   }
 
-  leave(key: Uint8Array, { fileId, isUnneeded, isLost }: Thinned): void {
-    void this.#map.remove(blockKey(fileId, key))
+  leave(key: Uint8Array, thinned: Thinned): void {
+    void this.#map.remove(blockKey(thinned.fileId, key))
+    this.note(thinned)
+  }
+
+  /** It has bytes that the catalog does not list. */
+  note({ fileId, isUnneeded, isLost }: Thinned): void {
     const note = noteKey(fileId)
     const before = this.#map.get(note)?.[0]
     const now = (before ?? 0) | (isUnneeded ? unneeded : 0) | (isLost ? lost : 0)

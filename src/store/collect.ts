@@ -183,7 +183,7 @@ class Sweep {
   /** Runs inside the transaction and decides again, since a writer may have touched the block. Returns the file to delete. */
   #apply(key: Uint8Array): FileName[] {
     const { catalog } = this.#deps
-    const entry = catalog.entry(key)
+    const entry = catalog.listed(key)
     if (!entry) return []
     const action = this.#actionFor({ key, entry })
     if (action === 'set held') catalog.set(key, { ...entry, held: { generation: catalog.generation, isLeased: false } })

@@ -2,10 +2,30 @@
 // moment; others write to the disk as well.
 import type { StatsFs } from 'node:fs'
 import { stat, statfs } from 'node:fs/promises'
+import { limits } from '../core/limits.ts'
 
 export interface DiskSpace {
   freeBytes: number
   totalBytes: number
+  /** Of several disks together: the free bytes that are in their reserves. */
+  reserveBytes?: number
+}
+
+export function reserveOf({ totalBytes, reserveBytes }: DiskSpace): number {
+  return reserveBytes ?? Math.min(limits.diskReserveBytes, Math.ceil(totalBytes * limits.diskFreePart))
+}
+
+/** What may be used without touching the reserve. */
+export function spareOf(space: DiskSpace): number {
+  return Math.max(0, space.freeBytes - reserveOf(space))
+}
+
+/** The room for new blocks: that of the added disks, or else that of the home's disk. */
+export async function blockSpace(peer: {
+  home: { space(): Promise<DiskSpace> }
+  store: { disks: { space(): Promise<DiskSpace | undefined> } }
+}): Promise<DiskSpace> {
+  return (await peer.store.disks.space()) ?? (await peer.home.space())
 }
 
 export async function diskSpace(directory: string): Promise<DiskSpace> {

@@ -15,6 +15,8 @@ export type StoreErrorCode =
   | 'HOME_GONE'
   | 'HOME_TOO_NEW'
   | 'CATALOG_DAMAGED'
+  | 'DISK_REFUSED'
+  | 'DISK_UNKNOWN'
 
 export class StoreError extends CodedError<StoreErrorCode> {}
 
@@ -67,6 +69,11 @@ function isFull(directory: string): boolean {
   } catch {
     return false
   }
+}
+
+export function diskGone(): StoreError {
+  const why = "a disk went missing or failed while blocks were stored on it; see 'potluck disk ls', and try again"
+  return new StoreError('STORE_FAILED', why, { retryable: true })
 }
 
 export function notFound(cid: CID): StoreError {

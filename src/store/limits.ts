@@ -23,6 +23,12 @@ export const storeLimits = {
   missingFilesMax: 16_384,
   /** Files checked for changes in one round of cleaning up locations. */
   filesTidiedMax: 1_024,
+  /** A pack is closed at this size, which bounds what the deletion of one small block rewrites. */
+  packBytes: MiB,
+  /** A home with disks keeps nodes up to this size in its catalog. Larger ones are rare, and mostly content. */
+  nodeBytesMax: MiB / 4,
+  /** Reads of an added disk that fail in a row before the disk counts as failed. */
+  readErrorsMax: 8,
 } as const
 
 export const storeTimes = {
@@ -30,4 +36,14 @@ export const storeTimes = {
   missingFileMs: 60_000,
   /** Locations in a file that has been missing for this long are removed. It may be on a disk that is rarely attached. */
   missingFileExpiryMs: 30 * 24 * 3_600_000,
+  /** How often a running peer reads the markers of its disks. Copies on a disk that has gone count for at most this long. */
+  diskCheckMs: 2_000,
+  /** The same without disks. Adding one ends the wait. */
+  noDisksMs: 24 * 3_600_000,
+  /** A disk that takes longer to answer has failed. One that has to spin up takes up to half of this. */
+  diskAnswerMs: 60_000,
+  /** A disk that has failed with errors is tried again after this long. */
+  diskRetryMs: 60_000,
+  /** How often a removal looks whether the last writes to its disk have been committed. */
+  diskWritersMs: 250,
 } as const

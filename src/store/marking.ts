@@ -94,13 +94,14 @@ export class Marking {
     const { catalog, reader, linksOf } = this.#deps
     const { signal } = this.#options
     const key = cid.multihash.bytes
-    if (!impliedBytes(cid) && !catalog.has(key)) return this.#absent(key, root)
+    // A node on an absent disk is listed and cannot be read.
+    if (!impliedBytes(cid) && !catalog.has(key) && !catalog.listed(key)) return this.#absent(key, root)
     let block: Block
     try {
       block = await reader.get(cid, { signal })
     } catch (error) {
       signal?.throwIfAborted()
-      if (codeOf(error) === 'CORRUPT' && !catalog.has(key)) return this.#absent(key, root)
+      if (codeOf(error) === 'CORRUPT' && !catalog.listed(key)) return this.#absent(key, root)
       // Possibly temporary, such as too many open files: this collection deletes nothing.
       this.protectedUpTo = Number.POSITIVE_INFINITY
       return false

@@ -7,7 +7,10 @@ import type { Clone } from '../core/ports.ts'
 import { type BlockFiles, cloneName, type FileName, type Place } from './block-files.ts'
 import { BlockMemory } from './block-memory.ts'
 import type { Environment } from './catalog.ts'
+import type { DiskHost } from './disks/host.ts'
+import { MemoryDiskHost, type MemoryVolume } from './disks/memory-host.ts'
 import { StoreError } from './errors.ts'
+import { homeTag, packMark, tagOf } from './file-ids.ts'
 import { binaryKeys, type Keys, MemoryMap, textKeys } from './memory-map.ts'
 import type { OrderedMap } from './ordered-map.ts'
 
@@ -22,6 +25,8 @@ export class MemoryDisk {
   readonly files = new Map<string, FileName & { bytes: Uint8Array }>()
   /** Files whose bytes are durable, and whose names are not yet. */
   readonly unnamed = new Map<string, FileName & { bytes: Uint8Array }>()
+  /** By path, the machine's other disks. */
+  readonly volumes = new Map<string, MemoryVolume>()
   /** What the disk is writing: each makes one change, as far as it got. */
   readonly underway = new Set<() => void>()
   /** Grows with every file, so that no two have the same id. */
@@ -92,9 +97,15 @@ export function openMemoryDisk(
   disk: MemoryDisk,
   commit: Commit,
   userFile: UserFile = () => undefined,
-): { environment: Environment; files: BlockFiles } {
+): { environment: Environment; files: BlockFiles; host: DiskHost } {
   const opening = new Opening(disk, commit)
-  return { environment: new MemoryEnvironment(opening), files: new MemoryFiles(opening, userFile) }
+  const memory = new BlockMemory(0, (sizeBytes) => new ArrayBuffer(sizeBytes), lentInMemoryMax)
+  const filesOf = (tag: string): BlockFiles => new MemoryFiles(opening, userFile, { memory, tag })
+  return {
+    environment: new MemoryEnvironment(opening),
+    files: filesOf(homeTag),
+    host: new MemoryDiskHost(disk, filesOf),
+  }
 }
 
 interface Change {
@@ -228,20 +239,27 @@ class MemoryFiles implements BlockFiles {
   readonly #opening: Opening
   readonly #userFile: UserFile
   readonly #underway = new Set<string>()
-  readonly memory = new BlockMemory(0, (sizeBytes) => new ArrayBuffer(sizeBytes), lentInMemoryMax)
+  readonly #tag: string
+  readonly memory: BlockMemory
 
-  constructor(opening: Opening, userFile: UserFile) {
+  constructor(opening: Opening, userFile: UserFile, { memory, tag }: { memory: BlockMemory; tag: string }) {
+    this.memory = memory
+    this.#tag = tag
     this.#opening = opening
     this.#userFile = userFile
   }
 
   async clone(path: string): Promise<Clone | undefined> {
     const bytes = this.#userFile(path)
-    return bytes && { fileId: await this.write(cloneName('').key, bytes), path }
+    return bytes && { fileId: await this.#write(cloneName('').key, bytes, this.#tag), path }
   }
 
-  async write(key: Uint8Array, bytes: Uint8Array): Promise<string> {
-    const fileId = (++this.#opening.disk.filesMade).toString(16).padStart(12, '0')
+  write(key: Uint8Array, bytes: Uint8Array): Promise<string> {
+    return this.#write(key, bytes, key.byteLength === 0 ? this.#tag + packMark : this.#tag)
+  }
+
+  async #write(key: Uint8Array, bytes: Uint8Array, prefix: string): Promise<string> {
+    const fileId = prefix + (++this.#opening.disk.filesMade).toString(16).padStart(12 - prefix.length, '0')
     this.#underway.add(fileId)
     const { unnamed, files } = this.#opening.disk
     // As late as a real disk takes them: who lets go of the memory too early writes something else.
@@ -307,7 +325,7 @@ class MemoryFiles implements BlockFiles {
 
   async *list(): AsyncGenerator<FileName[]> {
     const { unnamed, files } = this.#opening.disk
-    yield [...files.values(), ...unnamed.values()]
+    yield [...files.values(), ...unnamed.values()].filter(({ fileId }) => tagOf(fileId) === this.#tag)
   }
 
   isUnderway({ fileId }: FileName): boolean {

@@ -3,6 +3,8 @@
 // included, and keeps nothing when the process ends.
 import type { Clock } from '../base/clock.ts'
 import { systemClock } from '../base/clock.ts'
+import { type Log, silentLog } from '../base/log.ts'
+import { seededRandom } from '../base/random.ts'
 import type { LinksOf, Table } from '../core/ports.ts'
 import { Catalog } from './catalog.ts'
 import { type Commit, MemoryDisk, openMemoryDisk, type UserFile } from './memory-disk.ts'
@@ -23,6 +25,7 @@ export async function openMemoryStore({
   commit = async () => {},
   userFile,
   clones = true,
+  log = silentLog,
 }: {
   disk: MemoryDisk
   linksOf: LinksOf
@@ -32,10 +35,14 @@ export async function openMemoryStore({
   userFile?: UserFile
   /** Whether the disk can clone those files. */
   clones?: boolean
+  log?: Log
 }): Promise<Store> {
-  const { environment, files } = openMemoryDisk(disk, commit, clones ? userFile : undefined)
+  const { environment, files, host } = openMemoryDisk(disk, commit, clones ? userFile : undefined)
   const userFiles = userFile && memoryUserFiles(userFile)
-  return new Store({ clock, linksOf, userFiles }, new Catalog(environment, place), files)
+  const deps = { clock, linksOf, userFiles, host, log, random: seededRandom(disk.life) }
+  const store = new Store(deps, new Catalog(environment, place), files)
+  await store.disks.open()
+  return store
 }
 
 /** A table by itself, on a disk of its own. */

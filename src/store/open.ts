@@ -2,15 +2,15 @@
 // left behind is invisible, because a block exists only once the catalog says so. One process at a time opens a home:
 // whoever opens the store holds the home's lock.
 
-import { CID } from 'multiformats/cid'
-import * as Digest from 'multiformats/hashes/digest'
+import { realpath } from 'node:fs/promises'
+import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
-import { Block, codecs, impliedBytes, type LentMemory, requireKnownHash } from '../core/block.ts'
+import { Block, impliedBytes, type LentMemory, requireKnownHash } from '../core/block.ts'
 import type {
   BlockStore,
   BlockWriter,
@@ -30,15 +30,21 @@ import { type BlockFiles, cloneName, DiskFiles, makeBlocksFolder } from './block
 import { Cache } from './cache.ts'
 import { Catalog, type Listed } from './catalog.ts'
 import { type Collected, type CollectOptions, collect, jointCount } from './collect.ts'
-import { type Entry, isSameCopy } from './entry.ts'
+import { DiskChanges } from './disks/changes.ts'
+import { Disks } from './disks/disks.ts'
+import type { DiskHost } from './disks/host.ts'
+import { SpreadFiles } from './disks/spread-files.ts'
+import { SystemDiskHost } from './disks/system-host.ts'
+import type { Entry } from './entry.ts'
 import { notFound, referenceChanged, StoreError, writeError } from './errors.ts'
+import { isPack } from './file-ids.ts'
 import { type Garbage, GarbageEstimate } from './garbage.ts'
 import { GcRoots } from './gc-roots.ts'
 import { StoreLease } from './lease.ts'
 import { PassingReader } from './passing.ts'
 import { ReadableBlocks } from './readable.ts'
 import { StoreReferences } from './references.ts'
-import { repair } from './repair.ts'
+import { discard } from './repair.ts'
 import { CatalogTable } from './table.ts'
 import { tidyClones } from './tidy-clones.ts'
 import { diskUserFiles, type UserFiles } from './user-files.ts'
@@ -70,26 +76,32 @@ export async function openStore(deps: StoreDeps, { directory, wasUsed }: StorePl
   })
   const catalog = scope.use(await Catalog.open(directory))
   const files = new DiskFiles({ ...deps, home: catalog.home }, directory)
-  if (catalog.counts.blocks === 0) await adoptFiles({ catalog, files, log: deps.log }, { isLost })
+  const host = new SystemDiskHost({ ...deps, home: catalog.home, memory: files.memory }, await realpath(directory))
+  const store = new Store({ ...deps, host }, catalog, files)
+  await store.disks.open()
+  if (catalog.counts.blocks === 0)
+    await adoptFiles({ ...deps, catalog, files: new SpreadFiles(store.disks) }, { isLost })
   scope.move()
-  return new Store(deps, catalog, files)
+  return store
 }
 
 export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   readonly pins: GcRoots
   readonly cache: Cache
   readonly aliases: Aliases
+  readonly disks: Disks
+  readonly diskChanges: DiskChanges
   readonly references: StoreReferences
   /** Also has the blocks that only have a location in a user's file, which the store itself does not count. */
   readonly readable: BlockStore
   readonly #catalog: Catalog
-  readonly #files: BlockFiles
+  readonly #files: SpreadFiles
   readonly #passing: PassingReader
   readonly #linksOf: LinksOf
   readonly #leases = new Set<StoreLease>()
   readonly #endLease = (lease: StoreLease): void => void this.#leases.delete(lease)
   readonly #garbage: GarbageEstimate
-  readonly #lossListeners = new Set<(cid: CID) => void>()
+  readonly #lossListeners = new Set<(cid?: CID) => void>()
   /** Hears how many blocks were found rotten or gone, whether or not they could be repaired. */
   onDamage = (_blocks: number): void => {}
   #collecting: Promise<unknown> = Promise.resolve()
@@ -98,12 +110,17 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   readonly #counters = new Set<() => HeldCount>()
 
   constructor(
-    deps: { clock: Clock; linksOf: LinksOf; userFiles?: UserFiles | undefined },
+    deps: StoreDeps & { host: DiskHost; userFiles?: UserFiles | undefined },
     catalog: Catalog,
-    files: BlockFiles,
+    homeFiles: BlockFiles,
   ) {
     this.#catalog = catalog
+    this.disks = new Disks({ ...deps, catalog }, homeFiles)
+    this.disks.outages.add(() => this.#tellLost())
+    const files = new SpreadFiles(this.disks)
     this.#files = files
+    const parts = { catalog, files, disks: this.disks, reader: this, signal: this.#closing.signal }
+    this.diskChanges = new DiskChanges({ ...deps, ...parts, alone: (work) => this.#alone(work) })
     this.#passing = new PassingReader({ catalog, files, clock: deps.clock })
     this.#linksOf = deps.linksOf
     this.cache = new Cache(catalog)
@@ -133,7 +150,8 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
 
   /** True if the block takes no room of its own, since it lies in a clone of a user's file. */
   sharesBytes(cid: CID): boolean {
-    return !impliedBytes(cid) && this.#catalog.entry(cid.multihash.bytes)?.kind === 'cloned'
+    const entry = impliedBytes(cid) ? undefined : this.#catalog.entry(cid.multihash.bytes)
+    return entry?.kind === 'cloned' && !isPack(entry.fileId)
   }
 
   async get(cid: CID, options: Abortable & Passing = {}): Promise<Block> {
@@ -170,7 +188,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     return (await this.#passing.unverified(cid))?.memory
   }
 
-  onLost(listener: (cid: CID) => void): () => void {
+  onLost(listener: (cid?: CID) => void): () => void {
     this.#lossListeners.add(listener)
     return () => this.#lossListeners.delete(listener)
   }
@@ -180,7 +198,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   }
 
   get hasLosses(): boolean {
-    return this.#catalog.losses(undefined, 1).length > 0
+    return this.#catalog.absentDisks.size > 0 || this.#catalog.losses(undefined, 1).length > 0
   }
 
   get hasLostCatalog(): boolean {
@@ -192,7 +210,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   }
 
   heldSizeOf(cid: CID): number {
-    const entry = impliedBytes(cid) ? undefined : this.#catalog.entry(cid.multihash.bytes)
+    const entry = impliedBytes(cid) ? undefined : this.#catalog.listed(cid.multihash.bytes)
     return entry && this.#catalog.countsAsHeld(entry) ? entry.sizeBytes : 0
   }
 
@@ -211,15 +229,8 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     const leased = lease as StoreLease
     if (!this.#leases.has(leased)) throw new Error('the lease of this writer has ended')
     const onCloned = () => this.#tidySoon()
-    const { references } = this
-    const writer = new StoreWriter({
-      catalog: this.#catalog,
-      files: this.#files,
-      reader: this,
-      references,
-      leased,
-      onCloned,
-    })
+    const deps = { catalog: this.#catalog, files: this.#files, reader: this, references: this.references }
+    const writer = new StoreWriter({ ...deps, leased, onCloned })
     return leased.isCache ? this.cache.writer(writer) : writer
   }
 
@@ -228,6 +239,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     const stored = { catalog: this.#catalog, files: this.#files, pins: this.pins, aliases: this.aliases }
     const deps = { ...stored, reader: this, linksOf: this.#linksOf, oldestLease: () => this.#oldestLease() }
     return this.#alone(async () => {
+      if (this.disks.areUsed) await this.disks.check()
       await adoptOrphans(deps, options)
       const count = jointCount(this.#counters)
       const { blocks, bytes, kept, incomplete } = await this.#garbage.collect(() =>
@@ -250,7 +262,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     this.#tidying ??= this.#alone(async () => {
       this.#tidying = undefined
       const { signal } = this.#closing
-      await tidyClones({ catalog: this.#catalog, files: this.#files, reader: this }, { signal })
+      await tidyClones({ catalog: this.#catalog, files: this.#files, reader: this, linksOf: this.#linksOf }, { signal })
     }).catch(() => {})
   }
 
@@ -317,6 +329,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     // It may have gigabytes to write, and goes on another day.
     this.#closing.abort()
+    await this.diskChanges.ended()
     await this.#collecting
     await this.#catalog[Symbol.asyncDispose]()
   }
@@ -370,27 +383,13 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     if (broken) this.#tellLost(cid)
   }
 
-  // Only the very copies that failed: they may have been fetched again meanwhile. Gives those that were still listed.
-  async #discard(failed: Listed[]): Promise<Listed[]> {
-    if (failed.length === 0) return []
-    this.onDamage(failed.length)
-    for (const { key, entry } of failed)
-      if (entry.kind === 'file') await this.#files.quarantine({ key, fileId: entry.fileId })
+  #discard(failed: Listed[]): Promise<Listed[]> {
+    if (failed.length > 0) this.onDamage(failed.length)
     const deps = { catalog: this.#catalog, files: this.#files, references: this.references }
-    const repaired = new Set<Listed>()
-    for (const listed of failed) if (await repair(deps, listed)) repaired.add(listed)
-    const rest = failed.filter((listed) => !repaired.has(listed))
-    if (rest.length === 0) return failed
-    const lost = await this.#catalog.change(() => {
-      const listed = rest.filter(({ key, entry }) => isSameCopy(this.#catalog.entry(key), entry))
-      for (const { key } of listed) this.#catalog.lose(key)
-      return listed
-    })
-    for (const { key } of lost) this.#tellLost(CID.createV1(codecs.raw, Digest.decode(key)))
-    return [...repaired, ...lost]
+    return discard({ ...deps, onLost: (cid) => this.#tellLost(cid) }, failed)
   }
 
-  #tellLost(cid: CID): void {
+  #tellLost(cid?: CID): void {
     for (const listener of this.#lossListeners) listener(cid)
   }
 }

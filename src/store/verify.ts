@@ -8,9 +8,11 @@ import { codecs } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { BlockReader } from '../core/ports.ts'
 import type { Reporting } from '../core/progress.ts'
+import { formatSize } from '../core/units.ts'
 import { adopt } from './adopt.ts'
 import { type BlockFiles, cloneName, type FileName, isClone } from './block-files.ts'
 import type { Catalog, Listed } from './catalog.ts'
+import { tagOf } from './file-ids.ts'
 
 /** A block that cannot be read as what it is. The codec of its CID is raw: the store does not know which it had. */
 export interface Problem {
@@ -89,7 +91,7 @@ export async function lookFor(
     signal?.throwIfAborted()
     const some = batch.slice(at, at + lookedForTogether)
     const isThere = await Promise.all(some.map((listed) => hasFile(files, listed)))
-    missing.push(...some.filter((_, index) => !isThere[index]))
+    missing.push(...some.filter(({ entry }, index) => !isThere[index] && !catalog.isAbsent(entry)))
   }
   return { missing, upTo: batch.at(-1)?.key }
 }
@@ -115,7 +117,26 @@ export async function verify(deps: VerifyDeps, { signal, onProgress }: Abortable
     verified.problems.push(...problems)
     onProgress?.({ phase: 'verifying', done: verified.bytes, total, unit: 'bytes' })
   }
+  verified.problems.push(...(await absentDisks(deps.catalog)))
   return verified
+}
+
+/** One problem for each disk that has blocks and cannot be read, with the first of them. */
+async function absentDisks(catalog: Catalog): Promise<Problem[]> {
+  const tags = new Set(catalog.absentDisks.values().filter((tag) => catalog.bytesOn(tag) > 0))
+  const problems: Problem[] = []
+  for (let after: Uint8Array | undefined; tags.size > 0; await catalog.pause()) {
+    const batch = catalog.entries(after, batchBlocks)
+    if (batch.length === 0) break
+    after = batch.at(-1)!.key
+    for (const { key, entry } of batch) {
+      if (!('fileId' in entry) || !tags.delete(tagOf(entry.fileId))) continue
+      const size = formatSize(catalog.bytesOn(tagOf(entry.fileId)))
+      const problem = `it is on a disk that is missing or has failed, with ${size} of blocks in all; see 'potluck disk ls'`
+      problems.push({ cid: CID.createV1(codecs.raw, Digest.decode(key)), problem })
+    }
+  }
+  return problems
 }
 
 /**
@@ -126,8 +147,9 @@ export async function verify(deps: VerifyDeps, { signal, onProgress }: Abortable
 export async function adoptOrphans(
   { catalog, files }: { catalog: Catalog; files: BlockFiles },
   { signal }: Abortable,
+  found: AsyncIterable<FileName[]> = files.list(),
 ): Promise<void> {
-  for await (const names of files.list()) {
+  for await (const names of found) {
     signal?.throwIfAborted()
     for (const name of names.filter((name) => !files.isUnderway(name) && !isNamed(catalog, name)))
       if (!(await adopt(catalog, files, name))) await files.remove([name])
@@ -137,6 +159,6 @@ export async function adoptOrphans(
 function isNamed(catalog: Catalog, name: FileName): boolean {
   const { key, fileId } = name
   if (isClone(name)) return catalog.clones.has(fileId)
-  const entry = catalog.entry(key)
+  const entry = catalog.listed(key)
   return entry?.kind === 'file' && entry.fileId === fileId
 }

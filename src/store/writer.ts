@@ -11,19 +11,17 @@ import { textOf } from '../base/bytes.ts'
 import { type Block, impliedBytes, type LentMemory } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
 import type { BlockReference, BlockStore, BlockWriter, Clone, CloneRange } from '../core/ports.ts'
-import { type BlockFiles, cloneName, type FileName } from './block-files.ts'
+import { cloneName, type FileName } from './block-files.ts'
 import type { Catalog } from './catalog.ts'
+import { staysInCatalog } from './disks/packs.ts'
+import type { Packed, SpreadFiles } from './disks/spread-files.ts'
 import type { Entry } from './entry.ts'
-import { isUnreadable, StoreError, writeError } from './errors.ts'
+import { diskGone, isUnreadable, StoreError, writeError } from './errors.ts'
+import { tagOf } from './file-ids.ts'
+import { applyKept, type Kept } from './kept.ts'
 import { uses } from './locations.ts'
 import type { StoreReferences } from './references.ts'
-
-type Kept =
-  | { kind: 'inline'; key: Uint8Array; bytes: Uint8Array }
-  | { kind: 'file'; key: Uint8Array; sizeBytes: number; fileId: string }
-  | { kind: 'reference'; key: Uint8Array; sizeBytes: number }
-  | { kind: 'cloned'; key: Uint8Array; sizeBytes: number; fileId: string; offset: number }
-  | { kind: 'touch'; key: Uint8Array }
+import { packsOf } from './rewrite.ts'
 
 interface WaitingLocation {
   key: Uint8Array
@@ -40,7 +38,7 @@ type Reader = Pick<BlockStore, 'get' | 'unverified'>
 
 export interface WriterDeps {
   catalog: Catalog
-  files: BlockFiles
+  files: SpreadFiles
   reader: Reader
   references: Pick<StoreReferences, 'record' | 'removeOutdated'>
   /** `isHeld`: what it writes and touches counts as held for the cluster. `newBytes` grows by what did not before. */
@@ -51,7 +49,7 @@ export interface WriterDeps {
 
 export class StoreWriter implements BlockWriter {
   readonly #catalog: Catalog
-  readonly #files: BlockFiles
+  readonly #files: SpreadFiles
   readonly #reader: Reader
   readonly #references: WriterDeps['references']
   /** Files that have changed since their earlier locations were recorded. */
@@ -61,6 +59,8 @@ export class StoreWriter implements BlockWriter {
   readonly #onCloned: (() => void) | undefined
   /** Those that this writer has made. */
   readonly #clones: FileName[] = []
+  /** The tags of the disks that have blocks which it has written or touched. */
+  readonly #disks = new Set<string>()
   #waiting = new Map<string, Kept>()
   #waitingBytes = 0
   /** Bytes in files that are on the disk and wait for their commit: a crash loses no more of a long fetch. */
@@ -101,7 +101,9 @@ export class StoreWriter implements BlockWriter {
     const sizeBytes = block.bytes.byteLength
     this.#underwayBytes += sizeBytes
     this.#underwayBlocks++
-    if (sizeBytes <= limits.inlineBytesMax) this.#keep({ kind: 'inline', key, bytes: block.lasting().bytes }, sizeBytes)
+    const isNode = this.#files.isSpread && staysInCatalog(block)
+    if (isNode || sizeBytes <= limits.inlineBytesMax)
+      this.#keep({ kind: 'inline', key, bytes: block.lasting().bytes, isNode }, sizeBytes)
     else this.#startFile(key, block)
   }
 
@@ -152,6 +154,7 @@ export class StoreWriter implements BlockWriter {
     if (this.#isComing(name, { mayRefer: true })) return true
     const entry = this.#catalog.entry(key)
     if (!entry || (entry.kind === 'reference' && entry.broken)) return false
+    if ('fileId' in entry) this.#disks.add(tagOf(entry.fileId))
     // Already of this generation, or soon to be: no collection that has begun can take it.
     if (this.#isFresh(entry) || this.#waiting.has(name)) return true
     this.#underwayBlocks++
@@ -166,6 +169,7 @@ export class StoreWriter implements BlockWriter {
     await abortable(Promise.all(this.#fileWrites), signal)
     this.#commit()
     await abortable(this.#commits, signal)
+    if (!this.#leased.isCache && !this.#disks.isDisjointFrom(this.#catalog.absentDisks)) this.#fail(diskGone())
     this.#throwFailure()
   }
 
@@ -287,14 +291,24 @@ export class StoreWriter implements BlockWriter {
     this.#commits = this.#commits.then(async () => {
       const files = batch.filter((kept) => kept.kind === 'file')
       let unneeded: FileName[] = files
+      const packed = new Map<Kept & { kind: 'inline' }, Packed>()
       let newBytes = 0
       try {
         this.#throwFailure()
+        if (this.#files.isSpread)
+          await this.#files.pack(
+            batch.filter((kept) => kept.kind === 'inline').filter(({ isNode }) => !isNode),
+            packed,
+          )
         const clones = new Set(batch.flatMap((kept) => (kept.kind === 'cloned' ? [kept.fileId] : [])))
-        await this.#files.syncShards([...files, ...Array.from(clones, cloneName)])
+        const written = [...files, ...Array.from(clones, cloneName), ...packsOf(packed)]
+        for (const { fileId } of written) this.#disks.add(tagOf(fileId))
+        await this.#files.syncShards(written)
         unneeded = await this.#catalog.change(() => {
           const { heldBytes } = this.#catalog.counts
-          const unneeded = batch.flatMap((kept) => this.#apply(kept))
+          const unneeded = batch.flatMap((kept) =>
+            applyKept(this.#catalog, this.#leased, kept, kept.kind === 'inline' ? packed.get(kept) : undefined),
+          )
           for (const { key, reference, use } of locations)
             if (this.#references.record(key, reference, use)) this.#changedPaths.add(reference.path)
           newBytes = this.#catalog.counts.heldBytes - heldBytes
@@ -308,8 +322,10 @@ export class StoreWriter implements BlockWriter {
       this.#underwayBytes -= batchBytes
       this.#underwayBlocks -= batch.length + locations.length
       // One that stays behind is an orphan, which a later sweep removes.
-      await this.#files.remove(unneeded).catch(() => {})
-      this.#files.settle(files)
+      const packs = packsOf(packed)
+      const empty = packs.filter(({ fileId }) => !this.#catalog.clones.has(fileId))
+      await this.#files.remove([...unneeded, ...empty]).catch(() => {})
+      this.#files.settle([...files, ...packs])
       for (const kept of batch) {
         const name = textOf(kept.key)
         if (kept.kind === 'touch') this.#catalog.letGo(name)
@@ -318,37 +334,6 @@ export class StoreWriter implements BlockWriter {
       }
       this.#moved()
     })
-  }
-
-  // Runs inside the transaction. What another writer brought meanwhile stays; the file of this one is then not needed.
-  #apply(kept: Kept): FileName[] {
-    const catalog = this.#catalog
-    const old = catalog.entry(kept.key)
-    // Generation 0 is older than every lease.
-    const generation = this.#leased.isCache ? (old?.generation ?? 0) : catalog.generation
-    const held = this.#leased.isHeld && { held: { generation, isLeased: true } }
-    const isInPlace = kept.kind !== 'cloned' && old && (old.kind !== 'reference' || kept.kind === 'reference')
-    if (kept.kind === 'touch' || isInPlace) {
-      if (old) catalog.set(kept.key, { ...old, generation, ...held }, { old })
-      return kept.kind === 'file' ? [{ key: kept.key, fileId: kept.fileId }] : []
-    }
-    const life = {
-      generation,
-      since: old?.since ?? this.#leased.generation,
-      ...(old?.held && { held: old.held }),
-      ...held,
-    }
-    if (kept.kind === 'inline') {
-      void catalog.inline.put(kept.key, kept.bytes)
-      catalog.set(kept.key, { kind: 'inline', sizeBytes: kept.bytes.byteLength, ...life }, { old })
-    } else if (kept.kind === 'file')
-      catalog.set(kept.key, { kind: 'file', fileId: kept.fileId, sizeBytes: kept.sizeBytes, ...life }, { old })
-    else if (kept.kind === 'cloned') {
-      const { fileId, offset, sizeBytes } = kept
-      catalog.set(kept.key, { kind: 'cloned', fileId, offset, sizeBytes, ...life }, { old })
-      if (old?.kind === 'file') return [{ key: kept.key, fileId: old.fileId }]
-    } else catalog.set(kept.key, { kind: 'reference', broken: false, sizeBytes: kept.sizeBytes, ...life }, { old })
-    return []
   }
 
   #fail(error: unknown): void {

@@ -34,7 +34,7 @@ test('one command opens the page, and start at login leaves the peer running', {
   assert.deepEqual(await ask('setup'), { step: 'name' })
   const { file, starts } = await ask('service/install')
   assert.deepEqual([file, starts], [join(home, '.config/systemd/user/potluck.service'), 'boot'])
-  assert.match(await readFile(file, 'utf8'), /^ExecStart=.*launch\.js" "--home" .* "start"$/m)
+  assert.match(await readFile(file, 'utf8'), /^ExecStart=.*launch\.js" "--home" .* "start" "--no-create"$/m)
   assert.match((await shell.type('laptop', 'potluck service status')).stdout, /started by hand/)
   await ask('service/remove')
   assert.equal((await ask('service/status')).installed, false)

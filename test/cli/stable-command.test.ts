@@ -59,6 +59,10 @@ function runScript(exitCodes, { isReplaced = false } = {}) {
 test('the Windows script restarts after failures until a clean stop or a new installation', () => {
   assert.equal(runScript([1, 1, 0]).length, 3)
   const [command] = runScript([1], { isReplaced: true })
-  assert.ok(command.endsWith('/c ""C:\\Zoë & co\\p.exe" "--home" "D:\\\\" start --log text >>"D:\\service.log" 2>&1"'))
+  assert.ok(
+    command.endsWith(
+      '/c ""C:\\Zoë & co\\p.exe" "--home" "D:\\\\" start --no-create --log text >>"D:\\service.log" 2>&1"',
+    ),
+  )
   assert.throws(() => windowsLoginItem({ ...options, home: 'C:\\%TEMP%' }), { code: 'SERVICE_FAILED' })
 })

@@ -20,9 +20,10 @@ test('a user gets a service that outlives the session, and waits for the home', 
   assert.equal(service.file, '/home/anna/.config/systemd/user/potluck.service')
   assert.match(
     service.text,
-    /^ExecStart="\/usr\/bin\/node" "--max-semi-space-size=4" "\/opt\/potluck\/launch.js" "--home" "\/home\/anna\/.potluck" "start"$/m,
+    /^ExecStart="\/usr\/bin\/node" "--max-semi-space-size=4" "\/opt\/potluck\/launch.js" "--home" "\/home\/anna\/.potluck" "start" "--no-create"$/m,
   )
-  assert.match(service.text, /^RequiresMountsFor="\/home\/anna\/.potluck"$/m)
+  // systemd retries a failed ExecStartPre, and never a failed dependency.
+  assert.doesNotMatch(service.text, /^(Requires|BindsTo|Condition|Assert)/m)
   assert.match(service.text, /^ExecStartPre=\/usr\/bin\/test -f "\/home\/anna\/.potluck\/config.json"$/m)
   assert.deepEqual(service.linger, ['loginctl', 'enable-linger'])
   assert.deepEqual(service.remove, [['systemctl', '--user', 'disable', '--now', 'potluck']])
@@ -46,7 +47,7 @@ test('a service is installed, installed again, and removed', async () => {
   const { code, stdout, stderr } = await type('install')
   assert.equal(code, 0, stderr)
   assert.match(stdout, /^potluck runs, and starts with this machine; its log: journalctl --user -u potluck$/m)
-  assert.match(await readFile(unit, 'utf8'), /^ExecStart=.* "start"$/m)
+  assert.match(await readFile(unit, 'utf8'), /^ExecStart=.* "start" "--no-create"$/m)
   assert.match((await type('status')).stdout, /^potluck runs$/m)
   assert.equal((await type('remove')).code, 0)
   await assert.rejects(readFile(unit), { code: 'ENOENT' })
@@ -72,7 +73,7 @@ test('systemd gets a program that it refuses to name through the shell, and no l
   for (const node of ["/home/o'brien/node", '/home/pc$/node', '/home/WORK\\anna/node']) {
     const unit = serviceFor(anna, { ...options, home: '/srv/a\nb', command: [node] })!.text
     assert.match(unit, /^ExecStart="\/bin\/sh" "-c" "exec \\"\$\$@\\"" "potluck" "\/home\/.*\/node" "--home"/m)
-    assert.match(unit, /"--home" "\/srv\/a\\nb" "start"$/m)
+    assert.match(unit, /"--home" "\/srv\/a\\nb" "start" "--no-create"$/m)
   }
 })
 

@@ -70,7 +70,7 @@ const denied = `
   folder/create folder/share folder/open folder/set folder/scan folder/merge folder/accept folder/revert folder/purge folder/rm folder/close
   folder/snapshot folder/snapshot/ls folder/snapshot/rm folder/dismiss
   key/create key/ls key/rm link link/ls link/rm activity space settings
-  setup risk service/status service/install service/remove alerts/test
+  setup risk service/status service/install service/remove alerts/test disk/add disk/ls disk/remove
 `
   .trim()
   .split(/\s+/)

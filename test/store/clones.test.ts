@@ -147,9 +147,9 @@ test('on a full disk clones go that nobody needs, whatever cannot be written', a
     ['/b', 'xyz'],
   ])
   const userFile = (path: string) => fileOf(letters.get(path)!)
-  const { environment, files } = openMemoryDisk(disk, async () => {}, userFile)
+  const { environment, files, host } = openMemoryDisk(disk, async () => {}, userFile)
   const world = new World()
-  world.store = new Store(deps, new Catalog(environment, 'memory'), files)
+  world.store = new Store({ ...deps, host }, new Catalog(environment, 'memory'), files)
   for (const [path, text] of letters) world.files.set(path, fileOf(text))
   const [first, second] = [await world.add('/a'), await world.add('/b')]
   const rest = node([...'abc'].map((letter) => raw(piece(letter)).cid))

@@ -6,6 +6,7 @@ import type { Block } from '../../src/core/block.ts'
 import { limits } from '../../src/core/limits.ts'
 import type { BlockFiles } from '../../src/store/block-files.ts'
 import { Catalog } from '../../src/store/catalog.ts'
+import { SpreadFiles } from '../../src/store/disks/spread-files.ts'
 import { StoreError } from '../../src/store/errors.ts'
 import { memoryTable, openMemoryStore } from '../../src/store/memory.ts'
 import { MemoryDisk, openMemoryDisk } from '../../src/store/memory-disk.ts'
@@ -274,7 +275,7 @@ test('a disk that is full takes nothing from what a failed writer had written', 
 })
 
 test('a file that cannot be removed costs no block', async () => {
-  const { environment, files } = openMemoryDisk(new MemoryDisk(), async () => {})
+  const { environment, files, host } = openMemoryDisk(new MemoryDisk(), async () => {})
   const catalog = new Catalog(environment, 'memory')
   const stubborn = new Proxy(files, {
     get: (target, name: keyof BlockFiles) => {
@@ -285,8 +286,8 @@ test('a file that cannot be removed costs no block', async () => {
   })
   const nothing = () => Promise.reject(new StoreError('NOT_FOUND', 'nothing is read here'))
   const reader = { get: nothing, unverified: nothing }
-  const { references } = new Store(deps, catalog, files)
-  const writer = () => new StoreWriter({ catalog, files: stubborn, reader, references, leased })
+  const { references, disks } = new Store({ ...deps, host }, catalog, stubborn)
+  const writer = () => new StoreWriter({ catalog, files: new SpreadFiles(disks), reader, references, leased })
   await using first = writer()
   await using second = writer()
   // Both have written it before either has flushed: the second file is one too many.
@@ -303,12 +304,18 @@ test('a file that cannot be removed costs no block', async () => {
 })
 
 test('copies in place of references, and references twice, take no more commits than new blocks', async () => {
-  const { environment, files } = openMemoryDisk(new MemoryDisk(), async () => {})
+  const { environment, files, host } = openMemoryDisk(new MemoryDisk(), async () => {})
   const catalog = new Catalog(environment, 'memory')
-  const reader = new Store(deps, catalog, files)
+  const reader = new Store({ ...deps, host }, catalog, files)
   const blocks = Array.from({ length: limits.writeBlocksMax + 2_000 }, (_, index) => raw(`block ${index}`))
   {
-    await using writer = new StoreWriter({ catalog, files, reader, references: reader.references, leased })
+    await using writer = new StoreWriter({
+      catalog,
+      files: new SpreadFiles(reader.disks),
+      reader,
+      references: reader.references,
+      leased,
+    })
     for (const block of blocks) {
       const reference = { path: '/gone', offset: 0, length: block.bytes.byteLength, mtimeMs: 0 }
       for (let twice = 0; twice < 2; twice++) await writer.putReference(block, reference)
@@ -325,7 +332,13 @@ test('copies in place of references, and references twice, take no more commits 
       return typeof value === 'function' ? value.bind(target) : value
     },
   })
-  await using writer = new StoreWriter({ catalog: counting, files, reader, references: reader.references, leased })
+  await using writer = new StoreWriter({
+    catalog: counting,
+    files: new SpreadFiles(reader.disks),
+    reader,
+    references: reader.references,
+    leased,
+  })
   for (const block of blocks) await writer.put(block)
   await writer.flush()
   assert.ok(commits < 20, `${commits} commits`)

@@ -18,7 +18,7 @@ import { MemoryDisk, openMemoryDisk } from '../../src/store/memory-disk.ts'
 import { Store } from '../../src/store/open.ts'
 import { type Cycle, cycleAfter, Scrub, type ScrubDeps, sane, untilDueMs } from '../../src/store/scrub.ts'
 import { VirtualClock } from '../twins/clock.ts'
-import { putAll, raw, withStore } from './stores.ts'
+import { deps, putAll, raw, withStore } from './stores.ts'
 
 const day = 24 * 3_600_000
 const signal = new AbortController().signal
@@ -165,7 +165,7 @@ test('the plan: parts of the cycle are parts of the bytes, and a clock that was 
 })
 
 test('a sector that the disk cannot read is rot as well', async () => {
-  const { environment, files } = openMemoryDisk(new MemoryDisk(), async () => {})
+  const { environment, files, host } = openMemoryDisk(new MemoryDisk(), async () => {})
   let sound = true
   const failing: BlockFiles = {
     ...bound(files),
@@ -174,7 +174,7 @@ test('a sector that the disk cannot read is rot as well', async () => {
       throw Object.assign(new Error('EIO: i/o error, read'), { code: 'EIO' })
     },
   }
-  const store = new Store({ clock: new VirtualClock(), linksOf }, new Catalog(environment, 'memory'), failing)
+  const store = new Store({ ...deps, clock: new VirtualClock(), host }, new Catalog(environment, 'memory'), failing)
   const block = raw(randomBytes(100_000))
   await putAll(store, [block])
   sound = false

@@ -60,6 +60,7 @@ export const registerStart: Register = (parent) =>
       ['--hub', 'act as a hub: relay connections and answer provider queries over HTTP'],
       ['--routing <host:port>', "address of a hub's HTTP routing API (default 0.0.0.0:8102); port 0 picks a free port"],
       ['--log <form>', 'log format: plain (default), text (with times and levels) or json (one document per line)'],
+      ['--no-create', 'fail if the home directory does not exist, as when its disk is not mounted; services use this'],
       ['--no-mdns', 'do not look for peers on the local network'],
       ['--no-upnp', 'do not ask the router to map a port to this machine'],
     ],
@@ -73,6 +74,8 @@ export const registerStart: Register = (parent) =>
     ],
     async action(context, _args, flags) {
       const [settings, form, opens] = [flagsToConfig(flags, context.output), logForm(flags.log), flags.open === true]
+      if (flags.create === false && (await context.home.isMissing()))
+        throw new NodeError('HOME_INVALID', `there is no potluck home at ${context.home.path}; is its disk mounted?`)
       if (opens && (await isTaken(context.home))) await openRunningPage(context)
       else await start(context, settings, { form, opens })
     },
@@ -119,7 +122,9 @@ async function start(
     form,
     now: () => new Date(systemClock.nowMs()).toISOString(),
   })
+  const isNew = await home.isMissing()
   await using peer = await openPeer({ home, online: true, doing: 'start', flags, log, signal, hasDesktop: true })
+  if (isNew) log.info(createdText(home.path, peer.settings))
   peer.shutDown = async () => stop.abort(new Interrupted('request'))
   await using scope = new Scope()
   // Before the flags are saved, so that one that cannot work is not.
@@ -140,10 +145,7 @@ async function start(
   peer.page.gateway = gateway?.address.replace('//0.0.0.0:', '//127.0.0.1:')
   await serveDevices(peer)
   await home.writeApi({ address: server.address, token, pid: process.pid })
-  if (await home.exposesKeys())
-    log.warn(
-      `other users of this machine may be able to read the keys in ${home.path}; restrict its permissions, or move it to a disk that has them`,
-    )
+  if (await home.exposesKeys()) log.warn(exposedText(home.path))
   const { peerId = '', addresses = [] } = peer.identity()
   const ready = {
     peerId,
@@ -154,6 +156,7 @@ async function start(
     ...protocols.addresses,
     page: peer.page.link(),
     home: home.path,
+    created: isNew,
   }
   const people = [
     `${peer.settings.name} is ready: peer ${peerId}`,
@@ -173,6 +176,15 @@ async function start(
   output.names = peer.machineNames
   loaded()
   await runUntilStopped({ home, output, signal }, peer, token)
+}
+
+function exposedText(path: string): string {
+  return `other users of this machine may be able to read the keys in ${path}; restrict its permissions, or move it to a disk that has them`
+}
+
+function createdText(path: string, { network }: Config): string {
+  const what = network === 'private' ? 'a new identity and a new cluster' : 'a new identity'
+  return `created a new home in ${path}, with ${what}; if you expected an existing one, stop this peer and check that its disk is mounted`
 }
 
 /** Says which flags apply to this start only. */

@@ -34,6 +34,8 @@ export interface AddOptions extends StreamOptions, Preserving {
   ignore?: string[]
   /** A folder that is never taken, nor what is in it: the peer's own home, which holds its secrets. */
   except?: string
+  /** Real paths that are left out too: the blocks on the peer's other disks. */
+  exceptBlocks?: readonly string[]
   /** Put the result in a directory of its own, under its name. */
   wrap?: boolean
 }
@@ -197,7 +199,7 @@ class Tree {
   readonly #run: AddRun
   readonly #lanes: Lanes
   readonly #options: AddOptions
-  readonly #except: string | undefined
+  readonly #except: ReadonlySet<string | undefined>
   readonly #ignored: (path: string, isFolder: boolean) => boolean
   /** What is small is read together, unless more than its bytes is to be kept of it. */
   readonly #isTogether: boolean
@@ -212,7 +214,7 @@ class Tree {
     this.#run = run
     this.#lanes = lanes
     this.#options = options
-    this.#except = except
+    this.#except = new Set([except, ...(options.exceptBlocks ?? [])])
     this.#ignored = ignoring(options.ignore ?? [])
     this.#isTogether = !options.reference && !options.preserveMode && !options.preserveMtime
   }
@@ -241,7 +243,7 @@ class Tree {
         this.#run.hidden++
         continue
       }
-      if (path === this.#except) this.#run.skip(path, 'the home of this peer')
+      if (this.#except.has(path)) this.#run.skip(path, 'the home of this peer')
       else if (entry.isDirectory()) {
         folder.waiting++
         await this.#walk({ path, relative, name, parent: folder, entries: [], waiting: 1 }, depth + 1)

@@ -130,7 +130,7 @@ export class Disk implements FolderDisk {
     const { state, store, storage } = this.#deps
     const stopLosses = store.onLost((cid) => {
       storage.noteLoss()
-      this.#rehash.checkFilesAt(store.references.pathsOf(cid)).catch(() => {})
+      if (cid) this.#rehash.checkFilesAt(store.references.pathsOf(cid)).catch(() => {})
     })
     const stopChanges = state.onChange(() => {
       this.#wakeWriter()

@@ -127,8 +127,9 @@ export class HiddenStore extends HiddenBlocks {
     return this.#store.sharesBytes(this.hide(cid))
   }
 
-  onLost(listener: (cid: CID) => void): () => void {
+  onLost(listener: (cid?: CID) => void): () => void {
     return this.#store.onLost((cid) => {
+      if (!cid) return listener()
       const secret = secretIn(cid)
       if (secret ? sameBytes(secret, this.#secret) : isSealed(cid)) listener(reveal(cid))
     })

@@ -1,22 +1,12 @@
-// Keeps a reserve free on the disk of the home. A folder asks before it puts content into the store, so the catalog, the maps of
+// Keeps a reserve free on the disks of the store. A folder asks before it puts content into the store, so the catalog, the maps of
 // folders and other programs never find that disk full because of it.
 import type { Clock } from '../../base/clock.ts'
 import { Listeners } from '../../base/listeners.ts'
 import type { Log } from '../../base/log.ts'
-import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
 import { formatSize } from '../../core/units.ts'
 import { FilesError } from '../../files/errors.ts'
-import type { DiskSpace } from '../../store/disk-space.ts'
-
-export function reserveOf({ totalBytes }: DiskSpace): number {
-  return Math.min(limits.diskReserveBytes, Math.ceil(totalBytes * limits.diskFreePart))
-}
-
-/** What may be used without touching the reserve. */
-export function spareOf(space: DiskSpace): number {
-  return Math.max(0, space.freeBytes - reserveOf(space))
-}
+import { type DiskSpace, reserveOf, spareOf } from '../../store/disk-space.ts'
 
 /** What a folder's disk sees of it. */
 export interface StoreRoom {
@@ -63,8 +53,12 @@ export class Headroom {
     if (bytes > Math.max(0, this.#estimate.spareBytes)) {
       this.refused.set(id, bytes)
       this.refusals.tell()
-      const reserve = formatSize(reserveOf(await this.space()))
-      throw new FilesError('DISK_FULL', `the disk of the peer's home is full, apart from a reserve of ${reserve}`)
+      const space = await this.space()
+      const why =
+        space.reserveBytes === undefined
+          ? `the disk of the peer's home is full, apart from a reserve of ${formatSize(reserveOf(space))}`
+          : "the peer's disks are full or missing; see 'potluck disk ls'"
+      throw new FilesError('DISK_FULL', why)
     }
     this.#estimate.spareBytes -= bytes
     this.#claimedBytes += bytes

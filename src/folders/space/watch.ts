@@ -6,10 +6,10 @@ import type { Log } from '../../base/log.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
-import type { DiskSpace } from '../../store/disk-space.ts'
+import { type DiskSpace, reserveOf, spareOf } from '../../store/disk-space.ts'
 import type { OpenFolder } from '../open-folder.ts'
 import type { LocalOptions } from '../open-options.ts'
-import { type Headroom, reserveOf, spareOf } from './headroom.ts'
+import type { Headroom } from './headroom.ts'
 import { historyOfFolder } from './history-size.ts'
 
 interface Folders {
@@ -24,7 +24,8 @@ interface Sizes {
 
 /** A lean machine is no copy of the current files either, so a small history is no reason. Pure. */
 export function isHistoryToBlame({ currentBytes, historyBytes }: Sizes, space: DiskSpace): boolean {
-  return historyBytes >= Math.max(reserveOf(space), currentBytes / 10)
+  // Nor is it one that all disks are missing.
+  return space.totalBytes > 0 && historyBytes >= Math.max(1, reserveOf(space), currentBytes / 10)
 }
 
 /** With a margin, so that the folder does not switch back and forth. Pure. */
@@ -56,7 +57,7 @@ export class SpaceWatch implements Worker {
   }
 
   status(): string {
-    return `${this.#headroom.refused.size} folders wait for space on the disk of the home`
+    return `${this.#headroom.refused.size} folders wait for space in the store`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -123,7 +124,7 @@ export class SpaceWatch implements Worker {
     } else if (isHistoryToBlame(sizes, space) && (await folder.replication.isOnAnotherMachine())) {
       await this.#folders.configure(name, { lean: true, isShort: true }, { signal })
       this.#collections = 0
-      this.#log.warn(`the disk of the home is full, so the folder '${name}' leaves its versions to other machines`)
+      this.#log.warn(`the store's disk is full, so the folder '${name}' leaves its versions to other machines`)
     }
   }
 }

@@ -78,13 +78,12 @@ function systemd({ uid, userHome }: Machine, { home, command }: ServiceOptions, 
 Description=potluck, which keeps files together with other machines
 Wants=network-online.target
 After=network-online.target
-RequiresMountsFor=${word(home)}
 StartLimitIntervalSec=0
 
 [Service]
-# A disk that comes later shall not be taken for a new home.
+# Until the disk of the home is mounted, this fails and is retried. A failed RequiresMountsFor= would not be.
 ExecStartPre=/usr/bin/test -f ${quoted(`${home}/config.json`)}
-ExecStart=${[...shell, ...command, '--home', home, 'start'].map(quoted).join(' ')}
+ExecStart=${[...shell, ...command, '--home', home, 'start', '--no-create'].map(quoted).join(' ')}
 Restart=on-failure
 RestartSec=10
 TimeoutStopSec=15
@@ -93,8 +92,13 @@ TimeoutStopSec=15
 WantedBy=${forSystem ? 'multi-user' : 'default'}.target
 `,
     homeIn(text) {
-      const [, path] = /^RequiresMountsFor=("(?:[^"\\\p{Cc}]|\\["\\nrt])*")$/mu.exec(text) ?? []
-      return path && JSON.parse(path).replace(/%%/g, '%')
+      const [, path] = /^ExecStartPre=\S+ -f ("(?:[^"\\\p{Cc}]|\\["\\nrt])*\/config\.json")$/mu.exec(text) ?? []
+      return (
+        path &&
+        JSON.parse(path)
+          .slice(0, -'/config.json'.length)
+          .replace(/([%$])\1/g, '$1')
+      )
     },
     enable: [control('daemon-reload'), control('enable', name)],
     isEnabled: control('is-enabled', name),
@@ -113,7 +117,20 @@ function launchd({ uid, userHome }: Machine, { home, command }: ServiceOptions, 
   const file = `${forSystem ? '' : userHome}/Library/${forSystem ? 'LaunchDaemons' : 'LaunchAgents'}/${name}.plist`
   const log = `${home}/service.log`
   const start = 'test -f "$1/config.json" && shift && exec "$@"'
-  const words = ['/bin/sh', '-c', start, 'potluck', home, ...command, '--home', home, 'start', '--log', 'text']
+  const words = [
+    '/bin/sh',
+    '-c',
+    start,
+    'potluck',
+    home,
+    ...command,
+    '--home',
+    home,
+    'start',
+    '--no-create',
+    '--log',
+    'text',
+  ]
   return {
     name,
     file,

@@ -27,6 +27,7 @@ import { catchUp } from '../../node/catch-up.ts'
 import type { OnlineDeps } from '../../node/online.ts'
 import { isName } from '../../records/names.ts'
 import { isPrivateId } from '../../rights/statement.ts'
+import { requireNoDisk } from '../disks.ts'
 import { almostCid } from '../refs.ts'
 import { type AccessDeps, folderAccess, sharePrivate, shownReaders } from './access.ts'
 import { requireChoice, requireFlag, withFolderArguments } from './arguments.ts'
@@ -49,7 +50,7 @@ import { requireBudget, spaceOf } from './space.ts'
 import { type FolderUploadsDeps, folderUploads } from './uploads.ts'
 
 export type PeerFoldersDeps = Omit<Deps, 'placeOf'>
-type Deps = FolderUploadsDeps & FolderReadsDeps & AccessDeps & Pick<OnlineDeps, 'environment'>
+type Deps = FolderUploadsDeps & FolderReadsDeps & AccessDeps & Pick<OnlineDeps, 'environment' | 'store'>
 
 export function peerFolders(deps: PeerFoldersDeps): PeerFolders {
   const placeOf = async (path: string): Promise<string> => {
@@ -233,7 +234,8 @@ export async function attributesOfRef(
 }
 
 /** Takes a path without links: with them, one folder has many. */
-async function requireOutside({ home, environment }: PeerFoldersDeps, path: string): Promise<void> {
+async function requireOutside({ home, store, environment }: PeerFoldersDeps, path: string): Promise<void> {
+  requireNoDisk(store, path)
   if (!`${path}${sep}`.startsWith(`${await environment.realPath(home.path)}${sep}`)) return
   throw new FilesError(
     'SPECIAL_FILE',

@@ -52,13 +52,13 @@ function troubleOf(
 ): Trouble {
   const word = shellWord(name)
   const [first] = facts.largest
-  const full = "the disk of this machine's home is full"
+  const full = "the disk of this machine's store is full"
   if (!facts.isHistory || !first)
     return {
       what: facts.isLean ? `${full}, so the folder ${name} is lean here` : `${full}, so the folder ${name} waits`,
       mend: facts.isLean
         ? 'free space on that disk; the folder then stores its copy again by itself'
-        : `free space on that disk, or store no second copy of the files with 'potluck folder set ${word} --lean'`,
+        : `free space on that disk, add another with 'potluck disk add PATH', or store no second copy of the files with 'potluck folder set ${word} --lean'`,
     }
   const history = `${formatSize(facts.size)} of earlier versions, most of them of ${JSON.stringify(first.path)}`
   return {

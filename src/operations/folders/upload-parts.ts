@@ -14,7 +14,7 @@ import { fileLimits } from './limits.ts'
 
 export interface UploadPartsDeps {
   clock: Clock
-  served: Pick<ServedFolders, 'ingest' | 'read' | 'isOnHomeDisk'>
+  served: Pick<ServedFolders, 'ingest' | 'read' | 'isOnStoreDisk'>
   uploads: Uploads
 }
 
@@ -44,7 +44,7 @@ export class UploadParts {
   /** Throws UPLOADS_FULL unless the home's disk can take the rest of the file, and what a directory on that disk will still get. */
   async requireRoom(folder: OpenFolder, { size }: Claim, offset: number): Promise<void> {
     const { path } = folder.options
-    const isShared = path !== undefined && (await this.#deps.served.isOnHomeDisk(path))
+    const isShared = path !== undefined && (await this.#deps.served.isOnStoreDisk(path))
     const directoryBytes = isShared ? size + folder.disk.status().missing.bytes : 0
     await this.#deps.uploads.requireRoom(size - offset + directoryBytes)
   }

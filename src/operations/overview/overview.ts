@@ -13,9 +13,11 @@ import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
 import { changesIn } from '../../folders/map/history.ts'
 import { type Config, readSettings } from '../../home/config.ts'
+import { withDiskDefaults } from '../../home/config-disks.ts'
 import type { Home } from '../../home/home.ts'
 import { learnMachines } from '../../node/catch-up.ts'
 import type { Online } from '../../node/online.ts'
+import { blockSpace } from '../../store/disk-space.ts'
 import type { Store } from '../../store/open.ts'
 import type { Operations } from '../operations.ts'
 import { riskReport } from '../risk/risk.ts'
@@ -28,7 +30,7 @@ import { type Sample, SpaceLog } from './space-log.ts'
 
 export interface OverviewDeps {
   home: Home
-  store: Pick<Store, 'table' | 'stats' | 'get' | 'lease' | 'hasLostCatalog'>
+  store: Pick<Store, 'table' | 'stats' | 'get' | 'lease' | 'hasLostCatalog' | 'disks'>
   clock: Clock
   operations: Operations
   /** The settings in force. */
@@ -93,9 +95,9 @@ export class Overview implements PeerOverview, Worker {
   }
 
   settings: PeerOverview['settings'] = (options = {}) => {
-    const { home, config, operations } = this.#deps
+    const { home, store, config, operations } = this.#deps
     return operations.stream(options, async function* () {
-      yield* describeSettings(config(), await readSettings(home))
+      yield* describeSettings(config(), withDiskDefaults(await readSettings(home), store.disks))
     })
   }
 
@@ -128,7 +130,7 @@ export class Overview implements PeerOverview, Worker {
 
   async #sample() {
     const { clock, home, store } = this.#deps
-    const { freeBytes } = await home.space()
+    const { freeBytes } = await blockSpace({ home, store })
     return { atMs: Math.max(0, Math.round(clock.nowMs())), usedBytes: store.stats().bytes, freeBytes }
   }
 

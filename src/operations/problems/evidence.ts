@@ -18,7 +18,7 @@ import { fullInMs } from './trend.ts'
 export interface EvidenceDeps extends Pick<OnlineDeps, 'home' | 'store' | 'clock'> {
   config: () => Config
   online: () => Online | undefined
-  /** Of the disk of the home, oldest first. */
+  /** Of the room for blocks, oldest first. */
   spaceSamples: () => readonly Sample[]
 }
 
@@ -29,7 +29,9 @@ export async function localEvidence(deps: EvidenceDeps, options: Abortable): Pro
   const { home, store, clock } = deps
   const [online, settings] = [deps.online(), deps.config()]
   const space = await home.space().catch(() => undefined)
-  const trend = space && fullInMs(deps.spaceSamples(), { ...space, atMs: clock.nowMs() })
+  const added = await store.disks.space()
+  const filling = added ?? space
+  const trend = filling && fullInMs(deps.spaceSamples(), { ...filling, atMs: clock.nowMs() })
   const pins = online?.components.members.standing === 'member' ? online.components.pins : undefined
   const open = online?.folders?.all() ?? []
   const outdatedFor = online ? outdatedMembers(online) : () => []
@@ -38,7 +40,11 @@ export async function localEvidence(deps: EvidenceDeps, options: Abortable): Pro
     self: online?.components.members.self,
     exclusion: online && exclusionOf(online),
     folders: await Promise.all(open.map((folder) => folderEvidence(folder, outdatedFor(folder), options))),
-    disks: space ? [{ path: home.path, ...space, fullInMs: trend }] : [],
+    disks: [
+      ...(space ? [{ path: home.path, ...space, fullInMs: added ? undefined : trend }] : []),
+      ...(added?.totalBytes ? [{ path: undefined, ...added, fullInMs: trend }] : []),
+    ],
+    failedDisks: store.disks.lastStatuses().filter(({ state }) => state !== 'ok'),
     capacity: pins && { heldBytes: store.heldBytes ?? pins.summary().heldBytes, bytes: settings.capacity },
     hasLostCatalog: store.hasLostCatalog,
   }

@@ -6,6 +6,7 @@ import type { Member, Trouble } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { formatSize, givenSize } from '../../core/units.ts'
 import type { DiskSpace } from '../../store/disk-space.ts'
+import type { DiskStatus } from '../../store/disks/disks.ts'
 import { lostCatalog } from '../safety.ts'
 import { type AbsenceSettings, allowedMs } from './absence.ts'
 import { problemLimits } from './limits.ts'
@@ -25,6 +26,8 @@ export interface Evidence {
   /** Content that has lacked copies for too long (content.ts). */
   content: readonly Problem[]
   disks: readonly DiskEvidence[]
+  /** Added disks that are missing, have failed or take no writes. */
+  failedDisks?: readonly Pick<DiskStatus, 'path' | 'state' | 'why' | 'usedBytes'>[] | undefined
   capacity?: { heldBytes: number; bytes: number } | undefined
   /** Blocks that were found damaged or missing lately. */
   rotten: number
@@ -57,7 +60,8 @@ export interface FolderEvidence extends FolderName {
 }
 
 export interface DiskEvidence extends DiskSpace {
-  path: string
+  /** Undefined for the added disks together. */
+  path: string | undefined
   /** When it will be full at the recent rate. */
   fullInMs?: number | undefined
 }
@@ -68,6 +72,7 @@ const rows: readonly ((evidence: Evidence) => Problem[])[] = [
   absences,
   isolation,
   ({ content }) => [...content],
+  diskFailures,
   damage,
   ({ folders, self }) => folders.flatMap((folder) => ofFolder(folder, self)),
   fullDisks,
@@ -116,6 +121,24 @@ function isolation({ isolatedMs, settings, exclusion }: Evidence): Problem[] {
   const what = `this machine has reached no other for ${spanText(isolatedMs)}, so its changes have no copies`
   const setting = isUnset ? "; if it is often away, run 'potluck config presence sometimes'" : ''
   return [{ id: 'isolated', kind: 'isolated', what, mend: `connect it to the network of the others${setting}` }]
+}
+
+function diskFailures({ failedDisks = [], self: peer }: Evidence): Problem[] {
+  return failedDisks.map(({ path, state, why, usedBytes }) => {
+    const remove = `potluck disk remove ${shellWord(path)}`
+    const uncounted = usedBytes > 0 ? `, so ${formatSize(usedBytes)} of blocks on it do not count` : ''
+    const text =
+      state === 'readonly'
+        ? {
+            what: `the disk ${path} takes no writes (${why})`,
+            mend: `check it and mount it for writing, or move its blocks away with '${remove}'`,
+          }
+        : {
+            what: `the disk ${path} ${state === 'missing' ? 'is missing' : 'has failed'} (${why})${uncounted}`,
+            mend: `${state === 'missing' ? 'mount' : 'repair'} it, or give it up with '${remove} --lost'; what other machines have is fetched again`,
+          }
+    return { id: `disk/${path}`, kind: 'disk', peer, ...text }
+  })
 }
 
 function damage({ rotten, hasLostCatalog, self: peer }: Evidence): Problem[] {
@@ -168,19 +191,19 @@ function ofFolder(folder: FolderEvidence, peer: PeerId | undefined): Problem[] {
 }
 
 export function freeText({ path, freeBytes, totalBytes }: DiskEvidence): string {
-  return `${formatSize(freeBytes)} of ${formatSize(totalBytes)} are free on the disk of ${path}`
+  return `${formatSize(freeBytes)} of ${formatSize(totalBytes)} are free on ${path === undefined ? 'the added disks' : `the disk of ${path}`}`
 }
 
 function fullDisks({ disks, listed, self: peer }: Evidence): Problem[] {
   return disks.flatMap((disk): Problem[] => {
     const { path, freeBytes, totalBytes, fullInMs = Number.POSITIVE_INFINITY } = disk
-    const id = `space/${path}`
+    const id = `space/${path ?? 'disks'}`
     const margin = listed.has(id) ? 1.2 : 1
     const isLow = freeBytes < totalBytes * limits.diskFreePart * margin
     if (!isLow && fullInMs >= problemLimits.fullSoonMs * margin) return []
     const what = isLow ? `only ${freeText(disk)}` : `${freeText(disk)}, enough for about ${spanText(fullInMs)}`
     const mend =
-      "'potluck gc' frees what nothing needs, and 'potluck folder status --disk' shows what folders and their versions take; or give it a larger disk"
+      "'potluck gc' frees what nothing needs, and 'potluck folder status --disk' shows what folders and their versions take; or add a disk with 'potluck disk add PATH'"
     return [{ id, kind: 'space', peer, what, mend }]
   })
 }

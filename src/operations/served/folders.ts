@@ -13,7 +13,8 @@ import type { AllFolders } from '../../folders/all-folders.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { Online } from '../../node/online.ts'
 import { isPrivateId } from '../../rights/statement.ts'
-import { type DiskSpace, isSameDisk } from '../../store/disk-space.ts'
+import { blockSpace, type DiskSpace, isSameDisk } from '../../store/disk-space.ts'
+import type { Store } from '../../store/open.ts'
 import type { Grant } from '../keys/record.ts'
 import type { Operations } from '../operations.ts'
 import type { Reading } from '../reading.ts'
@@ -28,7 +29,7 @@ export interface ServedFoldersDeps {
   needOnline: () => Online
   collectSoon: () => void
   home: { readonly path: string; space(): Promise<DiskSpace> }
-  store: { table(name: string): Table }
+  store: Pick<Store, 'table' | 'disks'>
 }
 
 export type { Ingested, Use }
@@ -56,11 +57,13 @@ export class ServedFolders {
 
   /** Of the disk on which ingested content is stored. */
   diskSpace(): Promise<DiskSpace> {
-    return this.#deps.home.space()
+    return blockSpace(this.#deps)
   }
 
-  isOnHomeDisk(path: string): Promise<boolean> {
-    return isSameDisk(path, this.#deps.home.path)
+  /** True if new blocks may go to the disk of this path. */
+  async isOnStoreDisk(path: string): Promise<boolean> {
+    const disks = this.#deps.store.disks.assigned()
+    return (await Promise.all(disks.map(({ place }) => isSameDisk(path, place.path)))).includes(true)
   }
 
   /** The names of the folders that a key can read, sorted. */

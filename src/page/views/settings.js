@@ -8,6 +8,7 @@ import { say, sayWrong } from '../parts/notice.js'
 import { ask } from '../peer.js'
 import { to } from '../place.js'
 import { sentence } from '../words.js'
+import { Disks } from './disks.js'
 
 const groups = [
   {
@@ -57,6 +58,7 @@ export function Settings() {
     <header class="title"><h1>Settings</h1><a class="button" href=${to('devices')}>Phones and access keys</a></header>
     <div class="stack settings">
       <section class="card" aria-label="Start at login"><h2>Start at login</h2><${Autostart} /></section>
+      <section class="card" aria-label="Disks"><h2>Disks</h2><${Disks} /></section>
       ${[...groups, rest].map(
         ({ title, labels }) => html`
           <section key=${title} class="card" aria-label=${title}>

@@ -21,6 +21,6 @@ export function spreadOf(parts: Parts, domainOf: (peer: PeerId) => string = Stri
 /** How many of each, whichever they are, may be lost together. Undefined if some part has no copy. */
 export function toleranceOf(parts: Parts, zoneOf: ZoneOf): Tolerance | undefined {
   const machines = spreadOf(parts) - 1
-  // A machine keeps all its blocks on one disk.
+  // A copy is spread over the disks of its machine, so the loss of any one of them can break it.
   return machines < 0 ? undefined : { machines, disks: machines, zones: spreadOf(parts, zoneOf) - 1 }
 }

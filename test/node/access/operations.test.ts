@@ -124,6 +124,9 @@ const rows: Record<string, Row> = {
   'overview.settings': ['all'],
   'overview.risk': ['all'],
   'overview.setup': ['all'],
+  'disks.add': ['all', ({ machine }) => [machine.at('no disk')], 'DISK_REFUSED'],
+  'disks.list': ['all'],
+  'disks.remove': ['all', ({ machine }) => [machine.at('no disk')], 'DISK_UNKNOWN'],
   'service.status': ['all'],
   // Cancelled beforehand, since they would change the machine that runs this test.
   'service.install': ['all', cancelled, 'CANCELLED'],

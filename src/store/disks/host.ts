@@ -1,0 +1,63 @@
+// What a store needs from the machine in order to use several disks. The real one is in system-host.ts, the simulated one in
+// memory-host.ts. docs/FORMATS.md describes the stored forms.
+import type { BlockFiles } from '../block-files.ts'
+import type { DiskSpace } from '../disk-space.ts'
+
+/** Where the files of a disk are. */
+export interface DiskPlace {
+  id: string
+  /** The first character of the IDs of its files; empty for the home. */
+  tag: string
+  /** A real path. */
+  path: string
+}
+
+export interface DiskRecord extends DiskPlace {
+  /** The limit that the user has set. */
+  sizeBytes?: number | undefined
+  /** What it could hold when the disks were last changed. It does not follow the free space, since the ring depends on it. */
+  offeredBytes: number
+}
+
+export interface Registry {
+  /** Names this home in markers. */
+  store: string
+  disks: DiskRecord[]
+  /** The tag of the disk whose blocks are being moved away. */
+  removing?: string | undefined
+}
+
+export interface Marker {
+  disk: string
+  store: string
+  /** The path of the home that last used the disk. A copy of a home has the same `store`. */
+  home: string
+}
+
+export interface Volume extends DiskSpace {
+  /** Equal for paths on one file system. */
+  device: string
+}
+
+export interface DiskHost {
+  /** A real path. */
+  readonly home: string
+  /** Undefined if there is no directory at the path. */
+  realPath(path: string): Promise<string | undefined>
+  volume(path: string): Promise<Volume>
+  /** Undefined if there is none. Throws if it cannot be read. */
+  marker(path: string): Promise<Marker | undefined>
+  hasDirectory(place: DiskPlace): Promise<boolean>
+  /** Writes and syncs a small file in the directory for blocks. Throws what the disk throws. */
+  probe(place: DiskPlace): Promise<void>
+  /** Writes the marker, and creates the directory for blocks. */
+  mark(place: DiskPlace, marker: Marker): Promise<void>
+  /** Deletes both. */
+  erase(place: DiskPlace): Promise<void>
+  files(place: DiskPlace): BlockFiles
+  /** True if there is another home at the path that uses this disk. */
+  isUsedBy(home: string, disk: string): Promise<boolean>
+  /** Keeps a copy of the registry outside the catalog. */
+  saveCopy(registry: Registry): Promise<void>
+  loadCopy(): Promise<Registry | undefined>
+}

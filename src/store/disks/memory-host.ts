@@ -1,0 +1,118 @@
+// Added disks of a machine in memory. Their files are among those of its MemoryDisk, under IDs with their tags. A simulation creates
+// a volume, adds its path like any disk, and changes its `fault`.
+import type { BlockFiles, FileName } from '../block-files.ts'
+import { tagOf } from '../file-ids.ts'
+import type { DiskHost, DiskPlace, Marker, Registry, Volume } from './host.ts'
+
+export interface MemoryVolume {
+  totalBytes: number
+  fault?: 'unmounted' | 'dead' | 'readonly' | undefined
+  /** These are set when it is added. */
+  marker?: Marker | undefined
+  tag?: string | undefined
+}
+
+/** The part of a MemoryDisk that is used here. */
+interface Machine {
+  readonly volumes: ReadonlyMap<string, MemoryVolume>
+  readonly files: Map<string, FileName & { bytes: Uint8Array }>
+  changes: number
+}
+
+const homeBytes = 1e12
+
+export class MemoryDiskHost implements DiskHost {
+  readonly home = '/simulated/home'
+  readonly #disk: Machine
+  readonly #filesOf: (tag: string) => BlockFiles
+
+  constructor(disk: Machine, filesOf: (tag: string) => BlockFiles) {
+    this.#disk = disk
+    this.#filesOf = filesOf
+  }
+
+  async realPath(path: string): Promise<string | undefined> {
+    return path === this.home || this.#disk.volumes.has(path) ? path : undefined
+  }
+
+  async volume(path: string): Promise<Volume> {
+    if (path === this.home) return { device: path, freeBytes: homeBytes, totalBytes: homeBytes }
+    const { totalBytes, tag } = this.#at(path)
+    let freeBytes = totalBytes
+    for (const { fileId, bytes } of this.#disk.files.values()) if (tagOf(fileId) === tag) freeBytes -= bytes.byteLength
+    return { device: path, freeBytes: Math.max(0, freeBytes), totalBytes }
+  }
+
+  async marker(path: string): Promise<Marker | undefined> {
+    const volume = this.#disk.volumes.get(path)
+    return !volume || volume.fault === 'unmounted' ? undefined : this.#at(path).marker
+  }
+
+  async hasDirectory(): Promise<boolean> {
+    return true
+  }
+
+  async probe({ path }: DiskPlace): Promise<void> {
+    this.#at(path, { writes: true })
+  }
+
+  /** A volume that is added again under another tag has lost its files. */
+  async mark({ path, tag }: DiskPlace, marker: Marker): Promise<void> {
+    const volume = this.#at(path, { writes: true })
+    for (const other of this.#disk.volumes.values())
+      if (other === volume ? other.tag !== tag : other.tag === tag) this.#clear(other)
+    Object.assign(volume, { marker, tag })
+  }
+
+  async erase({ path }: DiskPlace): Promise<void> {
+    const volume = this.#at(path, { writes: true })
+    this.#clear(volume)
+    volume.marker = undefined
+  }
+
+  files({ path, tag }: DiskPlace): BlockFiles {
+    const files = this.#filesOf(tag)
+    const guarded =
+      <A extends unknown[], R>(method: (...given: A) => Promise<R>, how = { writes: true }) =>
+      async (...given: A): Promise<R> => {
+        this.#at(path, how)
+        return await method.apply(files, given)
+      }
+    const reads = { writes: false }
+    const list = guarded(async (): Promise<FileName[][]> => await Array.fromAsync(files.list()), reads)
+    return {
+      ...{ memory: files.memory, settle: files.settle.bind(files), isUnderway: files.isUnderway.bind(files) },
+      ...{ write: guarded(files.write), syncShards: guarded(files.syncShards), remove: guarded(files.remove) },
+      ...{ read: guarded(files.read, reads), sizeOf: guarded(files.sizeOf, reads), readInto: files.readInto },
+      quarantine: guarded(files.quarantine),
+      clone: (from) => guarded(files.clone)(from).catch(() => undefined),
+      async *list() {
+        yield* await list()
+      },
+    }
+  }
+
+  async isUsedBy(): Promise<boolean> {
+    return false
+  }
+
+  async saveCopy(): Promise<void> {}
+
+  async loadCopy(): Promise<Registry | undefined> {
+    return undefined
+  }
+
+  #clear(volume: MemoryVolume): void {
+    for (const fileId of this.#disk.files.keys()) if (tagOf(fileId) === volume.tag) this.#disk.files.delete(fileId)
+    volume.tag = undefined
+    this.#disk.changes++
+  }
+
+  #at(path: string, { writes = false } = {}): MemoryVolume {
+    const volume = this.#disk.volumes.get(path)
+    const fault = volume ? volume.fault : 'unmounted'
+    if (volume && (fault === undefined || (fault === 'readonly' && !writes))) return volume
+    const code = fault === 'dead' ? 'EIO' : fault === 'readonly' ? 'EROFS' : 'ENOENT'
+    throw Object.assign(new Error(`${code}: ${path}`), { code })
+  }
+}

@@ -1,0 +1,63 @@
+// How much room each disk has, and which one gets the next file. Pure.
+import { type DiskSpace, spareOf } from '../disk-space.ts'
+import type { Volume } from './host.ts'
+
+export interface Usage {
+  volume: Volume
+  usedBytes: number
+  /** The limit that the user has set. */
+  sizeBytes: number | undefined
+}
+
+/** Paths on one file system divide its space, so the shares can be added up. */
+export function sharesOf(disks: readonly Usage[]): Required<DiskSpace>[] {
+  const unusedOf = ({ sizeBytes = Number.POSITIVE_INFINITY, usedBytes }: Usage): number =>
+    Math.max(0, sizeBytes - usedBytes)
+  return disks.map((disk) => {
+    const siblings = disks.filter(({ volume }) => volume.device === disk.volume.device)
+    const { volume } = siblings[0]!
+    const share = (bytes: number, limitOf: (disk: Usage) => number): number => {
+      const wanted = sum(siblings.map((sibling) => Math.min(bytes, limitOf(sibling))))
+      const own = Math.min(bytes, limitOf(disk))
+      return wanted <= bytes ? own : Math.floor((own / wanted) * bytes)
+    }
+    const freeBytes = share(volume.freeBytes, unusedOf)
+    return {
+      freeBytes,
+      totalBytes: share(volume.totalBytes, ({ sizeBytes = Number.POSITIVE_INFINITY }) => sizeBytes),
+      reserveBytes: Math.max(0, freeBytes - share(spareOf(volume), unusedOf)),
+    }
+  })
+}
+
+export function totalOf(shares: readonly Required<DiskSpace>[]): Required<DiskSpace> {
+  return {
+    freeBytes: sum(shares.map(({ freeBytes }) => freeBytes)),
+    totalBytes: sum(shares.map(({ totalBytes }) => totalBytes)),
+    reserveBytes: sum(shares.map(({ reserveBytes }) => reserveBytes)),
+  }
+}
+
+/**
+ * Weighted round-robin: each disk gets bytes in proportion to its spare space. Reserves are used only when no disk has other room.
+ * Gives the index of the disk, and what each disk is owed afterwards; undefined if the file fits nowhere.
+ */
+export function chooseDisk(
+  shares: readonly DiskSpace[],
+  owed: readonly number[],
+  sizeBytes: number,
+): { index: number; owed: number[] } | undefined {
+  const weights = [shares.map(spareOf), shares.map(({ freeBytes }) => freeBytes)]
+    .map((rooms) => rooms.map((room) => (room >= sizeBytes ? room : 0)))
+    .find((rooms) => sum(rooms) > 0)
+  if (!weights) return undefined
+  const next = weights.map((weight, at) => owed[at]! + (sizeBytes * weight) / sum(weights))
+  const eligible = next.map((bytes, at) => (weights[at]! > 0 ? bytes : Number.NEGATIVE_INFINITY))
+  const index = eligible.indexOf(Math.max(...eligible))
+  next[index]! -= sizeBytes
+  return { index, owed: next }
+}
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((total, each) => total + each, 0)
+}
