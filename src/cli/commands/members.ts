@@ -2,8 +2,10 @@
 // cluster, and so need one.
 
 import type { MemberInfo, RoleChanged } from '../../api/cluster.ts'
+import { systemClock } from '../../base/clock.ts'
 import { formatSize, formatTime, givenSize } from '../../core/units.ts'
 import { parseRole } from '../../home/parse-role.ts'
+import { spanText } from '../../operations/problems/problem.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { sayRotated } from './cluster.ts'
 
@@ -12,14 +14,16 @@ const accessKeysEnded = "access keys that it made no longer work; 'potluck key l
 export const registerMembers: Register = (parent) => {
   define(parent, {
     name: 'members',
-    summary: 'list members with their availability, usage and capacity; --verbose adds their share of the ring',
+    summary:
+      'list members with their role, presence and space, and when each was last seen; --verbose adds their share of the ring',
     examples: ['potluck members', 'potluck --json members'],
     action: onPeer(async ({ peer, output, signal }) => {
       const members = await Array.fromAsync(peer.members({ signal }))
       // This machine first, then as people would look for the others.
       const key = ({ self, name, peerId }: MemberInfo) => `${self ? 0 : 1}${name ?? peerId}`
+      const hasRoles = members.some(({ role }) => role !== 'admin')
       for (const member of members.sort((a, b) => key(a).localeCompare(key(b))))
-        await output.result(member, output.isVerbose ? exactLine(member) : line(member))
+        await output.result(member, output.isVerbose ? exactLine(member, hasRoles) : line(member, hasRoles))
     }),
   })
   registerRole(parent)
@@ -84,8 +88,20 @@ function demotionWarnings({ role, previous }: RoleChanged): string[] {
   ]
 }
 
-/** `attic, here, zone cellar, keeps 1.2 GiB for others, gives 100 GB`. */
-function line({ peerId, self, role, state, liveness, zone, capacity, used, free, trouble }: MemberInfo): string {
+/** These come last, as does the role where all are admins, so that scripts find the earlier parts in their places. */
+function laterParts({ role, presence, liveness, lastSeen }: MemberInfo, hasRoles: boolean): string[] {
+  const agoMs = lastSeen === undefined ? undefined : Math.max(0, systemClock.nowMs() - Date.parse(lastSeen))
+  const seen = agoMs === undefined ? 'not seen by this machine' : `last seen ${spanText(agoMs)} ago`
+  return [
+    ...(role && !hasRoles ? [role] : []),
+    `presence ${presence ?? 'not set'}`,
+    ...(liveness === 'alive' ? [] : [seen]),
+  ]
+}
+
+/** `attic, away, zone cellar, gives 100 GB, admin, presence always, last seen 3 h ago`. */
+function line(member: MemberInfo, hasRoles: boolean): string {
+  const { peerId, self, role, state, liveness, zone, capacity, used, free, trouble } = member
   if (zone === '') return `${peerId}, ${role}, has never connected`
   const isDiskSmaller = free !== undefined && used !== null && free < capacity - used
   const limit = isDiskSmaller ? [`but its disk has ${formatSize(free)} free`] : []
@@ -94,37 +110,28 @@ function line({ peerId, self, role, state, liveness, zone, capacity, used, free,
   const parts = [
     peerId,
     self ? 'this machine' : seen,
-    ...(role ? [role] : []),
+    ...(role && hasRoles ? [role] : []),
     ...(state === 'leaving' ? ['leaving'] : []),
     `zone ${zone}`,
     ...(capacity === 0 ? ['keeps nothing for others'] : [...kept, `gives ${givenSize(capacity)}`, ...limit]),
+    ...laterParts(member, hasRoles),
   ]
   return (state === 'left' ? `${peerId}, has left` : parts.join(', ')) + (trouble ? `\n  ${trouble}` : '')
 }
 
-function exactLine({
-  peerId,
-  self,
-  role,
-  state,
-  liveness,
-  zone,
-  capacity,
-  share,
-  latencyMs,
-  used,
-  trouble,
-}: MemberInfo): string {
+function exactLine(member: MemberInfo, hasRoles: boolean): string {
+  const { peerId, self, role, state, liveness, zone, capacity, share, latencyMs, used, trouble } = member
   const seen = self ? 'this peer' : state === 'left' ? '' : liveness
   const latency = latencyMs === undefined ? '' : formatTime(latencyMs)
   const parts = [
     state,
     seen,
-    role ?? '',
+    hasRoles ? (role ?? '') : '',
     `zone ${zone}`,
     used === null ? formatSize(capacity) : `${formatSize(used)} of ${formatSize(capacity)}`,
     `${(share * 100).toFixed(1)} % of the ring`,
     latency,
+    ...laterParts(member, hasRoles),
   ]
   return [peerId, ...parts.filter((part) => part !== '')].join('  ') + (trouble ? `\n  ${trouble}` : '')
 }

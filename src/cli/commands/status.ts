@@ -61,6 +61,7 @@ export function shortText(status: Status): string {
   return [
     ...(safety ? [`${verdictWord(safety)}: ${safety.message}`] : []),
     ...(safety?.mend ? [`  ${safety.mend}`] : []),
+    ...(status.problems && troubles.length > 0 ? [troubles.length === 1 ? 'PROBLEM:' : 'PROBLEMS:'] : []),
     ...troubles,
     ...(members > 0 ? [machines] : []),
     `${status.name} ${given ?? `has stored ${formatSize(store.bytes)}`}`,

@@ -1,5 +1,8 @@
 // How a folder is doing, in two words and a colour. What it lacks, and why, is told elsewhere: this is for lists.
 import { html } from 'htm/preact'
+import { useLive } from '../live.js'
+import { isAlone } from './presence.js'
+import { isAway } from './ring.js'
 
 const states = {
   'in step': ['well', 'Up to date'],
@@ -8,11 +11,20 @@ const states = {
   conflicts: ['care', 'Two versions'],
 }
 
+/** Nothing is being copied if only machines that are away lack something, or if no other is here. */
+function withoutTransfer({ why, behind }, members) {
+  const isAbsent = ({ peerId }) => members.some((member) => member.peerId === peerId && isAway(member))
+  if (!why && behind.length > 0 && behind.every(isAbsent)) return ['calm', 'Up to date here']
+  return isAlone(members) ? ['calm', 'Waiting'] : undefined
+}
+
 /** `folder` is a result of `folder/status`. */
-export function FolderState({ folder: { state, unwritten, held, massChanges } }) {
+export function FolderState({ folder: { state, why, behind, unwritten, held, massChanges } }) {
+  const members = useLive((live) => live.members) ?? []
   if (massChanges) return html`<span class="state ill">Mass change</span>`
   const isFull = state === 'syncing' && unwritten?.cause === 'full'
-  const usual = held && state !== 'paused' ? ['care', 'Held files'] : (states[state] ?? ['care', state])
+  const pending = state === 'syncing' ? withoutTransfer({ why, behind }, members) : undefined
+  const usual = held && state !== 'paused' ? ['care', 'Held files'] : (pending ?? states[state] ?? ['care', state])
   const [kind, text] = isFull ? ['ill', 'Disk full'] : usual
   return html`<span class=${`state ${kind}`}>${text}</span>`
 }

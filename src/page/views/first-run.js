@@ -1,4 +1,4 @@
-// The first-run guide, which takes the place of Home on a new machine: its name, its cluster, a folder, and starting automatically.
+// The first-run guide, which takes the place of Home on a new machine: its name and presence, its cluster, a folder, and starting automatically.
 // The peer stores the step, so a reload continues there. Every step can be done later elsewhere in the page.
 import { html } from 'htm/preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
@@ -6,8 +6,9 @@ import { useLive, useNow } from '../live.js'
 import { Act } from '../parts/act.js'
 import { useAnswer } from '../parts/answer.js'
 import { Autostart } from '../parts/autostart.js'
-import { Field, Form } from '../parts/fields.js'
+import { Choice, Field, Form } from '../parts/fields.js'
 import { Icon } from '../parts/icon.js'
+import { presenceChoices } from '../parts/presence.js'
 import { nameOf } from '../parts/ring.js'
 import { useRole } from '../parts/roles.js'
 import { ask } from '../peer.js'
@@ -52,16 +53,20 @@ export function FirstRun({ step, onChange, ...live }) {
 }
 
 /** @param {StepProps} props */
-function NameStep({ status, next }) {
+function NameStep({ status, members, next }) {
+  // Nothing is chosen for the user.
+  const [presence, setPresence] = useState(/** @type {string} */ (members.find(({ self }) => self)?.presence ?? ''))
   const [name, setName] = useState(status.name ?? '')
   const save = async () => {
     await ask('config', { key: 'name', value: name.trim() })
+    if (presence !== '') await ask('config', { key: 'presence', value: presence })
     await next()
   }
   return html`
     <p class="quiet">potluck keeps your folders on several of your own machines, with their earlier versions.</p>
     <${Form}>
       <${Field} label="Name of this machine" hint="Your other machines show this name." value=${name} onChange=${setName} />
+      <${Choice} legend="Does this machine stay on?" options=${presenceChoices} value=${presence} onChange=${setPresence} />
       <${Act} class="main" run=${save}>Continue<//>
     <//>
   `

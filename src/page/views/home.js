@@ -7,16 +7,17 @@ import { useAnswer } from '../parts/answer.js'
 import { Chart } from '../parts/chart.js'
 import { FolderState } from '../parts/folder-state.js'
 import { Icon } from '../parts/icon.js'
-import { Message, withCommands } from '../parts/message.js'
 import { useOtherFolders } from '../parts/other-folders.js'
+import { seenText } from '../parts/presence.js'
 import { isAway, nameOf, Ring, zonesOf } from '../parts/ring.js'
 import { useRole } from '../parts/roles.js'
 import { ask } from '../peer.js'
 import { to } from '../place.js'
 import { freeBytes, totalFreeBytes } from '../space.js'
-import { agoText, capital, compareNames, counted, rateText, sentence, sizeText, spanText } from '../words.js'
+import { compareNames, counted, rateText, sentence, sizeText, spanText } from '../words.js'
 import { FirstRun } from './first-run.js'
 import { Risk } from './risk.js'
+import { Safety } from './safety.js'
 
 export function Home({ names: [part, machine] }) {
   return part === 'risk' ? html`<${Risk} key=${machine} machine=${machine} />` : html`<${Summary} />`
@@ -51,67 +52,10 @@ function Summary() {
       <div class="stack">
         ${folders.length > 0 && html`<${FolderList} folders=${folders} members=${there} choose=${choose} />`}
         ${role !== 'storage' && elsewhere?.length > 0 && html`<${OtherFolders} folders=${elsewhere} />`}
-        <${Moving} folders=${folders} />
+        <${Moving} folders=${folders} members=${there} />
       </div>
     </div>
   `
-}
-
-const seals = { new: 'plus', ill: 'alert', busy: 'arrows', well: 'check' }
-
-/** The sentence of `potluck status`, and what to do if it is bad news. */
-function Safety({ status, members, folders, isNew }) {
-  const now = useNow()
-  const { safety, troubles = [] } = status
-  const heldBytes = status.replicas?.heldBytes ?? 0
-  const away = members.filter(isAway)
-  const isWell = safety?.ok !== false && troubles.length === 0
-  const kind = isNew ? 'new' : !isWell ? 'ill' : safety?.copying ? 'busy' : 'well'
-  const headline = isNew
-    ? 'Welcome. Nothing is kept here yet'
-    : capital(safety?.message ?? 'this machine keeps nothing for others')
-  return html`
-    <section class=${`safety ${kind}`}>
-      <span class="seal"><${Icon} name=${seals[kind]} size=${28} /></span>
-      <div>
-        <h1>${withCommands(headline)}</h1>
-        ${troubles.map((trouble) => html`<p><${Message} text=${trouble} /></p>`)}
-        ${
-          !isNew &&
-          html`<p class="quiet">
-            ${away.length === 0 ? `${presentText(members.length)} here.${lastText(folders, now)}` : awayText(away, members.length)}
-          </p>`
-        }
-        ${folders.length === 0 && heldBytes > 0 && html`<p class="quiet">This machine keeps ${sizeText(heldBytes)} of copies for the cluster.</p>`}
-        ${
-          !isNew &&
-          html`<div class="buttons">
-            ${
-              !isWell &&
-              html`<a class="button main" href=${to('machines')}>
-                <${Icon} name="machine" />${members.length < 2 ? 'Add a machine' : 'See the machines'}
-              </a>`
-            }
-            <a class="button" href=${to('home', 'risk')}>What would I lose if this machine died?</a>
-          </div>`
-        }
-      </div>
-    </section>
-  `
-}
-
-/** What happened last, so that somebody sees that it lives. */
-function lastText(folders, now) {
-  const last = folders.flatMap(({ changes }) => changes.slice(0, 1)).sort((a, b) => b.at.localeCompare(a.at))[0]
-  return last ? ` The last change came from ${last.machine}, ${agoText(last.at, now)}.` : ''
-}
-
-const presentText = (number) => (number === 1 ? 'Only this machine is' : `All ${number} machines are`)
-
-function awayText(away, total) {
-  const names = away.slice(0, 3).map(nameOf)
-  const more = away.length > 3 ? ` and ${away.length - 3} more` : ''
-  return `${names.join(', ')}${more} ${away.length === 1 ? 'is' : 'are'} away; ${total - away.length} of ${total} machines are here.`
 }
 
 function Begin({ isAlone }) {
@@ -139,6 +83,7 @@ const listed = 7
 
 function Machines({ members, chosen }) {
   const [pointed, point] = useState()
+  const now = useNow()
   const zones = zonesOf(members)
   const marked = pointed ? new Set([pointed]) : chosen
   const one = members.find(({ peerId }) => peerId === pointed)
@@ -169,7 +114,7 @@ function Machines({ members, chosen }) {
               >
                 <i class=${`dot zone-${zones.indexOf(member.zone) % 6}`}></i>
                 <span class="name">${nameOf(member)}${member.self && html` <small>(this one)</small>`}</span>
-                <span class="quiet">${isAway(member) ? 'away' : spaceText(member)}</span>
+                <span class="quiet">${isAway(member) ? seenText(member, now) || 'away' : spaceText(member)}</span>
               </li>`,
           )}
         </ul>
@@ -259,12 +204,14 @@ const OtherFolders = ({ folders }) => html`
 `
 
 /** How fast content comes and goes, and what each machine still lacks. */
-function Moving({ folders }) {
+function Moving({ folders, members }) {
   const { sentPerSecond, receivedPerSecond } = useLive((live) => live.traffic) ?? {
     sentPerSecond: 0,
     receivedPerSecond: 0,
   }
-  const waiting = folders.flatMap(({ name, behind }) => behind.map((one) => ({ ...one, name })))
+  const away = new Set(members.filter(isAway).map(({ peerId }) => peerId))
+  const isMoving = ({ peerId }) => (peerId ? !away.has(peerId) : away.size === 0 || away.size < members.length - 1)
+  const waiting = folders.flatMap(({ name, behind }) => behind.filter(isMoving).map((one) => ({ ...one, name })))
   const isQuiet = waiting.length === 0 && sentPerSecond + receivedPerSecond < 1000
   return html`
     <section class="card" aria-labelledby="moving">

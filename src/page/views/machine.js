@@ -3,16 +3,18 @@ import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { Act } from '../parts/act.js'
 import { Dialog } from '../parts/dialog.js'
+import { Message } from '../parts/message.js'
 import { say, sayWrong } from '../parts/notice.js'
+import { presenceText } from '../parts/presence.js'
 import { isAway, nameOf } from '../parts/ring.js'
 import { AdminOnly, useRole } from '../parts/roles.js'
 import { ask, follow } from '../peer.js'
 import { to } from '../place.js'
 import { freeBytes, roomBytes } from '../space.js'
-import { capital, counted, sentence, sizeText } from '../words.js'
+import { capital, counted, momentText, sentence, sizeText } from '../words.js'
 import { RoleDialog } from './machine-role.js'
 
-export function Machine({ member, onClose }) {
+export function Machine({ member, problems, onClose }) {
   const [connections, set] = useState()
   const [way, choose] = useState()
   useEffect(() => {
@@ -22,12 +24,16 @@ export function Machine({ member, onClose }) {
   const { isAdmin } = useRole()
   if (way === 'role') return html`<${RoleDialog} member=${member} onClose=${() => choose(undefined)} />`
   if (way) return html`<${Going} ...${ways[way](member)} onClose=${onClose} />`
-  const { self, zone, trouble, capacity, role = 'admin', addresses } = member
+  const { self, zone, trouble, capacity, role = 'admin', addresses, lastSeen } = member
+  const own = problems.filter(({ peerId }) => peerId === member.peerId)
   return html`
     <${Dialog} title=${name} onClose=${onClose}>
       ${trouble && html`<p class="banner ill">${sentence(trouble)}</p>`}
+      ${!trouble && own.map(({ id, message, mend }) => html`<p key=${id} class="banner ill"><${Message} text=${`${message}; ${mend}`} /></p>`)}
       <dl class="about">
         <div><dt>Role</dt><dd>${capital(role)}</dd></div>
+        <div><dt>Presence</dt><dd>${member.presence ? capital(presenceText(member)) : 'Not set; its own settings have it'}</dd></div>
+        <div><dt>Last seen</dt><dd>${!isAway(member) ? 'Now' : lastSeen ? momentText(lastSeen) : 'Not known'}</dd></div>
         <div><dt>Zone</dt><dd>${zone}</dd></div>
         <div><dt>Space</dt><dd>${capacity === 0 ? 'Keeps nothing for others' : spaceText(member)}</dd></div>
         <div><dt>Reached</dt><dd>${self ? 'This is the machine that shows this page' : reachedText(member, connections)}</dd></div>

@@ -1,9 +1,10 @@
 // The machines of the cluster: who is here, what each gives and how it is reached; how one is added, and how one goes.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
-import { useLive } from '../live.js'
+import { useLive, useNow } from '../live.js'
 import { Dialog } from '../parts/dialog.js'
 import { Icon } from '../parts/icon.js'
+import { isMissed, presenceText, seenText } from '../parts/presence.js'
 import { isAway, nameOf, zonesOf } from '../parts/ring.js'
 import { AdminOnly, useRole } from '../parts/roles.js'
 import { go, to } from '../place.js'
@@ -18,6 +19,8 @@ export function Machines({ names: [chosen] }) {
   const [isAdding, add] = useState(false)
   const [isJoining, join] = useState(false)
   const { isAdmin } = useRole()
+  const problems = useLive((live) => live.status?.problems) ?? []
+  const now = useNow()
   if (!members) return html`<p class="quiet" role="status">Looking for your machines …</p>`
   const zones = zonesOf(members)
   const one = members.find(({ peerId }) => peerId === chosen)
@@ -41,10 +44,10 @@ export function Machines({ names: [chosen] }) {
               <i class=${`dot zone-${zones.indexOf(member.zone) % 6}`}></i>
               <span class="name">
                 ${nameOf(member)}
-                <small>${member.self ? 'This machine, ' : ''}${member.self ? 'zone' : 'Zone'} ${member.zone}${member.role && `, ${member.role}`}</small>
+                <small>${aboutText(member, now)}</small>
               </span>
               <${Filled} ...${member} />
-              <${Presence} member=${member} />
+              <${Presence} member=${member} members=${members} problems=${problems} />
             </a>
           </li>`,
       )}
@@ -53,8 +56,13 @@ export function Machines({ names: [chosen] }) {
     ${members.length < 2 && html`<p class="hint">With a second machine your files outlive the loss of one of them.</p>`}
     ${isAdding && html`<${InviteDialog} onClose=${() => add(false)} />`}
     ${isJoining && html`<${Dialog} title="Join a cluster" onClose=${() => join(false)}><${JoinForm} onJoined=${() => join(false)} /><//>`}
-    ${one && html`<${Machine} key=${one.peerId} member=${one} onClose=${() => go(to('machines'))} />`}
+    ${one && html`<${Machine} key=${one.peerId} member=${one} problems=${problems} onClose=${() => go(to('machines'))} />`}
   `
+}
+
+function aboutText(member, now) {
+  const parts = [member.self ? 'This machine, zone' : 'Zone', member.zone].join(' ')
+  return [parts, member.role, presenceText(member), isAway(member) && seenText(member, now)].filter(Boolean).join(', ')
 }
 
 function Filled({ capacity: quota, used, free }) {
@@ -68,14 +76,16 @@ function Filled({ capacity: quota, used, free }) {
   `
 }
 
-function Presence({ member }) {
-  const { trouble, state } = member
-  const [kind, text] = trouble
-    ? ['ill', 'Needs you']
-    : state === 'leaving'
-      ? ['busy', 'Leaving']
-      : isAway(member)
-        ? ['care', 'Away']
-        : ['well', 'Here']
+function stateOf(member, members, problems) {
+  const own = problems.filter(({ peerId }) => peerId === member.peerId)
+  if (own.some(({ kind }) => kind === 'absent')) return ['ill', 'Gone']
+  if (member.trouble || own.length > 0) return ['ill', 'Needs you']
+  if (member.state === 'leaving') return ['busy', 'Leaving']
+  if (!isAway(member)) return ['well', 'Here']
+  return [isMissed(member, members) ? 'care' : 'calm', 'Away']
+}
+
+function Presence({ member, members, problems }) {
+  const [kind, text] = stateOf(member, members, problems)
   return html`<span class=${`state ${kind}`}>${text}</span>`
 }

@@ -3,6 +3,7 @@
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { Act } from '../parts/act.js'
+import { AlertTest } from '../parts/alert-test.js'
 import { Autostart } from '../parts/autostart.js'
 import { say, sayWrong } from '../parts/notice.js'
 import { ask } from '../peer.js'
@@ -15,9 +16,21 @@ const groups = [
     title: 'This machine',
     labels: {
       name: 'Name',
+      presence: 'Stays on',
       zone: 'Zone',
       capacity: 'Space for others',
     },
+  },
+  {
+    title: 'Alerts',
+    labels: {
+      'alerts.url': 'Alert address',
+      'alerts.format': 'Form of alerts',
+      'alerts.heartbeat': 'Heartbeat address',
+      'alerts.after': 'Report a machine after',
+      'alerts.desktop': 'Notifications on this desktop',
+    },
+    Footer: AlertTest,
   },
   { title: 'Speed limits', labels: { 'limit.upload': 'Upload limit', 'limit.download': 'Download limit' } },
   {
@@ -60,7 +73,7 @@ export function Settings() {
       <section class="card" aria-label="Start at login"><h2>Start at login</h2><${Autostart} /></section>
       <section class="card" aria-label="Disks"><h2>Disks</h2><${Disks} /></section>
       ${[...groups, rest].map(
-        ({ title, labels }) => html`
+        ({ title, labels, Footer }) => html`
           <section key=${title} class="card" aria-label=${title}>
             <h2>${title}</h2>
             ${Object.entries(labels).map(
@@ -68,6 +81,7 @@ export function Settings() {
                 byKey.has(key) &&
                 html`<${Setting} key=${key} ...${byKey.get(key)} name=${key} label=${label} onSet=${look} />`,
             )}
+            ${Footer && html`<${Footer} />`}
           </section>`,
       )}
     </div>
@@ -107,7 +121,7 @@ function Input({ id, kind, choices, value, onType, onChoose }) {
   if (kind === 'choice')
     return html`
       <select ...${common} value=${value} onChange=${(event) => onChoose(event.target.value)}>
-        ${choices.map((choice) => html`<option value=${choice}>${choice}</option>`)}
+        ${choices.map((choice) => html`<option value=${choice}>${choice || 'not set'}</option>`)}
       </select>`
   const hint = id.startsWith('set-limit.') ? '2MB' : ({ list: 'None', size: '500GB', time: '12h' }[kind] ?? '')
   const mode = kind === 'number' ? 'numeric' : 'text'

@@ -1,0 +1,87 @@
+// The top of Home: the problems if there are any, and otherwise whether everything is safe.
+// The peer words both; this adds who is away.
+import { html } from 'htm/preact'
+import { useNow } from '../live.js'
+import { Icon } from '../parts/icon.js'
+import { Message, withCommands } from '../parts/message.js'
+import { isAlone, isMissed, seenText } from '../parts/presence.js'
+import { isAway, nameOf } from '../parts/ring.js'
+import { to } from '../place.js'
+import { agoText, capital, sizeText } from '../words.js'
+
+/** @typedef {import('../../api/cluster.ts').MemberInfo} MemberInfo */
+/** @typedef {import('../../api/folders.ts').FolderInfo} FolderInfo */
+/** @typedef {{ status: import('../../api/peer.ts').Status, members: MemberInfo[], folders: FolderInfo[], isNew: boolean }} Props */
+
+const seals = { new: 'plus', ill: 'alert', care: 'clock', calm: 'moon', busy: 'arrows', well: 'check' }
+
+/** @param {Props} props */
+function moodOf({ status: { safety, problems = [] }, members, isNew }) {
+  if (problems.length > 0 || safety?.ok === false) return 'ill'
+  if (isNew) return 'new'
+  if (members.some((member) => isMissed(member, members))) return 'care'
+  if (!safety?.copying) return 'well'
+  return isAlone(members) ? 'calm' : 'busy'
+}
+
+/** @param {Props} props */
+export function Safety(props) {
+  const { status, members, folders, isNew } = props
+  const now = useNow()
+  const mood = moodOf(props)
+  const heldBytes = status.replicas?.heldBytes ?? 0
+  const named = (/** @type {string} */ text) =>
+    members.reduce((text, member) => text.replaceAll(member.peerId, () => member.name ?? member.peerId), text)
+  const [first, ...more] = status.problems ?? []
+  const verdict = isNew
+    ? 'Welcome. Nothing is kept here yet'
+    : named(status.safety?.message ?? 'this machine keeps nothing for others')
+  const headline = first ? named(first.message) : verdict
+  const isAboutMachines = first ? ['absent', 'membership', 'copies', 'lost'].includes(first.kind) : mood === 'ill'
+  // A machine keeps the spelling of its name.
+  const isName = members.some(({ name }) => headline.startsWith(`${name} `))
+  return html`
+    <section class=${`safety ${mood}`}>
+      <span class="seal"><${Icon} name=${seals[mood]} size=${28} /></span>
+      <div>
+        <h1>${withCommands(isName ? headline : capital(headline))}</h1>
+        ${first && html`<p><${Message} text=${first.mend} /></p>`}
+        ${more.map(({ id, message, mend }) => html`<p key=${id} class="problem"><strong><${Message} text=${named(message)} /></strong> <${Message} text=${mend} /></p>`)}
+        ${!isNew && verdict !== headline && html`<p class="quiet"><${Message} text=${verdict} /></p>`}
+        ${!isNew && html`<p class="quiet">${machinesText(members, folders, now)}</p>`}
+        ${folders.length === 0 && heldBytes > 0 && html`<p class="quiet">This machine keeps ${sizeText(heldBytes)} of copies for the cluster.</p>`}
+        ${
+          !isNew &&
+          html`<div class="buttons">
+            ${
+              isAboutMachines &&
+              html`<a class="button main" href=${to('machines')}>
+                <${Icon} name="machine" />${members.length < 2 ? 'Add a machine' : 'See the machines'}
+              </a>`
+            }
+            <a class="button" href=${to('home', 'risk')}>What would I lose if this machine died?</a>
+          </div>`
+        }
+      </div>
+    </section>
+  `
+}
+
+/**
+ * @param {MemberInfo[]} members
+ * @param {FolderInfo[]} folders
+ * @param {number} now
+ */
+function machinesText(members, folders, now) {
+  const away = members.filter(isAway).sort((a, b) => Number(isMissed(b, members)) - Number(isMissed(a, members)))
+  if (away.length > 0) {
+    const names = away.slice(0, 3).map(nameOf).join(', ') + (away.length > 3 ? ` and ${away.length - 3} more` : '')
+    const seen = away.length === 1 && seenText(/** @type {MemberInfo} */ (away[0]), now)
+    const here = members.length - away.length
+    return `${names} ${away.length === 1 ? 'is' : 'are'} away${seen ? `, ${seen}` : ''}; ${here} of ${members.length} machines ${here === 1 ? 'is' : 'are'} here.`
+  }
+  // What happened last, so that somebody sees that it lives.
+  const last = folders.flatMap(({ changes }) => changes.slice(0, 1)).sort((a, b) => b.at.localeCompare(a.at))[0]
+  const change = last ? ` The last change came from ${last.machine}, ${agoText(last.at, now)}.` : ''
+  return `${members.length === 1 ? 'Only this machine is' : `All ${members.length} machines are`} here.${change}`
+}
