@@ -6,6 +6,11 @@ groups:
         for: 30m
         annotations:
           summary: "Something has fewer copies than wanted, and gets no more: 'potluck status' says why"
+      - alert: PotluckProblem
+        expr: potluck_problems > 0
+        for: 5m
+        annotations:
+          summary: "{{ $labels.instance }} has a problem of the kind {{ $labels.kind }}: 'potluck status' says what to do"
       - alert: PotluckAway
         expr: up{job="potluck"} == 0
         for: 2h

@@ -85,7 +85,7 @@ function checksOf(facts: Facts): CheckResult[] {
     ...online.hubs.map(hubCheck),
   ]
   // Nobody answers a laptop on a train, or a machine whose only companions sleep.
-  const isExpected = (online.isOffline || isAmongSleepers(online)) && !online.refusing?.length
+  const isExpected = (online.isOffline || (online.isAlone && online.areOnlySleepersAway)) && !online.refusing?.length
   return [
     ...(isExpected ? network.map(({ check, message }) => well(check, message)) : network),
     clockCheck(online),
@@ -105,11 +105,6 @@ function checksOf(facts: Facts): CheckResult[] {
     announcingCheck(online),
     workersCheck(online),
   ]
-}
-
-function isAmongSleepers({ isAlone, sleepers = [], members, self }: OnlineFacts): boolean {
-  const others = members.filter(({ peer, state }) => peer !== self && state !== 'left')
-  return isAlone === true && others.every(({ peer }) => sleepers.includes(peer))
 }
 
 function notRunning({ home }: Facts): CheckResult {
@@ -190,16 +185,17 @@ export function clockCheck({ clocksAheadMs }: Pick<OnlineFacts, 'clocksAheadMs'>
   )
 }
 
-export function membersCheck({ members, self, membership }: OnlineFacts): CheckResult {
+export function membersCheck({ members, self, membership, isOffline, areOnlySleepersAway }: OnlineFacts): CheckResult {
   const others = members.filter(({ peer, state }) => peer !== self && state !== 'left')
   const dead = others.filter(({ liveness, trouble }) => liveness === 'dead' && !trouble)
   if (dead.length === 0) return well('members', membership)
   // Laptops sleep. Whether that endangers anything is what the copies tell.
   const names = dead.slice(0, 3).map(({ peer, zone }) => `${peer} (zone ${zone})`)
   const more = dead.length > 3 ? ` and ${dead.length - 3} more` : ''
+  const hint = isOffline || areOnlySleepersAway ? '' : "; 'potluck forget PEER' is for one that is lost for good"
   return well(
     'members',
-    `${dead.length} of ${others.length} other machines ${dead.length === 1 ? 'is' : 'are'} away: ${names.join(', ')}${more}; 'potluck forget PEER' is for one that is lost for good`,
+    `${dead.length} of ${others.length} other machines ${dead.length === 1 ? 'is' : 'are'} away: ${names.join(', ')}${more}${hint}`,
   )
 }
 

@@ -30,6 +30,8 @@ export interface SafetyFacts {
   isOffline?: boolean
   /** Machines whose presence is `sometimes`, unless they have been gone for too long. */
   sleepers?: readonly PeerId[]
+  /** Some machines are away, and all of those are sleepers. */
+  areOnlySleepersAway?: boolean
   /** Machines that can keep copies, this one included. */
   machines: number
 }
@@ -157,15 +159,30 @@ function withAbsences(check: CheckResult, facts: SafetyFacts, losses: NonNullabl
   const [first] = losses
   const canBeCopied = machines > 1 && !folders.some(({ hasOnlyStorage }) => hasOnlyStorage)
   if (isOffline && (first || (canBeCopied && (!check.ok || waiting?.isPartial)))) return unknown(offlineText)
-  if (first && check.ok) {
+  const isWaiting = !check.ok && canBeCopied && awaitsSleepers(facts)
+  if (first && !check.ok && !isWaiting) return check
+  if (first) {
     const files = first.files === 1 ? '1 file' : `${first.files} files`
     return unknown(`${files} in ${first.name} can be read when ${first.away.join(' or ')} is awake again`)
+  }
+  if (isWaiting) {
+    const names = folders.flatMap(({ name, is }) => (is === 'alone' || is === 'awaited' ? [name] : []))
+    const what = names.length > 0 ? `what is new in ${names.slice(0, 3).join(', ')}` : 'some content'
+    return { ...well('copies', `${what} is on one machine alone until another one wakes`), copying: true }
   }
   const isCopying = waiting?.isCopying || folders.some(({ is, why }) => is === 'copying' && !why)
   return isAlone && check.ok && isCopying ? { ...check, copying: true, message: waitingAloneText } : check
 }
 
-const offlineText = 'no other machine is connected; changes are kept here, and are copied when one is back'
+/** True if copies are missing only because machines sleep. After a day that becomes a problem (problems/content.ts). */
+function awaitsSleepers({ areOnlySleepersAway, folders, waiting }: SafetyFacts): boolean {
+  const { pins = 0, reasons = [] } = waiting ?? {}
+  const harmless = reasons.filter(({ cause, copies = 0 }) => cause === 'away' || (cause === 'members' && copies > 1))
+  const isExplained = harmless.reduce((sum, reason) => sum + reason.pins, 0) >= pins
+  return areOnlySleepersAway === true && isExplained && !folders.some(({ is }) => is === 'blocked')
+}
+
+const offlineText = 'no other machine is connected, so changes are copied later'
 const waitingAloneText = 'what is new is on this machine alone until another one is back'
 
 function safetyOfShared(facts: SafetyFacts): CheckResult {

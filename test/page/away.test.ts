@@ -26,6 +26,10 @@ test('a machine that is lost is said, with what to do', { skip: noBrowser }, asy
   assert.deepEqual(await findingsOf(page), [])
   await page.getByRole('link', { name: 'Folders', exact: true }).click()
   await page.getByText('1 proven copy, 1 more offline').waitFor()
+  await viewer.peer.config('alerts.after', '1s')
+  await page.getByRole('link', { name: 'Home' }).click()
+  await page.getByRole('heading', { name: /^attic has been gone.*presence is not set/ }).waitFor()
+  assert.deepEqual(await findingsOf(page), [])
   assert.deepEqual(errors, [])
 })
 

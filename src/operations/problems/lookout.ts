@@ -140,11 +140,12 @@ export class Lookout {
     const last = this.#last
     this.#last = look
     const passedMs = last ? monotonicMs - last.monotonicMs : 0
-    const isLate = monotonicMs - dueMs > Math.max(2_000, Math.min(times.sleptMs, settings['alerts.after'] / 2))
+    const patienceMs = Math.max(2_000, Math.min(times.sleptMs, settings['alerts.after'] / 2))
+    const isLate = settings.presence !== 'always' && monotonicMs - dueMs > patienceMs
     const hasJumped = last !== undefined && nowMs - last.nowMs - passedMs >= times.sleptMs
     this.#hasSlept ||= last !== undefined && (isLate || hasJumped)
     if (!last || isLate || hasJumped) this.#awakeAtMs = monotonicMs
-    return isLate && settings.presence !== 'always' ? 0 : passedMs
+    return isLate ? 0 : passedMs
   }
 
   /** A member that was here at the last look may have been left behind with the old network. */

@@ -123,10 +123,12 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const others = this.#others()
     const isAsleep = ({ peer, presence }: Member): boolean =>
       presence === 'sometimes' && this.#lookout.absenceOf(peer).watchedMs < mayBeGoneMs(peer)
+    const away = others.filter(({ liveness }) => liveness === 'dead')
     const facts = {
       ...found,
       isOffline: this.#lookout.isOffline,
-      isAlone: others.length > 0 && others.every(({ liveness }) => liveness === 'dead'),
+      isAlone: away.length > 0 && away.length === others.length,
+      areOnlySleepersAway: away.length > 0 && away.every(isAsleep),
       sleepers: others.filter(isAsleep).map(({ peer }) => peer),
     }
     const confirmed = (): string => this.#lacks.map((lack) => lack.isConfirmed && lack.problem.id).join()

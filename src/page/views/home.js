@@ -114,7 +114,7 @@ function Machines({ members, chosen }) {
               >
                 <i class=${`dot zone-${zones.indexOf(member.zone) % 6}`}></i>
                 <span class="name">${nameOf(member)}${member.self && html` <small>(this one)</small>`}</span>
-                <span class="quiet">${isAway(member) ? seenText(member, now) || 'away' : spaceText(member)}</span>
+                <span class="quiet">${isAway(member) ? ['away', seenText(member, now)].filter(Boolean).join(', ') : spaceText(member)}</span>
               </li>`,
           )}
         </ul>

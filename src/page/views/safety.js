@@ -36,6 +36,8 @@ export function Safety(props) {
   const verdict = isNew
     ? 'Welcome. Nothing is kept here yet'
     : named(status.safety?.message ?? 'this machine keeps nothing for others')
+  const isSafe = status.safety?.ok && !status.safety.copying
+  const counting = isSafe && members.some(isAway) ? ' if those that are away come back' : ''
   const headline = first ? named(first.message) : verdict
   const isAboutMachines = first ? ['absent', 'membership', 'copies', 'lost'].includes(first.kind) : mood === 'ill'
   // A machine keeps the spelling of its name.
@@ -47,7 +49,7 @@ export function Safety(props) {
         <h1>${withCommands(isName ? headline : capital(headline))}</h1>
         ${first && html`<p><${Message} text=${first.mend} /></p>`}
         ${more.map(({ id, message, mend }) => html`<p key=${id} class="problem"><strong><${Message} text=${named(message)} /></strong> <${Message} text=${mend} /></p>`)}
-        ${!isNew && verdict !== headline && html`<p class="quiet"><${Message} text=${verdict} /></p>`}
+        ${!isNew && verdict !== headline && html`<p class="quiet"><${Message} text=${verdict + counting} /></p>`}
         ${!isNew && html`<p class="quiet">${machinesText(members, folders, now)}</p>`}
         ${folders.length === 0 && heldBytes > 0 && html`<p class="quiet">This machine keeps ${sizeText(heldBytes)} of copies for the cluster.</p>`}
         ${
