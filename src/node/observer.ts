@@ -38,6 +38,9 @@ export interface AlertPorts {
   post(url: string, alert: Alert, options: Abortable & { format: 'json' | 'ntfy' }): Promise<void>
   heartbeat(url: string, options: Abortable): Promise<void>
   notify(alert: Alert, options: Abortable): Promise<Delivered>
-  /** The addresses of this machine with their prefix lengths, such as 192.168.1.7/24, except loopback and link-local ones. */
+  /**
+   * The addresses of this machine except loopback and link-local ones, each with its prefix length and, where that is known, the
+   * hardware address of its router: 192.168.1.7/24/02:00:5e:10:00:01.
+   */
   networks(): string[]
 }

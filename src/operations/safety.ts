@@ -26,7 +26,7 @@ export interface SafetyFacts {
   hasLostCatalog?: boolean
   /** The cluster has other machines, and none of them is here. */
   isAlone?: boolean
-  /** That is no surprise: this machine sleeps at times, or has left its usual network. */
+  /** The others are out of reach, and that is no surprise: this machine sleeps at times, or has left its usual network. */
   isOffline?: boolean
   /** Machines whose presence is `sometimes`, unless they have been gone for too long. */
   sleepers?: readonly PeerId[]
@@ -158,7 +158,8 @@ function withAbsences(check: CheckResult, facts: SafetyFacts, losses: NonNullabl
   const unknown = (message: string): CheckResult => ({ ...well('copies', message), copying: true, unknown: true })
   const [first] = losses
   const canBeCopied = machines > 1 && !folders.some(({ hasOnlyStorage }) => hasOnlyStorage)
-  if (isOffline && (first || (canBeCopied && (!check.ok || waiting?.isPartial)))) return unknown(offlineText)
+  if (isOffline && (first || (canBeCopied && (!check.ok || waiting?.isPartial))))
+    return unknown(isAlone ? offlineText : travelText)
   const isWaiting = !check.ok && canBeCopied && awaitsSleepers(facts)
   if (first && !check.ok && !isWaiting) return check
   if (first) {
@@ -183,6 +184,7 @@ function awaitsSleepers({ areOnlySleepersAway, folders, waiting }: SafetyFacts):
 }
 
 const offlineText = 'no other machine is connected, so changes are copied later'
+const travelText = 'the machines that stay on are out of reach, so some copies are made later'
 const waitingAloneText = 'what is new is on this machine alone until another one is back'
 
 function safetyOfShared(facts: SafetyFacts): CheckResult {

@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { mergeConfig } from '../../src/home/config.ts'
 import { nextStep } from '../../src/operations/alerts/incidents.ts'
+import { routersIn } from '../../src/operations/alerts/networks.ts'
 import { mergeAbsence } from '../../src/operations/problems/absence.ts'
 import { lacksAfter, lacksWith } from '../../src/operations/problems/content.ts'
 import { problemsOf } from '../../src/operations/problems/list.ts'
@@ -82,7 +83,7 @@ test('a disk that fills steadily is reported in time, and one large import is no
 })
 
 test('a laptop counts only in the network where it last reached the NAS', () => {
-  const [docker, home] = ['172.17.0.1/16', '192.168.7.20/24']
+  const [docker, home] = ['172.17.0.1/16', '192.168.7.20/24/02:00:00:00:00:01']
   const watchedIn = (networks, lateMs = 0) => {
     const lookout = new Lookout({ absences: [], isolatedMs: 0, networks: [] })
     const addresses = ['/ip4/172.17.0.1/tcp/1', '/ip4/192.168.7.2/tcp/1']
@@ -101,7 +102,15 @@ test('a laptop counts only in the network where it last reached the NAS', () => 
   assert.equal(watchedIn(['192.168.7.99/24']), 2)
   assert.equal(watchedIn([home], minuteMs), 0)
   assert.equal(watchedIn([docker]), 0)
+  assert.equal(watchedIn(['192.168.7.20/24/02:00:00:00:00:02']), 0)
   assert.equal(watchedIn([docker, '10.1.2.3/16', '10.8.0.3/24']), 0)
+})
+
+test('the router of an interface is found in the tables of Linux', () => {
+  const routes = 'Iface\tDestination\tGateway\nwlan0\t00000000\t0107A8C0\nwlan0\t0007A8C0\t00000000\n'
+  const neighbor = (flags) => `192.168.7.2 0x1 0x2 02:02 * wlan0\n192.168.7.1      0x1 ${flags} 02:01 * wlan0\n`
+  assert.deepEqual([...routersIn(routes, neighbor('0x2'))], [['wlan0', '02:01']])
+  assert.equal(routersIn(routes, neighbor('0x0')).size, 0)
 })
 
 test('what others tell never adds time that nobody watched', () => {

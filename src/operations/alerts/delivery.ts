@@ -1,11 +1,11 @@
 // Delivers alerts over HTTP and to the desktop. Names that users chose travel only as a body, an encoded header, an argument of
 // a program or a variable of its environment, and are never parsed as code.
 import { execFile } from 'node:child_process'
-import { networkInterfaces } from 'node:os'
 import { codeOf } from '../../base/errors.ts'
 import { platform, windowsProgram } from '../../base/platform.ts'
 import { version } from '../../home/version.ts'
 import type { Alert, AlertPorts, Delivered } from '../../node/observer.ts'
+import { networks } from './networks.ts'
 
 interface Request {
   method: 'GET' | 'POST'
@@ -107,14 +107,4 @@ function notify(alert: Alert, signal: AbortSignal | undefined): Promise<Delivere
       else reject(new Error(`${program} failed (${error.code ?? error.signal})`))
     })
   })
-}
-
-function networks(): string[] {
-  try {
-    const all = Object.values(networkInterfaces()).flatMap((some) => some ?? [])
-    return all.flatMap(({ cidr, internal }) => (cidr && !internal && !/^(169\.254\.|fe80:)/.test(cidr) ? cidr : []))
-  } catch {
-    // Some sandboxes refuse to list them.
-    return []
-  }
 }

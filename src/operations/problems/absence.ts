@@ -52,7 +52,8 @@ function contains(cidr: string, address: string): boolean {
   return list.check(address, family)
 }
 
-const addressOf = (cidr: string): string => cidr.split('/')[0]!
+const addressOf = (network: string): string => network.split('/')[0]!
+const routerOf = (network: string): string | undefined => network.split('/')[2]
 
 /** Those of this machine's networks that have one of the multiaddrs. An address that both machines have is that of a bridge or VPN. */
 export function sharedNetworks(networks: readonly string[], multiaddrs: readonly string[]): string[] {
@@ -63,11 +64,18 @@ export function sharedNetworks(networks: readonly string[], multiaddrs: readonly
 
 /** IPv6 prefixes often change by themselves. */
 export function lasting(networks: readonly string[]): string[] {
-  const v4 = networks.filter((cidr) => !cidr.includes(':'))
+  const v4 = networks.filter((cidr) => !isIPv6(addressOf(cidr)))
   return v4.length > 0 ? v4 : [...networks]
 }
 
 /** True if this machine is in all the networks from which it last reached the others. */
 export function isInNetworks(usual: readonly string[], networks: readonly string[]): boolean {
-  return usual.every((cidr) => networks.some((own) => contains(cidr, addressOf(own))))
+  const isSame = (a: string, b: string): boolean =>
+    contains(a, addressOf(b)) && (routerOf(a) ?? routerOf(b)) === (routerOf(b) ?? routerOf(a))
+  return usual.every((network) => networks.some((own) => isSame(network, own)))
+}
+
+/** The system forgets the hardware address of a router now and then. */
+export function withRouters(networks: readonly string[], before: readonly string[]): string[] {
+  return networks.map((one) => (routerOf(one) ? one : (before.find((old) => contains(old, addressOf(one))) ?? one)))
 }

@@ -2,6 +2,7 @@
 import type { Abortable } from '../../base/abort.ts'
 import type { Trouble } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
+import { may } from '../../core/rights.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { Config } from '../../home/config.ts'
 import { missingAdmission } from '../../node/access/give-role.ts'
@@ -38,6 +39,7 @@ export async function localEvidence(deps: EvidenceDeps, options: Abortable): Pro
   return {
     settings,
     self: online?.components.members.self,
+    mayForget: online && may(online.components.ledger, online.components.members.self, 'forgetMachine'),
     exclusion: online && exclusionOf(online),
     folders: await Promise.all(open.map((folder) => folderEvidence(folder, outdatedFor(folder), options))),
     disks: [

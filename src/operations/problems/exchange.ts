@@ -5,6 +5,7 @@ import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import type { PeerId } from '../../core/peer.ts'
+import { times } from '../../core/times.ts'
 import type { Online } from '../../node/online.ts'
 import { type Report, reports } from './formats.ts'
 import { problemLimits } from './limits.ts'
@@ -23,6 +24,8 @@ export class ReportExchange implements Worker {
   #version = 0
   /** For each connected member: the version that it has, or when to try again. */
   readonly #told = new Map<PeerId, { version?: number; failures: number; dueMs: number }>()
+  /** Gossip may say that a member is back before it has proven itself here, which no event announces. */
+  #recheckMs = 0
   #wake = (): void => {}
 
   constructor(deps: ExchangeDeps) {
@@ -43,9 +46,10 @@ export class ReportExchange implements Worker {
   }
 
   membersChanged(): void {
-    const partners = this.#partners()
-    for (const peer of this.#told.keys()) if (!partners.includes(peer)) this.#told.delete(peer)
-    if (partners.some((peer) => !this.#told.has(peer))) this.#wake()
+    const partners = new Set(this.#partners())
+    for (const peer of this.#told.keys()) if (!partners.has(peer)) this.#told.delete(peer)
+    this.#recheckMs = this.#deps.clock.monotonicMs() + times.proofMs
+    this.#wake()
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -56,7 +60,8 @@ export class ReportExchange implements Worker {
     }
     const due = this.#partners().filter((peer) => dueMs(peer) <= clock.monotonicMs())
     await Promise.all(due.map((peer) => this.#exchange(peer, signal)))
-    const delayMs = Math.min(...this.#partners().map(dueMs)) - clock.monotonicMs()
+    const recheckMs = this.#recheckMs > clock.monotonicMs() ? [this.#recheckMs] : []
+    const delayMs = Math.min(...recheckMs, ...this.#partners().map(dueMs)) - clock.monotonicMs()
     return { next: 'later', delayMs: Math.min(delayMs, problemLimits.askAgain.mostMs) }
   }
 

@@ -52,7 +52,7 @@ const state = row('monitor', {
     row('absence', { peer: peerId, seenAtMs: maybe(milliseconds), watchedMs: milliseconds }),
   ),
   isolatedMs: milliseconds,
-  networks: list('networks', text('network', 60), Number.POSITIVE_INFINITY),
+  networks: list('networks', text('network', 200), Number.POSITIVE_INFINITY),
   lacks: list('lacks', lack, problemLimits.problemsMax),
   rot: row('rot', { blocks: milliseconds, quietMs: milliseconds }),
   reported: ofMembers('reports', row('report', { peer: peerId, problems })),

@@ -18,6 +18,7 @@ export interface Evidence {
   self: PeerId | undefined
   /** Why the others do not count on this machine. */
   exclusion?: Trouble | undefined
+  mayForget?: boolean | undefined
   /** The other members. */
   machines: readonly MachineEvidence[]
   /** For how long this machine has run without any other, on a network where it does not expect one. */
@@ -92,11 +93,11 @@ function exclusions({ exclusion, machines }: Evidence): Problem[] {
   return Array.from(Map.groupBy(all, ({ what }) => what).values(), ([first]) => first!)
 }
 
-function absences({ machines, settings, exclusion }: Evidence): Problem[] {
+function absences({ machines, settings, exclusion, mayForget = true }: Evidence): Problem[] {
   const gone = machines.filter((one) => !one.trouble && one.watchedMs >= allowedMs(one.presence, settings))
   return (exclusion ? [] : gone).map(({ peer, name, presence, watchedMs, seenAgoMs }) => {
     const span = spanText(seenAgoMs ?? watchedMs)
-    const forget = `if it is lost for good, run 'potluck forget ${shellWord(name)}'`
+    const forget = `if it is lost for good, run 'potluck forget ${shellWord(name)}'${mayForget ? '' : ' on an admin'}`
     const texts = {
       always: {
         what: `${name} should stay on, and has been gone for ${span}`,
@@ -157,7 +158,7 @@ function ofFolder(folder: FolderEvidence, peer: PeerId | undefined): Problem[] {
   const problems: Problem[] = []
   const add = (kind: Problem['kind'], text: ReturnType<typeof inFolder>, suffix = ''): void =>
     void problems.push({ id: `${kind}/${folder.id}${suffix}`, kind, peer, ...text })
-  const mend = 'it goes on by itself once that is mended'
+  const mend = 'it resumes by itself once that is fixed'
   const stop = pause === undefined ? `in the folder ${name} ${failure}` : `the folder ${name} has paused: ${pause}`
   if (pause !== undefined || (failure !== undefined && !shortage))
     add(

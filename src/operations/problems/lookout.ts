@@ -11,6 +11,7 @@ import {
   mergeAbsence,
   sharedNetworks,
   type ToldAbsence,
+  withRouters,
 } from './absence.ts'
 import { problemLimits, soon } from './limits.ts'
 
@@ -36,7 +37,7 @@ type Sight = 'here' | 'gone' | 'unknown'
 
 export class Lookout {
   isolatedMs: number
-  /** No other member is here, and that is no surprise: this machine sleeps at times, or is not in its usual network. */
+  /** The others are out of reach, and that is no surprise: this machine sleeps at times, or is not in its usual network. */
   isOffline = false
   #absences: Map<PeerId, Absence>
   #networks: readonly string[]
@@ -79,7 +80,9 @@ export class Lookout {
     const awakeMs = monotonicMs - this.#awakeAtMs
     const isSettled = awakeMs >= soon(problemLimits.settleMs, settings)
     const isTrusted = awakeMs >= problemLimits.assumedAliveMs
-    const here = others.filter(({ liveness, isProven }) => liveness === 'alive' && (isProven || isTrusted))
+    const isHere = ({ liveness, isProven }: Look['others'][number]): boolean =>
+      liveness === 'alive' && (isProven || isTrusted)
+    const here = others.filter(isHere)
     this.#noteNetworks(look, here)
     const isWitness =
       settings.presence === 'always' ||
@@ -89,7 +92,7 @@ export class Lookout {
     for (const member of others) {
       const { peer, liveness } = member
       const [before, was] = [this.absenceOf(peer), this.#sights.get(peer)]
-      const sight = here.includes(member) ? 'here' : liveness === 'dead' && isWitness && isSettled ? 'gone' : 'unknown'
+      const sight = isHere(member) ? 'here' : liveness === 'dead' && isWitness && isSettled ? 'gone' : 'unknown'
       const countedMs = was === 'gone' && sight === 'gone' ? passedMs : 0
       const watchedMs = sight === 'here' ? 0 : before.watchedMs + countedMs
       // After a sleep, a connection that has died still looks open for a while.
@@ -102,7 +105,8 @@ export class Lookout {
     const isIsolated = isAlone && !isWitness
     if (here.length > 0 || others.length === 0) this.isolatedMs = 0
     else if (isIsolated && this.#wasIsolated) this.isolatedMs += passedMs
-    this.isOffline = isIsolated || (isAlone && settings.presence === 'sometimes')
+    const lacksFixed = others.some(({ liveness, presence }) => liveness === 'dead' && presence !== 'sometimes')
+    this.isOffline = isIsolated || (isAlone && settings.presence === 'sometimes') || (!isWitness && lacksFixed)
     this.#wasIsolated = isIsolated
     this.#absences = absences
     this.#sights = sights
@@ -153,7 +157,9 @@ export class Lookout {
     const hasFixed = others.some(({ presence }) => presence !== 'sometimes')
     const anchors = here.filter(({ presence, isProven }) => isProven && (!hasFixed || presence !== 'sometimes'))
     const shared = sharedNetworks(networks, anchors[0]?.addresses ?? [])
-    if (shared.length > 0) this.#networks = shared
-    else if (anchors.some(({ peer }) => this.#sights.get(peer) !== 'here')) this.#networks = lasting(networks)
+    const hasMet = anchors.some(({ peer }) => this.#sights.get(peer) !== 'here')
+    if (hasMet) this.#networks = shared.length > 0 ? shared : lasting(networks)
+    else if (shared.length > 0 && isInNetworks(this.#networks, networks))
+      this.#networks = withRouters(shared, this.#networks)
   }
 }

@@ -188,7 +188,10 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     this.#cancelLook?.()
     this.#wake = () => {}
     if (this.#started) this.#observe()
-    if (this.#started || this.#signature !== this.#saved.signature) await this.#save()
+    const isChanged = this.#started !== undefined || this.#signature !== this.#saved.signature
+    // Folders and the store close later, and must start no timer.
+    this.#started = undefined
+    if (isChanged) await this.#save()
   }
 
   #lookSoon(): void {
