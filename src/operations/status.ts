@@ -92,16 +92,17 @@ async function statusOf(
 /** What `doctor` says. */
 export async function* checkup(own: OwnFacts, options: Abortable): AsyncGenerator<CheckResult> {
   const { home, store, clock, config, online, monitor } = own
+  const facts = online && (await factsOf(online, monitor, options))
   yield* diagnose({
     home: home.path,
     disk: await home.space(),
     added: await store.disks.space(),
     storeBytes: store.stats().inlineBytes + store.stats().fileBytes,
     capacity: config.capacity,
-    online: online && (await factsOf(online, monitor, options)),
+    online: facts,
     problems: await monitor.list(options),
   })
-  yield* monitor.alerts.checks()
+  if (!facts?.isOffline) yield* monitor.alerts.checks()
   const certificate = await certificateCheck(config, clock.nowMs())
   if (certificate) yield certificate
   const members = online?.components.members

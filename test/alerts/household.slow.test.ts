@@ -1,6 +1,6 @@
 // Whole peers in virtual time: who reports what, and when, while machines sleep, travel, crash and have wrong clocks.
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { mock, test } from 'node:test'
 import { assemble } from '../../src/node/assemble.ts'
 import { Cluster } from '../../src/sim/cluster.ts'
 import { UserDisk } from '../../src/sim/folders/user-disk.ts'
@@ -17,10 +17,11 @@ async function householdOf(presences, settings = {}) {
     const machine = machines.find(({ name }) => name === ports.name)
     machine.disk ??= new UserDisk(ports, new Map(), { isPlain: true })
     machine.disk.attach(ports)
-    const { peer } = await startLocalPeer(ports, {
+    const { peer, online } = await startLocalPeer(ports, {
       settings: { presence: machine.presence, 'alerts.after': 2 * minuteMs, ...settings },
       ...{ assemble, disks: [machine.disk], onAlert: (alert) => machine.alerts.push(alert) },
     })
+    machine.online = online
     return peer
   }
   const log = { debug() {}, info() {}, warn() {}, error() {} }
@@ -120,6 +121,55 @@ test('a laptop without a network is calm, and so is the NAS, until the laptop ha
   await house.skip(2 * dayMs)
   assert.match(nas.alerts.find(({ kind }) => kind === 'absent').message, /gone for 15 days.*repair.sleep/)
   assert.deepEqual(laptop.events(), [])
+})
+
+test('a laptop is calm from the moment that it wakes or starts without a network', async () => {
+  using house = await householdOf(['always', 'sometimes'])
+  const [nas, laptop] = house
+  await share(nas)
+  await laptop.ask(({ folders }) => folders.open(poolFolder.name, poolFolder.root, { only: ['elsewhere'] }))
+  await put(nas, 'film')
+  await house.run(minuteMs)
+  laptop.sleep()
+  await house.run(10 * minuteMs)
+  laptop.plug(false)
+  for (const begin of [laptop.wake, () => laptop.stop().then(laptop.start)]) {
+    await begin()
+    for (let look = 0; look < 15; look++) {
+      const { safety, problems } = await laptop.status()
+      assert.deepEqual([safety.ok, problems], [true, []], `${look}: ${safety.message}`)
+      await house.run(5 * secondMs)
+    }
+  }
+})
+
+test('a folder whose map cannot be read hides no other problem', async () => {
+  using house = await householdOf(['always', 'always'], { 'alerts.after': 10 * secondMs })
+  const [nas, server] = house
+  await share(nas)
+  nas.online.folders.get(poolFolder.name).kept.reports.current = () => Promise.reject(new Error('damaged'))
+  server.crash()
+  await house.run(minuteMs)
+  assert.ok(nas.events().includes('begin absent'))
+})
+
+test('an idle household looks for problems rarely', async () => {
+  using house = await householdOf(['always', 'sometimes'], { 'alerts.after': hourMs })
+  const [nas] = house
+  await share(nas)
+  await house.run(2 * minuteMs)
+  const { reports } = nas.online.folders.get(poolFolder.name).kept
+  const calls = [
+    [reports, 'current'],
+    [nas.online.components.pins, 'waiting'],
+    [nas.online.problemCalls, 'call'],
+  ]
+  const spies = calls.map(([owner, name]) => mock.method(owner, name).mock)
+  await house.run(16 * minuteMs)
+  assert.deepEqual(
+    spies.map((spy) => spy.callCount()),
+    [1, 0, 0],
+  )
 })
 
 test('a machine that wakes learns from another how long the NAS has been gone', async () => {

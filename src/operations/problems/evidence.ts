@@ -1,5 +1,6 @@
 // Gathers what this machine knows about its own membership, folders and disks. It reads memory and the free space of the disks.
-import type { Abortable } from '../../base/abort.ts'
+import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
 import type { Trouble } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { may } from '../../core/rights.ts'
@@ -13,6 +14,7 @@ import { massChangeText } from '../folders/mass-change-text.ts'
 import { massChangesOf } from '../folders/snapshots.ts'
 import { spaceOf } from '../folders/space.ts'
 import type { Sample } from '../overview/space-log.ts'
+import { problemLimits } from './limits.ts'
 import type { Evidence, FolderEvidence } from './list.ts'
 import { fullInMs } from './trend.ts'
 
@@ -41,7 +43,9 @@ export async function localEvidence(deps: EvidenceDeps, options: Abortable): Pro
     self: online?.components.members.self,
     mayForget: online && may(online.components.ledger, online.components.members.self, 'forgetMachine'),
     exclusion: online && exclusionOf(online),
-    folders: await Promise.all(open.map((folder) => folderEvidence(folder, outdatedFor(folder), options))),
+    folders: await Promise.all(
+      open.map((folder) => folderEvidence(folder, outdatedFor(folder), { ...options, clock })),
+    ),
     disks: [
       ...(space ? [{ path: home.path, ...space, fullInMs: added ? undefined : trend }] : []),
       ...(added?.totalBytes ? [{ path: undefined, ...added, fullInMs: trend }] : []),
@@ -72,18 +76,40 @@ function outdatedMembers({ components }: Online): (folder: OpenFolder) => PeerId
   return (folder) => [...(formOf(folder) >= 2 ? withoutGroups : []), ...(formOf(folder) === 3 ? withoutForm3 : [])]
 }
 
-async function folderEvidence(folder: OpenFolder, outdated: PeerId[], options: Abortable): Promise<FolderEvidence> {
+type Measured = Pick<FolderEvidence, 'massChanges' | 'shortage'>
+
+const measured = new WeakMap<OpenFolder, Measured>()
+
+/** This reads the folder's map, which may be damaged or on another machine. The last result then stands, so that other problems are still reported. */
+async function measure(folder: OpenFolder, { clock, signal }: Abortable & { clock: Clock }): Promise<Measured> {
+  const read = async (signal: AbortSignal): Promise<void> => {
+    const { shortage } = await spaceOf(folder, { signal })
+    const changes = await massChangesOf(folder, { signal })
+    measured.set(folder, {
+      massChanges: changes.map((one) => ({ snapshot: one.snapshot, ...massChangeText(folder.options.name, one) })),
+      shortage: shortage && { what: shortage.why, mend: shortage.mend },
+    })
+  }
+  const reading = (signal: AbortSignal): Promise<void> => abortable(read(signal), signal)
+  await withDeadline(clock, problemLimits.measureMs, 'measuring', reading, { signal }).catch(() =>
+    signal?.throwIfAborted(),
+  )
+  return measured.get(folder) ?? { massChanges: [] }
+}
+
+async function folderEvidence(
+  folder: OpenFolder,
+  outdated: PeerId[],
+  options: Abortable & { clock: Clock },
+): Promise<FolderEvidence> {
   const { id, name, isPaused } = folder.options
   const { state, why, failure, held } = folder.disk.status()
-  const { shortage } = await spaceOf(folder, options)
-  const changes = await massChangesOf(folder, options)
   const [what = '', ...advice] = upgradeText(`opening the folder ${name}`, outdated).split('; ')
   return {
     ...{ id, name, failure, isPrivate: folder.isPrivate },
     pause: state === 'paused' && !isPaused && folder.access !== 'none' ? why : undefined,
     suspects: held?.reasons.find(({ reason }) => reason === 'suspect')?.files ?? 0,
-    massChanges: changes.map((one) => ({ snapshot: one.snapshot, ...massChangeText(name, one) })),
-    shortage: shortage && { what: shortage.why, mend: shortage.mend },
+    ...(await measure(folder, options)),
     outdated: outdated.length > 0 ? { what, mend: advice.join('; ') } : undefined,
   }
 }

@@ -10,6 +10,10 @@ export const problemLimits = {
   watchMs: minuteMs,
   /** A busy folder causes at most one look in this time. */
   folderLookMs: 3_000,
+  /** The same as a multiple of the time that the last look took. */
+  folderLookFactor: 20,
+  /** A look waits this long for one folder's mass changes and history. */
+  measureMs: 60_000,
   /** After a start or sleep, connections get this long to come back before anybody counts as gone. */
   settleMs: 30_000,
   /** Until then a member may be taken for alive without having answered. */

@@ -35,6 +35,10 @@ export interface LookoutState {
 /** `gone`: it is dead, and this machine is in a position to know. */
 type Sight = 'here' | 'gone' | 'unknown'
 
+function settleMsFor({ presence }: Pick<Member, 'presence'>, settings: AbsenceSettings): number {
+  return Math.min(soon(problemLimits.settleMs, settings), Math.max(1_000, allowedMs(presence, settings)))
+}
+
 export class Lookout {
   isolatedMs: number
   /** The others are out of reach, and that is no surprise: this machine sleeps at times, or is not in its usual network. */
@@ -78,20 +82,18 @@ export class Lookout {
     const { monotonicMs, nowMs, settings, others } = look
     const passedMs = this.#advance(look)
     const awakeMs = monotonicMs - this.#awakeAtMs
-    const isSettled = awakeMs >= soon(problemLimits.settleMs, settings)
     const isTrusted = awakeMs >= problemLimits.assumedAliveMs
     const isHere = ({ liveness, isProven }: Look['others'][number]): boolean =>
       liveness === 'alive' && (isProven || isTrusted)
     const here = others.filter(isHere)
     this.#noteNetworks(look, here)
-    const isWitness =
-      settings.presence === 'always' ||
-      here.some(({ presence }) => presence !== 'sometimes') ||
-      isInNetworks(this.#networks, look.networks)
+    const isHome = settings.presence === 'always' || isInNetworks(this.#networks, look.networks)
+    const isWitness = isHome || here.some(({ presence }) => presence !== 'sometimes')
     const [absences, sights] = [new Map<PeerId, Absence>(), new Map<PeerId, Sight>()]
     for (const member of others) {
       const { peer, liveness } = member
       const [before, was] = [this.absenceOf(peer), this.#sights.get(peer)]
+      const isSettled = awakeMs >= settleMsFor(member, settings)
       const sight = isHere(member) ? 'here' : liveness === 'dead' && isWitness && isSettled ? 'gone' : 'unknown'
       const countedMs = was === 'gone' && sight === 'gone' ? passedMs : 0
       const watchedMs = sight === 'here' ? 0 : before.watchedMs + countedMs
@@ -101,12 +103,14 @@ export class Lookout {
       absences.set(peer, { seenAtMs, watchedMs })
       sights.set(peer, sight)
     }
-    const isAlone = others.length > 0 && others.every(({ liveness }) => liveness !== 'alive')
+    const isAlone = others.length > 0 && here.length === 0
     const isIsolated = isAlone && !isWitness
     if (here.length > 0 || others.length === 0) this.isolatedMs = 0
     else if (isIsolated && this.#wasIsolated) this.isolatedMs += passedMs
     const lacksFixed = others.some(({ liveness, presence }) => liveness === 'dead' && presence !== 'sometimes')
-    this.isOffline = isIsolated || (isAlone && settings.presence === 'sometimes') || (!isWitness && lacksFixed)
+    const hasMoved = !isHome && !isTrusted && this.#hasSlept
+    this.isOffline =
+      isIsolated || hasMoved || (isAlone && settings.presence === 'sometimes') || (!isWitness && lacksFixed)
     this.#wasIsolated = isIsolated
     this.#absences = absences
     this.#sights = sights
@@ -123,7 +127,8 @@ export class Lookout {
     if (!this.#last) return Number.POSITIVE_INFINITY
     const { monotonicMs, settings, others } = this.#last
     const awakeMs = monotonicMs - this.#awakeAtMs
-    const marks = others.length > 0 ? [soon(problemLimits.settleMs, settings), problemLimits.assumedAliveMs] : []
+    const marks =
+      others.length > 0 ? [...others.map((one) => settleMsFor(one, settings)), problemLimits.assumedAliveMs] : []
     return Math.min(
       ...marks.map((markMs) => markMs - awakeMs).filter((ms) => ms > 0),
       ...this.#counting().map(({ leftMs }) => leftMs),

@@ -47,6 +47,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   #started: { online: Online | undefined; atMs: number } | undefined
   #steppedMs = Number.NEGATIVE_INFINITY
   #dueMs = Number.POSITIVE_INFINITY
+  #restMs = 0
   #saved: { signature: string; atMs: number }
   #cancelLook: (() => void) | undefined
   #wake = (): void => {}
@@ -166,8 +167,10 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
       this.#started = { online, atMs: clock.monotonicMs() }
       this.#copies.checkSoon()
     }
+    const beganMs = clock.monotonicMs()
     const problems = await this.list({ signal })
     this.#steppedMs = clock.monotonicMs()
+    this.#restMs = Math.max(problemLimits.folderLookMs, (this.#steppedMs - beganMs) * problemLimits.folderLookFactor)
     const startLeftMs = this.#started.atMs + problemLimits.startMs - this.#steppedMs
     const isComplete = online !== undefined && startLeftMs <= 0
     this.#share(problems, isComplete)
@@ -196,7 +199,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
 
   #lookSoon(): void {
     const { clock } = this.#deps
-    const delayMs = this.#steppedMs + problemLimits.folderLookMs - clock.monotonicMs()
+    const delayMs = this.#steppedMs + this.#restMs - clock.monotonicMs()
     if (!this.#started) return
     this.#cancelLook ??= clock.timer(delayMs, () => {
       this.#cancelLook = undefined
