@@ -1,13 +1,16 @@
 // Whether entries are read only as their authors signed them: every bit that is changed, every field out of bounds and every
 // other way to write the same is refused, and garbage is never more than an error.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decode, encode } from '@ipld/dag-cbor'
 import fc from 'fast-check'
 import { seededRandom } from '../../src/base/random.ts'
 import type { Claim } from '../../src/core/member.ts'
+import { sleepersOf } from '../../src/core/member.ts'
 import { decodeEntry, isGenuine, isZone, signClaim, signNotice } from '../../src/members/claim.ts'
 import { MembersError } from '../../src/members/errors.ts'
+import { merge, viewOf } from '../../src/members/merge.ts'
 import { answers, type Request, requests, rumours } from '../../src/members/messages.ts'
 import { simulatedSigner } from '../../src/sim/proofs.ts'
 import { newPeerId } from '../twins/dht.ts'
@@ -149,4 +152,18 @@ test('garbage is an error with a sentence, never a crash', () => {
       }
     }),
   )
+})
+
+test('presence travels as one more address, and counts once every member knows it', () => {
+  const sleeper = signClaim(signer, { ...claim, presence: 'sometimes', knowsPresence: true })
+  assert.deepEqual(decodeEntry(sleeper.bytes), sleeper)
+  // As an earlier release reads it.
+  const fields = decode(decode(sleeper.bytes)[0])
+  assert.deepEqual([fields.length, fields[6]], [7, [...claim.addresses, '/unix/potluck-presence-sometimes']])
+  const sleepersBeside = (more) => {
+    const beside = decodeEntry(signClaim(simulatedSigner(other), { ...claim, peer: other, ...more }).bytes)
+    return [...sleepersOf(viewOf(merge(new Map(), [sleeper, beside]).map))]
+  }
+  assert.deepEqual(sleepersBeside({}), [])
+  assert.deepEqual(sleepersBeside({ knowsPresence: true }), [claim.peer])
 })
