@@ -2,6 +2,7 @@
 // each bug that is injected, and a status or a wait that lies. One file, since a process needs seconds to warm up.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { HouseholdWorkload } from '../../src/sim/household/workload.ts'
 import { bugNames } from '../../src/sim/peer/injected-bugs.ts'
 import { PeerProgram } from '../../src/sim/peer/program.ts'
 import { peerStoryOf, runPeers } from '../../src/sim/peer/run.ts'
@@ -35,6 +36,17 @@ const presets = {
       'a file stays until it is replaced',
       'a restore brings a version back',
       'no write of a name is lost',
+    ],
+  },
+  household: {
+    ...{ seed: 1, peers: 4, steps: 2 },
+    checkers: [
+      'no acknowledged write is lost',
+      'the NAS alone takes writes',
+      'sleep alone moves no data',
+      'sleep raises no alert',
+      'every failure raises an alert',
+      'without voters, no copy is dropped',
     ],
   },
   pool: {
@@ -85,6 +97,16 @@ for (const [name, { seed: first, checkers, ...size }] of Object.entries(presets)
     assert.deepEqual(idle, [])
   })
 }
+
+test('household: copies that are rebuilt during a holiday are found', async (t) => {
+  const { settingsOf } = HouseholdWorkload.prototype
+  t.mock.method(HouseholdWorkload.prototype, 'settingsOf', function (peer) {
+    return { ...settingsOf.call(this, peer), 'repair.sleep': 2 * 86_400_000 }
+  })
+  const { findings } = await runPeers('household', { seed: 1, peers: 4, steps: 1 })
+  const checkers = new Set(findings.map(({ checker }) => checker))
+  assert.deepEqual(checkers, new Set(['sleep alone moves no data', 'sleep raises no alert']))
+})
 
 test('one seed gives one run', async () => {
   const run = () => runPeers('peer', { seed: 1, peers: 4, steps: 5 })

@@ -80,6 +80,13 @@ export const presets = {
     },
   },
   history: { peers: 4, steps: 30, peersMin: 2, bugs: historyBugs, shapeOf: historyOf },
+  household: {
+    ...{ peers: 4, steps: 6, peersMin: 3, bugs: [] },
+    shapeOf: (random) => ({
+      ...{ ...paceOf(random), zones: 1, trouble: 'still', faults: [] },
+      household: { copies: pick(random, [2, 3]) },
+    }),
+  },
   folders: {
     ...{ peers: 5, steps: 200, peersMin: 1, bugs: [] },
     shapeOf: (random) => ({

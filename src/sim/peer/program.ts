@@ -37,6 +37,8 @@ export interface FolderSpec {
 
 export interface ProgramOptions extends Pick<LocalPeerOptions, 'disks' | 'ticket' | 'onAlert'> {
   copies?: number
+  /** In place of the simulator's, whose periods are short. */
+  settings?: LocalPeerOptions['settings'] | undefined
   bug?: Bug | undefined
   /** Called at each start, before the folders are opened. */
   onComponents?: (components: Components) => void
@@ -79,7 +81,7 @@ export class PeerProgram implements Leaving {
     let components: Components | undefined
     const started = await startLocalPeer(ports, {
       ...options,
-      settings: { copies, 'repair.grace': 40_000, 'repair.concurrency': 4 },
+      settings: options.settings ?? { copies, 'repair.grace': 40_000, 'repair.concurrency': 4 },
       async assemble(real, settings) {
         const spoiled = { ...real, ...(bug?.pins && { spoil: bug.pins }) }
         components = await assemble(spoiled, { ...settings, groupBytes, trashMs: 60_000 })

@@ -6,6 +6,7 @@ import { custodyTimes } from '../../pins/custody/limits.ts'
 import type { MachinePorts } from '../cluster.ts'
 import { Faults } from '../faults.ts'
 import { type Finding, storyOf } from '../history.ts'
+import { Year } from '../household/year.ts'
 import { Judged } from '../judged.ts'
 import { fork, pick } from '../random.ts'
 import { Model, type ModelDeps, type RunOptions, type RunResult, runModel } from '../run.ts'
@@ -81,9 +82,11 @@ class PeerModel extends Model<PeerProgram, Operation> {
   start(ports: MachinePorts, bug: BugName | undefined): Promise<PeerProgram> {
     const peer = this.cluster.byName(ports.name)!
     const [{ workloads }, ticket] = [this.clients, this.#world.storage.get(peer)]
+    const { household } = this.#world
     const how = { isStorage: ticket !== undefined }
     return PeerProgram.start(ports, {
-      ...{ ticket, bug: bug && bugNamed(bug) },
+      ...{ ticket, bug: bug && bugNamed(bug), settings: household?.settingsOf(peer) },
+      onAlert: household && ((alert) => household.alerts.receive(peer, alert)),
       disks: workloads.flatMap(({ machines }) => machines?.start(ports, peer.disk.blocks, how).disk ?? []),
       onComponents(components) {
         for (const workload of workloads) workload.started?.(peer, components)
@@ -120,7 +123,8 @@ class PeerModel extends Model<PeerProgram, Operation> {
   }
 
   override async work(steps: number): Promise<void> {
-    const { pool, shape, history, versions } = this.#world
+    const { pool, shape, history, versions, household } = this.#world
+    if (household) return await new Year(this.#world, household).live(steps)
     if (versions) {
       await super.work(steps)
       while (versions.isBusy) await this.cluster.time.run(shape.stepMs).then(() => this.look())

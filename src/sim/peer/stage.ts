@@ -29,6 +29,8 @@ export interface Shape {
   rights?: { storageMachines: number; expels: boolean }
   /** A folder that is used through S3's commits. */
   bucket?: true
+  /** A NAS and machines that sleep, for a year. Each step is a day. */
+  household?: { copies: number }
   /** A folder whose versions are recorded and restored, and a name, on machines that may be rolled back. */
   history?: { keepMs: number; isPrivate: boolean }
 }

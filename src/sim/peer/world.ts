@@ -3,6 +3,7 @@ import { BucketWorkload } from '../buckets/workload.ts'
 import type { Faults } from '../faults.ts'
 import { DisksWorkload } from '../folders/workload.ts'
 import { HistoryWorkload } from '../history/workload.ts'
+import { HouseholdWorkload } from '../household/workload.ts'
 import { PoolWorkload } from '../pool/workload.ts'
 import { fork } from '../random.ts'
 import { RightsWorkload } from '../rights/workload.ts'
@@ -16,6 +17,7 @@ export interface World extends Stage {
   disks: DisksWorkload | undefined
   bucket: BucketWorkload | undefined
   versions: HistoryWorkload | undefined
+  household: HouseholdWorkload | undefined
 }
 
 export function worldOf(stage: Stage, faults: World['faults']): World {
@@ -27,6 +29,7 @@ export function worldOf(stage: Stage, faults: World['faults']): World {
     disks: shape.disks && new DisksWorkload(own()),
     bucket: shape.bucket && new BucketWorkload(own()),
     versions: shape.history && new HistoryWorkload(own(), shape.history),
+    household: shape.household && new HouseholdWorkload(own(), shape.household),
   }
   users.workloads.push(...Object.values(workloads).filter((workload) => workload !== undefined))
   return { ...own(), ...workloads, faults }
