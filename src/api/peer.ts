@@ -107,6 +107,16 @@ export const peerStatus = object({
   membership: optional(text("description of this peer's membership")),
   problems: optional(list(problem, 'everything that needs attention, the most urgent first')),
   troubles: optional(list(text(), 'the problems as sentences with suggested fixes, except one that `safety` states')),
+  voting: optional(
+    object(
+      {
+        state: word(['available', 'waiting', 'lost'], '`waiting` for absent voters, or `lost` until `recover`'),
+        voters: list(text<PeerId>()),
+        absent: list(text<PeerId>()),
+      },
+      'whether strict operations and S3 writes are possible',
+    ),
+  ),
   members: optional(count('cluster members, including this peer and excluding those that left')),
   membersAlive: optional(count()),
   records: optional(count('records that this peer keeps as an owner')),

@@ -35,7 +35,6 @@ export interface OnlineFacts extends SafetyFacts {
   workers: readonly WorkerStatus[]
   /** For how long something should have been announced to the DHT; 0 if nobody is there to be told. */
   announcedLateMs: number
-  needsRecovery?: boolean
   /** The hubs that it asks. */
   hubs: readonly HubState[]
 }
@@ -57,6 +56,7 @@ const checkNames: Partial<Record<Problem['kind'], string>> = {
   isolated: 'members',
   membership: 'members',
   upgrade: 'members',
+  majority: 'strict names',
   lost: 'copies',
   rot: 'store',
   paused: 'folders',
@@ -90,15 +90,6 @@ function checksOf(facts: Facts): CheckResult[] {
     ...(isExpected ? network.map(({ check, message }) => well(check, message)) : network),
     clockCheck(online),
     membersCheck(online),
-    ...(online.needsRecovery
-      ? [
-          ill(
-            'strict names',
-            'strict operations have lost their majority',
-            "'potluck recover' says what to do and what may be lost",
-          ),
-        ]
-      : []),
     safetyOf(online),
     ...local,
     well('store', 'no block was found damaged or missing lately'),

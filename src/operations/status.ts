@@ -50,6 +50,7 @@ async function statusOf(
   const { bytesSent, bytesReceived } = components.exchange.status()
   const { keys, hints, partitionsToHandOver } = components.records.status()
   const members = components.members.members().filter(({ state }) => state !== 'left')
+  const { state, voters, absent } = components.records.votes.status()
   const connected = host.network.connected()
   const safety = await monitor.safety(online, options)
   const problems = await monitor.list(options)
@@ -75,6 +76,7 @@ async function statusOf(
     membership: missingAdmission(components)?.what ?? components.members.status(),
     problems: problems.map(infoOf),
     troubles: problems.filter(({ what }) => what !== verdict?.message).map(sentenceOfTrouble),
+    ...(components.members.standing === 'member' && { voting: { state, voters, absent } }),
     members: members.length,
     membersAlive: members.filter(({ liveness }) => liveness === 'alive').length,
     records: keys,
@@ -129,7 +131,6 @@ async function factsOf(online: Online, monitor: Monitor, options: Abortable): Pr
     unreached,
     refusing,
     workers: [...loops, ...(components.vault()?.loops ?? [])].map((loop) => loop.status()),
-    needsRecovery: components.records.status().needsRecovery,
     announcedLateMs: host.dht.size() === 0 ? 0 : components.announcer.lateMs(),
     hubs: await hubs.check(options),
   }

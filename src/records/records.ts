@@ -295,7 +295,7 @@ class OpenRecords implements Records {
   }
 
   status(): ReturnType<Records['status']> {
-    const { replica, rings, dots, handOff, layouts, layoutWorker } = this.#components
+    const { replica, rings, dots, handOff, layouts } = this.#components
     return {
       store: dots.store,
       keys: replica.digests.records,
@@ -303,7 +303,6 @@ class OpenRecords implements Records {
       hints: replica.hints.size,
       partitionsToHandOver: handOff.toHandOver().length,
       ringsUnsettled: rings.earlier.length,
-      needsRecovery: layoutWorker.needsRecovery,
       hasMetNobody: layouts.hasMetNobody,
     }
   }

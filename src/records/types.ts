@@ -217,8 +217,6 @@ export interface RecordsStatus {
   partitionsToHandOver: number
   /** Rings whose hand-off has not ended yet. */
   ringsUnsettled: number
-  /** Strict operations are in use here, and cannot go on without a recovery. */
-  needsRecovery: boolean
   /** This peer was invited, and has not heard of any other member yet. */
   hasMetNobody: boolean
 }

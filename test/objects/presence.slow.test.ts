@@ -30,11 +30,10 @@ const restart = async (machine) => {
   await machine.start()
   await machine.serve()
 }
-/** Of all folders. */
-const staged = (machine, name) =>
+const staged = (machine, name, folders) =>
   machine.peer.served.run({}, async (signal) => {
-    const folder = await machine.peer.served.open({ isReadOnly: true }, name, 'read', { signal })
-    return folder.store.pins.names('staged/').length
+    const folder = await machine.peer.served.open({ folders }, name, 'read', { signal })
+    return folder.store.pins.names('staged/').filter((root) => root.endsWith(folder.options.id)).length
   })
 
 test('a NAS that joins three laptops serves plain and private buckets alone, and what they wrote', async () => {
@@ -62,7 +61,8 @@ test('a NAS that joins three laptops serves plain and private buckets alone, and
   await restart(nas)
   await writes(diary(), 'PUT', '/diary/next', 'diary')
   assert.deepEqual(await read(diary(), '/diary/page'), ['dear', undefined])
-  await eventually('the private groups have too', async () => (await staged(nas, 'night')) === 0)
+  const { folders } = await nas.peer.keys.byId(id)
+  await eventually('the private groups have too', async () => (await staged(nas, 'diary', folders)) === 0)
 })
 
 test('a laptop takes over what it had staged, and goes on after a commit that only the NAS had', async (t) => {

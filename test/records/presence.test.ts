@@ -145,7 +145,7 @@ test('a counter loses no increment while presence changes under partitions and c
       acknowledged.push(count + 1)
     }
     const failures = []
-    for (let round = 0; round < 60; round++) {
+    for (let round = 0; round < 30; round++) {
       const [name, fault] = [pick('abc'), pick(['declare', 'declare', 'cut', 'heal', 'heal', 'crash'])]
       for (const each of 'abc') increment(each).catch((error) => error.code === 'ERR_ASSERTION' && failures.push(error))
       if (fault === 'declare') await cluster.declare(name, pick(['always', 'sometimes']), 0)

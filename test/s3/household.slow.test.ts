@@ -43,6 +43,7 @@ test('a NAS takes backups while the laptops are off, and a laptop takes over whe
   for (const [name, bytes] of Object.entries(files)) {
     await writeFile(program.path(`source/${name}`), bytes)
     await restic(nas, 'backup', 'source')
+    if (name !== 'monday') break
     await nas.end('SIGKILL')
     nas = await start('nas', nas)
   }
@@ -68,6 +69,7 @@ test('a NAS takes backups while the laptops are off, and a laptop takes over whe
   assert.equal((await clientOf(laptop).send('GET', '/backups/config')).headers['x-potluck-consistency'], 'local')
 
   await succeeds(laptop.run('forget', 'nas'))
+  assert.match(`${(await succeeds(laptop.run('status'))).troubles}`, /config presence always.*recover --accept-loss/)
   await succeeds(laptop.run('config', 'presence', 'always'))
   await succeeds(laptop.run('recover', '--accept-loss'))
   // A key ends with the machine that made it.

@@ -43,6 +43,7 @@ export async function localEvidence(deps: EvidenceDeps, options: Abortable): Pro
     self: online?.components.members.self,
     mayForget: online && may(online.components.ledger, online.components.members.self, 'forgetMachine'),
     exclusion: online && exclusionOf(online),
+    voting: pins && online?.components.records.votes.status(),
     folders: await Promise.all(
       open.map((folder) => folderEvidence(folder, outdatedFor(folder), { ...options, clock })),
     ),

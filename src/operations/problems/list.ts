@@ -5,6 +5,7 @@ import { limits } from '../../core/limits.ts'
 import type { Member, Trouble } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { formatSize, givenSize } from '../../core/units.ts'
+import type { Voting } from '../../records/types.ts'
 import type { DiskSpace } from '../../store/disk-space.ts'
 import type { DiskStatus } from '../../store/disks/disks.ts'
 import { lostCatalog } from '../safety.ts'
@@ -21,6 +22,7 @@ export interface Evidence {
   mayForget?: boolean | undefined
   /** The other members. */
   machines: readonly MachineEvidence[]
+  voting?: Voting | undefined
   /** For how long this machine has run without any other, on a network where it does not expect one. */
   isolatedMs: number
   folders: readonly FolderEvidence[]
@@ -71,6 +73,7 @@ export interface DiskEvidence extends DiskSpace {
 const rows: readonly ((evidence: Evidence) => Problem[])[] = [
   exclusions,
   absences,
+  majority,
   isolation,
   ({ content }) => [...content],
   diskFailures,
@@ -114,6 +117,20 @@ function absences({ machines, settings, exclusion, mayForget = true }: Evidence)
     }
     return { id: `absent/${peer}`, kind: 'absent', peer, ...texts[presence ?? 'unset'] }
   })
+}
+
+/** Until their grace is over, absent voters are reported only as absent. */
+function majority({ voting, machines, settings, exclusion }: Evidence): Problem[] {
+  if (exclusion || !voting?.advice || !voting.isInUse) return []
+  const absent = machines.filter(({ peer }) => voting.absent.includes(peer))
+  const isOverdue = ({ watchedMs, presence }: MachineEvidence): boolean =>
+    watchedMs >= Math.max(settings['repair.grace'], allowedMs(presence, settings))
+  if (voting.state === 'waiting' && !(absent.length > 0 && absent.every(isOverdue))) return []
+  const what =
+    voting.state === 'lost'
+      ? 'strict operations and S3 writes have lost their majority'
+      : `strict operations and S3 writes fail without ${absent.map(({ name }) => name).join(', ')}`
+  return [{ id: 'majority', kind: 'majority', what, mend: voting.advice }]
 }
 
 function isolation({ isolatedMs, settings, exclusion }: Evidence): Problem[] {

@@ -12,7 +12,7 @@ import { isMember } from './layout-store.ts'
 import type { ReconfigureDeps, Reconfigurer } from './reconfigure.ts'
 import type { Registers } from './registers.ts'
 import { seemsUp } from './vote.ts'
-import { absenceAdvice, electorateOf, recoverCommand } from './voting.ts'
+import { absenceAdvice, electorateOf, recoveryAdvice } from './voting.ts'
 
 type LayoutWorkerDeps = ReconfigureDeps & { reconfigurer: Reconfigurer; registers: Registers }
 
@@ -91,11 +91,6 @@ export class LayoutWorker implements Worker {
     return reconfigurer.obstacle === 'unreachable' && isBlocked && registers.isEmpty && current.policies.length === 0
   }
 
-  /** Those who make no use of strict operations are not told of a lost majority. */
-  get needsRecovery(): boolean {
-    return this.#deps.reconfigurer.obstacle === 'lost' && !this.#isCurrent() && this.#isInUse()
-  }
-
   /** By what this member knows now; it asks nobody. */
   voting(): Voting {
     const { layouts, membership, reconfigurer } = this.#deps
@@ -107,7 +102,7 @@ export class LayoutWorker implements Worker {
     const isOutvoted = layout !== undefined && !isMet(deciders(layout.voters), (peer) => isMember(membership, peer))
     const isLost = isOutvoted || (reconfigurer.obstacle === 'lost' && !this.#isCurrent())
     const common = { voters, absent, isInUse: this.#isInUse() }
-    if (isLost) return { ...common, state: 'lost', advice: `run '${recoverCommand}'` }
+    if (isLost) return { ...common, state: 'lost', advice: recoveryAdvice(membership.view()) }
     if (absent.length <= quorum.owners.length - quorum.need) return { ...common, state: 'available' }
     return { ...common, state: 'waiting', advice: absenceAdvice(this.#deps, absent) }
   }

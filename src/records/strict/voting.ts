@@ -68,7 +68,19 @@ export interface AdviceDeps {
   labels: MachineLabels
 }
 
-export const recoverCommand = 'potluck recover --accept-loss'
+const recoverCommand = 'potluck recover --accept-loss'
+
+/** For a majority that is lost for good. */
+export function recoveryAdvice(view: View): string {
+  const first = doAllSleep(view.members)
+    ? "start all machines, or run 'potluck config presence always' on one; then "
+    : ''
+  return `${first}run '${recoverCommand}' ('potluck recover' says what may be lost)`
+}
+
+function doAllSleep(members: View['members']): boolean {
+  return members.length > 1 && members.every(({ sleeps, capacity }) => sleeps || capacity === 0)
+}
 
 /** Names the machines that a refused operation needs, and the commands that let it succeed. */
 export function absenceAdvice({ membership, labels }: AdviceDeps, peers: readonly PeerId[]): string {
@@ -85,6 +97,8 @@ export function absenceAdvice({ membership, labels }: AdviceDeps, peers: readonl
 function presenceAdvice(view: View, absent: readonly Member[]): string {
   if (absent.some(({ presence }) => presence === undefined))
     return ". Writes do not wait for a machine on which 'potluck config presence sometimes' was run"
-  const allSleep = view.members.every(({ sleeps, capacity }) => sleeps || capacity === 0)
-  return allSleep ? ". All machines vote until one that stays on has 'potluck config presence always'" : ''
+  if (doAllSleep(view.members))
+    return ". All machines vote until one that stays on has 'potluck config presence always'"
+  const rest = view.members.filter(({ peer }) => !absent.some((one) => one.peer === peer))
+  return doAllSleep(rest) ? ". A machine that is to take over alone needs 'potluck config presence always' first" : ''
 }
