@@ -74,7 +74,7 @@ export type FolderChange = TypeOf<typeof changed>
 const reads = optional(
   word(
     ['strict', 'available'],
-    '`available`: without a majority, S3 reads get the latest state of the machine that answers',
+    '`available`: without a majority, S3 reads get the latest state of the machine that answers. A status has it only then, and only for one named folder',
   ),
 )
 

@@ -18,6 +18,17 @@ import { evidenceOf } from './evidence.ts'
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000]
 const said = (changed) => problemsOf(evidenceOf(changed)).map(({ what, mend }) => `${what}; ${mend}`)
 
+test('a majority is a problem when its voters are past their grace, or lost', () => {
+  const kinds = (state, watchedMs, isInUse = true) => {
+    const voting = { state, isInUse, absent: ['nas'], advice: 'recover' }
+    const machines = state === 'lost' ? [] : [{ peer: 'nas', presence: 'always', watchedMs }]
+    return problemsOf(evidenceOf({ voting, machines })).map(({ kind }) => kind)
+  }
+  assert.deepEqual(kinds('waiting', 2 * hourMs), ['absent'])
+  assert.deepEqual(kinds('waiting', 12 * hourMs), ['absent', 'majority'])
+  assert.deepEqual([kinds('lost', 0), kinds('lost', 0, false)], [['majority'], []])
+})
+
 test('each presence has its own limit, and a missing one is named', () => {
   const gone = (presence, watchedMs, settings) =>
     said({ settings, machines: [{ peer: 'old nas', presence, watchedMs }] }).join()

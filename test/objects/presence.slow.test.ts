@@ -7,6 +7,7 @@ import { Grouping } from '../../src/pins/groups/grouping.ts'
 import { Client, completion, servedCluster } from '../s3/harness.ts'
 import { bytesOf, eventually, MiB, memberAt, settle } from '../twins/cluster.ts'
 
+const idle = async () => ({ next: 'later', delayMs: 100 })
 const sometimes = (name) => ({ name, presence: 'sometimes' })
 const read = async ({ client }, target) => {
   const { outcome, headers, body } = await client.send('GET', target)
@@ -71,8 +72,7 @@ test('a laptop takes over what it had staged, and goes on after a commit that on
   for (const target of ['/bucket', '/partial']) await writes(nas, 'PUT', target)
   await writes(nas, 'PUT', '/partial/key', 'kept')
   await settle(cluster)
-  t.mock.method(Grouping.prototype, 'step', async () => ({ next: 'later', delayMs: 100 }))
-  t.mock.method(HeadPublisher.prototype, 'step', async () => ({ next: 'later', delayMs: 100 }))
+  for (const worker of [Grouping, HeadPublisher]) t.mock.method(worker.prototype, 'step', idle)
   await writes(nas, 'PUT', '/bucket/key', 'staged')
   t.mock.method(Staging.prototype, 'stage', async () => 'no room').mock.mockImplementationOnce(async () => undefined)
   await writes(nas, 'PUT', '/partial/key', 'only on the NAS')
@@ -87,6 +87,48 @@ test('a laptop takes over what it had staged, and goes on after a commit that on
   assert.deepEqual(await read(laptop, '/partial/key'), ['kept', undefined])
   await writes(laptop, 'PUT', '/partial/key', 'again')
   assert.deepEqual(await read(laptop, '/partial/key'), ['again', undefined])
+})
+
+test('commits that only a sleeper had staged come back after a recovery without it', async (t) => {
+  await using cluster = await servedCluster([{ name: 'nas' }, sometimes('l1'), sometimes('l2')])
+  const [nas, l1, l2] = cluster
+  const { id, secret } = await l1.peer.keys.create('own')
+  await writes(nas, 'PUT', '/bucket')
+  await settle(cluster)
+  await stop(l1)
+  await isAway(nas, l1)
+  for (const worker of [Grouping, HeadPublisher]) t.mock.method(worker.prototype, 'step', idle)
+  await writes(nas, 'PUT', '/bucket/night', 'staged on l2')
+  await Promise.all([stop(nas), stop(l2)])
+  t.mock.restoreAll()
+  l1.settings.presence = 'always'
+  await restart(l1)
+  l1.client = new Client({ ...l1.client.endpoint, id, secret })
+  await Promise.all([isAway(l1, nas), isAway(l1, l2)])
+  await l1.peer.forget('nas', { acceptLoss: true })
+  await l1.peer.recover({ acceptLoss: true })
+  await writes(l1, 'PUT', '/bucket/morning', 'on l1')
+  await restart(l2)
+  await settle([l1, l2])
+  assert.deepEqual((await l1.client.send('GET', '/bucket')).all('Key'), ['morning', 'night'])
+  assert.deepEqual(await read(l1, '/bucket/night'), ['staged on l2', undefined])
+})
+
+test('the last of three machines serves a private bucket only on request', async () => {
+  await using cluster = await servedCluster([{ name: 'a' }, { name: 'b' }, { name: 'c' }])
+  const [a, b, c] = cluster
+  await a.peer.folders.create('diary', { private: true })
+  const { id, secret } = await a.peer.keys.create('diary', { folders: ['diary'] })
+  a.client = new Client({ ...a.client.endpoint, id, secret })
+  await writes(a, 'PUT', '/diary/page', 'dear')
+  await Promise.all([b.stop(), c.stop()])
+  await a.peer.folders.set('diary', { reads: 'available' })
+  assert.deepEqual(await read(a, '/diary/page'), ['dear', 'local'])
+  await a.peer.folders.set('diary', { reads: 'strict' })
+  assert.match(
+    (await a.client.send('GET', '/diary')).all('Message')[0],
+    /start (b, c|c, b), .*set diary --reads available/,
+  )
 })
 
 test('either of two voters serves reads alone, and neither writes', async () => {

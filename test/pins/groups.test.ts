@@ -227,6 +227,13 @@ function holdersOf(view, at, { copies, setBytes, canTake = () => true, kind = 'd
   )
 }
 
+test('both of two voters hold a folder before the members that sleep', () => {
+  const { members } = viewWith([[100], [100], [100], [100], [100]])
+  const view = viewOf(members.map((member, at) => ({ ...member, sleeps: at < 3 })))
+  const holders = holdersOf(view, 0, { copies: 3, setBytes: GB, first: ['m0', 'm1', 'm3'] })
+  assert.deepEqual(holders.slice(0, 2).sort(), ['m3', 'm4'])
+})
+
 test('a mixed cluster fills to 85 % of what its copies and zones allow', () => {
   const member = fc.tuple(fc.constantFrom(2, 4, 5, 10, 16), fc.constantFrom('a', 'b', 'c', 'd'))
   const cluster = fc.record({

@@ -4,7 +4,7 @@ import type { Abortable } from '../../base/abort.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { RecordsError } from '../../records/errors.ts'
 import type { Found, Records } from '../../records/types.ts'
-import { emptyRegister, type Register, registerPrefix, registers } from './register.ts'
+import { emptyRegister, joinRegisters, type Register, registerPrefix, registers } from './register.ts'
 
 export interface Read {
   register: Register
@@ -37,11 +37,13 @@ export async function writeRegister(deps: RegisterDeps, id: string, next: Read, 
 }
 
 /** Any member can write the record, and must not be able to block the folder with a value that nobody can use. */
-export function registerIn({ isAuthor }: Pick<RegisterDeps, 'isAuthor'>, { key, winner }: Found): Register {
-  if (!winner?.value || !isAuthor(key.slice(registerPrefix.length), winner.author)) return emptyRegister
-  try {
-    return registers.decode(winner.value)
-  } catch {
-    return emptyRegister
-  }
+export function registerIn({ isAuthor }: Pick<RegisterDeps, 'isAuthor'>, { key, winner, siblings }: Found): Register {
+  const values = (winner ? siblings : []).flatMap(({ value, author }) => {
+    try {
+      return value && isAuthor(key.slice(registerPrefix.length), author) ? [registers.decode(value)] : []
+    } catch {
+      return []
+    }
+  })
+  return values.length > 0 ? values.reduce(joinRegisters) : emptyRegister
 }

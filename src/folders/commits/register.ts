@@ -78,6 +78,15 @@ export function withCommit(before: Register, commit: Commit): Register {
   return { ...before, era: before.era + Number(kept.length < others.length), writers }
 }
 
+/** After a recovery, a machine that was asleep can bring a concurrent value, with commits that only it has staged. */
+export function joinRegisters(a: Register, b: Register): Register {
+  const isAhead = (one: Position): boolean =>
+    !a.writers.some(({ writer, count }) => writer === one.writer && count >= one.count)
+  const ahead = b.writers.filter(isAhead)
+  const kept = a.writers.filter(({ writer }) => !ahead.some((one) => one.writer === writer))
+  return { ...a, era: Math.max(a.era, b.era), writers: [...ahead, ...kept] }
+}
+
 /** `settled`: manifests whose blocks the groups have. */
 export function withoutSettled(before: Register, settled: ReadonlySet<string>): Register {
   if (settled.size === 0) return before

@@ -186,10 +186,8 @@ function folderMethods(deps: Deps): PeerFolders {
         if (name !== undefined) await folders.requireNotClosed(name, { signal })
         using handle = name === undefined ? undefined : await folders.read(name, signal)
         for (const folder of handle ? [handle.folder] : folders.all()) {
-          const status = {
-            ...(await statusOf(folder, signal, disk)),
-            ...(handle && { reads: await readPolicyOf(folder, { signal }) }),
-          }
+          const reads = handle && (await readPolicyOf(folder, { signal }))
+          const status = { ...(await statusOf(folder, signal, disk)), ...(reads === 'available' && { reads }) }
           yield disk ? { ...status, disk: await onDisk(folder, status.extra, signal) } : status
         }
       }),

@@ -120,7 +120,7 @@ function absences({ machines, settings, exclusion, mayForget = true }: Evidence)
 }
 
 /** Until their grace is over, absent voters are reported only as absent. */
-function majority({ voting, machines, settings, exclusion }: Evidence): Problem[] {
+function majority({ voting, machines, settings, exclusion, mayForget = true }: Evidence): Problem[] {
   if (exclusion || !voting?.advice || !voting.isInUse) return []
   const absent = machines.filter(({ peer }) => voting.absent.includes(peer))
   const isOverdue = ({ watchedMs, presence }: MachineEvidence): boolean =>
@@ -130,7 +130,8 @@ function majority({ voting, machines, settings, exclusion }: Evidence): Problem[
     voting.state === 'lost'
       ? 'strict operations and S3 writes have lost their majority'
       : `strict operations and S3 writes fail without ${absent.map(({ name }) => name).join(', ')}`
-  return [{ id: 'majority', kind: 'majority', what, mend: voting.advice }]
+  const mend = mayForget ? voting.advice : `${voting.advice}. Only an admin can forget a machine or recover`
+  return [{ id: 'majority', kind: 'majority', what, mend }]
 }
 
 function isolation({ isolatedMs, settings, exclusion }: Evidence): Problem[] {

@@ -2,7 +2,7 @@
 // order, so that each holder has all of it. Other content is spread: each group has its own. Orders are drawn so that all
 // members fill at the same rate (Pareto order sampling, Rosén 1997), and a change of members moves few groups.
 import { sha256Text } from '../../core/block.ts'
-import type { RingMember, View } from '../../core/member.ts'
+import { type RingMember, type View, votersOf } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { type Candidate, chooseHolders } from '../choose.ts'
 import type { GroupPin } from '../pin.ts'
@@ -41,7 +41,11 @@ export function walkOfGroup(view: View, { key, group, copies, except }: PlacedGr
     const wide = group.kind === 'index' ? Math.max(copies, groupLimits.indexCopies) : copies
     return { ...walkWith(spreadOrder(others, series + key.slice(key.lastIndexOf('/')), needed)), copies: wide }
   }
-  const rank = (member: RingMember): number => (roomy.includes(member) ? Number(!first.includes(member.peer)) : 2)
+  // Each of two voters serves a bucket alone, so both come before the members that sleep.
+  const voters = votersOf(view.members)
+  const pair = voters.length === 2 && view.members.length > 2 ? voters : []
+  const rank = (member: RingMember): number =>
+    roomy.includes(member) ? (pair.includes(member) ? -1 : Number(!first.includes(member.peer))) : 2
   return { ...walkWith(spreadOrder(others, series, needed).sort((a, b) => rank(a) - rank(b))), copies }
 }
 
