@@ -28,6 +28,7 @@ export interface SafetyFacts {
   isAlone?: boolean
   /** The others are out of reach, and that is no surprise: this machine sleeps at times, or has left its usual network. */
   isOffline?: boolean
+  hasNoPresence?: boolean
   /** Machines whose presence is `sometimes`, unless they have been gone for too long. */
   sleepers?: readonly PeerId[]
   /** Some machines are away, and all of those are sleepers. */
@@ -83,7 +84,9 @@ export function lostText({ files, paths }: Pick<LostFiles, 'files' | 'paths'>): 
 
 export function lostTrouble(lost: LostFiles & { name: string }): Trouble {
   const mend =
-    lost.away.length > 0 ? `start ${lost.away.join(', ')}, which may have them` : 'add them again from a backup'
+    lost.away.length > 0
+      ? `start ${lost.away.join(', ')}, which may have them`
+      : 'add them again from a backup, unless a missing disk has them'
   return { what: `in ${lost.name} ${lostText(lost)}`, mend: `${mend}; everything else can be read` }
 }
 
@@ -120,7 +123,11 @@ export function safetyOf(facts: SafetyFacts): CheckResult {
     ...(facts.lost ?? []),
   ]
   const lost = facts.isOffline ? undefined : losses.find((one) => !isOnSleepers(one, facts))
-  if (lost) return ill('copies', lostTrouble(lost).what, lostTrouble(lost).mend)
+  if (lost) {
+    const { what, mend } = lostTrouble(lost)
+    const hint = "; if this machine is often offline, run 'potluck config presence sometimes'"
+    return ill('copies', what, facts.isAlone && facts.hasNoPresence ? mend + hint : mend)
+  }
   const failing = facts.folders.find(({ disk }) => disk?.failure !== undefined)
   if (failing)
     return ill(

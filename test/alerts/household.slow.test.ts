@@ -1,6 +1,7 @@
 // Whole peers in virtual time: who reports what, and when, while machines sleep, travel, crash and have wrong clocks.
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
+import { CID } from 'multiformats/cid'
 import { assemble } from '../../src/node/assemble.ts'
 import { Cluster } from '../../src/sim/cluster.ts'
 import { UserDisk } from '../../src/sim/folders/user-disk.ts'
@@ -42,6 +43,7 @@ async function householdOf(presences, settings = {}) {
       sleep: () => cluster.sleep(peer),
       wake: () => cluster.wake(peer),
       jump: (byMs) => peer.run.clock.jump(byMs),
+      rot: (cid) => peer.disk.blocks.lose([CID.parse(cid)]),
       plug(isPlugged) {
         cluster.fabric.unplugged[isPlugged ? 'delete' : 'add'](peer.machine)
         cluster.fabric.changed()
@@ -151,6 +153,17 @@ test('a folder whose map cannot be read hides no other problem', async () => {
   server.crash()
   await house.run(minuteMs)
   assert.ok(nas.events().includes('begin absent'))
+})
+
+test('rot that destroys the only copy of a file is followed by an alert about the file', async () => {
+  using house = await householdOf(['always'], { 'alerts.after': hourMs })
+  const [nas] = house
+  const { cid } = await nas.ask((one) => one.add(streamOf(Buffer.alloc(50_000, 1)), { copies: 1 }))
+  await house.run(minuteMs)
+  nas.rot(cid)
+  await nas.ask((one) => one.verify())
+  await house.run(3 * minuteMs)
+  assert.deepEqual(nas.events(), ['begin rot', 'begin lost'])
 })
 
 test('an idle household looks for problems rarely', async () => {

@@ -23,6 +23,11 @@ type Found = Pick<Lack, 'problem' | 'allowedMs'>
 
 export const isDue = ({ lastedMs, allowedMs }: Lack): boolean => lastedMs >= allowedMs
 
+/** The time until the next one becomes a problem. */
+export function dueInMs(lacks: readonly Lack[]): number {
+  return Math.min(...lacks.flatMap((lack) => (lack.isConfirmed && !isDue(lack) ? lack.allowedMs - lack.lastedMs : [])))
+}
+
 export function lacksAfter(before: readonly Lack[], passedMs: number): Lack[] {
   return before.map((lack) => (lack.isConfirmed ? { ...lack, lastedMs: lack.lastedMs + passedMs } : lack))
 }

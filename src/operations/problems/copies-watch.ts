@@ -11,6 +11,8 @@ interface CopiesWatchDeps {
   clock: Clock
   config: () => Config
   members: () => number
+  /** The time until a lack of copies becomes a problem. It is checked once more shortly before. */
+  dueInMs: () => number
   /** True if all content has its copies, or if nothing can be learned before a member comes. */
   check: (signal: AbortSignal) => Promise<boolean>
 }
@@ -51,7 +53,8 @@ export class CopiesWatch implements Worker {
       // Members come and go during a check, and the next one will tell.
       const isCalm = await withDeadline(clock, problemLimits.lookMs, this.name, check, { signal }).catch(() => false)
       const delayMs = isCalm ? mostMs : backOffMs(++this.#checks, { firstMs: this.#firstMs, mostMs })
-      this.#dueMs = Math.min(this.#dueMs, clock.monotonicMs() + delayMs)
+      const lastMs = Math.max(this.#firstMs, this.#deps.dueInMs() - this.#firstMs)
+      this.#dueMs = Math.min(this.#dueMs, clock.monotonicMs() + Math.min(delayMs, lastMs))
     }
     return { next: 'later', delayMs: Math.min(this.#dueMs - clock.monotonicMs(), mostMs) }
   }

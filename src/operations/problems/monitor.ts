@@ -11,7 +11,7 @@ import type { Operations } from '../operations.ts'
 import type { SafetyFacts } from '../safety.ts'
 import { safetyFacts } from '../safety-facts.ts'
 import { allowedMs, seenAgoMs } from './absence.ts'
-import { isDue, type Lack, lacksAfter, lacksWith } from './content.ts'
+import { dueInMs, isDue, type Lack, lacksAfter, lacksWith } from './content.ts'
 import { CopiesWatch } from './copies-watch.ts'
 import { type EvidenceDeps, localEvidence } from './evidence.ts'
 import { ReportExchange } from './exchange.ts'
@@ -64,7 +64,12 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     this.#saved = { signature: this.#signature, atMs: deps.clock.monotonicMs() }
     this.alerts = new Alerts({ ...deps, names: () => deps.online()?.machines.names ?? new Map() })
     const members = (): number => this.#others().length
-    this.#copies = new CopiesWatch({ ...deps, members, check: (signal) => this.#checkCopies(signal) })
+    this.#copies = new CopiesWatch({
+      ...deps,
+      members,
+      dueInMs: () => dueInMs(this.#lacks),
+      check: (signal) => this.#checkCopies(signal),
+    })
     const onReport = (from: PeerId, report: Report): void => this.#hear(from, report)
     this.#exchange = new ReportExchange({ ...deps, report: () => this.#report(), onReport })
     this.workers = [this, this.#copies, this.#exchange, ...this.alerts.workers]
@@ -128,6 +133,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const facts = {
       ...found,
       isOffline: this.#lookout.isOffline,
+      hasNoPresence: config().presence === '',
       isAlone: away.length > 0 && away.length === others.length,
       areOnlySleepersAway: away.length > 0 && away.every(isAsleep),
       sleepers: others.filter(isAsleep).map(({ peer }) => peer),
@@ -156,6 +162,8 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     if (local.self !== undefined && listed.symmetricDifference(this.#listed).size > 0) {
       this.#listed = listed
       this.#wake()
+      // Rot and failed disks cost copies.
+      this.#copies.checkSoon()
     }
     return problems
   }
@@ -181,7 +189,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
       startLeftMs > 0 ? startLeftMs : Number.POSITIVE_INFINITY,
       soon(problemLimits.lookMs, config()),
       this.#lookout.dueInMs,
-      ...this.#lacks.flatMap((lack) => (lack.isConfirmed && !isDue(lack) ? lack.allowedMs - lack.lastedMs : [])),
+      dueInMs(this.#lacks),
     )
     this.#dueMs = clock.monotonicMs() + delayMs
     return { next: 'later', delayMs }
@@ -250,8 +258,10 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   async #checkCopies(signal: AbortSignal): Promise<boolean> {
     const online = this.#deps.online()
     if (online?.components.members.standing !== 'member') return true
-    const { isOffline, waiting } = await this.safety(online, { signal })
-    return isOffline === true || (this.#lacks.length === 0 && !waiting?.doubt)
+    const { isOffline, waiting, folders } = await this.safety(online, { signal })
+    // A copy that is being made may yet fail.
+    const isOpen = waiting?.doubt || waiting?.isCopying || folders.some(({ is }) => is === 'copying')
+    return isOffline === true || (this.#lacks.length === 0 && !isOpen)
   }
 
   #share(problems: readonly Problem[], isComplete: boolean): void {

@@ -39,6 +39,7 @@ export function Safety(props) {
   const isSafe = status.safety?.ok && !status.safety.copying
   const counting = isSafe && members.some(isAway) ? ' if those that are away come back' : ''
   const headline = first ? named(first.message) : verdict
+  const isVerdictNew = verdict !== headline && !more.some(({ message }) => message === status.safety?.message)
   const isAboutMachines = first ? ['absent', 'membership', 'copies', 'lost'].includes(first.kind) : mood === 'ill'
   // A machine keeps the spelling of its name.
   const isName = members.some(({ name }) => headline.startsWith(`${name} `))
@@ -46,10 +47,10 @@ export function Safety(props) {
     <section class=${`safety ${mood}`}>
       <span class="seal"><${Icon} name=${seals[mood]} size=${28} /></span>
       <div>
-        <h1>${withCommands(isName ? headline : capital(headline))}</h1>
+        <h1 class=${headline.length > 80 ? 'long' : undefined}>${withCommands(isName ? headline : capital(headline))}</h1>
         ${first && html`<p><${Message} text=${first.mend} /></p>`}
         ${more.map(({ id, message, mend }) => html`<p key=${id} class="problem"><strong><${Message} text=${named(message)} /></strong> <${Message} text=${mend} /></p>`)}
-        ${!isNew && verdict !== headline && html`<p class="quiet"><${Message} text=${verdict + counting} /></p>`}
+        ${!isNew && isVerdictNew && html`<p class=${status.safety?.ok === false ? 'wrong' : 'quiet'}><${Message} text=${verdict + counting} /></p>`}
         ${!isNew && html`<p class="quiet">${machinesText(members, folders, now)}</p>`}
         ${folders.length === 0 && heldBytes > 0 && html`<p class="quiet">This machine keeps ${sizeText(heldBytes)} of copies for the cluster.</p>`}
         ${
