@@ -8,6 +8,7 @@ import { textOf } from '../base/bytes.ts'
 import type { Random } from '../base/random.ts'
 import { codecs, matches } from '../core/block.ts'
 import { decodeEntry } from '../store/entry.ts'
+import { tagOf } from '../store/file-ids.ts'
 import { MemoryDisk } from '../store/memory-disk.ts'
 
 export class BlockDisk {
@@ -89,29 +90,45 @@ export class BlockDisk {
     this.memory.changes++
   }
 
+  /** An added disk dies with all its files. */
+  kill(path: string): void {
+    const { volumes, files, unnamed } = this.memory
+    const volume = volumes.get(path)!
+    volume.fault = 'dead'
+    for (const map of [files, unnamed])
+      for (const fileId of map.keys()) if (tagOf(fileId) === volume.tag) map.delete(fileId)
+    this.memory.changes++
+  }
+
+  /** True while the store may see what is not durable yet. */
+  get isCommitting(): boolean {
+    return this.memory.underway.size > 0
+  }
+
   // In place: a running store has the same bytes before it. Those of a file it may have from whoever wrote them: a copy.
   #garble(name: string): void {
     const bytes = this.#bytesOf(name)
     if (!bytes) return
-    const fileId = this.#fileOf(name)
+    const { fileId, offset = 0 } = this.#placeOf(name) ?? {}
     const file = fileId === undefined ? undefined : this.memory.files.get(fileId)
-    const rotten = file ? bytes.slice() : bytes
-    for (let at = 0; at < rotten.byteLength; at += 16) rotten[at]! ^= 0xff
+    const rotten = file ? Uint8Array.from(file.bytes) : bytes
+    for (let at = 0; at < bytes.byteLength; at += 16) rotten[offset + at]! ^= 0xff
     this.#true.delete(rotten)
     this.memory.changes++
     if (file) this.memory.files.set(file.fileId, { ...file, bytes: rotten })
   }
 
   #bytesOf(name: string): Uint8Array | undefined {
-    const file = this.#fileOf(name)
-    if (file) return this.memory.files.get(file)?.bytes
+    const place = this.#placeOf(name)
+    const file = place && this.memory.files.get(place.fileId)?.bytes
+    if (place) return place.offset === undefined ? file : file?.subarray(place.offset, place.offset + place.sizeBytes)
     return this.#map('index').has(name) ? this.#map('inline').get(name) : undefined
   }
 
-  #fileOf(name: string): string | undefined {
+  #placeOf(name: string): { fileId: string; sizeBytes: number; offset?: number } | undefined {
     const entry = this.#map('index').get(name)
     const decoded = entry && decodeEntry(entry)
-    return decoded?.kind === 'file' ? decoded.fileId : undefined
+    return decoded && 'fileId' in decoded ? decoded : undefined
   }
 
   #map(name: string): Map<string, Uint8Array> {

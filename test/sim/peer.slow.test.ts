@@ -62,6 +62,10 @@ const presets = {
       'years of absence',
     ],
   },
+  disks: {
+    ...{ seed: 8, peers: 3, steps: 60 },
+    checkers: ['a dead disk is reported', 'the blocks of a dead disk stop counting', 'what exists gets its copies'],
+  },
   rights: {
     ...{ seed: 1, peers: 5, steps: 20 },
     checkers: [

@@ -3,6 +3,7 @@ import type { CID } from 'multiformats/cid'
 import { reveal } from '../../core/sealed.ts'
 import type { Part } from '../history/snapshots.ts'
 import { pick } from '../random.ts'
+import { addDisks, loseDisk, removeDisk, unplugDisk } from './data-disks.ts'
 import type { Peer } from './program.ts'
 import { dayMs } from './stage.ts'
 import type { World } from './world.ts'
@@ -78,6 +79,10 @@ export const faultTable = {
     set(true)
     cluster.time.schedule(2_000 + 18_000 * random.unit(), () => set(false))
   },
+  addDisks: (world, peer) => void addDisks(world, peer),
+  removeDisk: (world, peer) => void removeDisk(world, peer),
+  unplugDisk,
+  loseDisk,
 } satisfies Record<string, (world: World, peer: Peer) => void>
 
 function rollBack({ versions, faults }: World, peer: Peer, part: Part): void {

@@ -81,6 +81,16 @@ export class Ledger {
     return held
   }
 
+  /** Records the copies that a fault takes which the machine can notice at once, and returns them. */
+  destroy(peer: Peer, fault: () => void): CID[] {
+    this.update()
+    const before = peer.disk.blocks.held()
+    fault()
+    const lost = before.filter((cid) => !peer.disk.blocks.holds(cid))
+    this.#add(lost, { peer, kind: 'destroyed', sinceMs: this.#nowMs })
+    return lost
+  }
+
   /** A machine that becomes lean or partial gives up its copies of the folder, as one that leaves does. */
   giveUp(peer: Peer, cids: readonly CID[]): void {
     const held = cids.filter((cid) => peer.disk.blocks.holds(cid))

@@ -29,6 +29,8 @@ const poolFaults: FaultName[] = [
   ...(['passDays', 'passDays', 'cutPowerInWrite'] as const),
 ]
 
+const diskFaults: FaultName[] = ['addDisks', 'addDisks', 'loseDisk', 'loseDisk', 'unplugDisk', 'removeDisk']
+
 const paceOf = (random: Random): Pick<Shape, 'zones' | 'stepMs' | 'faultEverySteps'> => ({
   zones: pick(random, [1, 2, 3]),
   stepMs: pick(random, [400, 1_000, 2_000]),
@@ -100,6 +102,13 @@ export const presets = {
       ...{ ...paceOf(random), pool: poolOf(random, 0.3), rotsAnything: true, faults: poolFaults },
       trouble: pick(random, ['still', 'all', 'all'] as const),
       isTight: random.unit() < 0.5,
+    }),
+  },
+  disks: {
+    ...{ peers: 3, steps: 60, peersMin: 1, bugs: [] },
+    shapeOf: (random) => ({
+      ...{ ...paceOf(random), faultEverySteps: 2, trouble: 'still', pool: poolOf(random, 0) },
+      faults: [...diskFaults, ...diskFaults, 'rotContent', 'passDays', 'cutPowerInWrite'],
     }),
   },
   // Two admins and a member, besides the storage machines.
