@@ -62,7 +62,9 @@ async function installService(context: Context, { starts: startsNow }: { starts:
   const autostart = autostartOf(context)
   const { start, launch, status } = await autostart.need()
   const isBesideAnother = status && !(await autostart.status()).running && (await isTaken(context.home))
+  const isNew = await context.home.isMissing()
   const { name, file, log, starts, versionedPath } = await autostart.install()
+  if (isNew) context.output.say(`created a new home in ${context.home.path}`)
   const oldToken = (await context.home.readApi())?.token
   if (startsNow) await autostart.run(start)
   if (startsNow && launch) await launchDetached(context, launch, log)

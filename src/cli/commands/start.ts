@@ -2,7 +2,7 @@
 // it is ready, and on the way out closes both in order.
 
 import { hkdfSync } from 'node:crypto'
-import { fstatSync } from 'node:fs'
+import { existsSync, fstatSync } from 'node:fs'
 import { systemClock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { leave } from '../../base/leave.ts'
@@ -122,9 +122,9 @@ async function start(
     form,
     now: () => new Date(systemClock.nowMs()).toISOString(),
   })
-  const isNew = await home.isMissing()
+  const [isNew, wasStarted] = [await home.isMissing(), hasKeys(home)]
   await using peer = await openPeer({ home, online: true, doing: 'start', flags, log, signal, hasDesktop: true })
-  if (isNew) log.info(createdText(home.path, peer.settings))
+  if (!wasStarted) log.info(createdText(home.path, isNew, peer.settings))
   peer.shutDown = async () => stop.abort(new Interrupted('request'))
   await using scope = new Scope()
   // Before the flags are saved, so that one that cannot work is not.
@@ -182,9 +182,14 @@ function exposedText(path: string): string {
   return `other users of this machine may be able to read the keys in ${path}; restrict its permissions, or move it to a disk that has them`
 }
 
-function createdText(path: string, { network }: Config): string {
+function hasKeys(home: Context['home']): boolean {
+  return ['identity.key', 'cluster.key'].some((key) => existsSync(home.at(key)))
+}
+
+/** Another command may have created the home, without keys. */
+function createdText(path: string, isNew: boolean, { network }: Config): string {
   const what = network === 'private' ? 'a new identity and a new cluster' : 'a new identity'
-  return `created a new home in ${path}, with ${what}; if you expected an existing one, stop this peer and check that its disk is mounted`
+  return `created ${isNew ? `a new home in ${path}, with ${what}` : `${what} in ${path}`}; if you expected an existing one, stop this peer and check that its disk is mounted`
 }
 
 /** Says which flags apply to this start only. */
