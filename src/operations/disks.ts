@@ -3,6 +3,7 @@
 import { resolve } from 'node:path'
 import type { DiskInfo } from '../api/disks.ts'
 import type { Peer } from '../api/operations.ts'
+import { abortable } from '../base/abort.ts'
 import { FilesError } from '../files/errors.ts'
 import { openRows } from '../folders/open-rows.ts'
 import { privateTables } from '../folders/private/tables.ts'
@@ -26,14 +27,14 @@ export function peerDisks(deps: DisksDeps): Peer['disks'] {
   const { store, operations } = deps
   return {
     add: (given, { size, ...options } = {}) =>
-      operations.run(options, async () => {
+      operations.run(options, async (signal) => {
         if (size !== undefined && size !== 0 && !(Number.isSafeInteger(size) && size >= sizeBytesMin))
           throw new NodeError(
             'REQUEST_INVALID',
             'the size of a disk must be at least 1 MB, such as 500GB, or 0 for no limit',
           )
         await requireNoFolder(deps, absolute(given))
-        const { path, arrival } = await store.diskChanges.add(absolute(given), size)
+        const { path, arrival } = await abortable(store.diskChanges.add(absolute(given), size), signal)
         await deps.followDisks()
         const status = (await store.disks.statuses()).find((each) => each.path === path)!
         return { ...diskInfo(status), known: arrival === 'known' }

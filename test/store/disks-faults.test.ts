@@ -76,7 +76,8 @@ async function run(seed) {
 
 test('nothing acknowledged is lost by power cuts and by disks that come and go, while disks are added and removed', async () => {
   const seeds = Number(process.env.POTLUCK_TEST_SEEDS ?? 10)
-  for (let seed = 1; seed <= seeds; seed++)
+  // In seed 38 a disk is added again just as its removal ends.
+  for (const seed of [38, ...Array.from({ length: seeds }, (_, index) => index + 1)])
     await run(seed).catch((error) => assert.fail(`seed ${seed}: ${error.stack}`))
 })
 

@@ -113,6 +113,7 @@ test('a disk is found at another path, in the place of another, and after it was
     await using store = await reopen()
     await assertReadable(store, blocks)
     await rename(a, c)
+    await rm(join(c, 'potluck-disk.json'))
     assert.equal((await store.diskChanges.add(c)).arrival, 'known')
     await assertReadable(store, blocks)
     for (const path of [b, c]) {

@@ -73,6 +73,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const onReport = (from: PeerId, report: Report): void => this.#hear(from, report)
     this.#exchange = new ReportExchange({ ...deps, report: () => this.#report(), onReport })
     this.workers = [this, this.#copies, this.#exchange, ...this.alerts.workers]
+    deps.store.disks.changes.add(() => this.#lookSoon())
     deps.store.onDamage = (blocks) => {
       this.#rot = { blocks: this.#rot.blocks + blocks, quietMs: 0 }
       this.#lookSoon()

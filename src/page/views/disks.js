@@ -5,8 +5,7 @@ import { after } from '../clock.js'
 import { Act } from '../parts/act.js'
 import { useAnswer } from '../parts/answer.js'
 import { Dialog } from '../parts/dialog.js'
-import { DirectoryPicker } from '../parts/directory-picker.js'
-import { Field } from '../parts/fields.js'
+import { Field, Form } from '../parts/fields.js'
 import { say } from '../parts/notice.js'
 import { ask } from '../peer.js'
 import { sentence, sizeText } from '../words.js'
@@ -37,7 +36,7 @@ export function Disks() {
   }
   return html`
     <div class="form">
-      <ul class="rows">
+      <ul class="rows disks">
         ${disks.map((disk) => html`<${Row} key=${disk.path} disk=${disk} onRemove=${hasAdded ? () => setAsked(disk) : undefined} />`)}
       </ul>
       <p class="quiet">Data is spread over the disks. Several disks in one machine count as one copy.</p>
@@ -70,7 +69,7 @@ function Row({ disk, onRemove }) {
 
 /** @param {{ onClose: () => void }} props */
 function Add({ onClose }) {
-  const [path, setPath] = useState(/** @type {string | undefined} */ (undefined))
+  const [path, setPath] = useState('')
   const [size, setSize] = useState('')
   const add = async () => {
     const added = await ask('disk/add', { path, size: size.trim() || undefined })
@@ -79,12 +78,12 @@ function Add({ onClose }) {
   }
   return html`
     <${Dialog} title="Add a disk" onClose=${onClose}>
-      <div class="form">
-        <p>Choose a directory on the disk. New data then no longer goes to the home directory, unless you add that too.</p>
-        <${DirectoryPicker} onChange=${setPath} />
+      <${Form}>
+        <p>New data then no longer goes to the home directory, unless you add that too.</p>
+        <${Field} label="Directory" hint="The full path of an existing directory on the disk, such as /mnt/big." value=${path} onChange=${setPath} />
         <${Field} label="Store at most" hint="Such as 500GB. Leave it empty to use all free space." value=${size} onChange=${setSize} />
-        <div class="buttons"><${Act} class="main" disabled=${path === undefined} run=${add}>Add this disk<//></div>
-      </div>
+        <div class="buttons"><${Act} class="main" disabled=${path === ''} run=${add}>Add this disk<//></div>
+      <//>
     <//>
   `
 }

@@ -63,9 +63,12 @@ export function withOffers(disks: Disks, registry: Registry): Registry {
 
 async function prepare(deps: AddingDeps, path: string): Promise<{ place: DiskPlace; arrival: Arrival }> {
   const { disks, host, random } = deps
-  const marker = await host.marker(path).catch(cannotUse(path))
   const added = disks.all().filter((disk) => disk !== disks.home)
-  const known = added.find(({ place }) => place.id === marker?.disk)
+  // A known disk whose marker was deleted or damaged is recognized by its directory, and gets a new one.
+  const has = await Promise.all(added.map(({ place }) => host.hasDirectory({ ...place, path }))).catch(cannotUse(path))
+  const unmarked = added[has.indexOf(true)]
+  const marker = await host.marker(path).catch(unmarked ? () => undefined : cannotUse(path))
+  const known = marker ? added.find(({ place }) => place.id === marker.disk) : unmarked
   await requireOwn(deps, path, marker)
   requireApart(deps, path, known)
   const expected = added.find((disk) => disk !== known && disk.place.path === path)
@@ -77,7 +80,7 @@ async function prepare(deps: AddingDeps, path: string): Promise<{ place: DiskPla
     throw refused(`${path} is the disk ${known.place.path}, or a copy of it; unmount it there first`)
   const tag = known?.place.tag ?? diskTags.find((each) => !disks.byTag(each))
   if (tag === undefined) throw refused(`a home can have at most ${diskTags.length} disks`)
-  const place = { id: marker?.disk ?? newId(random), tag, path }
+  const place = { id: marker?.disk ?? known?.place.id ?? newId(random), tag, path }
   // A disk with blocks is worth having although it can only be read.
   await host.mark(place, { disk: place.id, store: disks.registry.store, home: host.home }).catch((error: unknown) => {
     if (!marker) cannotUse(path)(error)

@@ -70,7 +70,7 @@ export class DiskChanges {
    * the waiting. Throws DISK_REFUSED, DISK_UNKNOWN, STORE_FULL.
    */
   async remove(path: string, options: Abortable & Reporting & { lost?: boolean | undefined } = {}): Promise<Removed> {
-    const { done, listeners } = await this.#inTurn(async () => {
+    const starting = this.#inTurn(async () => {
       const { disks } = this.#deps
       const disk = await this.#find(path)
       if (this.#removal?.disk === disk) return this.#removal
@@ -83,6 +83,7 @@ export class DiskChanges {
       }))
       return this.#start(disk)
     })
+    const { done, listeners } = await abortable(starting, options.signal)
     listeners.add(options)
     return await abortable(done, options.signal).finally(() => listeners.delete(options))
   }
@@ -205,10 +206,11 @@ export class DiskChanges {
           for (const { onProgress } of listeners) onProgress?.({ phase: 'copying', done, total, unit: 'bytes' })
         }
       // For writers that chose the disk before.
-      if (disk.pendingBytes > 0) await sleep(clock, storeTimes.diskWritersMs, signal)
+      if (disks.usedBytes(disk) + disk.pendingBytes > 0) await sleep(clock, storeTimes.diskWritersMs, signal)
     }
     if (disk === disks.home) await alone(() => tidyClones(this.#deps, { signal }))
-    await this.#drop(disk, removed)
+    // The marker must not be erased under a call that adds the disk again.
+    await this.#inTurn(() => this.#drop(disk, removed))
     return removed
   }
 
@@ -225,7 +227,6 @@ export class DiskChanges {
     )
     // What could not be read stays for whoever wants to rescue it.
     if (disk === disks.home || lostBytes > 0) return
-    if (disks.all().some(({ place }) => place.id === disk.place.id)) return
     await host.erase(disk.place).catch((error) => log.warn(`files remain in ${disk.place.path}: ${sentenceOf(error)}`))
   }
 

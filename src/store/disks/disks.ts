@@ -44,7 +44,7 @@ export class Disks {
   readonly home: Disk
   /** Called when blocks stop counting, and when they count again. */
   readonly outages: Listeners<{ isBack: boolean }>
-  /** Called when the registry has changed. */
+  /** Called when the registry or the state of a disk has changed. */
   readonly changes: Listeners<void>
   readonly #deps: DisksDeps
   readonly #diskDeps: DiskDeps
@@ -262,6 +262,7 @@ export class Disks {
     if (this.#byTag.get(place.tag) !== disk) return
     if (state !== 'ok') log.warn(`the disk ${place.path} is ${stateWords[state]}: ${why}`)
     else if (before) log.info(`the disk ${place.path} works again`)
+    if (before) this.changes.tell()
     if (isReadable !== catalog.absentDisks.has(place.tag)) return
     if (isReadable) catalog.absentDisks.delete(place.tag)
     else catalog.absentDisks.add(place.tag)

@@ -48,8 +48,8 @@ export class MemoryDiskHost implements DiskHost {
     return !volume || volume.fault === 'unmounted' ? undefined : this.#at(path).marker
   }
 
-  async hasDirectory(): Promise<boolean> {
-    return true
+  async hasDirectory({ path, id }: DiskPlace): Promise<boolean> {
+    return (await this.marker(path))?.disk === id
   }
 
   async probe({ path }: DiskPlace): Promise<void> {
