@@ -1,5 +1,5 @@
 // Histories of real peers, judged by Porcupine (https://github.com/anishathalye/porcupine). SEED chooses other victims and operations,
-// and FAULTS another sequence of those in record.ts.
+// and FAULTS another sequence for the test of presence.
 import assert from 'node:assert/strict'
 import { execFile, execFileSync, spawnSync } from 'node:child_process'
 import { join } from 'node:path'
@@ -21,14 +21,19 @@ async function judge(context, faults, ...launch) {
   return JSON.parse(execFileSync('go', ['run', '.'], { cwd: here, input: stdout }))
 }
 
-test('strict operations are linearizable under splits, kills, joins, forgets and presence', {
+test('strict operations are linearizable under splits, kills, joins and forgets', {
   skip,
 }, async (context) => {
-  const verdicts = await judge(context, process.env.FAULTS ?? 'split,join,kill,join,split,forget,kill,alone,flip')
+  const verdicts = await judge(context, 'split,join,kill,join,split,forget,kill')
   assert.deepEqual(
     Object.entries(verdicts).filter(([, verdict]) => verdict !== 'Ok'),
     [],
   )
+})
+
+test('strict operations are linearizable while presence changes', { skip }, async (context) => {
+  const verdicts = await judge(context, process.env.FAULTS ?? 'alone,flip')
+  assert.deepEqual(new Set(Object.values(verdicts)), new Set(['Ok']))
 })
 
 test('a planted bug is rejected', { skip }, async (context) => {

@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { sleep, systemClock } from '../../src/base/clock.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { Program } from '../twins/program.ts'
+import { until } from '../twins/until.ts'
 
 const [seed, plan, launch] = process.argv.slice(2)
 const random = seededRandom(Number(seed))
@@ -125,7 +126,12 @@ const faults = {
     const rest = members.filter((each) => each !== stays)
     await declare(stays, 'always')
     for (const member of rest) await declare(member, 'sometimes')
-    for (const member of rest) await ask(member, 'wait', {})
+    // `wait` would also wait for the records that the clients keep changing.
+    await until(
+      'it is the only voter',
+      async () => `${(await ask(stays, 'status', {})).voting.voters}` === stays.peer.peerId,
+      { everyMs: 200 },
+    )
     await Promise.all(rest.map(({ peer }) => peer.end('SIGKILL')))
     await progress(10, { isNeeded: true })
     await Promise.all(rest.map(start))

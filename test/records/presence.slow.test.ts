@@ -69,6 +69,19 @@ test('a vote that cannot be moved yet stays, and so does the majority that worke
   assert.deepEqual(cluster.votes('c').restrictedTo(), ['a', 'b'])
 })
 
+test('the previous voters count until their votes have moved', async () => {
+  await using cluster = await open('abc')
+  cluster.losesAnswer = (_to, type) => type === 'registers'
+  await cluster.declare('bc', 'sometimes')
+  await cluster.stop('bc')
+  assert.deepEqual([cluster.votes('a').status().state, cluster.votes('a').status().absent], ['waiting', ['b', 'c']])
+  await assert.rejects(cluster.put('a', 'k', '1'), { ...unavailable, message: /start (b, c|c, b), / })
+  cluster.losesAnswer = () => false
+  await cluster.restart('c')
+  await cluster.settled(5_000)
+  assert.deepEqual(cluster.votes('a').status().voters, ['a'])
+})
+
 test('a write is on a sleeper that is awake when it is acknowledged, and survives the voter', async () => {
   await using cluster = await open('abc', 'bc')
   await cluster.stop('c')

@@ -7,7 +7,7 @@ import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
 import { strictLimits, strictTimes } from '../limits.ts'
 import type { Voting } from '../types.ts'
-import { deciders, isMet, isVoter, majority, ownersOf, type Voter, type Voters, viewOfVoters } from './layout.ts'
+import { deciders, isMet, isVoter, toleranceOf, type Voter, type Voters, viewOfVoters } from './layout.ts'
 import { isMember } from './layout-store.ts'
 import type { ReconfigureDeps, Reconfigurer } from './reconfigure.ts'
 import type { Registers } from './registers.ts'
@@ -96,14 +96,17 @@ export class LayoutWorker implements Worker {
     const { layouts, membership, reconfigurer } = this.#deps
     const layout = layouts.current
     const planned = electorateOf(membership.view()).members.filter(({ capacity }) => capacity > 0)
-    const voters = layout ? [...deciders(layout.voters).owners] : planned.map(({ peer }) => peer)
+    const quorums = layout ? toleranceOf(layout) : [{ voters: planned.map(({ peer }) => peer), absentMax: 0 }]
+    const voters = [...new Set(quorums.flatMap((quorum) => quorum.voters))]
     const absent = voters.filter((peer) => !seemsUp(membership, peer))
-    const quorum = layout ? majority(ownersOf(layout.voters, 0)) : { owners: voters, need: voters.length }
     const isOutvoted = layout !== undefined && !isMet(deciders(layout.voters), (peer) => isMember(membership, peer))
     const isLost = isOutvoted || (reconfigurer.obstacle === 'lost' && !this.#isCurrent())
     const common = { voters, absent, isInUse: this.#isInUse() }
     if (isLost) return { ...common, state: 'lost', advice: recoveryAdvice(membership.view()) }
-    if (absent.length <= quorum.owners.length - quorum.need) return { ...common, state: 'available' }
+    const isEnough = quorums.every(
+      ({ voters, absentMax }) => voters.filter((peer) => absent.includes(peer)).length <= absentMax,
+    )
+    if (isEnough) return { ...common, state: 'available' }
     return { ...common, state: 'waiting', advice: absenceAdvice(this.#deps, absent) }
   }
 

@@ -110,6 +110,16 @@ export function deciders(voters: Voters): Group {
   return majority(voters.filter(({ capacity }) => capacity > 0).map(({ peer }) => peer))
 }
 
+/** The voters that strict operations need, during a transition also the previous ones, and how many may be absent whatever the key. */
+export function toleranceOf({ voters, previous }: Layout): { voters: readonly PeerId[]; absentMax: number }[] {
+  const of = (all: Voters, { owners, need }: Group) => ({
+    voters: deciders(all).owners,
+    absentMax: owners.length - need,
+  })
+  const present = of(voters, majority(ownersOf(voters, 0)))
+  return previous ? [present, of(previous, blocking(ownersOf(previous, 0)))] : [present]
+}
+
 export function isVoter(voters: Voters | null, peer: PeerId, id: string | undefined): boolean {
   return voters?.some((voter) => voter.peer === peer && voter.id === id) ?? false
 }
