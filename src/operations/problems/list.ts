@@ -30,7 +30,7 @@ export interface Evidence {
   content: readonly Problem[]
   disks: readonly DiskEvidence[]
   /** Added disks that are missing, have failed or take no writes. */
-  failedDisks?: readonly Pick<DiskStatus, 'path' | 'state' | 'why' | 'usedBytes'>[] | undefined
+  failedDisks?: readonly Pick<DiskStatus, 'path' | 'state' | 'why'>[] | undefined
   capacity?: { heldBytes: number; bytes: number } | undefined
   /** Blocks that were found damaged or missing lately. */
   rotten: number
@@ -143,9 +143,8 @@ function isolation({ isolatedMs, settings, exclusion }: Evidence): Problem[] {
 }
 
 function diskFailures({ failedDisks = [], self: peer }: Evidence): Problem[] {
-  return failedDisks.map(({ path, state, why, usedBytes }) => {
+  return failedDisks.map(({ path, state, why }) => {
     const remove = `potluck disk remove ${shellWord(path)}`
-    const uncounted = usedBytes > 0 ? `, so ${formatSize(usedBytes)} of blocks on it do not count` : ''
     const text =
       state === 'readonly'
         ? {
@@ -153,7 +152,7 @@ function diskFailures({ failedDisks = [], self: peer }: Evidence): Problem[] {
             mend: `check it and mount it for writing, or move its blocks away with '${remove}'`,
           }
         : {
-            what: `the disk ${path} ${state === 'missing' ? 'is missing' : 'has failed'} (${why})${uncounted}`,
+            what: `the disk ${path} ${state === 'missing' ? 'is missing' : 'has failed'} (${why})`,
             mend: `${state === 'missing' ? 'mount' : 'repair'} it, or give it up with '${remove} --lost'; what other machines have is fetched again`,
           }
     return { id: `disk/${path}`, kind: 'disk', peer, ...text }

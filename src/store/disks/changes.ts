@@ -153,7 +153,7 @@ export class DiskChanges {
     const lostBytes = disks.usedBytes(disk)
     if (!lost)
       throw refused(
-        `${path} is ${stateWords[disk.state]}, so its blocks (${formatSize(lostBytes)}) cannot be moved; bring it back, or give them up with 'potluck disk remove ${shellWord(path)} --lost'`,
+        `${path} is ${stateWords[disk.state]}, so nothing can be moved from it; bring it back, or give it up with 'potluck disk remove ${shellWord(path)} --lost'`,
       )
     for await (const some of this.#blocksOn(disk))
       await catalog.change(() => {
