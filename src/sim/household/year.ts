@@ -2,6 +2,7 @@
 // at night. The days between them are skipped. Once in the year there is a holiday, the NAS is dead for days, and a disk dies.
 // Of the hours in a lived day, only the first minute after each change is run.
 import type { Alert } from '../../node/observer.ts'
+import { addDisks, killDisk } from '../peer/data-disks.ts'
 import { type Peer, programOf } from '../peer/program.ts'
 import { dayMs, type Stage } from '../peer/stage.ts'
 import type { World } from '../peer/world.ts'
@@ -30,6 +31,7 @@ export class Year {
     const { random, judged } = this.#world
     const events = [() => this.#holiday(), () => this.#deadNas(), () => this.#deadDisk()]
     const dayOf = events.map(() => Math.floor(random.unit() * days))
+    await this.#until(addDisks(this.#world, this.#home.nas))
     await this.#settle()
     for (let day = 0; day < days; day++) {
       await this.#day()
@@ -100,17 +102,16 @@ export class Year {
     await this.#recover()
   }
 
+  /** One of the NAS's two disks dies. Its blocks are rebuilt on the other before anybody has replaced it. */
   async #deadDisk(): Promise<void> {
-    const { history, ledger, random } = this.#world
-    const peer = pick(random, this.#cluster.peers)
+    const { nas, alerts } = this.#home
     await this.#settle()
-    history.event(`the blocks on the disk of ${peer.name} are gone`)
-    this.#home.alerts.failureBegins()
-    const lost = ledger.rot(peer, peer.disk.blocks.held())
-    await this.#until(ledger.scrub(peer, programOf(peer)))
-    if (lost.length > 0) await this.#expectAlerts([peer], 'rot')
-    await this.#settle()
-    await this.#until(programOf(peer).peer.verify())
+    alerts.failureBegins()
+    const path = killDisk(this.#world, nas) as string
+    await this.#expectAlerts(this.#cluster.peers, 'disk')
+    await this.#checkAll()
+    await this.#until(programOf(nas).peer.disks.remove(path, { lost: true }))
+    await this.#until(addDisks(this.#world, nas))
     await this.#recover()
   }
 
