@@ -119,6 +119,7 @@ export const peerStatus = object({
   ),
   members: optional(count('cluster members, including this peer and excluding those that left')),
   membersAlive: optional(count()),
+  leaving: optional(flag('a leave has begun and has not finished')),
   records: optional(count('records that this peer keeps as an owner')),
   hints: optional(count('writes held for owners that were offline')),
   partitionsToHandOver: optional(count()),

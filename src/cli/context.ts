@@ -59,8 +59,10 @@ export class Context {
     }
     if (options.timeout !== undefined) {
       const limitMs = parseTime(options.timeout)
-      const late = () =>
-        controller.abort(new BaseError('TIMED_OUT', `not done after ${options.timeout}`, { retryable: true }))
+      const late = (): void => {
+        const message = [`not done after ${options.timeout}`, this.output.lastProgress].filter(Boolean).join(': ')
+        controller.abort(new BaseError('TIMED_OUT', message, { retryable: true }))
+      }
       this.#timeout = { limitMs, cancel: systemClock.timer(limitMs, late), abort: late }
     }
   }

@@ -28,6 +28,7 @@ export class Output {
   #names: ReadonlyMap<string, string> = new Map()
   #bar: SingleBar | undefined
   #phase: string | undefined
+  #progress: Progress | undefined
   #counted = false
   #phaseStartedMs = 0
   #phaseStartDone = 0
@@ -72,6 +73,7 @@ export class Output {
   }
 
   readonly progress = (progress: Progress): void => {
+    this.#progress = progress
     if (this.#quiet || this.#json) return
     const nowMs = systemClock.monotonicMs()
     const counted = progress.total !== undefined
@@ -86,8 +88,13 @@ export class Output {
     if (process.stderr.isTTY) this.#draw(progress, nowMs)
     else if (nowMs - this.#plainAtMs >= plainEveryMs) {
       this.#plainAtMs = nowMs
-      process.stderr.write(`${visible(this.#line(progress, nowMs))}\n`)
+      process.stderr.write(`${this.#shown(this.#line(progress, nowMs))}\n`)
     }
+  }
+
+  /** The latest progress as a line without rates, also if it was not shown. */
+  get lastProgress(): string | undefined {
+    return this.#progress && withNames(this.#line(this.#progress, this.#phaseStartedMs), this.#names)
   }
 
   /** Takes the bar off the screen. */
@@ -107,7 +114,7 @@ export class Output {
       })
       return
     }
-    const line = visible(this.#line(progress, nowMs))
+    const line = this.#shown(this.#line(progress, nowMs))
     if (!this.#bar) {
       const options = {
         // Without a total there is nothing that a bar could be a part of.

@@ -77,6 +77,7 @@ async function statusOf(
     problems: problems.map(infoOf),
     troubles: problems.filter(({ what }) => what !== verdict?.message).map(sentenceOfTrouble),
     ...(components.members.standing === 'member' && { voting: { state, voters, absent } }),
+    ...(components.members.member(host.network.self)?.state === 'leaving' && { leaving: true }),
     members: members.length,
     membersAlive: members.filter(({ liveness }) => liveness === 'alive').length,
     records: keys,

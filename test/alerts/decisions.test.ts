@@ -157,3 +157,8 @@ test('beginnings and ends alternate, follow the list, and stay few however it fl
     }),
   )
 })
+
+test('the way to a new majority includes new access keys', () => {
+  const voting = { state: 'lost', isInUse: true, absent: [], advice: 'recover' }
+  assert.match(said({ voting }).join(), /recover\. Access keys .*'potluck key create NAME'/)
+})

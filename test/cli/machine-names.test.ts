@@ -1,8 +1,10 @@
 // What people read instead of PeerIds.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { systemClock } from '../../src/base/clock.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { withNames } from '../../src/cli/machine-names.ts'
+import { Output } from '../../src/cli/output.ts'
 import { newPeerId } from '../twins/dht.ts'
 
 const random = seededRandom(1)
@@ -25,4 +27,22 @@ test('machines with the same name can be told apart', () => {
 test('what is to be copied stays: addresses, and machines without a name', () => {
   for (const text of [`/ip4/10.0.0.1/tcp/4101/p2p/${laptop}`, `/p2p/${laptop}/p2p-circuit`, stranger!])
     assert.equal(withNames(text, names), text)
+})
+
+test('progress calls machines by name, and is kept for a timeout even if it is not shown', (t) => {
+  const waiting = { phase: 'copying', done: 0, total: 2_048, unit: 'bytes', note: `(may wait for ${laptop})` }
+  const written = t.mock.method(process.stderr, 'write', () => true)
+  let nowMs = 0
+  t.mock.method(systemClock, 'monotonicMs', () => (nowMs += 10_000))
+  for (const json of [false, true]) {
+    const output = new Output({ json, quiet: false, verbose: false })
+    output.names = names
+    assert.equal(output.lastProgress, undefined)
+    output.progress(waiting)
+    assert.equal(output.lastProgress, 'copying · 0 B of 2.0 KiB · (may wait for laptop)')
+  }
+  assert.deepEqual(
+    written.mock.calls.map((call) => call.arguments[0]),
+    ['copying · 0 B of 2.0 KiB · (may wait for laptop)\n'],
+  )
 })

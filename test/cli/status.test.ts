@@ -43,3 +43,7 @@ test('a machine that is no member speaks of no copies, and one that does not run
   assert.equal(shortText(hub).split('\n')[0], 'laptop has stored 2.0 KiB')
   assert.match(shortText(offline), /2\.0 KiB .*\/srv\/potluck\nno peer is running: start one/)
 })
+
+test('a machine whose leave was interrupted says so', () => {
+  assert.match(shortText({ ...online, leaving: true }), /this machine is leaving.*'potluck leave'/)
+})

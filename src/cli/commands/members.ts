@@ -9,7 +9,8 @@ import { spanText } from '../../operations/problems/problem.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { sayRotated } from './cluster.ts'
 
-const accessKeysEnded = "access keys that it made no longer work; 'potluck key ls' on a member marks them"
+const accessKeysEnded =
+  "access keys that it made no longer work; 'potluck key ls' on a member marks them, and 'potluck key create NAME' makes a new one"
 
 export const registerMembers: Register = (parent) => {
   define(parent, {

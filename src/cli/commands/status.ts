@@ -63,6 +63,7 @@ export function shortText(status: Status): string {
     ...(safety?.mend ? [`  ${safety.mend}`] : []),
     ...(status.problems && troubles.length > 0 ? [troubles.length === 1 ? 'PROBLEM:' : 'PROBLEMS:'] : []),
     ...troubles,
+    ...(status.leaving ? ["this machine is leaving the cluster; 'potluck leave' finishes that"] : []),
     ...(members > 0 ? [machines] : []),
     `${status.name} ${given ?? `has stored ${formatSize(store.bytes)}`}`,
     ...(reachability ? [reachability.why] : []),

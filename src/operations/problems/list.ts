@@ -130,7 +130,8 @@ function majority({ voting, machines, settings, exclusion, mayForget = true }: E
     voting.state === 'lost'
       ? 'strict operations and S3 writes have lost their majority'
       : `strict operations and S3 writes fail without ${absent.map(({ name }) => name).join(', ')}`
-  const mend = mayForget ? voting.advice : `${voting.advice}. Only an admin can forget a machine or recover`
+  const advice = `${voting.advice}. Access keys that a forgotten machine made stop working; 'potluck key create NAME' makes a new one`
+  const mend = mayForget ? advice : `${advice}. Only an admin can forget a machine or recover`
   return [{ id: 'majority', kind: 'majority', what, mend }]
 }
 
