@@ -239,3 +239,18 @@ test('a mass change on the NAS shows on a machine without the folder, over resta
   await house.run(40 * secondMs)
   for (const machine of house) assert.deepEqual(machine.events(), ['begin mass-change', 'end mass-change'])
 })
+
+test('wait counts what a laptop had proven before it slept, and nothing newer', async () => {
+  using house = await householdOf(['always', 'sometimes'])
+  const [nas, laptop] = house
+  const wait = () => nas.ask((peer) => peer.wait({ timeoutMs: 2 * minuteMs }))
+  await share(nas)
+  await put(nas, 'old')
+  await nas.ask((peer) => peer.add(streamOf(Buffer.from('a pin'))))
+  await wait()
+  laptop.sleep()
+  await house.run(minuteMs)
+  assert.equal((await wait()).folders[0].copies, 1)
+  await put(nas, 'new')
+  await assert.rejects(wait(), ({ reasons }) => reasons.some(({ kind }) => kind === 'away'))
+})

@@ -3,6 +3,8 @@
 import type { PinInfo, Replication } from '../../api/pins.ts'
 import type { WaitReason } from '../../api/wait.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import type { Membership } from '../../core/ports.ts'
+import { hasPossibleCopies } from '../../pins/safety/verdict.ts'
 import { patienceMs, waitLimits } from './limits.ts'
 
 /** When each of the current reasons was first observed, by its JSON. A reason whose figures change is a new one. */
@@ -54,6 +56,15 @@ export function pinReasons(info: PinInfo): WaitReason[] {
   const isUnhindered = state === 'copying' && (why === undefined || cause === 'members')
   const isCopying = isUnhindered || places.some((place) => place.state === 'fetching')
   return [{ kind: isCopying ? 'copying' : obstacleOf(cause), pin, copies: held, wanted, why }]
+}
+
+/** True if only sleepers are away, and with the copies that they had proven there are as many as are wanted and possible. */
+export function sufficeWithSleepers(membership: Membership, copiesWithAway: number, wanted: number): boolean {
+  const givers = membership.view().members.filter(({ capacity }) => capacity > 0)
+  const away = givers.filter(({ peer }) => membership.member(peer)?.liveness === 'dead')
+  return (
+    away.length > 0 && away.every(({ sleeps }) => sleeps) && hasPossibleCopies(copiesWithAway, wanted, givers.length)
+  )
 }
 
 export function obstacleOf(cause: Replication['cause']): WaitReason['kind'] {

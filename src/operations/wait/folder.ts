@@ -6,7 +6,7 @@ import type { Membership } from '../../core/ports.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { DiskStatus } from '../../folders/types.ts'
-import { failureOf, replicationReasons } from './decide.ts'
+import { failureOf, replicationReasons, sufficeWithSleepers } from './decide.ts'
 import { waitLimits } from './limits.ts'
 
 export class FolderWork {
@@ -44,7 +44,11 @@ export class FolderWork {
     if (onDisk[0]?.kind === 'scanning') return [...merging, ...onDisk]
     if (onDisk[0]?.kind === 'writing') return [...merging, ...(await this.#whileWriting(onDisk[0], signal))]
     const replication = await folder.replication.status({ signal })
-    const reasons = [...merging, ...onDisk, ...replicationReasons(replication, { hasHolder: this.#hasHolder })]
+    const copying = replicationReasons(replication, { hasHolder: this.#hasHolder }).filter(
+      ({ kind }) =>
+        kind !== 'away' || !sufficeWithSleepers(this.#membership, replication.copiesWithAway, replication.wanted),
+    )
+    const reasons = [...merging, ...onDisk, ...copying]
     if (!isView) await folder.publishNow(signal)
     if (reasons.length > 0) return reasons
     // The disk and the copies must have been checked for the same state.

@@ -1,12 +1,14 @@
 // The work on replicas outside the open folders: the cluster's pins, and what this machine holds for others.
 // The pins are listed once; after that only the unfinished ones are checked.
 import { CID } from 'multiformats/cid'
+import type { PinInfo } from '../../api/pins.ts'
 import type { WaitReason } from '../../api/wait.ts'
+import type { Membership } from '../../core/ports.ts'
 import type { Doubt } from '../../pins/messages.ts'
 import type { Pins } from '../../pins/types.ts'
 import { listPins, type PinningDeps } from '../pins.ts'
 import { doubts } from '../safety.ts'
-import { obstacleOf, pinReasons } from './decide.ts'
+import { obstacleOf, pinReasons, sufficeWithSleepers } from './decide.ts'
 import { waitLimits } from './limits.ts'
 
 export class PinWork {
@@ -27,12 +29,18 @@ export class PinWork {
     return [...this.#unfinished.values()].flat()
   }
 
+  #reasonsOf(info: PinInfo): WaitReason[] {
+    const membership = this.#pinning.components!.members
+    const kept = (info.tolerates?.withAway.machines ?? -1) + 1
+    return pinReasons(info).filter(({ kind }) => kind !== 'away' || !sufficeWithSleepers(membership, kept, info.copies))
+  }
+
   async #list(signal: AbortSignal): Promise<Map<string, WaitReason[]>> {
     const unfinished = new Map<string, WaitReason[]>()
     this.count = 0
     for await (const info of listPins(this.#pinning, { signal })) {
       this.count++
-      const reasons = pinReasons(info)
+      const reasons = this.#reasonsOf(info)
       if (reasons.length > 0) unfinished.set(info.cid, reasons)
     }
     return unfinished
@@ -43,7 +51,7 @@ export class PinWork {
     const checkOne = async ([text, before]: [string, WaitReason[]]): Promise<void> => {
       const cid = CID.parse(text)
       const info = await this.#pins.status(cid, { signal })
-      const reasons = info ? pinReasons(info) : (await this.#pins.isRemoved(cid, { signal })) ? [] : before
+      const reasons = info ? this.#reasonsOf(info) : (await this.#pins.isRemoved(cid, { signal })) ? [] : before
       unfinished.delete(text)
       if (reasons.length > 0) unfinished.set(text, reasons)
     }
@@ -57,12 +65,15 @@ export class PinWork {
 /** What only the totals show: replicas that this machine is fetching, and blocked folders other than `except`. */
 export async function holdingReasons(
   pins: Pins,
-  except: readonly string[],
+  { except, membership, copies }: { except: readonly string[]; membership: Membership; copies: number },
   signal: AbortSignal,
 ): Promise<WaitReason[]> {
   const { reasons, isCopying, doubt, unreached } = await pins.waiting({ except, signal })
   const { reservedBytes } = pins.summary()
-  const blocked = reasons.filter(({ cause }) => cause !== 'members')
+  const blocked = reasons.filter(
+    ({ cause, copies: kept = 0 }) =>
+      cause !== 'members' && (cause !== 'away' || !sufficeWithSleepers(membership, kept, copies)),
+  )
   const doubtReasons: Record<Doubt, WaitReason> = {
     records: { kind: 'untracked', why: doubts.records },
     damage: { kind: 'asking' },

@@ -132,7 +132,8 @@ class Waiting {
       const except = open.flatMap(({ ids }) => ids)
       const vault = components.ledger.isEmpty ? [] : [(await components.openVault()).pins]
       const all = isStorage ? vault : [components.pins, ...vault]
-      await Promise.all(all.map((one) => this.#follow(() => holdingReasons(one, except, this.#signal))))
+      const cluster = { except, membership: components.members, copies: this.#deps.pinning().copies }
+      await Promise.all(all.map((one) => this.#follow(() => holdingReasons(one, cluster, this.#signal))))
     }
     return { folders: settled.flat(), pins: pins.count }
   }
