@@ -154,7 +154,7 @@ function driverOf({ zones, clock, answer, isFollowed = false }: DriverOptions) {
   const presence = {
     update() {},
     seesMost: true,
-    counted: {},
+    votes: {},
     seesPeer: yes,
     isHere: yes,
     isGone: no,
