@@ -95,6 +95,7 @@ async function prepare({ text }: Line): Promise<void> {
     await said('desk', 'potluck folder open photos backup')
     await until('the file is held', async () => /blurred/.test(JSON.stringify(await heldInPhotos())))
   }
+  if (/disk add/.test(text)) await said('desk', `mkdir -p ${await real('desk', ` ${text.split(' ')[3]}`)}`)
   if (/folder merge/.test(text))
     for (const name of text.split(' ').slice(3, 5)) await said('desk', `potluck folder create ${name}`)
   if (/share ~\/diary/.test(text) && known.key) await said('desk', 'potluck folder rm diary')
