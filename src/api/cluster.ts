@@ -34,7 +34,7 @@ export const member = object({
   name: optional(text('machine name')),
   self: flag('true for this peer'),
   state: word<MemberState>(['joined', 'leaving', 'left']),
-  role: optional(word(roles, 'every member is an admin while the cluster uses no roles')),
+  role: optional(word(roles, 'absent while the cluster uses no roles, when every member is an admin')),
   liveness: word<Liveness>(['alive', 'suspect', 'dead']),
   presence: optional(word(['always', 'sometimes'], 'absent until it is set on that machine')),
   lastSeen: optional(text('ISO 8601; the present minute if it is here; absent if it is not known')),

@@ -42,7 +42,7 @@ export async function memberInfos(
   { clock, lastSeen, ...options }: Abortable & { clock: Clock; lastSeen?: ReadonlyMap<PeerId, number | undefined> },
 ): Promise<MemberInfo[]> {
   const { members, ledger } = components
-  const roleOf = (peer: PeerId) => ({ role: ledger.hasRoles ? ledger.roleOf(peer) : ('admin' as const) })
+  const roleOf = (peer: PeerId) => (ledger.hasRoles ? { role: ledger.roleOf(peer) } : {})
   const seenOf = ({ peer, liveness }: Member): Pick<MemberInfo, 'lastSeen'> => {
     // To the minute, so that the list of those who are here does not change all the time.
     const atMs = liveness === 'alive' ? Math.floor(clock.nowMs() / 60_000) * 60_000 : lastSeen?.get(peer)

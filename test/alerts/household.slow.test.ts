@@ -115,7 +115,7 @@ test('a laptop without a network is calm, and so is the NAS, until the laptop ha
   assert.doesNotMatch(safety.message, /cannot be read|being copied/)
   assert.deepEqual([troubles, await laptop.ills(), laptop.events()], [[], [], []])
   const [, away] = (await nas.ask((one) => Array.fromAsync(one.members()))).sort((a, b) => b.self - a.self)
-  assert.partialDeepStrictEqual(away, { liveness: 'dead', presence: 'sometimes', role: 'admin' })
+  assert.partialDeepStrictEqual(away, { liveness: 'dead', presence: 'sometimes' })
   assert.match(away.lastSeen, /^2030-01-01T00:00/)
 
   await house.skip(13 * dayMs)

@@ -149,7 +149,7 @@ test('the executable installs a service whose command works after the cache is c
   const { file } = JSON.parse(await run(executable, ['--json', 'service', 'install'], options))
   const [, line] = /^ExecStart=(.*)$/m.exec(await readFile(file, 'utf8'))
   const words = [...line.matchAll(/"([^"]*)"|\S+/g)].map(([word, quoted]) => quoted ?? word)
-  assert.deepEqual(words, [executable, '--home', join(home, '.potluck'), 'start'])
+  assert.deepEqual(words, [executable, '--home', join(home, '.potluck'), 'start', '--no-create'])
 
   await rm(join(home, '.cache'), { recursive: true })
   await using scope = new AsyncDisposableStack()

@@ -86,6 +86,7 @@ const protocols = {
   'blocks/1.0.0': 'below',
   'links/1.0.0': 'below',
   'staging/1': 'below',
+  'problems/1.0.0': 'below',
   'ledger/1': 'ledger.test.ts: each statement is checked, whoever delivers it',
   'members/1': 'below',
   'secret/1': 'test/net/secrets/rotation-roles.test.ts',
@@ -101,6 +102,10 @@ test('every protocol has a row', () => {
   const files = globSync('src/**/*.ts', { exclude: ['src/bench/**', 'src/sim/**'] })
   const found = files.flatMap((file) => [...readFileSync(file, 'utf8').matchAll(/'\/potluck\/([\w-]+\/[\d.]+)'/g)])
   assert.deepEqual([...new Set(found.map(([, name]) => name))].sort(), Object.keys(protocols).sort())
+})
+
+test('problems, which name folders, are exchanged with no storage machine', async () => {
+  assert.deepEqual(await allowed((role) => call(role, '/potluck/problems/1.0.0', new Uint8Array(1))), members)
 })
 
 const askRecords = async (role, prefix, request) => {

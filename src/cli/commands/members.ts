@@ -22,9 +22,8 @@ export const registerMembers: Register = (parent) => {
       const members = await Array.fromAsync(peer.members({ signal }))
       // This machine first, then as people would look for the others.
       const key = ({ self, name, peerId }: MemberInfo) => `${self ? 0 : 1}${name ?? peerId}`
-      const hasRoles = members.some(({ role }) => role !== 'admin')
       for (const member of members.sort((a, b) => key(a).localeCompare(key(b))))
-        await output.result(member, output.isVerbose ? exactLine(member, hasRoles) : line(member, hasRoles))
+        await output.result(member, output.isVerbose ? exactLine(member) : line(member))
     }),
   })
   registerRole(parent)
@@ -89,19 +88,15 @@ function demotionWarnings({ role, previous }: RoleChanged): string[] {
   ]
 }
 
-/** These come last, as does the role where all are admins, so that scripts find the earlier parts in their places. */
-function laterParts({ role, presence, liveness, lastSeen }: MemberInfo, hasRoles: boolean): string[] {
+/** These come last, as does the role in a cluster without roles, so that scripts find the earlier parts in their places. */
+function laterParts({ role, presence, liveness, lastSeen }: MemberInfo): string[] {
   const agoMs = lastSeen === undefined ? undefined : Math.max(0, systemClock.nowMs() - Date.parse(lastSeen))
   const seen = agoMs === undefined ? 'not seen by this machine' : `last seen ${spanText(agoMs)} ago`
-  return [
-    ...(role && !hasRoles ? [role] : []),
-    `presence ${presence ?? 'not set'}`,
-    ...(liveness === 'alive' ? [] : [seen]),
-  ]
+  return [...(role ? [] : ['admin']), `presence ${presence ?? 'not set'}`, ...(liveness === 'alive' ? [] : [seen])]
 }
 
 /** `attic, away, zone cellar, gives 100 GB, admin, presence always, last seen 3 h ago`. */
-function line(member: MemberInfo, hasRoles: boolean): string {
+function line(member: MemberInfo): string {
   const { peerId, self, role, state, liveness, zone, capacity, used, free, trouble } = member
   if (zone === '') return `${peerId}, ${role}, has never connected`
   const isDiskSmaller = free !== undefined && used !== null && free < capacity - used
@@ -111,28 +106,28 @@ function line(member: MemberInfo, hasRoles: boolean): string {
   const parts = [
     peerId,
     self ? 'this machine' : seen,
-    ...(role && hasRoles ? [role] : []),
+    ...(role ? [role] : []),
     ...(state === 'leaving' ? ['leaving'] : []),
     `zone ${zone}`,
     ...(capacity === 0 ? ['keeps nothing for others'] : [...kept, `gives ${givenSize(capacity)}`, ...limit]),
-    ...laterParts(member, hasRoles),
+    ...laterParts(member),
   ]
   return (state === 'left' ? `${peerId}, has left` : parts.join(', ')) + (trouble ? `\n  ${trouble}` : '')
 }
 
-function exactLine(member: MemberInfo, hasRoles: boolean): string {
+function exactLine(member: MemberInfo): string {
   const { peerId, self, role, state, liveness, zone, capacity, share, latencyMs, used, trouble } = member
   const seen = self ? 'this peer' : state === 'left' ? '' : liveness
   const latency = latencyMs === undefined ? '' : formatTime(latencyMs)
   const parts = [
     state,
     seen,
-    hasRoles ? (role ?? '') : '',
+    role ?? '',
     `zone ${zone}`,
     used === null ? formatSize(capacity) : `${formatSize(used)} of ${formatSize(capacity)}`,
     `${(share * 100).toFixed(1)} % of the ring`,
     latency,
-    ...laterParts(member, hasRoles),
+    ...laterParts(member),
   ]
   return [peerId, ...parts.filter((part) => part !== '')].join('  ') + (trouble ? `\n  ${trouble}` : '')
 }

@@ -62,7 +62,9 @@ export function Machines({ names: [chosen] }) {
 
 function aboutText(member, now) {
   const parts = [member.self ? 'This machine, zone' : 'Zone', member.zone].join(' ')
-  return [parts, member.role, presenceText(member), isAway(member) && seenText(member, now)].filter(Boolean).join(', ')
+  return [parts, member.role ?? 'admin', presenceText(member), isAway(member) && seenText(member, now)]
+    .filter(Boolean)
+    .join(', ')
 }
 
 function Filled({ capacity: quota, used, free }) {
