@@ -70,7 +70,7 @@ export class Damage {
 
   /**
    * After a start, or after the disk was away, and before anything is written to it: the times of its directories are the evidence.
-   * After a crash the files received last are read again.
+   * The files received last are read again, since a power cut may also have followed a clean stop.
    */
   async suspect(): Promise<void> {
     const { memory, files, root } = this.#deps
@@ -92,8 +92,7 @@ export class Damage {
             { forget: path },
             ...(tag === undefined || memory.wanted(path) ? [] : [{ wanted: { path, item, tag } }]),
           )
-        else if (this.#hasCrashed && item.type === 'file')
-          changes.push({ known: { ...known, seen: toBeRead(known.seen, seen[at]) } })
+        else if (item.type === 'file') changes.push({ known: { ...known, seen: toBeRead(known.seen, seen[at]) } })
       }
       if (changes.length > 0) await memory.write(changes)
     }

@@ -100,6 +100,27 @@ test('whatever a power cut undoes on a disk that lies about syncs is done again,
   assert.ok(damaged > 20)
 })
 
+for (const isRestarted of [false, true])
+  test(`a power cut soon after a clean ${isRestarted ? 'restart' : 'stop'} leaves no zeroed file behind`, async (context) => {
+    for (let seed = 1; seed <= 6; seed++) {
+      const world = await started(context, { quirks: fatDisk })
+      world.files.liesAbout = 'bytes'
+      for (const path of ['a', 'b', 'c']) await world.saveElsewhere(path, `the text of ${path}`)
+      await world.clock.advance(5_000)
+      const before = world.inState
+      await world.kill({ isClean: true })
+      if (isRestarted) {
+        await world.start()
+        await world.clock.advance(5_000)
+        await world.kill()
+      }
+      world.files.losePower(seededRandom(seed))
+      await world.start()
+      await world.clock.advance(15_000)
+      assert.deepEqual([world.inState, world.onDisk], [before, before], `seed ${seed}`)
+    }
+  })
+
 test('a user may shorten, empty and delete a file that has just arrived', async (context) => {
   const world = await started(context)
   for (const path of ['a', 'b', 'c']) await world.saveElsewhere(path, `text of ${path}`)

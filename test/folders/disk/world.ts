@@ -152,12 +152,12 @@ export class World {
     }
   }
 
-  /** As kill -9 does. */
-  async kill(): Promise<void> {
+  /** As kill -9 does, or as a clean stop. */
+  async kill({ isClean = false } = {}): Promise<void> {
     const process = this.#process
     this.#process = undefined
     if (!process) return
-    process.end()
+    if (!isClean) process.end()
     const ended = Promise.all(process.loops.map((loop) => loop.stop())).then(() => process.disk[Symbol.asyncDispose]())
     await this.clock.until(ended.catch(() => {}))
   }
