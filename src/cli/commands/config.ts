@@ -28,9 +28,10 @@ export const registerConfig: Register = (parent) =>
       const warning = settingWarning(String(key), value)
       if (warning) output.say(`warning: ${warning}`)
       const isAtOnce = configKeys[key as ConfigKey].atOnce
+      const condition = key === 'presence' ? ", if every member runs 0.3.0 or later; 'potluck doctor' checks that" : ''
       output.say(
         isAtOnce
-          ? 'in force from now on'
+          ? `in force from now on${condition}`
           : "in force from the next 'potluck start' on; a running peer goes on as it was",
       )
     },
