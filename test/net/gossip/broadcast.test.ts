@@ -12,15 +12,26 @@ for (const count of [3, 16]) {
   test(`${count} peers hear what one of them says, each once and from its author`, async () => {
     await using scope = new Scope()
     const hosts = await star((host) => scope.use(host), count)
-    const heard = hosts.map((host) => {
+    const reached = hosts.map(() => new Set())
+    const heard = hosts.map((host, index) => {
       const messages: string[] = []
-      host.broadcast.subscribe('test', ({ from, bytes }) => messages.push(`${from} ${Buffer.from(bytes)}`))
+      host.broadcast.subscribe('test', ({ from, bytes }) => {
+        if (`${Buffer.from(bytes)}` === 'anybody?') reached[index].add(from)
+        else messages.push(`${from} ${Buffer.from(bytes)}`)
+      })
       return messages
     })
     const speakers = [hosts[0], hosts.at(-1)!]
     // The hub hears of all; the others may hear of each other a little later.
     await until('all listen', () => hosts[0].broadcast.listenersTo('test').length === count - 1)
     await until('the last knows the hub', () => speakers[1]!.broadcast.listenersTo('test').length > 0)
+    // What is said before the mesh stands may be lost, and those who are not the hub's neighbours in it depend on it.
+    await until('the mesh stands', async () => {
+      for (const speaker of speakers) await speaker!.broadcast.publish('test', Buffer.from('anybody?'))
+      return hosts.every((host, index) =>
+        speakers.every((one) => one === host || reached[index].has(one!.network.self)),
+      )
+    })
     for (const speaker of speakers) await speaker!.broadcast.publish('test', Buffer.from('hello'))
     const expected = (index: number) => {
       const others = speakers.filter((speaker) => speaker !== hosts[index])
