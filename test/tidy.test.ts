@@ -3,6 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import lock from '../package-lock.json' with { type: 'json' }
 import * as house from './tidy/house.ts'
 import { platformReads } from './tidy/platform.ts'
 import * as promises from './tidy/promises.ts'
@@ -42,6 +43,7 @@ check('only src/pins knows its groups', () => house.internals(sources))
 check('a machine asks the table of rights what it may do', () => house.ownRole(sources))
 check('packages are imported where they belong', () => house.fences(sources))
 check('package.json lists what is imported, and only that', () => house.dependencies(sources, JSON.parse(manifest)))
+check('every package of libp2p is pinned', () => house.pinnedLibp2p(JSON.parse(manifest), lock))
 check('imports do not go round in circles', () => house.cycles(sources))
 check('no barrels', () => house.barrels(sources))
 check('no dead exports', () => house.deadExports(sources))

@@ -92,6 +92,18 @@ test('dependencies: what is missing and what is unused is found', () => {
   finds(house.dependencies(files({ 'src/net/a.ts': "import 'a/x'" }), { dependencies: { a: '1' } }))
 })
 
+test('libp2p: a package that users would get in another version is found', () => {
+  const packages = {
+    'node_modules/libp2p': { version: '3.0.0' },
+    'node_modules/@libp2p/a': { version: '1.0.0' },
+    'node_modules/@libp2p/b': { version: '1.0.0' },
+    'node_modules/@libp2p/c': { version: '1.0.0', dev: true },
+    'node_modules/other': { version: '1.0.0' },
+  }
+  const dependencies = { libp2p: '3.0.0', '@libp2p/a': '^1.0.0' }
+  finds(house.pinnedLibp2p({ dependencies }, { packages }), /'@libp2p\/a' to 1.0.0/, /'@libp2p\/b'/)
+})
+
 test('cycles: a ring of files is found, types included', () => {
   const ring = {
     'src/core/a.ts': "import './b.ts'",

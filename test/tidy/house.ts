@@ -201,13 +201,27 @@ export function fences(sources: Source[]): Finding[] {
   )
 }
 
-/** What src imports is a dependency, and every dependency is imported. */
+const isOfLibp2p = (name: string): boolean => /^(libp2p$|@libp2p\/)/.test(name)
+
+/** Users install without the lock file, and get a second copy of most of libp2p if one of its packages is newer than the others. */
+export function pinnedLibp2p(
+  manifest: { dependencies: Record<string, string> },
+  lock: { packages: Record<string, { version?: string; dev?: boolean }> },
+): Finding[] {
+  return Object.entries(lock.packages).flatMap(([path, { version, dev }]) => {
+    const name = path.split('node_modules/').at(-1)!
+    if (dev || !isOfLibp2p(name) || manifest.dependencies[name] === version) return []
+    return [`package.json: pin '${name}' to ${version}, as the lock file has it`]
+  })
+}
+
+/** What src imports is a dependency, and every dependency is imported, except the packages that libp2p needs. */
 export function dependencies(
   sources: Source[],
   manifest: { dependencies: Record<string, string>; optionalDependencies?: Record<string, string> },
 ): Finding[] {
   const declared = { ...manifest.dependencies, ...manifest.optionalDependencies }
-  const unused = new Set(Object.keys(declared))
+  const unused = new Set(Object.keys(declared).filter((name) => !isOfLibp2p(name)))
   const missing: Finding[] = []
   for (const source of inSource(sources)) {
     for (const { specifier, path, line } of importsOf(source)) {
