@@ -58,6 +58,7 @@ export type Visible = TypeOf<typeof visible>
 const joined = object({
   bootstrap: addresses('addresses contained in the invite'),
   connected: flag('true if the running peer has switched to the cluster; false if it will at the next start'),
+  zone: optional(text('the zone that this machine has taken from the invite')),
   visible: optional(visible),
   members: optional(list(text<PeerId>(), 'the other machines of a new cluster, once connected')),
   renamed: optional(
@@ -88,6 +89,7 @@ const invited = object({
   line: text(),
   note: optional(text('where the invite will not work, and how to fix that')),
   role: optional(word(roles, 'present if the line is a ticket, which this machine redeems')),
+  zone: optional(text('the zone that the invited machine takes')),
   rotated: optional(rotated),
 })
 export type Invited = TypeOf<typeof invited>
@@ -165,6 +167,9 @@ export const clusterOperations = {
       role: optional(word(roles, 'role of the invited machine; default: admin')),
       expiresMs: optional(quantity('future', 'expiry time, milliseconds since 1970; default: never')),
       once: optional(flag('admit only one machine')),
+      zone: optional(
+        text('where the invited machine stands, such as the name of another house; default: it keeps its zone'),
+      ),
     },
     result: invited,
   }),

@@ -108,18 +108,19 @@ export class Belonging implements AsyncDisposable {
   }
 
   async #joinOnce(line: string, { signal }: Abortable): Promise<Joined> {
-    const { bootstrap, change, isSame } = await joining(this.#deps, line, this.#online, { signal })
+    const { bootstrap, change, isSame, zone } = await joining(this.#deps, line, this.#online, { signal })
     const visible = !isSame && { visible: this.visible }
+    const placed = zone !== undefined && { zone }
     if (!this.#online && !this.#wayOnline) {
       await changeHome(this.#deps, change)
-      return { bootstrap, connected: false, ...visible }
+      return { bootstrap, connected: false, ...placed, ...visible }
     }
     const before = this.#config
     await this.#close()
     const back = await wayBack(this.#deps, change)
     try {
       await changeHome(this.#deps, change)
-      await this.open(mergeConfig({ ...before, network: 'private', bootstrap }, {}))
+      await this.open(mergeConfig({ ...before, ...placed, network: 'private', bootstrap }, {}))
     } catch (error) {
       await this.#return(async () => {
         await changeHome(this.#deps, back)
@@ -133,7 +134,7 @@ export class Belonging implements AsyncDisposable {
       const isRefused = reasons.some((reason) => ['HUNG_UP', 'OTHER_NETWORK'].includes(codeOf(reason) ?? ''))
       throw new NodeError('JOIN_UNREACHED', isRefused ? outdated : unreached, { retryable: !isRefused })
     })
-    return { bootstrap, connected: true, ...visible }
+    return { bootstrap, connected: true, ...placed, ...visible }
   }
 
   /** False if the cluster says that this peer was forgotten. Who does not say anything in time is taken to agree. */

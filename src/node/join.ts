@@ -6,7 +6,7 @@ import { equals } from 'uint8arrays/equals'
 import type { Abortable } from '../base/abort.ts'
 import { publicBootstrap } from '../home/bootstrap.ts'
 import type { Change } from '../home/change.ts'
-import { mergeConfig, readSettings, settingsText } from '../home/config.ts'
+import { mergeConfig, parseSetting, readSettings, settingsText } from '../home/config.ts'
 import { type Home, secretText } from '../home/home.ts'
 import { clusterTables } from '../home/tables.ts'
 import { NetError } from '../net/errors.ts'
@@ -35,6 +35,7 @@ interface Joining {
   change: Change
   /** It is the cluster that this machine is in. */
   isSame: boolean
+  zone: string | undefined
 }
 
 /**
@@ -50,6 +51,8 @@ export async function joining(
   options: Abortable = {},
 ): Promise<Joining> {
   const invite = decodeInvite(line.trim())
+  // Before a ticket is used up.
+  if (invite.zone !== undefined) parseSetting('zone', invite.zone, 'the invite')
   return 'token' in invite
     ? await withTicket(deps, invite, online, options)
     : await withSecret(deps, invite, online, options)
@@ -63,7 +66,7 @@ async function withSecret(deps: JoinDeps, invite: Invite, online: Running, optio
     (await holds(deps.home, key.bytes)) ||
     (components ? isRenewal(components, addresses) : own !== undefined && knowsAny(deps, addresses))
   if (!isSame) await requireNoPrivateFolders(own, options)
-  const joined = await changeTo(deps.home, { secrets: secretsOf(key, generation), statements: [] }, addresses, isSame)
+  const joined = await changeTo(deps.home, { secrets: secretsOf(key, generation), statements: [] }, invite, isSame)
   if (components?.members.standing === 'forgotten') joined.change.files['identity.key'] = null
   return joined
 }
@@ -100,7 +103,7 @@ async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, optio
   if (!redeemed) throw refused('forgotten')
   const isSame = ledger ? sharesStatement(ledger, redeemed.statements) : seemsSame
   await check(isSame, redeemed.secrets.current.kind === 'storage' && !(isSame && ledger?.roleOf(self)))
-  const joined = await changeTo(home, redeemed, addresses, isSame)
+  const joined = await changeTo(home, redeemed, ticket, isSame)
   if (identity !== present) joined.change.files['identity.key'] = secretText(identity)
   return joined
 }
@@ -109,20 +112,22 @@ async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, optio
 async function changeTo(
   home: Home,
   { secrets, statements }: Redeemed,
-  addresses: readonly string[],
+  { addresses, zone }: Invite | Ticket,
   isSame: boolean,
 ): Promise<Joining> {
   const settings = await readSettings(home)
   // Peers of another cluster would refuse this one from now on.
   const known = isSame ? mergeConfig({}, settings).bootstrap.filter((entry) => entry !== publicBootstrap) : []
   const bootstrap = [...new Set([...known, ...addresses])]
-  const files: Change['files'] = { 'config.json': settingsText({ ...settings, network: 'private', bootstrap }) }
+  const files: Change['files'] = {
+    'config.json': settingsText({ ...settings, ...(zone && { zone }), network: 'private', bootstrap }),
+  }
   if (!(await holds(home, secrets.current.bytes))) files['cluster.key'] = secretText(encodeSecrets(secrets))
   const members = ledgerRows(statements).map(([row, bytes]): [string, string] => [
     row,
     Buffer.from(bytes).toString('base64'),
   ])
-  return { bootstrap, isSame, change: { files, tables: isSame ? {} : { members, ...arrivalDue } } }
+  return { bootstrap, isSame, zone, change: { files, tables: isSame ? {} : { members, ...arrivalDue } } }
 }
 
 /** The home forgets the cluster and what it knew and kept as a member. The next start makes a cluster of one. */

@@ -2,6 +2,7 @@
 
 import type { Invited, InviteOptions } from '../api/cluster.ts'
 import type { Clock } from '../base/clock.ts'
+import { parseSetting } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
 import { parseRole } from '../home/parse-role.ts'
 import { isLocalAddress, isLoopbackAddress, parseAddress, tcpEndpoint } from '../net/addresses.ts'
@@ -17,7 +18,7 @@ import type { Online } from '../node/online.ts'
  */
 export async function invitation(
   { host, components, access }: Pick<Online, 'components' | 'access'> & { host: Pick<Host, 'secrets' | 'network'> },
-  { hub = false, role: given, expiresMs, once = false, signal }: InviteOptions,
+  { hub = false, role: given, expiresMs, once = false, zone: place, signal }: InviteOptions,
   clock: Clock,
 ): Promise<Invited> {
   if (components.members.standing === 'forgotten') requireMember(components)
@@ -25,13 +26,15 @@ export async function invitation(
   if (!secrets) throw new NodeError('CONFIG_INVALID', 'an open network needs no invitation: anybody may connect')
   const addresses = host.network.addresses()
   const note = placesOfInvite(addresses, { hub })
-  const noted = note === undefined ? {} : { note }
+  const zone = place === undefined ? undefined : (parseSetting('zone', place, 'invite') as string)
+  const noted = { ...(note !== undefined && { note }), ...(zone !== undefined && { zone }) }
   const hasTerms = given !== undefined || expiresMs !== undefined || once
-  if (hub && hasTerms)
-    throw new NodeError('REQUEST_INVALID', 'an invite for a hub cannot have a role, an expiry or a single use')
+  if (hub && (hasTerms || zone !== undefined))
+    throw new NodeError('REQUEST_INVALID', 'an invite for a hub cannot have a role, a zone, an expiry or a single use')
   // A machine that has lost its ledger still has a secret that was made for roles.
   const usesRoles = components.ledger.hasRoles || rotationOf(secrets)?.roles !== undefined
-  if (hub || !access || !(hasTerms || usesRoles)) return { line: inviteLine(secrets, { hub, addresses }), ...noted }
+  if (hub || !access || !(hasTerms || usesRoles))
+    return { line: inviteLine(secrets, { hub, addresses, zone }), ...noted }
   const role = parseRole(given ?? 'admin')
   if (expiresMs !== undefined && !(Number.isSafeInteger(expiresMs) && expiresMs > clock.nowMs()))
     throw new NodeError('REQUEST_INVALID', 'the expiry of an invite must be a time in the future')
@@ -40,7 +43,7 @@ export async function invitation(
       'REQUEST_INVALID',
       "no machine could redeem this invite here: set 'potluck config listen' first",
     )
-  const { line, rotated } = await access.tickets.issue({ role, expiresMs, once }, { signal })
+  const { line, rotated } = await access.tickets.issue({ role, expiresMs, once, zone }, { signal })
   return { line, ...noted, role, ...(rotated && { rotated }) }
 }
 

@@ -48,25 +48,36 @@ const registerInvite: Register = (parent) =>
       ['--role <role>', 'admin (default), member, or storage, which keeps only encrypted data'],
       ['--expires <time>', 'expire after a duration or on a date, such as 2d (default: never)'],
       ['--once', 'admit only one machine'],
+      ['--zone <name>', 'where the machine stands, such as the name of another house'],
       ['--hub', 'invite a hub, which can connect and relay but cannot read content'],
     ],
     examples: [
       'potluck invite',
       'ssh laptop potluck join "$(potluck invite)"',
-      'potluck invite --role storage --expires 2d --once',
+      'potluck invite --role storage --zone cabin --expires 2d --once',
       'potluck invite --hub',
     ],
     action: onPeer(async ({ peer, output, signal }, _args, flags) => {
       const hub = flags.hub === true
       const role = flags.role === undefined ? undefined : parseRole(flags.role)
       const terms = { role, expiresMs: expiresFlag(output, flags.expires), once: flags.once ? true : undefined }
-      const invited = await peer.invite({ signal, hub, ...terms })
+      const zone = flags.zone as string | undefined
+      const invited = await peer.invite({ signal, hub, zone, ...terms })
       // An earlier release that ignores these options would answer with the cluster secret.
       if (!invited.role && Object.values(terms).some((term) => term !== undefined))
         throw new NodeError('PEER_OUTDATED', 'the running peer does not support roles; restart it with this release')
+      if (zone !== undefined && invited.zone === undefined)
+        throw new NodeError(
+          'PEER_OUTDATED',
+          'the running peer cannot put a zone in an invite; restart it with this release',
+        )
       await output.result(invited, invited.line)
       if (invited.rotated) sayRotated(output, invited.rotated)
       if (invited.note) output.say(invited.note)
+      if (role === 'storage' && zone === undefined)
+        output.say(
+          "its copies count as off-site only in a zone of its own: add '--zone NAME' if it stands in another house",
+        )
       const warning = hub ? 'it lets a machine connect and relay' : warningOf(invited.role, terms.once)
       output.say(`run 'potluck join LINE' on the other machine; ${warning}`)
     }),

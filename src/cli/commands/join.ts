@@ -31,6 +31,8 @@ export const registerJoin: Register = (parent) =>
       const next = joined.connected ? 'this peer is now in the cluster' : "'potluck start' will connect to it"
       await output.result(joined, `joined; ${next}`)
       if (isHub) return
+      if (joined.zone)
+        output.say(`this machine is now in the zone ${joined.zone}; 'potluck config zone NAME' changes that`)
       for (const text of joinedLines(joined)) output.say(text)
       const { capacity = 0 } = await peer.config('capacity')
       if (Number(capacity) > 0)

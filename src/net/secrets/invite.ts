@@ -16,6 +16,8 @@ export interface Invite {
   generation: number
   /** Multiaddrs, with `/p2p/` tail, of peers to meet the others through. */
   addresses: string[]
+  /** The zone that the joining machine takes. */
+  zone?: string | undefined
 }
 
 /** An invite that its issuer redeems. */
@@ -27,6 +29,7 @@ export interface Ticket {
   addresses: readonly string[]
   /** Only if an address is relayed, since a relay serves nobody without it. */
   networkKey: Uint8Array | undefined
+  zone?: string | undefined
 }
 
 export const tokenBytes = 16
@@ -38,14 +41,15 @@ const tickets = message(
     role: word('role', roles),
     addresses: list('list of addresses', text('address', limits.inviteCharactersMax), limits.inviteAddressesMax),
     networkKey: maybe(exactBytes('key', secretBytes)),
+    zone: maybe(text('zone', limits.zoneBytesMax)),
   }),
   { refuse: (what) => invalid(`this invite line was made by another program: it has ${what}`) },
 )
 
-export function encodeTicket({ addresses: all, networkKey, ...rest }: Ticket): string {
+export function encodeTicket({ addresses: all, networkKey, zone, ...rest }: Ticket): string {
   const addresses = addressesToShow(all)
   const isRelayed = addresses.some((address) => address.includes('/p2p-circuit'))
-  const body = tickets.encode({ ...rest, addresses, networkKey: isRelayed ? networkKey : undefined })
+  const body = tickets.encode({ ...rest, addresses, zone, networkKey: isRelayed ? networkKey : undefined })
   return `potluck2-${Buffer.concat([body, checksumOf(body)]).toString('base64url')}`
 }
 
@@ -55,10 +59,15 @@ function addressesToShow(addresses: readonly string[]): string[] {
 }
 
 /** The line for `potluck join`. Loopback addresses are in it only if there are no others: they mean another peer there. */
-export function encodeInvite({ key, generation, addresses }: Invite): string {
+export function encodeInvite({ key, generation, addresses, zone }: Invite): string {
   const shown = addressesToShow(addresses)
   const field = key.kind === 'hub' ? { networkKey: key.bytes } : { secret: key.bytes }
-  const body = dagCbor.encode({ addresses: shown, ...field, ...(generation > 0 ? { generation } : {}) })
+  const body = dagCbor.encode({
+    addresses: shown,
+    ...field,
+    ...(generation > 0 && { generation }),
+    ...(zone && { zone }),
+  })
   return `${prefixes[key.kind]}1-${Buffer.concat([body, checksumOf(body)]).toString('base64url')}`
 }
 
@@ -120,13 +129,18 @@ function checkedBody(text: string): Uint8Array | undefined {
 }
 
 function decodeBody(kind: Invite['key']['kind'], body: Uint8Array): Invite {
-  const { secret, networkKey, addresses, generation = 0 } = dagCbor.decode<Record<string, unknown>>(body)
+  const { secret, networkKey, addresses, zone, generation = 0 } = dagCbor.decode<Record<string, unknown>>(body)
   const key = kind === 'hub' ? networkKey : secret
   const listed = Array.isArray(addresses) && addresses.every((address) => typeof address === 'string')
   const counted = Number.isSafeInteger(generation) && (generation as number) >= 0
   if (!(key instanceof Uint8Array) || key.byteLength !== secretBytes || !listed || !counted)
     throw invalid('this invite line was made by another program: it has no secret and addresses')
-  return { key: { kind, bytes: key }, generation: generation as number, addresses }
+  return {
+    key: { kind, bytes: key },
+    generation: generation as number,
+    addresses,
+    ...(typeof zone === 'string' && { zone }),
+  }
 }
 
 function checksumOf(body: Uint8Array): Buffer {

@@ -87,12 +87,15 @@ export function keysOf({ kind, bytes }: ClusterKey): ClusterKeys {
 }
 
 /** An invite line for a member, or for a hub. Throws NOT_A_MEMBER: a hub can only invite hubs. */
-export function inviteLine(secrets: Secrets, { hub, addresses }: { hub: boolean; addresses: string[] }): string {
+export function inviteLine(
+  secrets: Secrets,
+  { hub, ...rest }: { hub: boolean; addresses: string[]; zone?: string | undefined },
+): string {
   const { current, generation } = secrets
   if (current.kind !== 'member' && !hub)
     throw new NetError('NOT_A_MEMBER', "a hub has no cluster secret to hand on; run 'potluck invite' on a member")
   const bytes = hub ? keysOf(current).networkKey : current.bytes
-  return encodeInvite({ key: { kind: hub ? 'hub' : 'member', bytes }, generation, addresses })
+  return encodeInvite({ key: { kind: hub ? 'hub' : 'member', bytes }, generation, ...rest })
 }
 
 /** The key that a rotation brings. */

@@ -62,7 +62,7 @@ export class TicketIssuer implements AsyncDisposable {
 
   /** Starts to use roles if need be. The ticket is durable when its line is returned. Throws ROLE_REFUSED, UPGRADE_NEEDED. */
   async issue(
-    terms: Pick<IssuedTicket, 'role' | 'expiresMs' | 'once'>,
+    { zone, ...terms }: Pick<IssuedTicket, 'role' | 'expiresMs' | 'once'> & { zone?: string | undefined },
     options: Abortable = {},
   ): Promise<{ line: string; rotated: Rotated | undefined }> {
     const { host, roles, random } = this.#deps
@@ -77,7 +77,7 @@ export class TicketIssuer implements AsyncDisposable {
       await this.#serve()
       const { networkKey } = keysOf(current)
       return {
-        line: encodeTicket({ token, role: terms.role, addresses: host.network.addresses(), networkKey }),
+        line: encodeTicket({ token, role: terms.role, addresses: host.network.addresses(), networkKey, zone }),
         rotated,
       }
     })

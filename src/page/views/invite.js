@@ -5,7 +5,7 @@ import { useLive } from '../live.js'
 import { Act } from '../parts/act.js'
 import { Copy } from '../parts/copy.js'
 import { Dialog } from '../parts/dialog.js'
-import { Choice, Option } from '../parts/fields.js'
+import { Choice, Field, Option } from '../parts/fields.js'
 import { Message } from '../parts/message.js'
 import { QrCode } from '../parts/qr.js'
 import { nameOf } from '../parts/ring.js'
@@ -24,10 +24,16 @@ export function InviteDialog({ onClose }) {
   const [role, setRole] = useState(hasRoles ? 'member' : 'admin')
   const [expiry, setExpiry] = useState(hasRoles ? '2 days' : '')
   const [once, setOnce] = useState(hasRoles)
+  const [zone, setZone] = useState('')
   const [invite, setInvite] = useState(/** @type {Invited | undefined} */ (undefined))
   const hasTerms = hasRoles || role !== 'admin' || expiry !== '' || once
   const create = async () =>
-    setInvite(await ask('invite', hasTerms ? { role, once, expiresMs: expiry || undefined } : {}))
+    setInvite(
+      await ask('invite', {
+        zone: zone.trim() || undefined,
+        ...(hasTerms && { role, once, expiresMs: expiry || undefined }),
+      }),
+    )
   const terms = `It admits ${once ? 'one machine' : 'any number of machines'} as ${role}, and ${expiry ? `expires in ${expiry}` : 'does not expire'}.`
   return html`
     <${Dialog} title="Add a machine" onClose=${onClose}>
@@ -36,6 +42,8 @@ export function InviteDialog({ onClose }) {
           ? html`<${Invite} invite=${invite} terms=${terms} onClose=${onClose} />`
           : html`
               <${Choice} legend="Role of the new machine" options=${roleOptions} value=${role} onChange=${setRole} />
+              <${Field} label="Where does it stand?" value=${zone} onChange=${setZone}
+                hint="Name the place if it is another house, such as “cabin”. Only then do its copies count as off-site." />
               <label>
                 The invite expires
                 <select value=${expiry} onChange=${(/** @type {{ target: HTMLSelectElement }} */ { target }) => setExpiry(target.value)}>
