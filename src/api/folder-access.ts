@@ -3,7 +3,7 @@
 import type { PeerId } from '../core/peer.ts'
 import { byName } from './folder-files.ts'
 import { operation, positional } from './operation.ts'
-import { count, flag, list, object, optional, path, text, word } from './schema.ts'
+import { count, flag, list, type ObjectOf, object, optional, path, text, word } from './schema.ts'
 
 export const readers = list(
   object({
@@ -20,6 +20,19 @@ const ofMachine = positional<[name: string, machine: string]>({
   machine: text('machine name, peer ID or a suffix of the peer ID'),
 })
 const changed = object({ name: text(), peerId: text<PeerId>(), changed: flag('false if it was so already'), readers })
+
+export const recoveredFields = {
+  name: text(),
+  path: text(),
+  files: count(),
+  size: count('bytes'),
+  changed: optional(text('ISO 8601: the last change in what was recovered')),
+  unwritten: optional(text('why recovered files are not in the directory yet; the peer keeps trying')),
+  lostFiles: count('files that the holder could not give completely'),
+  lostVersions: count('earlier versions that it could not give completely'),
+  altered: count('blocks that arrived altered and were dropped'),
+}
+export type RecoveredFolder = ObjectOf<typeof recoveredFields>
 
 export const accessOperations = {
   grant: operation({
@@ -46,27 +59,17 @@ export const accessOperations = {
   }),
   recover: operation({
     path: 'folder/recover',
-    summary: 'Bring a private folder and its versions back from a holder, as a new private folder of this cluster',
+    summary:
+      'Bring a private folder and its versions back from a holder, as a new private folder of this cluster; fails with RECOVERY_INCOMPLETE if only an older state came back',
     allows: 'manage',
     positional: positional<[key: string, path: string]>({
       key: text('the output of `potluck folder key`'),
       path: path('local directory; existing files are merged into the folder'),
     }),
     options: {
-      from: text('multiaddr of a machine that holds the folder'),
+      from: text('host, host:port or multiaddr of a machine that holds the folder'),
       name: optional(text('default: the name that the folder had')),
     },
-    result: object({
-      name: text(),
-      path: text(),
-      files: count(),
-      size: count('bytes'),
-      changed: optional(text('ISO 8601: the last change in what was recovered')),
-      unwritten: optional(text('why recovered files are not in the directory yet; the peer keeps trying')),
-      lostFiles: count('files that the holder could not give completely'),
-      lostVersions: count('earlier versions that it could not give completely'),
-      altered: count('blocks that arrived altered and were dropped'),
-      key: text('the recovery key of the new folder'),
-    }),
+    result: object({ ...recoveredFields, key: text('the recovery key of the new folder') }),
   }),
 }

@@ -201,6 +201,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   FOLDER_PATH_UNKNOWN: [notFound, 404],
   FOLDER_PAUSED: [failed, 503],
   FOLDER_UNKNOWN: [notFound, 404],
+  RECOVERY_INCOMPLETE: [unavailable, 409],
   RECOVERY_KEY_INVALID: [usage, 400],
   RECOVERY_REFUSED: [refused, 403],
   RULES_PROTECTED: [refused, 403],

@@ -1,7 +1,7 @@
 // The ports of a real peer: libp2p with the keys of its home, and this machine's file system.
 import type { Random } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
-import { describe, futurePath, readFolder, realPath } from '../files/system/disk.ts'
+import { describe, futurePath, makeFolders, readFolder, realPath } from '../files/system/disk.ts'
 import { openDisk } from '../folders/disk/open-disk.ts'
 import { bootstrapAddresses } from '../home/bootstrap.ts'
 import type { Config } from '../home/config.ts'
@@ -16,6 +16,7 @@ import { decodeSecrets } from '../net/secrets/secrets.ts'
 import { serveHubPort } from '../routing/hub-port.ts'
 import { assemble } from './assemble.ts'
 import { assembleOnline, type Environment, type Online, type OnlineDeps, type OnlinePorts } from './online.ts'
+import { visitorOf } from './recovery.ts'
 
 export function realEnvironment(home: Home, random: Random): Omit<Environment, 'alerts'> {
   return {
@@ -30,6 +31,8 @@ export function realEnvironment(home: Home, random: Random): Omit<Environment, '
         () => false,
       ),
     isDirectory: async (path) => (await describe(path))?.isDirectory() === true,
+    makeDirectory: makeFolders,
+    visitor: visitorOf,
   }
 }
 

@@ -37,7 +37,7 @@ import { answerTries, tryProtocol } from './link-tries.ts'
 import { Machines } from './machines.ts'
 import { openObjects } from './objects.ts'
 import { type AlertPorts, type Observer, problemsProtocol } from './observer.ts'
-import { offerRecovery } from './recovery.ts'
+import { offerRecovery, type visitorOf } from './recovery.ts'
 import { announceKept, rootsOf } from './roots.ts'
 import { type Access, openClusterSecrets } from './rotate.ts'
 import { uptimeTable, uptimeWorker } from './uptime.ts'
@@ -75,6 +75,9 @@ export interface Environment {
   hasEntries?(path: string): Promise<boolean>
   /** Takes a real path. */
   isDirectory(path: string): Promise<boolean>
+  /** Also makes its parents. */
+  makeDirectory(path: string): Promise<unknown>
+  visitor: typeof visitorOf
 }
 
 /** A host, without anything that only libp2p has. */

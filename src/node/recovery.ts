@@ -5,9 +5,8 @@ import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import type { PeerId } from '../core/peer.ts'
-import type { Reporting } from '../core/progress.ts'
-import type { AllFolders } from '../folders/all-folders.ts'
-import { type Recovered, recoverFolder } from '../folders/private/recovery.ts'
+import type { Channel } from '../core/ports.ts'
+import type { Envelopes } from '../core/rights.ts'
 import { type RecoveryKey, seedOf } from '../folders/private/recovery-key.ts'
 import { serveRecovery } from '../folders/private/recovery-server.ts'
 import { recoveryService } from '../folders/private/recovery-stream.ts'
@@ -38,18 +37,22 @@ export function offerRecovery({ door }: Pick<Host, 'door'>, { ledger, openVault 
   }
 }
 
-/** Throws what `knock` and `recoverFolder` throw. */
-export async function recoverFrom(
-  { folders, clock, random, log }: { folders: AllFolders; clock: Clock; random: Random; log: Log },
-  { key, address, ...options }: Abortable & Reporting & { key: RecoveryKey; address: string },
-  wish: { name: string | undefined; path: string },
-): Promise<Recovered> {
-  const identity = identityFromSeed(seedOf(key))
-  const channel = await knock({ clock, log }, { identity, address, service: recoveryService, signal: options.signal })
-  try {
-    const visit = { ...options, key, channel, identity: peerIdOf(identity), envelopes: envelopesOf(identity, random) }
-    return await recoverFolder(folders, visit, wish)
-  } finally {
-    channel.abort(new Error('the recovery has ended'))
+/** Whoever shows a recovery key at the doors of holders. */
+export interface Visitor {
+  readonly identity: PeerId
+  readonly envelopes: Pick<Envelopes, 'open'>
+  /** Throws what `knock` throws. */
+  knock(address: string, service: string, options: Abortable): Promise<Channel>
+}
+
+export function visitorOf(
+  { clock, random, log }: { clock: Clock; random: Random; log: Log },
+  seed: Uint8Array,
+): Visitor {
+  const identity = identityFromSeed(seed)
+  return {
+    identity: peerIdOf(identity),
+    envelopes: envelopesOf(identity, random),
+    knock: (address, service, { signal }) => knock({ clock, log }, { identity, address, service, signal }),
   }
 }

@@ -119,7 +119,7 @@ export class Pool {
     for (const key of local.keys(prefixOfSet(set))) await local.drop(key)
   }
 
-  /** Passes on every block of a set that some member can give, and returns the number of the others. `isLast`: in its group. */
+  /** Passes on every block of a set that some member can give, and returns how many live ones none can. `isLast`: in its group. */
   async readAll(
     id: string,
     take: (bytes: Uint8Array, isLast: boolean) => Promise<void>,
@@ -156,7 +156,8 @@ export class Pool {
           await take(block.bytes, some[at] === last)
         }
       }
-      absentCount += absent.size
+      // Holders need not keep retired blocks.
+      absentCount += contents ? contents.live.filter(({ cid }) => absent.has(cid)).length : 1
     }
     return absentCount
   }

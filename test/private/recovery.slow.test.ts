@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { after, before, describe, test } from 'node:test'
 import { bytesOf, Cluster, MiB, proven } from '../twins/cluster.ts'
+import { open, refusal } from './readers.ts'
 
 describe('a recovery', () => {
   const machines = new Cluster()
@@ -61,4 +62,31 @@ describe('a recovery', () => {
     )
     assert.deepEqual([got.lostFiles, got.unwritten], [1, undefined])
   })
+})
+
+test('the key of an excluded machine fails once there are changes that it does not open', async () => {
+  await using machines = new Cluster()
+  const laptop = await machines.start('laptop')
+  const holder = await machines.invite(laptop, 'holder', { role: 'storage' })
+  const nas = await machines.invite(laptop, 'nas', { role: 'admin' })
+  laptop.write('diary/old.txt', 'before')
+  await laptop.peer.folders.share(laptop.at('diary'), { private: true })
+  await laptop.peer.folders.grant('diary', nas.id)
+  await open(nas, 'diary', { 'old.txt': 'before' })
+  await proven(laptop, 'diary', 3, 1)
+  const { key } = await laptop.peer.folders.key('diary')
+  await laptop.stop()
+  await nas.peer.rotate({ exclude: [laptop.id] })
+  const fresh = await machines.start('fresh')
+  const from = `127.0.0.1:${/tcp\/(\d+)/.exec((await holder.peer.status()).addresses[0])[1]}`
+  const recover = (key) => fresh.peer.folders.recover(key, fresh.at('diary'), { from })
+  assert.equal((await recover(key)).files, 1)
+
+  nas.write('diary/new.txt', 'after')
+  await proven(nas, 'diary', 2, 2)
+  await assert.rejects(recover(key), refusal('RECOVERY_INCOMPLETE', /older state.*does not open/))
+  assert.deepEqual(fresh.readAll('diary'), { 'old.txt': 'before' })
+
+  assert.equal((await recover((await nas.peer.folders.key('diary')).key)).name, 'diary')
+  assert.deepEqual(fresh.readAll('diary'), { 'old.txt': 'before', 'new.txt': 'after' })
 })

@@ -6,6 +6,7 @@ import { shellWord } from '../../base/shell-word.ts'
 import { formatSize } from '../../core/units.ts'
 import { FilesError } from '../../files/errors.ts'
 import { NodeError } from '../../home/errors.ts'
+import { lossReasons } from '../../operations/folders/recovered-text.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { count } from './folder-versions.ts'
 
@@ -71,10 +72,10 @@ const registerRecover: Register = (folder) =>
     args: '<key> <path>',
     summary: 'bring a private folder and its versions back from a holder, with its recovery key',
     flags: [
-      ['--from <address>', 'address of a machine that holds the folder; required'],
+      ['--from <address>', 'host, host:port or multiaddr of a machine that holds the folder; required'],
       ['--name <name>', 'name of the new folder (default: the name that it had)'],
     ],
-    examples: ['potluck folder recover potluckkey1-… ~/photos --from /ip4/192.168.1.20/tcp/4101'],
+    examples: ['potluck folder recover potluckkey1-… ~/photos --from 192.168.1.20'],
     action: onPeer(async ({ peer, output, signal }, [key = '', path = ''], flags) => {
       const { from, name } = flags as { from?: string; name?: string }
       if (from === undefined) throw new NodeError('REQUEST_INVALID', 'say where the folder is held: --from ADDRESS')
@@ -85,16 +86,15 @@ const registerRecover: Register = (folder) =>
         `${got.name}  ${got.path}  ${count(got.files, 'file')}, ${formatSize(got.size)}${changed}`,
       )
       output.say(`it is a new private folder of this machine's cluster, with a new key; ${keyAdvice(got.name)}`)
-      if (got.lostVersions > 0)
-        output.say(`warning: ${count(got.lostVersions, 'earlier version')} could not be recovered`)
       const unwritten = `not all files are in ${got.path} yet: ${got.unwritten}. The peer has them and keeps trying; see 'potluck folder status'`
-      if (got.unwritten !== undefined && got.lostFiles === 0) throw new FilesError('DISK_FAILED', unwritten)
+      const lost = lossReasons({ ...got, unwritten: undefined })
+      if (got.unwritten !== undefined && lost.length === 0) throw new FilesError('DISK_FAILED', unwritten)
       if (got.unwritten !== undefined) output.say(`warning: ${unwritten}`)
-      if (got.lostFiles === 0) return
+      if (lost.length === 0) return
       const altered = got.altered > 0 ? ` (${count(got.altered, 'block')} arrived altered)` : ''
       throw new NodeError(
         'FILE_MISSING',
-        `${count(got.lostFiles, 'file')} could not be recovered from this holder${altered}; 'potluck folder status' names them. To try another holder, recover again with another path and --name`,
+        `${lost.join(' and ')} from this holder${altered}; 'potluck folder status' names lost files. To try another holder, recover again into the same directory`,
       )
     }),
   })

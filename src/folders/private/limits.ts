@@ -13,4 +13,6 @@ export const privateLimits = {
   retryMs: 30_000,
   /** How long a read-only machine waits for a writer to accept what only its own state has. */
   rejectedMs: 60_000,
+  /** A recovery gives up a holder that sends nothing for this long. The holder may be fetching blocks from others. */
+  holderSilenceMs: 5 * 60_000,
 } as const

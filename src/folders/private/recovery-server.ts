@@ -50,10 +50,13 @@ async function sendRecords({ records, ledger }: RecoveryServerDeps, id: string, 
   const valuesOf = ({ siblings }: Found, author?: PeerId): Uint8Array[] =>
     siblings.flatMap((one) => (one.value && one.author === (author ?? one.author) ? [one.value] : []))
   const read = async (key: string): Promise<Uint8Array[]> => valuesOf(await records.get(key, options))
+  const definition = await records.get(`folder/${id}`, options)
   await send({
     kind: 'records',
-    definitions: await read(`folder/${id}`),
+    definitions: valuesOf(definition),
     retentions: await read(`folder-retention/${id}`),
+    reads: await read(`folder-reads/${id}`),
+    isRemoved: definition.siblings.length > 0 && valuesOf(definition).length === 0,
   })
   for (const peer of ledger.state.folders.get(id)!.readers.keys()) {
     if (!isAuthorIn(ledger.state, id, peer)) continue

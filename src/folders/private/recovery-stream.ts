@@ -1,13 +1,19 @@
 // What a holder sends to whoever shows a recovery key: one stream of frames with a folder's ciphertext. The visitor asks for
 // nothing, so it cannot ask for anything else.
+import { type Abortable, withDeadline } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { ByteReader } from '../../base/frames.ts'
 import { limits } from '../../core/limits.ts'
-import { bytes, count, flag, list, message, peerId, row, rows, type TypeOf } from '../../core/shapes.ts'
+import type { Channel } from '../../core/ports.ts'
+import { bytes, count, flag, list, maybe, message, peerId, row, rows, type TypeOf } from '../../core/shapes.ts'
 import { ledgerLimits } from '../../rights/limits.ts'
 import { invalid } from '../errors.ts'
+import { privateLimits } from './limits.ts'
 
 export const recoveryService = '/potluck/recovery/1'
 
 const sealedRecord = bytes('record', limits.recordValueBytesMax)
+const sealedRecords = list('list of records', sealedRecord, limits.recordSiblingsHeldMax)
 
 const frame = rows('frame', 'kind', {
   /** The key is not one of a folder here, or the machine that printed it was revoked. */
@@ -16,11 +22,8 @@ const frame = rows('frame', 'kind', {
   folder: { statement: bytes('statement', ledgerLimits.statementBytesMax) },
   /** Keys, sealed for the recovery key. */
   envelope: { sealed: bytes('envelope', ledgerLimits.statementBytesMax) },
-  /** Its definition and retention period, and the heads of its writers. */
-  records: {
-    definitions: list('list of records', sealedRecord, limits.recordSiblingsHeldMax),
-    retentions: list('list of records', sealedRecord, limits.recordSiblingsHeldMax),
-  },
+  /** Its definition and settings, and the heads of its writers. Release 0.2.0 sends only the first two lists. */
+  records: { definitions: sealedRecords, retentions: sealedRecords, reads: maybe(sealedRecords), isRemoved: flag },
   head: { head: row('head', { peer: peerId, sealed: sealedRecord }) },
   /** `isLast`: the last of its group, which is a state if the group has one. */
   block: { sealed: bytes('block', limits.blockBytesMax), isLast: flag },
@@ -28,5 +31,20 @@ const frame = rows('frame', 'kind', {
 })
 export type RecoveryFrame = TypeOf<typeof frame>
 
-export const frameBytesMax = 2 * limits.blockBytesMax
+const frameBytesMax = 2 * limits.blockBytesMax
 export const recoveryFrames = message(frame, { bytesMax: frameBytesMax, refuse: invalid })
+
+export type NextFrame = () => Promise<RecoveryFrame>
+
+/** The returned function throws FOLDER_INVALID, TIMED_OUT, and what the channel throws. */
+export function framesOf(channel: Channel, { clock, signal }: Abortable & { clock: Clock }): NextFrame {
+  const read = (signal: AbortSignal): ReturnType<Channel['read']> => channel.read({ signal })
+  const reader = new ByteReader(() =>
+    withDeadline(clock, privateLimits.holderSilenceMs, "the holder's answer", read, { signal }),
+  )
+  return async () => {
+    const bytes = await reader.frame(frameBytesMax, { signal })
+    if (!bytes) throw invalid('a stream that ends too early')
+    return recoveryFrames.decode(bytes)
+  }
+}

@@ -1,182 +1,257 @@
-// Brings a private folder back from the stream of a holder. Its blocks are decrypted into a new private folder of this machine's
-// own cluster, with keys of its own, and the newest states that arrived completely are merged. The holder is not trusted: the
-// recovery key names the folder, and everything else is authenticated by the folder's keys.
+// Brings a private folder back from the streams of holders. Its blocks are decrypted into a private folder of this machine's own
+// cluster, with keys of its own, and the newest states that arrived completely are merged. Holders are not trusted: the visitor
+// knows the folder's ID, and everything else is authenticated by the folder's keys.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { sameBytes } from '../../base/bytes.ts'
-import { ByteReader } from '../../base/frames.ts'
 import { Block, codecs } from '../../core/block.ts'
-import type { PeerId } from '../../core/peer.ts'
-import type { Channel } from '../../core/ports.ts'
 import type { Reporting } from '../../core/progress.ts'
-import type { Envelopes } from '../../core/rights.ts'
-import { plainCid } from '../../core/sealed.ts'
-import { times } from '../../core/times.ts'
+import { keyIdIn, plainCid } from '../../core/sealed.ts'
 import { walkBlocks } from '../../core/walk.ts'
-import { makeFolders } from '../../files/system/disk.ts'
-import { KeyRing } from '../../rights/keys.ts'
+import type { KeyRing } from '../../rights/keys.ts'
 import { decodeStatement, folderIdOf } from '../../rights/statement.ts'
+import { StoreError } from '../../store/errors.ts'
 import type { AllFolders } from '../all-folders.ts'
 import { FoldersError, invalid } from '../errors.ts'
 import { includes } from '../map/join.ts'
 import { currentLinksOf } from '../map/snapshots.ts'
 import type { State } from '../map/types.ts'
+import { setReadPolicy } from '../objects/read-policy.ts'
 import type { OpenFolder } from '../open-folder.ts'
-import { decodeHead, keepMsIn } from '../records.ts'
 import { readState } from '../state.ts'
 import { StateRoots } from '../state-roots.ts'
 import type { PrivateFolder } from './private-folder.ts'
 import { folderHashOf, type RecoveryKey } from './recovery-key.ts'
-import { frameBytesMax, type RecoveryFrame, recoveryFrames } from './recovery-stream.ts'
+import { RecoveredRecords } from './recovery-records.ts'
+import type { NextFrame } from './recovery-stream.ts'
+import { privateTable } from './tables.ts'
 
-export interface Visit extends Abortable, Reporting {
-  key: RecoveryKey
-  /** Of the identity that the key stands for. */
-  identity: PeerId
-  envelopes: Pick<Envelopes, 'open'>
-  channel: Channel
+/** A folder of another cluster, and the ways to get it. */
+export interface Source extends Abortable, Reporting {
+  id: string
+  name: string
+  ring: KeyRing
+  records: RecoveredRecords
+  /** One for each holder, the best first. Each passes its stream to `receive`. */
+  holders: ((receive: (next: NextFrame) => Promise<void>) => Promise<void>)[]
 }
 
 export interface Recovered {
   folder: OpenFolder
-  /** Blocks that the holder could not give, and blocks that it gave altered. */
-  absent: number
+  /** Blocks that a holder gave altered. */
   altered: number
+  /** The holders have blocks or settings that were encrypted with a key that the visitor lacks. */
+  isLocked: boolean
+  /** The machines whose last published state no holder could give. */
+  behind: string[]
 }
 
-/** Throws RECOVERY_REFUSED, FOLDER_EXISTS, FOLDER_INVALID, and what the channel throws. */
-export async function recoverFolder(
-  folders: AllFolders,
-  visit: Visit,
-  wish: { name: string | undefined; path: string | undefined },
-): Promise<Recovered> {
-  const download = new Download(visit)
-  const name = await download.begin()
-  const { signal } = visit
-  // Failing here costs no download, and leaves no folder that takes the name.
-  if (wish.path !== undefined) await makeFolders(wish.path)
-  const chosen = { name: wish.name ?? name, path: wish.path, mode: 'both', signal } as const
-  return await folders.createPrivate(chosen, async (target) => {
-    using lease = target.store.lease('recover a folder')
-    await download.receive(target, lease)
-    const [first, ...others] = await download.states(folders, target)
-    if (!first) throw invalid('no complete list of files; try the address of another holder. Nothing was found')
-    await new StateRoots(target.store.pins, { id: target.id, writer: '' }).keepState(first, {
-      next: undefined,
-      written: undefined,
-      isOwn: false,
-    })
-    await target.records.set(target.name, { id: target.id, keepMs: download.keepMs }, undefined, { signal })
-    const folder = await target.folders.join({ ...chosen, name: target.name })
-    for (const root of others) await folder.state.join(root, { signal })
-    return { folder, absent: download.absent, altered: download.altered }
+export const lockedText = 'the holders have newer changes that this key does not open'
+
+/** In the table of a recovered folder: the ID that it had before. */
+const sourceRow = 'recovered-from'
+
+/** Reads a stream up to its keys. Throws RECOVERY_REFUSED, FOLDER_INVALID, and what the channel throws. */
+export async function sourceOf(next: NextFrame, key: RecoveryKey, ring: KeyRing): Promise<Source> {
+  const first = await next()
+  if (first.kind === 'refused') {
+    const why = first.isRevoked
+      ? 'the machine that printed this recovery key was revoked, and the key with it'
+      : 'that machine holds no folder for this recovery key; try the address of another holder'
+    throw new FoldersError('RECOVERY_REFUSED', why)
+  }
+  const statement = first.kind === 'folder' ? decodeStatement(first.statement) : undefined
+  const id = statement ? folderIdOf(statement) : ''
+  if (!statement || !sameBytes(folderHashOf(id), key.folder)) throw invalid('the data of another key')
+  ring.read([statement])
+  let frame = await next()
+  for (; frame.kind === 'envelope'; frame = await next()) ring.take(id, frame.sealed)
+  const name = ring.nameOf(id)
+  if (name === undefined) throw invalid('no keys, or altered ones,')
+  const records = new RecoveredRecords(ring, id)
+  records.take(frame)
+  return { id, name, ring, records, holders: [(receive) => receive(next)] }
+}
+
+/** The open folder into which an earlier recovery has put this one. */
+export function recoveredAt(folders: AllFolders, id: string, path: string): PrivateFolder | undefined {
+  return folders.private.all().find((one) => {
+    const source = privateTable(folders.private.deps.table, one.id).get(sourceRow)
+    const isOpenThere = one.access === 'write' && one.folders.get(one.name)?.options.path === path
+    return isOpenThere && source !== undefined && Buffer.from(source).toString() === id
   })
 }
 
+/**
+ * A second recovery into the same directory adds to the first. Throws FOLDER_EXISTS, FOLDER_INVALID, RECOVERY_INCOMPLETE if nothing
+ * could be recovered, and what the channels and the store throw.
+ */
+export async function recoverFolder(
+  folders: AllFolders,
+  source: Source,
+  wish: { name: string; path: string },
+): Promise<Recovered> {
+  const { signal } = source
+  const chosen = { ...wish, mode: 'both', signal } as const
+  const fill = async (target: PrivateFolder): Promise<Recovered> => {
+    using lease = target.store.lease('recover a folder')
+    const { roots, ...outcome } = await new Download(folders, source, target).run(lease)
+    const folder = target.folders.get(target.name) ?? (await begin(folders, source, target, roots.shift(), chosen))
+    for (const root of roots) await folder.state.join(root, { signal })
+    return { folder, ...outcome }
+  }
+  const earlier = recoveredAt(folders, source.id, wish.path)
+  return await (earlier ? fill(earlier) : folders.createPrivate(chosen, fill))
+}
+
+async function begin(
+  folders: AllFolders,
+  { id: sourceId, records }: Source,
+  target: PrivateFolder,
+  root: CID | undefined,
+  wish: Parameters<AllFolders['join']>[0],
+): Promise<OpenFolder> {
+  const [{ id, name }, { table, clock }, options] = [target, folders.private.deps, { signal: wish.signal }]
+  const { keepMs, historyMaxBytes, readsAvailable } = records.settings
+  const kept = { next: undefined, written: undefined, isOwn: false }
+  if (root) await new StateRoots(target.store.pins, { id, writer: '' }).keepState(root, kept)
+  await privateTable(table, id).write([{ put: sourceRow, value: Buffer.from(sourceId) }])
+  const atMs = Math.max(0, Math.round(clock.nowMs()))
+  if (historyMaxBytes) await target.records.setRetention([id], { keepMs, historyMaxBytes, atMs }, options)
+  if (readsAvailable) await setReadPolicy({ ids: [id], records: target.records.access }, 'available', options)
+  await target.records.set(name, { id, keepMs }, undefined, options)
+  const folder = await target.folders.join({ ...wish, name })
+  await folder.retention.refresh([id], options)
+  return folder
+}
+
+type Lease = Parameters<PrivateFolder['store']['writer']>[0]
+type Found = { root: CID; state: State }
+
 class Download {
-  keepMs: number = times.folderKeepMs
-  absent = 0
-  altered = 0
-  readonly #visit: Visit
-  readonly #reader: ByteReader
-  readonly #ring: KeyRing
-  #id = ''
-  #frame: RecoveryFrame | undefined
-  /** States that writers have published, and those that end a group. */
-  readonly #heads: CID[] = []
-  readonly #lasts: CID[] = []
+  readonly #deps: AllFolders['private']['deps']
+  readonly #source: Source
+  readonly #store: PrivateFolder['store']
+  /** The states that end a group. */
+  readonly #lasts = new Map<string, CID>()
+  #doneBytes = 0
+  #altered = 0
+  #locked = 0
+  /** Blocks that the last holder could not give. */
+  #absent = 0
 
-  constructor(visit: Visit) {
-    this.#visit = visit
-    this.#reader = new ByteReader((options) => visit.channel.read(options))
-    this.#ring = new KeyRing(visit.identity, visit.envelopes)
+  constructor(folders: AllFolders, source: Source, { store }: PrivateFolder) {
+    this.#deps = folders.private.deps
+    this.#source = source
+    this.#store = store
   }
 
-  /** Reads up to the keys, and returns the folder's name. */
-  async begin(): Promise<string> {
-    const first = await this.#next()
-    if (first.kind === 'refused') {
-      const why = first.isRevoked
-        ? 'the machine that printed this recovery key was revoked, and the key with it'
-        : 'that machine holds no folder for this recovery key; try the address of another holder'
-      throw new FoldersError('RECOVERY_REFUSED', why)
+  /** Asks one holder after another until nothing is missing. `roots` has the state with the most writes first. */
+  async run(lease: Lease): Promise<Omit<Recovered, 'folder'> & { roots: CID[] }> {
+    const { holders, records, signal } = this.#source
+    let result: { found: Found[]; behind: string[] } | undefined
+    let failure: unknown
+    for (const holder of holders) {
+      const alteredBefore = this.#altered
+      try {
+        await holder((next) => this.#receive(next, lease))
+      } catch (error) {
+        if (signal?.aborted || error instanceof StoreError) throw error
+        failure ??= error
+        continue
+      }
+      const found = await this.#states()
+      result = { found, behind: await this.#behind(found) }
+      if (found.length > 0 && result.behind.length + this.#absent === 0 && this.#altered === alteredBefore) break
     }
-    const statement = first.kind === 'folder' ? decodeStatement(first.statement) : undefined
-    this.#id = statement ? folderIdOf(statement) : ''
-    if (!statement || !sameBytes(folderHashOf(this.#id), this.#visit.key.folder))
-      throw invalid('the data of another key')
-    this.#ring.read([statement])
-    for (this.#frame = await this.#next(); this.#frame.kind === 'envelope'; this.#frame = await this.#next())
-      this.#ring.take(this.#id, this.#frame.sealed)
-    const name = this.#ring.nameOf(this.#id)
-    if (name === undefined) throw invalid('no keys, or altered ones,')
-    return name
+    if (!result) throw failure
+    // A head is published again without any change, so one that does not open proves nothing by itself.
+    const isLocked = this.#locked > 0 || records.hasLockedSettings || (records.hasLockedHead && this.#absent > 0)
+    const isEmpty = records.isDefined && !records.hasFiles && this.#doneBytes + this.#absent + this.#altered === 0
+    if (result.found.length === 0 && isLocked)
+      throw new FoldersError('RECOVERY_INCOMPLETE', `nothing was recovered: ${lockedText}`)
+    if (result.found.length === 0 && !isEmpty)
+      throw invalid('no complete list of files; try the address of another holder. Nothing was found')
+    return { roots: result.found.map(({ root }) => root), behind: result.behind, altered: this.#altered, isLocked }
   }
 
-  async receive({ store }: PrivateFolder, lease: Parameters<typeof store.writer>[0]): Promise<void> {
-    const { signal, onProgress } = this.#visit
-    const open = (sealed: Uint8Array): Uint8Array[] => [this.#ring.open(this.#id, sealed) ?? []].flat() as Uint8Array[]
-    await using writer = store.writer(lease)
-    let done = 0
-    for (let frame = this.#frame!; ; frame = await this.#next()) {
+  async #receive(next: NextFrame, lease: Lease): Promise<void> {
+    const { id, name, ring, records, signal, onProgress } = this.#source
+    await using writer = this.#store.writer(lease)
+    for (let frame = await next(); ; frame = await next()) {
+      if (frame.kind === 'refused') throw new FoldersError('RECOVERY_REFUSED', 'the holder no longer accepts this key')
       if (frame.kind === 'end') {
-        this.absent = frame.absent
+        this.#absent = frame.absent
         return await writer.flush({ signal })
       }
-      if (frame.kind === 'records')
-        this.keepMs = keepMsIn(frame.definitions.flatMap(open), frame.retentions.flatMap(open)) ?? this.keepMs
-      if (frame.kind === 'head')
-        for (const bytes of open(frame.head.sealed))
-          this.#heads.push(...[decodeHead(frame.head.peer, bytes).grouped ?? []].flat())
+      if (frame.kind === 'envelope') ring.take(id, frame.sealed)
+      records.take(frame)
       if (frame.kind !== 'block') continue
-      const key = this.#ring.keyFor(this.#id, frame.sealed)
+      const key = ring.keyFor(id, frame.sealed)
       const opened = key?.open(frame.sealed)
       if (!opened) {
-        this.altered += Number(key !== undefined)
+        if (key) this.#altered++
+        else if (keyIdIn(frame.sealed)) this.#locked++
         continue
       }
       await writer.put(Block.known(plainCid(opened.digest), opened.plain), { signal })
-      if (frame.isLast) this.#lasts.push(plainCid(opened.digest, codecs.dagCbor))
-      done += opened.plain.byteLength
-      onProgress?.({ phase: 'fetching', done, unit: 'bytes' })
+      const last = frame.isLast && plainCid(opened.digest, codecs.dagCbor)
+      if (last) this.#lasts.set(`${last}`, last)
+      this.#doneBytes += opened.plain.byteLength
+      onProgress?.({ phase: 'fetching', done: this.#doneBytes, unit: 'bytes', note: name })
     }
   }
 
   /** The complete states that no other includes, the one with the most writes first. */
-  async states(folders: AllFolders, { store }: PrivateFolder): Promise<CID[]> {
-    const { signal } = this.#visit
-    const { linksOf, ...deps } = folders.private.deps
-    const mapLinksOf = (block: Block): CID[] => linksOf(block).filter(({ code }) => code === codecs.dagCbor)
-    const complete = async (roots: readonly CID[]): Promise<{ root: CID; state: State }[]> => {
-      const found: { root: CID; state: State }[] = []
-      for (const root of roots) {
-        const state = await readState(store, root, { signal }).catch(() => undefined)
-        let isComplete = state !== undefined
-        const visit = (_cid: CID, kind: string): undefined => {
-          isComplete &&= kind !== 'unreadable'
-        }
-        if (state)
-          await walkBlocks({ ...deps, readable: store, linksOf: currentLinksOf(root, mapLinksOf) }, root, visit, {
-            signal,
-          })
-        if (state && isComplete) found.push({ root, state })
-      }
-      return found
-    }
-    const published = await complete(this.#heads)
+  async #states(): Promise<Found[]> {
+    const { states, hasLockedHead } = this.#source.records
+    const published = await this.#complete(states)
     // The last changes of a writer may not have reached this holder. Its groups then end with an earlier state.
-    const isWhole = published.length > 0 && published.length === this.#heads.length
-    const all = isWhole ? published : [...published, ...(await complete(this.#lasts))]
+    const isWhole = published.length > 0 && published.length === states.length && !hasLockedHead
+    const all = isWhole ? published : [...published, ...(await this.#complete(this.#lasts.values()))]
     const writes = ({ vector }: State): number => vector.values().reduce((sum, count) => sum + count, 0)
     all.sort((a, b) => writes(b.state) - writes(a.state))
-    const isNew = ({ state }: { state: State }, at: number): boolean =>
+    const isNew = ({ state }: Found, at: number): boolean =>
       !all.slice(0, at).some((other) => includes(other.state, state) && !includes(state, other.state))
-    return all.filter(isNew).map(({ root }) => root)
+    return all.filter(isNew)
   }
 
-  async #next(): Promise<RecoveryFrame> {
-    const bytes = await this.#reader.frame(frameBytesMax, { signal: this.#visit.signal })
-    if (!bytes) throw invalid('a stream that ends too early')
-    return recoveryFrames.decode(bytes)
+  async #complete(roots: Iterable<CID>): Promise<Found[]> {
+    const [{ signal }, { linksOf, ...deps }] = [this.#source, this.#deps]
+    const mapLinksOf = (block: Block): CID[] => linksOf(block).filter(({ code }) => code === codecs.dagCbor)
+    const found: Found[] = []
+    for (const root of roots) {
+      const state = await this.#stateAt(root)
+      if (!state) continue
+      let isComplete = true
+      const visit = (_cid: CID, kind: string): undefined => {
+        isComplete &&= kind !== 'unreadable'
+      }
+      const parts = { ...deps, readable: this.#store, linksOf: currentLinksOf(root, mapLinksOf) }
+      await walkBlocks(parts, root, visit, { signal })
+      if (isComplete) found.push({ root, state })
+    }
+    return found
+  }
+
+  async #behind(found: readonly Found[]): Promise<string[]> {
+    const { heads, hasLockedHead } = this.#source.records
+    const latestMs = Math.max(...heads.map(({ atMs }) => atMs))
+    const machines: string[] = []
+    for (const { grouped, machine, atMs } of heads) {
+      if (!grouped) continue
+      const state = await this.#stateAt(grouped)
+      const hasWrites = ([writer, count]: [string, number]): boolean =>
+        found.some((one) => (one.state.vector.get(writer) ?? 0) >= count)
+      // The state of a machine that has long been away leaves the groups once the others have merged it.
+      const isReplaced = this.#absent === 0 && (atMs < latestMs || hasLockedHead)
+      if (!(state ? [...state.vector].every(hasWrites) : isReplaced)) machines.push(machine)
+    }
+    return machines
+  }
+
+  async #stateAt(root: CID): Promise<State | undefined> {
+    const { signal } = this.#source
+    return await readState(this.#store, root, { signal }).catch(() => void signal?.throwIfAborted())
   }
 }

@@ -14,21 +14,26 @@ import type { ShareOptions } from '../../folders/folders.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { addRecoveryKey, readersOf, setAccess } from '../../folders/private/access.ts'
 import type { PrivateFolder } from '../../folders/private/private-folder.ts'
-import { formatRecoveryKey, parseRecoveryKey, recoveryKeyOf } from '../../folders/private/recovery-key.ts'
-import { searchLostFiles } from '../../folders/replication/lost-files.ts'
+import { type Recovered, recoverFolder, sourceOf } from '../../folders/private/recovery.ts'
+import { formatRecoveryKey, parseRecoveryKey, recoveryKeyOf, seedOf } from '../../folders/private/recovery-key.ts'
+import { framesOf, recoveryService } from '../../folders/private/recovery-stream.ts'
 import { NodeError } from '../../home/errors.ts'
+import { typedAddress } from '../../net/typed-address.ts'
 import { learnMachines } from '../../node/catch-up.ts'
 import { memberNamed } from '../../node/membership.ts'
-import type { Online } from '../../node/online.ts'
-import { recoverFrom, recoveryIdentityOf } from '../../node/recovery.ts'
+import type { Environment, Online } from '../../node/online.ts'
+import { recoveryIdentityOf } from '../../node/recovery.ts'
+import { KeyRing } from '../../rights/keys.ts'
 import { requireFlag } from './arguments.ts'
 import type { FolderFilesDeps } from './files.ts'
-import { timeOf } from './history.ts'
+import { outdatedReasons, writtenOut } from './recovered.ts'
+import { lossReasons, recoveredText } from './recovered-text.ts'
 
 export interface AccessDeps extends Pick<FolderFilesDeps, 'operations' | 'needFolders'> {
   needOnline: () => Online
   /** The real path at which a folder may be opened. */
   placeOf: (path: string) => Promise<string>
+  environment: Pick<Environment, 'visitor' | 'makeDirectory'>
   clock: Clock
   random: Random
   log: Log
@@ -128,37 +133,37 @@ async function recover(
   given: { key: string; path: string; from: string; name: string | undefined },
   options: NonNullable<Parameters<PeerFolders['key']>[1]>,
 ): ReturnType<PeerFolders['recover']> {
-  const { needFolders, needOnline, clock } = deps
+  const { needFolders, needOnline, environment, clock } = deps
   const key = parseRecoveryKey(String(given.key))
   if (!given.from)
     throw new NodeError('REQUEST_INVALID', "say where the folder is held: --from and the holder's address")
-  const path = await deps.placeOf(given.path)
+  const [address, path] = [typedAddress(String(given.from)), await deps.placeOf(given.path)]
   await needOnline().components.pins.pool.upgrades.requireRoles('a private folder', options)
-  const { folder, altered } = await recoverFrom(
-    { ...deps, folders: needFolders() },
-    { ...options, key, address: given.from },
-    { name: given.name, path },
-  ).catch((error: unknown) => {
+  const visitor = environment.visitor(deps, seedOf(key))
+  const channel = await visitor.knock(address, recoveryService, options).catch((error: unknown) => {
     if (codeOf(error) !== 'PROTOCOL_UNSUPPORTED') throw error
     throw new FoldersError(
       'RECOVERY_REFUSED',
       'that machine holds no private folder; try the address of another holder',
     )
   })
-  const { state, store, disk, options: opened } = folder
-  const recoveryKey = await ownRecoveryKey(needOnline(), opened.id)
-  const absent = async (blocks: Parameters<Parameters<typeof searchLostFiles>[1]['absent']>[0]) =>
-    blocks.filter((cid) => !store.has(cid))
-  const lost = await searchLostFiles({ state, clock }, { absent, away: [] }, options)
-  await disk.untilWritten?.(options)
-  const { why, failure, missing } = disk.status()
-  const unwritten = why ?? failure ?? (missing.files > (lost?.files ?? 0) ? missing.why : undefined)
-  const { files = 0, bytes: size = 0, latestMs } = state.state.top ?? {}
-  return {
-    ...{ name: opened.name, path, files, size, altered, key: recoveryKey },
-    ...(latestMs !== undefined && { changed: timeOf(latestMs) }),
-    ...(unwritten !== undefined && { unwritten }),
-    lostFiles: lost?.files ?? 0,
-    lostVersions: lost?.versions ?? 0,
+  const download = async (): Promise<Recovered> => {
+    const ring = new KeyRing(visitor.identity, visitor.envelopes)
+    const source = await sourceOf(framesOf(channel, { ...options, clock }), key, ring)
+    // Failing here costs no download, and leaves no folder that takes the name.
+    await environment.makeDirectory(path)
+    return await recoverFolder(needFolders(), { ...options, ...source }, { name: given.name ?? source.name, path })
   }
+  const recovered = await download().finally(() => channel.abort(new Error('the recovery has ended')))
+  const recoveryKey = await ownRecoveryKey(needOnline(), recovered.folder.options.id)
+  const got = await writtenOut(recovered, { ...options, clock })
+  const reasons = outdatedReasons(recovered)
+  if (reasons.length === 0) return { ...got, key: recoveryKey }
+  const advice = recovered.isLocked
+    ? 'The machine that printed this key was removed; use a recovery kit or the key of a later reader'
+    : 'Try another holder'
+  throw new FoldersError(
+    'RECOVERY_INCOMPLETE',
+    `only an older state of '${got.name}' was recovered (${recoveredText(got)}): ${[...reasons, ...lossReasons(got)].join('; ')}. ${advice}. Recovering into the same directory again adds what is missing`,
+  )
 }

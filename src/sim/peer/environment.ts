@@ -76,6 +76,10 @@ export async function startLocalPeer(ports: MachinePorts, options: LocalPeerOpti
     realPath: async (path) => path,
     futurePath: async (path) => path,
     isDirectory: async () => true,
+    makeDirectory: nothing,
+    visitor: () => {
+      throw new Error('doors are not simulated')
+    },
   }
   const pieces = new WrittenPieces({ clock, random, table: store.table('pieces'), references: store.references })
   const thumbnailCache = { get: nothing, put: nothing, keepOnly: nothing, settled: nothing }

@@ -1,0 +1,81 @@
+// A private folder's settings and heads, as holders send them to a recovery. It notes what the visitor's keys do not open, since
+// that means that the holders have something newer. Pure.
+import type { CID } from 'multiformats/cid'
+import type { PeerId } from '../../core/peer.ts'
+import { times } from '../../core/times.ts'
+import type { KeyRing } from '../../rights/keys.ts'
+import { decoded, definitions } from '../definitions.ts'
+import { decodeHead, type Head, keepMsIn, retentionSettings } from '../records.ts'
+import type { RecoveryFrame } from './recovery-stream.ts'
+
+export class RecoveredRecords {
+  hasLockedHead = false
+  hasLockedSettings = false
+  isDefined = false
+  isRemoved = false
+  /** Every state that a writer has published, also in a head that another holder knows to be replaced. */
+  readonly states: CID[] = []
+  readonly #open: (sealed: Uint8Array) => Uint8Array | undefined
+  readonly #heads = new Map<PeerId, Head>()
+  #definitions: Uint8Array[] = []
+  #retentions: Uint8Array[] = []
+  #reads: Uint8Array[] | undefined
+
+  constructor(ring: KeyRing, id: string) {
+    this.#open = (sealed) => ring.open(id, sealed)
+  }
+
+  /** The newest of each writer. */
+  get heads(): Head[] {
+    return [...this.#heads.values()]
+  }
+
+  /** False for a folder that may never have had a file list. */
+  get hasFiles(): boolean {
+    const origins = this.#definitions.flatMap((value) => decoded(definitions, value)).map(({ origin }) => origin)
+    return this.hasLockedHead || this.#heads.size > 0 || origins.some((origin) => origin?.hasEntries)
+  }
+
+  get settings(): { keepMs: number; historyMaxBytes: number | undefined; readsAvailable: boolean } {
+    const budgets = this.#retentions
+      .flatMap((value) => decoded(retentionSettings, value))
+      .map(({ historyMaxBytes }) => historyMaxBytes ?? Number.POSITIVE_INFINITY)
+    const [budget, reads = []] = [Math.max(...budgets), this.#reads]
+    return {
+      keepMs: keepMsIn(this.#definitions, this.#retentions) ?? times.folderKeepMs,
+      historyMaxBytes: Number.isFinite(budget) ? budget : undefined,
+      readsAvailable: reads.length > 0 && reads.every((value) => Buffer.from(value).toString() === 'available'),
+    }
+  }
+
+  /** Ignores frames of other kinds. Throws FOLDER_INVALID. */
+  take(frame: RecoveryFrame): void {
+    if (frame.kind === 'head') this.#takeHead(frame.head)
+    if (frame.kind !== 'records') return
+    const open = (values: readonly Uint8Array[]): Uint8Array[] => {
+      const opened = values.map(this.#open).filter((value) => value !== undefined)
+      this.hasLockedSettings ||= opened.length < values.length
+      return opened
+    }
+    this.isDefined ||= frame.definitions.length > 0
+    this.isRemoved ||= frame.isRemoved
+    if (this.#definitions.length === 0) this.#definitions = open(frame.definitions)
+    const retentions = open(frame.retentions)
+    if (changedMs(retentions) > changedMs(this.#retentions)) this.#retentions = retentions
+    if (frame.reads?.length) this.#reads ??= open(frame.reads)
+  }
+
+  #takeHead({ peer, sealed }: { peer: PeerId; sealed: Uint8Array }): void {
+    const bytes = this.#open(sealed)
+    this.hasLockedHead ||= !bytes
+    if (!bytes) return
+    const head = decodeHead(peer, bytes)
+    const { grouped, sequence = 0 } = head
+    if (grouped && !this.states.some((state) => state.equals(grouped))) this.states.push(grouped)
+    if (sequence >= (this.#heads.get(peer)?.sequence ?? 0)) this.#heads.set(peer, head)
+  }
+}
+
+function changedMs(retentions: readonly Uint8Array[]): number {
+  return Math.max(-1, ...retentions.flatMap((value) => decoded(retentionSettings, value)).map(({ atMs }) => atMs))
+}

@@ -1,0 +1,37 @@
+// Waits until a recovered folder is in its directory, and says what it lacks.
+// A recovery key and a kit both end here.
+import type { RecoveredFolder } from '../../api/folder-access.ts'
+import type { Abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { lockedText, type Recovered } from '../../folders/private/recovery.ts'
+import { searchLostFiles } from '../../folders/replication/lost-files.ts'
+import { timeOf } from './history.ts'
+
+export async function writtenOut(
+  { folder, altered }: Recovered,
+  { clock, signal }: Abortable & { clock: Clock },
+): Promise<RecoveredFolder> {
+  const { state, store, disk, options } = folder
+  const absent = async (blocks: Parameters<Parameters<typeof searchLostFiles>[1]['absent']>[0]) =>
+    blocks.filter((cid) => !store.has(cid))
+  const lost = await searchLostFiles({ state, clock }, { absent, away: [] }, { signal })
+  await disk.untilWritten?.({ signal })
+  const { why, failure, missing } = disk.status()
+  const unwritten = why ?? failure ?? (missing.files > (lost?.files ?? 0) ? missing.why : undefined)
+  const { files = 0, bytes: size = 0, latestMs } = state.state.top ?? {}
+  return {
+    ...{ name: options.name, path: options.path!, files, size, altered },
+    ...(latestMs !== undefined && { changed: timeOf(latestMs) }),
+    ...(unwritten !== undefined && { unwritten }),
+    lostFiles: lost?.files ?? 0,
+    lostVersions: lost?.versions ?? 0,
+  }
+}
+
+/** Why the recovered state is not the newest one. */
+export function outdatedReasons({ isLocked, behind }: Recovered): string[] {
+  return [
+    ...(isLocked ? [lockedText] : []),
+    ...(behind.length > 0 ? [`the last changes of ${behind.join(', ')} are not on the holders that answered`] : []),
+  ]
+}
