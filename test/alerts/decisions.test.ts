@@ -7,7 +7,7 @@ import { mergeConfig } from '../../src/home/config.ts'
 import { nextStep } from '../../src/operations/alerts/incidents.ts'
 import { routersIn } from '../../src/operations/alerts/networks.ts'
 import { mergeAbsence } from '../../src/operations/problems/absence.ts'
-import { lacksAfter, lacksWith } from '../../src/operations/problems/content.ts'
+import { isDue, lacksAfter, lacksWith } from '../../src/operations/problems/content.ts'
 import { problemsOf } from '../../src/operations/problems/list.ts'
 import { Lookout } from '../../src/operations/problems/lookout.ts'
 import { forOutside } from '../../src/operations/problems/problem.ts'
@@ -77,6 +77,9 @@ test('files on a sleeping laptop wait calmly, and missing evidence ends no probl
   const patience = { lostMs: minuteMs, allowedMs: () => hourMs }
   const lacks = lacksAfter(lacksWith([], asleep, patience), hourMs)
   assert.partialDeepStrictEqual(lacks, [{ allowedMs: dayMs, lastedMs: hourMs }])
+  // A machine that was paused for a day does not know whether the lack has lasted.
+  assert.equal(lacksAfter(lacks, dayMs).some(isDue), false)
+  assert.equal(Array(23).fill(hourMs).reduce(lacksAfter, lacks).some(isDue), true)
   const offline = lacksAfter(lacksWith(lacks, { ...facts, isOffline: true }, patience), dayMs)
   assert.partialDeepStrictEqual(offline, [{ lastedMs: hourMs }])
   assert.deepEqual(lacksWith(offline, facts, patience), [])

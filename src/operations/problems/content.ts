@@ -28,8 +28,10 @@ export function dueInMs(lacks: readonly Lack[]): number {
   return Math.min(...lacks.flatMap((lack) => (lack.isConfirmed && !isDue(lack) ? lack.allowedMs - lack.lastedMs : [])))
 }
 
+/** A pause that is longer than the interval of the checks counts only that long: the lack may have ended unseen. */
 export function lacksAfter(before: readonly Lack[], passedMs: number): Lack[] {
-  return before.map((lack) => (lack.isConfirmed ? { ...lack, lastedMs: lack.lastedMs + passedMs } : lack))
+  const watchedMs = Math.min(passedMs, problemLimits.copiesMostMs)
+  return before.map((lack) => (lack.isConfirmed ? { ...lack, lastedMs: lack.lastedMs + watchedMs } : lack))
 }
 
 /** Incomplete evidence neither ends a lack nor prolongs it. */
