@@ -4,6 +4,7 @@ import type { PeerId } from '../core/peer.ts'
 import { problem } from './alerts.ts'
 import { addresses } from './content.ts'
 import { ui } from './devices.ts'
+import { offSite } from './off-site.ts'
 import { operation, positional } from './operation.ts'
 import { cause, lostFields, type PinInfo, type PreviewInfo, pin, preview } from './pins.ts'
 import {
@@ -97,6 +98,7 @@ export const peerStatus = object({
   peerId: optional(text<PeerId>('this and the following fields are present only for a running peer')),
   name: optional(text('machine name')),
   safety: optional(checked),
+  offSite: optional(offSite),
   addresses: optional(addresses()),
   reachability: optional(reachability),
   network: optional(word(['private', 'open'])),

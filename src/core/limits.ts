@@ -552,6 +552,8 @@ export const limits = {
   /** Pins without a reachable copy whose lost files `status` looks for. */
   pinsNamedDown: 8,
   reasonsListed: 5,
+  /** Folders without an off-site copy that are named; a household has fewer, and the rest are counted. */
+  oneSiteListed: 200,
   /** Lost files that a status names. */
   lostPathsNamed: 100,
   /** Members, in ring order, that are considered first as holders of a pin: nearly always they are enough, and all 500 cost time. */

@@ -26,11 +26,12 @@ import {
 } from './config-parsers.ts'
 import { type PresenceConfig, presenceKeys } from './config-presence.ts'
 import { requireSeparateOrigins, type WebConfig, webKeys } from './config-web.ts'
+import { type ZoneConfig, zoneKeys } from './config-zones.ts'
 import { dnslinksIn } from './dnslinks.ts'
 import { NodeError } from './errors.ts'
 import type { Home } from './home.ts'
 
-export interface Config extends WebConfig, PresenceConfig, AlertsConfig {
+export interface Config extends WebConfig, PresenceConfig, AlertsConfig, ZoneConfig {
   /** What people call this machine. */
   readonly name: string
   readonly listen: readonly string[]
@@ -61,7 +62,6 @@ export interface Config extends WebConfig, PresenceConfig, AlertsConfig {
   /** Bytes per second that this machine relays for others; 0 is no limit. */
   readonly 'relay.rate': number
   readonly profile: string
-  readonly zone: string
   readonly capacity: number
   readonly copies: number
   /** Bytes per second; 0 is no limit. */
@@ -238,17 +238,7 @@ export const configKeys: KeyDocs = {
     explain: 'how `add` builds files: `unixfs-v1-2025`, or `unixfs-v0-2015` for the CIDs of older Kubo',
     ...oneOf(['unixfs-v1-2025', 'unixfs-v0-2015']),
   },
-  zone: {
-    atOnce: true,
-    fallback: 'home',
-    explain: 'where this machine stands (a house, a room, a data centre): copies go to different zones',
-    parse: (value) => {
-      if (typeof value === 'string' && isLabel(value) && Buffer.byteLength(value) <= limits.zoneBytesMax) return value
-      throw invalid(
-        `a name of letters, digits, spaces and punctuation such as . _ - ' ( ), at most ${limits.zoneBytesMax} bytes`,
-      )
-    },
-  },
+  ...zoneKeys,
   capacity: {
     atOnce: true,
     fallback: 100e9,

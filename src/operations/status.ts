@@ -55,7 +55,7 @@ async function statusOf(
   const safety = await monitor.safety(online, options)
   const problems = await monitor.list(options)
   const exclusion = exclusionOf(online)
-  const { replicas } = safety
+  const { replicas, offSite } = safety
   const { isCopying: _, doubt: __, ...waiting } = safety.waiting ?? { pins: 0, reasons: [], unreached: [] }
   const verdict = exclusion ? ill('members', exclusion.what, exclusion.mend) : replicas && safetyOf(safety)
   const lost = [
@@ -67,6 +67,7 @@ async function statusOf(
     peerId: host.network.self,
     name: machines.names.get(host.network.self),
     safety: verdict,
+    ...(offSite && { offSite: { ...offSite, missing: offSite.missing.map(({ isPrivate: _, ...lack }) => lack) } }),
     addresses: host.network.addresses(),
     reachability: host.reach(),
     connections: connected.length,

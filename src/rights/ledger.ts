@@ -103,11 +103,13 @@ export class Ledger implements Rights {
   }
 
   /** The IDs of the private folders that no other machine reads. */
-  soleReaderOf(peer: PeerId): string[] {
+  soleReaderOf(...peers: PeerId[]): string[] {
     const present = this.hasRoles ? this.admitted() : (this.links?.roster().present ?? [])
     const isAlone = (id: string): boolean =>
-      readersIn(this.state, id).every((reader) => reader === peer || !present.includes(reader))
-    return [...this.state.folders.keys()].filter((id) => levelIn(this.state, id, peer) !== 'none' && isAlone(id))
+      readersIn(this.state, id).every((reader) => peers.includes(reader) || !present.includes(reader))
+    return [...this.state.folders.keys()].filter(
+      (id) => peers.some((peer) => levelIn(this.state, id, peer) !== 'none') && isAlone(id),
+    )
   }
 
   heads(): string[] {

@@ -124,7 +124,8 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   /** What the safety model knows now. It asks every member that is here. */
   async safety(online: Online, options: Abortable): Promise<SafetyFacts> {
     const { store, config } = this.#deps
-    const found = await safetyFacts(online, store, options)
+    const own = { hasLostCatalog: store.hasLostCatalog, except: config()['offsite.except'] }
+    const found = await safetyFacts(online, own, options)
     this.#observe()
     const mayBeGoneMs = (peer: PeerId): number => allowedMs(online.components.members.member(peer)?.presence, config())
     const others = this.#others()

@@ -37,6 +37,7 @@ const groups = [
     title: 'Copies',
     labels: {
       copies: 'Machines that keep each thing',
+      'offsite.except': 'Folders that need no off-site copy',
       'repair.grace': 'Wait for a machine that is away',
       'repair.sleep': 'Wait for a machine that sleeps',
       'repair.rate': 'Speed of fetching copies',
