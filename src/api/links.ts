@@ -1,10 +1,10 @@
-// Operations on links: URLs that show a file or a folder to people who have no potluck. Whoever has the URL may look, and nothing else.
+// Operations on links: URLs that show a file or a folder to people who have no potluck, or let them send files. A URL allows one of the two.
 import { byRef } from './content.ts'
 import { operation, positional } from './operation.ts'
-import { flag, list, nullable, object, optional, quantity, type TypeOf, text, word } from './schema.ts'
+import { count, flag, list, nullable, object, optional, quantity, type TypeOf, text, word } from './schema.ts'
 
 const link = object({
-  url: text('grants read access to the linked content only'),
+  url: text('grants read access to the linked content only, or with `upload` only lets files be sent'),
   opens: word(
     ['machine', 'home', 'everybody'],
     'who can open the link, as far as tested: this machine, its local network or everybody',
@@ -16,6 +16,12 @@ const link = object({
   follows: flag('true if the link follows changes to a name or folder; false for a snapshot'),
   password: flag('whether a password is required'),
   made: text('ISO 8601'),
+  upload: optional(
+    object(
+      { maxSize: count('bytes that it takes in all'), size: count('bytes received'), files: count('files received') },
+      'present if the link receives files',
+    ),
+  ),
   note: optional(text('the reachability checks made, and how to make the link more widely reachable')),
 })
 export type LinkInfo = TypeOf<typeof link>
@@ -23,14 +29,18 @@ export type LinkInfo = TypeOf<typeof link>
 export const linkOperations = {
   create: operation({
     path: 'link',
-    summary: 'Create a URL that shows a file or folder to people without potluck',
+    summary: 'Create a URL that shows a file or folder to people without potluck, or lets them send files',
     allows: 'write',
     positional: byRef,
     options: {
-      expiresMs: optional(quantity('future', 'expiry time, milliseconds since 1970; default: never')),
+      expiresMs: optional(
+        quantity('future', 'expiry time, milliseconds since 1970; default: never, or in 7 days with `upload`'),
+      ),
       password: optional(text('password that visitors must enter')),
       name: optional(text('title shown to visitors; default: the last segment of the REF')),
       asItIsNow: optional(flag('link to a snapshot instead of following changes to the name or folder')),
+      upload: optional(flag('receive files into this directory of a shared folder, and show nothing')),
+      maxSize: optional(quantity('size', 'with `upload`: bytes that the link takes in all; default: 1 GB')),
     },
     result: link,
   }),

@@ -60,14 +60,16 @@ export async function openGateway(deps: GatewayDeps, options: GatewayOptions): P
   const pages = lazy(async () => new (await import('./links/serve.ts')).LinkPages(deps))
   const all = { ...deps, pages, ways: new Ways() }
   const serve = (request: IncomingMessage, response: ServerResponse) => {
+    const liftLimit = limitBody(deps.clock, request, response)
     const end = admit(underWay, request, response)
     if (!end) return
     response.once('close', end)
-    void respond(all, options, request, response)
+    void respond({ ...all, liftLimit }, options, request, response)
   }
   const answerLink: Gateway['answerLink'] = (request, response) => {
     response.setHeaders(new Map(Object.entries(always)))
     if (isLink(request.url ?? '')) return serve(request, response)
+    limitBody(deps.clock, request, response)
     request.resume()
     response.writeHead(404, { 'content-type': 'text/plain' }).end('this address serves only links\n')
   }
@@ -99,7 +101,8 @@ function limitedServer(common: Record<string, string>): Server {
     ServerResponse: answerWith(common),
     maxHeaderSize: limits.gatewayHeaderBytesMax,
     headersTimeout: times.routingIdleMs,
-    requestTimeout: times.routingIdleMs,
+    // An upload takes as long as it takes; `limitBody` ends all other slow requests.
+    requestTimeout: 0,
     keepAliveTimeout: times.routingIdleMs,
   })
   server.timeout = times.gatewayIdleMs
@@ -135,9 +138,34 @@ function listening(server: Server): Parameters<typeof listen>[0] {
   return { server, listen: open }
 }
 
+/** Drops a connection whose request body is late. The result lifts that limit until the answer has been sent. */
+function limitBody(clock: Clock, request: IncomingMessage, response: ServerResponse): () => void {
+  const { headers, socket } = request
+  if (headers['transfer-encoding'] === undefined && !Number(headers['content-length'])) return () => {}
+  let cancel = (): void => {}
+  const limit = (): void => {
+    cancel()
+    if (request.complete || socket.destroyed) return
+    cancel = clock.timer(times.routingIdleMs, () => request.complete || socket.destroy())
+  }
+  const end = (): void => {
+    cancel()
+    socket.off('close', end)
+  }
+  request.once('close', end)
+  socket.once('close', end)
+  // A client that is still sending may not read a refusal before the rest has been taken.
+  response.once('finish', () => request.resume())
+  limit()
+  return () => {
+    cancel()
+    response.once('finish', limit)
+  }
+}
+
 /** Counts a request, and gives what to call at its end; undefined if it has been answered. */
 function admit(underWay: UnderWay, request: IncomingMessage, response: ServerResponse): (() => void) | undefined {
-  const isForm = request.method === 'POST' && isLink(request.url ?? '')
+  const isForm = (request.method === 'POST' || request.method === 'PUT') && isLink(request.url ?? '')
   // What else is sent to a gateway is of no use to it.
   if (!isForm) request.resume()
   if (request.method === 'OPTIONS') {
@@ -165,7 +193,7 @@ function answerTunnels(server: Server): void {
 }
 
 async function respond(
-  deps: GatewayDeps & Remembered & { pages: () => Promise<LinkPages> },
+  deps: GatewayDeps & Remembered & { pages: () => Promise<LinkPages>; liftLimit: () => void },
   options: GatewayOptions,
   request: IncomingMessage,
   response: ServerResponse,
@@ -182,8 +210,15 @@ async function respond(
     const { method = '', url = '', headers, socket } = request
     if (!isLink(url)) return await answer(deps, options, { request, signal: gone.signal, send })
     const { signal } = gone
-    const form = method === 'POST' ? await formIn(request) : undefined
-    const asking = { method, url, headers, address: socket.remoteAddress ?? '', form, signal, send }
+    const hasFiles = method === 'PUT' || (method === 'POST' && /^multipart\//i.test(headers['content-type'] ?? ''))
+    const form = method === 'POST' && !hasFiles ? await formIn(request) : undefined
+    const files = (): AsyncIterable<Uint8Array> => {
+      begun()
+      deps.liftLimit()
+      return request.iterator({ destroyOnReturn: false })
+    }
+    const body = hasFiles ? files : undefined
+    const asking = { method, url, headers, address: socket.remoteAddress ?? '', form, body, signal, send }
     await (await deps.pages()).answer({ ...asking, hasBegun: () => response.headersSent })
   } catch (error) {
     if (response.headersSent || response.destroyed) response.destroy()

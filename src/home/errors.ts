@@ -31,6 +31,7 @@ export type NodeErrorCode =
   | 'KEY_EXISTS'
   | 'KEY_UNKNOWN'
   | 'LINK_ENDED'
+  | 'LINK_FULL'
   | 'LOGINS_LIMITED'
   | 'NO_HEIR'
   | 'NO_MEMBER'
@@ -287,6 +288,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   INVITE_REFUSED: [refused, 403],
   JOIN_UNREACHED: [unavailable, 502],
   LINK_ENDED: [notFound, 410],
+  LINK_FULL: [failed, 413],
   NO_HEIR: [unavailable, 503],
   NO_MEMBER: [refused, 403],
   NO_PEER: [noPeer, 503],

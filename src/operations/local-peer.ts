@@ -131,7 +131,7 @@ export class LocalPeer implements Peer {
     this.#belonging = new Belonging({ ...deps, observer: this.#monitor }, config)
     this.opening = openingOf(deps, this.#belonging)
     const linked = { reading: this.reading, opening: this.opening, peer: this.#belonging }
-    this.links = new Links({ ...deps, ...linked, operations: this.#operations })
+    this.links = new Links({ ...parts, ...linked, requireRoom: (sizeBytes) => this.uploads.requireRoom(sizeBytes) })
     const pins = (options: Abortable) => listPins(this.#pinning, options)
     this.overview = new Overview({ ...parts, ...settings, pins })
     this.service = peerService(parts)

@@ -120,7 +120,9 @@ test('zones that differ only in case are one, with a warning; one house needs no
 
 test('after a day it is a problem that names no private folder outside, and only evidence ends it', () => {
   const patience = { allowedMs: () => 0, lostMs: 0 }
-  const [lack] = lacksAfter(lacksWith([], factsOf([diary('room')]), patience), 86_400_000)
+  const [lack] = Array(24)
+    .fill(3_600_000)
+    .reduce(lacksAfter, lacksWith([], factsOf([diary('room')]), patience))
   assert.equal(lack.allowedMs, lack.lastedMs)
   assert.match(lack.problem.what, /diary/)
   assert.doesNotMatch(JSON.stringify(forOutside(lack.problem)), /diary/)

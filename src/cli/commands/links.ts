@@ -6,7 +6,8 @@ import { renderUnicodeCompact } from 'uqr'
 import type { LinkInfo } from '../../api/links.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Peer } from '../../api/operations.ts'
-import { describeError } from '../../home/errors.ts'
+import { formatSize, givenSize, parseSize } from '../../core/units.ts'
+import { describeError, NodeError } from '../../home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { askPassword } from '../password.ts'
 import { expiresFlag } from '../typed-flags.ts'
@@ -16,35 +17,50 @@ interface Flags {
   password?: boolean
   name?: string
   asItIsNow?: boolean
+  upload?: boolean
+  maxSize?: string
 }
 
 export const registerLinks: Register = (parent) => {
   define(parent, {
     name: 'link',
     args: '<ref>',
-    summary: 'create a URL that shows a REF or a local path to people without potluck',
+    summary: 'create a URL that shows a REF or a local path to people without potluck, or lets them send files',
     flags: [
-      ['--expires <time>', 'expire after a duration or on a date, such as 7d (default: never)'],
+      ['--expires <time>', 'expire after a duration or on a date, such as 7d (default: never; 7d with --upload)'],
       ['--password', 'protect the link with a password, read from a prompt or the first line of piped stdin'],
       ['--name <name>', 'title shown to visitors (default: the last segment of REF)'],
       ['--as-it-is-now', 'link to a snapshot instead of following changes to the name or folder'],
+      ['--upload', 'receive files into a directory of a shared folder; senders see and replace nothing'],
+      ['--max-size <size>', 'with --upload: the most that the link takes in all (default: 1GB)'],
     ],
     examples: [
       'potluck link photos/summer --expires 7d     follows changes to the folder',
       'potluck link ~/Videos/party.mp4 --expires 2d',
       'potluck link bafy… --name "Summer 2026" --password',
+      'potluck link photos/party --upload --max-size 5GB',
       'potluck link ls',
       'potluck link rm http://192.168.1.7:8101/link/…',
     ],
     async action(context, [ref = ''], flags) {
       const { output, signal } = context
-      const { expires, password, name, asItIsNow } = flags as Flags
+      const { expires, password, name, asItIsNow, upload } = flags as Flags
       const expiresMs = expiresFlag(output, expires)
+      if (upload && expires !== undefined && expiresMs === undefined)
+        throw new NodeError('REQUEST_INVALID', "an upload link must expire: give a time, such as '--expires 30d'")
+      const maxSize = flags.maxSize === undefined ? undefined : parseSize(String(flags.maxSize))
       await using peer = await context.runningPeer()
       const common = { signal, onProgress: output.progress }
-      const options = { expiresMs, password: password ? await askPassword(signal) : undefined, asItIsNow, ...common }
+      const options = {
+        expiresMs,
+        password: password ? await askPassword(signal) : undefined,
+        asItIsNow,
+        upload,
+        maxSize,
+        ...common,
+      }
       const ofPath = async () => {
-        const found = await refOfPath(peer, resolve(ref), common)
+        const found = await refOfPath(peer, resolve(ref), { ...common, upload })
         return await peer.links.create(found, { ...options, name: name ?? basename(resolve(ref)) })
       }
       const make = () => peer.links.create(ref, { ...options, name })
@@ -55,13 +71,21 @@ export const registerLinks: Register = (parent) => {
             if (isThere && /^REF_/.test(describeError(error).code)) return ofPath()
             throw error
           }))
+      if (upload && !link.upload) {
+        // An earlier release ignores the option, and would show the directory.
+        await peer.links.remove(link.url)
+        throw new NodeError('PEER_OUTDATED', 'the running peer has no upload links; restart it with this release')
+      }
       // No phone could open it.
       const code = link.opens === 'machine' ? '' : `\n\n${renderUnicodeCompact(link.url)}\n`
       await output.result(link, `${link.url}${code}`, link.url)
       output.say(about(link))
     },
   })
-  const link = parent.commands.find((command) => command.name() === 'link')!
+  registerManaging(parent.commands.find((command) => command.name() === 'link')!)
+}
+
+const registerManaging: Register = (link) => {
   define(link, {
     name: 'ls',
     summary: 'list the links served by this machine',
@@ -85,13 +109,19 @@ export const registerLinks: Register = (parent) => {
 }
 
 /** A path in a shared folder is a place in that, which the link follows; anything else is added as it is. */
-async function refOfPath(peer: Peer, path: string, options: LongOptions): Promise<string> {
+async function refOfPath(
+  peer: Peer,
+  path: string,
+  { upload, ...options }: LongOptions & { upload: boolean | undefined },
+): Promise<string> {
   const { signal } = options
   // On a machine that is no member there are no folders.
   const folders = await Array.fromAsync(peer.folders.list({ signal })).catch(() => [])
   const folder = folders.find((one) => one.path !== null && `${path}${sep}`.startsWith(`${one.path}${sep}`))
   if (folder)
     return [folder.name, ...path.slice(folder.path!.length).split(sep)].filter((part) => part !== '').join('/')
+  if (upload)
+    throw new NodeError('REF_NOT_FOUND', `'${path}' is not in a shared folder; 'potluck folder share' makes one`)
   // The link keeps it.
   return (await peer.add(path, { ...options, pin: false })).cid
 }
@@ -106,7 +136,8 @@ function timeOf(iso: string): string {
   return `${iso.slice(0, 16).replace('T', ' ')} UTC`
 }
 
-function shows({ ref, follows }: LinkInfo): string {
+function shows({ ref, follows, upload }: LinkInfo): string {
+  if (upload) return `receives files into '${ref}' (${formatSize(upload.size)} of ${givenSize(upload.maxSize)} so far)`
   return follows ? `'${ref}' as it is at any time` : `'${ref}'`
 }
 
@@ -124,5 +155,5 @@ function line(link: LinkInfo): string {
 function about(link: LinkInfo): string {
   const { opens, expires, note } = link
   const end = expires === null ? "'potluck link rm' ends it" : `it ends ${timeOf(expires)}`
-  return `it shows ${shows(link)}; ${end}\nit opens ${whom[opens]}${note === undefined ? '' : `: ${note}`}`
+  return `it ${link.upload ? '' : 'shows '}${shows(link)}; ${end}\nit opens ${whom[opens]}${note === undefined ? '' : `: ${note}`}`
 }

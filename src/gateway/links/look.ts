@@ -83,6 +83,7 @@ pre{background:var(--card);border-radius:1rem;box-shadow:var(--shade);font:.875r
 .alone{display:grid;flex:1;padding:2rem 0}
 form{display:grid;gap:.75rem;width:100%}
 input{background:var(--back);border:1px solid var(--line);border-radius:.75rem;color:inherit;font:inherit;min-height:2.875rem;padding:.5rem 1rem;width:100%}
+.sent{font-size:.875rem;overflow-wrap:anywhere;text-align:start;width:100%}
 .wrong{color:var(--accent)!important;font-weight:600}
 footer{color:var(--soft);font-size:.8125rem;padding:2rem 0 1.5rem;text-align:center}
 @media(max-width:40rem){.show>img,.show>video{border-radius:0;flex:none;max-height:calc(100dvh - 13rem);max-width:100vw}.show>video{width:100vw}header .buttons{width:100%}header .button{flex:1}.one{align-items:center;flex-wrap:nowrap}.one>:first-child{flex-basis:0}.one .buttons{flex-wrap:nowrap;width:auto}.one .button{border-radius:50%;padding:0;width:2.875rem}.one .button span{display:none}}`.replaceAll(
@@ -99,6 +100,7 @@ export const pagePolicy = [
   "img-src 'self' data:",
   "media-src 'self'",
   "frame-src 'self'",
+  "connect-src 'self'",
   "form-action 'self'",
   "base-uri 'none'",
   "frame-ancestors 'none'",
@@ -122,6 +124,7 @@ export const signs = {
   picture: sign(picture),
   sound: sign('<path d="M9 18V6l10-2v12"/><circle cx="6.5" cy="18" r="2.5"/><circle cx="16.5" cy="16" r="2.5"/>'),
   text: sign('<path d="M6 3h8l5 5v13H6zM14 3v5h5M9 13h7M9 16.5h5"/>'),
+  upload: sign('<path d="M12 16V5m-5 5 5-5 5 5M5 20h14"/>'),
 } as const
 
 export type Sign = keyof typeof signs

@@ -23,4 +23,13 @@ image.onload=image.onerror=e=>{a.className=e.type==='load'?'loaded':'';if(e.type
 image.src=a.href+'?size=small'}}
 for(const type of['scroll','resize'])addEventListener(type,load,{passive:true});load()`
 
-export const script = `(()=>{${[steps, pdf, gallery].join('\n')}})()`
+/** Sends the files of an upload link one by one, so that each has its own progress and result. */
+const upload = `const form=document.querySelector('form[data-upload]')
+form?.addEventListener('submit',async e=>{e.preventDefault();const button=form.querySelector('button'),files=[...form.file.files];button.disabled=true
+for(const file of files){const row=document.createElement('li'),say=text=>{row.textContent=file.name+': '+text},x=new XMLHttpRequest();form.nextSibling.prepend(row);say('sending')
+x.upload.onprogress=p=>say(Math.floor(100*p.loaded/(p.total||1))+' %')
+await new Promise(done=>{x.onloadend=done;x.open('PUT','./'+encodeURIComponent(file.name.toWellFormed?.()??file.name));x.send(file)})
+if(x.status===201)say('received');else{row.className='wrong';say('not sent, '+(/^text.plain/.test(x.getResponseHeader('content-type'))?x.responseText:'the connection broke or the file is too large'))}}
+form.reset();button.disabled=false})`
+
+export const script = `(()=>{${[steps, pdf, gallery, upload].join('\n')}})()`

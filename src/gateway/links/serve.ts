@@ -1,6 +1,6 @@
 // What a link gives to whoever has its URL: `/link/SECRET/` and the names below it. Browsers get pages; `?raw` gives the bytes of a file,
-// `?size=` its thumbnail, and `?download` saves it, or a folder as one archive; programs such as curl get that without asking. It only
-// reads, it needs no token, and it knows nothing but what the link shows.
+// `?size=` its thumbnail, and `?download` saves it, or a folder as one archive; programs such as curl get that without asking. It needs
+// no token, and it knows nothing but what the link shows. upload.ts answers for links that receive files.
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { BlockReader } from '../../core/ports.ts'
@@ -23,24 +23,23 @@ import { cookieHeader, Door, type Opened } from './door.ts'
 import { bytesPolicy, filePage, isShownAsThumbnail, textOf, typeOf } from './file.ts'
 import { folderPage, isTile, kindOf } from './folder.ts'
 import { entriesIn, Listings } from './listing.ts'
-import { cardPage, pagePolicy } from './look.ts'
+import { cardPage } from './look.ts'
+import { common, noteOf, page, plain } from './replies.ts'
+import { answerUpload, type UploadRequest } from './upload.ts'
 
 export interface LinkPagesDeps {
-  links: Pick<Links, 'answer' | 'find' | 'whileOpen' | 'shownBy'>
+  links: Pick<Links, 'answer' | 'find' | 'whileOpen' | 'shownBy' | 'receive'>
   reading: Pick<Reading, 'run'>
   thumbnails: Pick<Thumbnails, 'of'>
   clock: Clock
 }
 
-export interface LinkRequest {
-  method: string
+export interface LinkRequest extends UploadRequest {
   url: string
-  headers: Record<string, string | string[] | undefined>
   /** The other end of the connection. */
   address: string
   /** A form that was sent. */
   form: URLSearchParams | undefined
-  signal: AbortSignal
   send(reply: Reply): Promise<void>
   /** Whether an answer has begun. */
   hasBegun(): boolean
@@ -51,13 +50,6 @@ interface Wanted {
   names: string[]
   as: 'page' | 'raw' | 'download'
   query: URLSearchParams
-}
-
-const common = {
-  'cache-control': 'private, no-cache',
-  'cross-origin-resource-policy': 'same-origin',
-  'referrer-policy': 'no-referrer',
-  'x-robots-tag': 'noindex, nofollow, noarchive',
 }
 
 export class LinkPages {
@@ -77,14 +69,25 @@ export class LinkPages {
     const isBrowser = /\btext\/html\b/.test(String(headers.accept))
     const link = this.#deps.links.find(secret)
     const names = namesIn(below ?? '')
+    if (link?.inbox && !names && request.body) return await send(plain(400, 'this cannot be the name of a file'))
     if (!link || !names) return await send(ended(isBrowser))
+    if (request.body && !link.inbox) return await send(plain(405, 'this link takes no files', { allow: 'GET, HEAD' }))
     // With 307 a password that was sent comes along.
     if (below === undefined && isBrowser)
-      return await send({ ...moved(`${secret}/${search && `?${search}`}`), status: request.form ? 307 : 303 })
+      return await send({
+        ...moved(`${secret}/${search && `?${search}`}`),
+        status: request.form || request.body ? 307 : 303,
+      })
     const opened = await this.#open(link, request)
     if (opened !== 'open') return await send(isBrowser ? asking(below ?? '/', request.form, opened) : refused(opened))
+    if (link.inbox && request.form && !request.form.has('password'))
+      return await send(plain(400, 'send files with PUT to URL/NAME, or as multipart/form-data'))
     if (request.form)
       return await send(moved(safePlace(request.form), { 'set-cookie': cookieHeader(link, isSecure(headers)) }))
+    if (link.inbox) {
+      const visit = { link, names, search, isBrowser, nowMs: this.#deps.clock.nowMs() }
+      return await send(await answerUpload(this.#deps.links, visit, request))
+    }
     const query = new URLSearchParams(search)
     const as = query.has('raw') ? 'raw' : query.has('download') || !isBrowser ? 'download' : 'page'
     try {
@@ -228,32 +231,8 @@ function titleOf({ name, isFolder }: Link): string {
   return name || (isFolder ? 'Shared folder' : 'Shared file')
 }
 
-function noteOf({ expiresMs }: Link, nowMs: number): string {
-  if (expiresMs === undefined) return ''
-  const hours = Math.floor((expiresMs - nowMs) / 3_600_000)
-  if (hours < 1) return 'This link ends within an hour.'
-  if (hours < 48) return `This link ends in ${hours} ${hours === 1 ? 'hour' : 'hours'}.`
-  const day = new Date(expiresMs).toLocaleDateString('en-GB', { dateStyle: 'long', timeZone: 'UTC' })
-  return `This link ends on ${day}.`
-}
-
-function page(status: number, body: NonNullable<Reply['body']>, more: Reply['headers'] = {}): Reply {
-  const headers = {
-    ...common,
-    ...more,
-    'content-type': 'text/html; charset=utf-8',
-    'content-security-policy': pagePolicy,
-  }
-  return { status, headers, body }
-}
-
 function moved(location: string, more: Reply['headers'] = {}): Reply {
   return { status: 303, headers: { ...common, ...more, location } }
-}
-
-function plain(status: number, sentence: string, more: Reply['headers'] = {}): Reply {
-  const headers = { ...common, 'content-type': 'text/plain; charset=utf-8', ...more }
-  return { status, headers, body: `${sentence}\n` }
 }
 
 function ended(isBrowser: boolean): Reply {

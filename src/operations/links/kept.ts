@@ -14,6 +14,18 @@ const saltBytes = 16
 const password = map('password', { salt: exactBytes('salt', saltBytes), hash: exactBytes('hash', hashBytes) })
 type Password = TypeOf<typeof password>
 
+/** Where the files go that are sent to a link, and how many have come. */
+const inbox = map('inbox', {
+  folder: text('folder', limits.refCharactersMax),
+  /** Another folder may get the name. */
+  folderId: text('folder ID', limits.refCharactersMax),
+  directory: text('directory', limits.refCharactersMax),
+  maxBytes: count('size'),
+  bytes: count('size'),
+  files: count('number of files'),
+})
+export type Inbox = TypeOf<typeof inbox>
+
 const link = map('link', {
   /** What makes its URL impossible to guess. */
   secret: text('secret', limits.refCharactersMax),
@@ -27,6 +39,8 @@ const link = map('link', {
   madeMs: count('time'),
   expiresMs: maybe(count('time')),
   password: maybe(password),
+  /** Only of a link that receives files. It shows nothing. */
+  inbox: maybe(inbox),
 })
 export type Link = TypeOf<typeof link>
 

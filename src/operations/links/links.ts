@@ -26,8 +26,9 @@ import type { Operations } from '../operations.ts'
 import type { Reading } from '../reading.ts'
 import { hashed, KeptLinks, keyOf, type Link } from './kept.ts'
 import type { Base, Opening } from './opening.ts'
+import { inboxLimits, Receiving, type ReceivingDeps, type SentFile } from './receiving.ts'
 
-export interface LinksDeps {
+export interface LinksDeps extends ReceivingDeps {
   store: Pick<Store, 'table' | 'pins'>
   reading: Pick<Reading, 'run'>
   operations: Operations
@@ -46,6 +47,7 @@ export class Links implements PeerLinks, Worker {
   readonly name = 'links'
   readonly #deps: LinksDeps
   readonly #kept: KeptLinks
+  readonly #receiving: Receiving
   /** For each link that somebody looks at, what ends that. */
   readonly #open = new Map<string, Set<AbortController>>()
   /** What names and folders held a moment ago. */
@@ -59,12 +61,19 @@ export class Links implements PeerLinks, Worker {
   constructor(deps: LinksDeps) {
     this.#deps = deps
     this.#kept = new KeptLinks(deps.store.table('links'))
+    this.#receiving = new Receiving(deps, { find: (secret) => this.find(secret), put: (link) => this.#kept.put(link) })
   }
 
-  create: PeerLinks['create'] = (ref, { expiresMs, password, name, asItIsNow = false, ...options } = {}) => {
+  create: PeerLinks['create'] = (
+    ref,
+    { password, name, asItIsNow = false, upload = false, maxSize, ...options } = {},
+  ) => {
     const { clock, random, opening, operations } = this.#deps
     return operations.run(options, async (signal) => {
       const madeMs = clock.nowMs()
+      const { expiresMs = upload ? madeMs + inboxLimits.defaultMs : undefined } = options
+      if (upload ? asItIsNow : maxSize !== undefined)
+        throw new NodeError('REQUEST_INVALID', 'only an upload link has a size limit, and it cannot show a snapshot')
       if (expiresMs !== undefined && !(expiresMs > madeMs && expiresMs <= lastDateMs))
         throw new NodeError('REQUEST_INVALID', 'a link must end after it begins, and before the year 275760')
       if (password === '') throw new NodeError('REQUEST_INVALID', 'a password has at least one character')
@@ -85,7 +94,15 @@ export class Links implements PeerLinks, Worker {
         follows: !asItIsNow && !contentIn(ref),
         madeMs,
         expiresMs,
+        inbox: undefined,
         password: password === undefined ? undefined : await hashed(password, random),
+      }
+      if (upload) {
+        const inbox = await this.#receiving.inboxAt(ref, maxSize ?? inboxLimits.defaultBytes, signal)
+        const made = { ...link, inbox, shown: undefined, isFolder: true, follows: false }
+        await this.#kept.put(made)
+        this.#wake()
+        return infoOf(made, base)
       }
       // Written down first: after a crash nothing is kept that no link needs.
       this.#making.add(secret)
@@ -161,6 +178,13 @@ export class Links implements PeerLinks, Worker {
       all.delete(controller)
       if (all.size === 0) this.#open.delete(secret)
     }
+  }
+
+  /** Puts a file into the directory of an upload link; see Receiving. */
+  receive(link: Link, file: SentFile, options: Abortable): Promise<number> {
+    return this.#deps.operations.run(options, (signal) =>
+      this.whileOpen(link, { signal }, (signal) => this.#receiving.receive(link.secret, file, signal)),
+    )
   }
 
   /** What a link shows now; if that cannot be found out, what it showed last. */
@@ -264,13 +288,13 @@ export class Links implements PeerLinks, Worker {
   }
 
   /** Or it was never finished. */
-  #hasEnded({ expiresMs, shown }: Link): boolean {
-    return shown === undefined || (expiresMs !== undefined && expiresMs <= this.#deps.clock.nowMs())
+  #hasEnded({ expiresMs, shown, inbox }: Link): boolean {
+    return (shown ?? inbox) === undefined || (expiresMs !== undefined && expiresMs <= this.#deps.clock.nowMs())
   }
 }
 
 function infoOf(
-  { secret, ref, name, isFolder, follows, madeMs, expiresMs, password }: Link,
+  { secret, ref, name, isFolder, follows, madeMs, expiresMs, password, inbox }: Link,
   { url, opens, note }: Base,
 ): LinkInfo {
   return {
@@ -283,6 +307,7 @@ function infoOf(
     follows,
     password: password !== undefined,
     made: new Date(madeMs).toISOString(),
+    ...(inbox && { upload: { maxSize: inbox.maxBytes, size: inbox.bytes, files: inbox.files } }),
     ...(note !== undefined && { note }),
   }
 }

@@ -59,6 +59,7 @@ function Directory({ name, path, query, folder }) {
         <h1>${path.at(-1) ?? name}</h1>
         <div class="buttons">
           ${!device && listing?.total > 0 && html`<${LinkButton} linkTo=${[name, ...path].join('/')} name=${path.at(-1) ?? name} />`}
+          ${!device && !isReadOnly && html`<${LinkButton} upload linkTo=${[name, ...path].join('/')} name=${path.at(-1) ?? name} />`}
           ${!isReadOnly && html`<${AddFiles} add=${(files) => uploadTo([name, ...path], files)} />`}
           ${isOwnTop && !folder?.path && html`<${OpenHere} name=${name} />`}
           ${isOwnTop && folder && html`<${FolderMore} folder=${folder} />`}

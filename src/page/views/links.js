@@ -6,12 +6,13 @@ import { useDevice } from '../live.js'
 import { Act } from '../parts/act.js'
 import { Copy } from '../parts/copy.js'
 import { Dialog } from '../parts/dialog.js'
+import { Field } from '../parts/fields.js'
 import { Icon } from '../parts/icon.js'
 import { say, sayWrong } from '../parts/notice.js'
 import { QrCode } from '../parts/qr.js'
 import { ask } from '../peer.js'
 import { to } from '../place.js'
-import { dateText, sentence } from '../words.js'
+import { counted, dateText, sentence, sizeText } from '../words.js'
 
 export function Links() {
   const [links, set] = useState()
@@ -54,8 +55,14 @@ export function Links() {
 
 const whoText = { everybody: 'Everybody', home: 'Your network', machine: 'This machine' }
 
-const endText = ({ expires, password }) =>
-  [expires ? `Until ${dateText(expires)}` : 'Until you end it', ...(password ? ['with a password'] : [])].join(', ')
+const endText = ({ expires, password, upload }) =>
+  [
+    expires ? `Until ${dateText(expires)}` : 'Until you end it',
+    ...(password ? ['with a password'] : []),
+    ...(upload
+      ? [`has received ${counted(upload.files, 'file')}, ${sizeText(upload.size)} of ${sizeText(upload.maxSize)}`]
+      : []),
+  ].join(', ')
 
 const Nothing = () => html`
   <div class="empty">
@@ -71,7 +78,7 @@ function LinkDialog({ link, onChange, onClose, onEnd }) {
   const view = viewAddressOf(link)
   return html`
     <${Dialog} title=${link.name || 'Link'} onClose=${onClose}>
-      <p role="status"><strong>${reachText[link.opens]}</strong></p>
+      <p role="status"><strong>${reachText[link.opens]}</strong>${link.upload && ' It receives files, and shows nothing.'}</p>
       ${isLocal && html`<${OpenToHome} link=${link} onChange=${onChange} />`}
       <${Copy} text=${link.url} what="Link" />
       ${!isLocal && html`<${QrCode} text=${link.url} label="QR code of the link" />`}
@@ -152,13 +159,22 @@ const spans = [
 ]
 
 /** Makes a link to something, and shows it. `name` is what people see it called. */
-function MakeLink({ linkTo, name, onClose }) {
+function MakeLink({ linkTo, name, upload, onClose }) {
+  const [maxSize, limit] = useState('1 GB')
   const [link, set] = useState()
   const [days, choose] = useState(7)
   const [password, type] = useState('')
   const make = async () => {
     const expires = days === 0 ? {} : { expiresMs: nowMs() + days * 86_400_000 }
-    set(await ask('link', { ref: linkTo, name, ...expires, ...(password && { password }) }))
+    set(
+      await ask('link', {
+        ref: linkTo,
+        name,
+        ...expires,
+        ...(password && { password }),
+        ...(upload && { upload, maxSize }),
+      }),
+    )
   }
   const end = async () => {
     await ask('link/rm', { link: link.url })
@@ -166,12 +182,17 @@ function MakeLink({ linkTo, name, onClose }) {
   }
   if (link) return html`<${LinkDialog} link=${link} onChange=${set} onClose=${onClose} onEnd=${end} />`
   return html`
-    <${Dialog} title=${`Show ${name} to somebody`} onClose=${onClose}>
-      <p>Whoever has the link can look at it and download it. They need no potluck, and can change nothing.</p>
+    <${Dialog} title=${upload ? `Ask for files for ${name}` : `Show ${name} to somebody`} onClose=${onClose}>
+      ${
+        upload
+          ? html`<p>Whoever has the link can send files into this directory. They need no potluck, and cannot see or replace what is there.</p>
+              <${Field} label="How much in all?" value=${maxSize} onChange=${limit} />`
+          : html`<p>Whoever has the link can look at it and download it. They need no potluck, and can change nothing.</p>`
+      }
       <label>
         How long?
         <select value=${days} onChange=${(event) => choose(Number(event.target.value))}>
-          ${spans.map(([text, days]) => html`<option value=${days}>${text}</option>`)}
+          ${spans.filter(([, days]) => days > 0 || !upload).map(([text, days]) => html`<option value=${days}>${text}</option>`)}
         </select>
       </label>
       <label>
@@ -184,11 +205,11 @@ function MakeLink({ linkTo, name, onClose }) {
 }
 
 /** The button that begins it. */
-export function LinkButton({ linkTo, name }) {
+export function LinkButton({ linkTo, name, upload = false }) {
   const [isOpen, open] = useState(false)
   if (useDevice()) return undefined
   return html`
-    <button onClick=${() => open(true)}><${Icon} name="link" />Link</button>
-    ${isOpen && html`<${MakeLink} linkTo=${linkTo} name=${name} onClose=${() => open(false)} />`}
+    <button onClick=${() => open(true)}><${Icon} name="link" />${upload ? 'Ask for files' : 'Link'}</button>
+    ${isOpen && html`<${MakeLink} linkTo=${linkTo} name=${name} upload=${upload} onClose=${() => open(false)} />`}
   `
 }
