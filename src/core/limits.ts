@@ -345,6 +345,9 @@ export const limits = {
   gossipQueueBytesMax: 16 * MiB,
   /** Addresses in an invite line: some of one peer on each of its networks, and the line still pastes well. */
   inviteAddressesMax: 8,
+  /** Those of its rendezvous and of other members, and their characters: the line must still fit into a QR code. */
+  inviteFurtherMax: 4,
+  inviteFurtherCharactersMax: 800,
   /** Characters of an invite line, when one is read. */
   inviteCharactersMax: 4_096,
   /** Of a typed size, duration or date; bounds the time spent matching patterns. */

@@ -25,13 +25,14 @@ import {
   transferRate,
 } from './config-parsers.ts'
 import { type PresenceConfig, presenceKeys } from './config-presence.ts'
+import { type RendezvousConfig, rendezvousKeys } from './config-rendezvous.ts'
 import { requireSeparateOrigins, type WebConfig, webKeys } from './config-web.ts'
 import { type ZoneConfig, zoneKeys } from './config-zones.ts'
 import { dnslinksIn } from './dnslinks.ts'
 import { NodeError } from './errors.ts'
 import type { Home } from './home.ts'
 
-export interface Config extends WebConfig, PresenceConfig, AlertsConfig, ZoneConfig {
+export interface Config extends WebConfig, PresenceConfig, AlertsConfig, ZoneConfig, RendezvousConfig {
   /** What people call this machine. */
   readonly name: string
   readonly listen: readonly string[]
@@ -224,6 +225,7 @@ export const configKeys: KeyDocs = {
       'multiaddrs to tell other peers before those that it listens on (in the open network: instead), such as /dns4/home.example/tcp/4101',
     parse: textList,
   },
+  ...rendezvousKeys,
   'relay.rate': {
     atOnce: true,
     fallback: 16e6,

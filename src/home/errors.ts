@@ -225,6 +225,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   OTHER_NETWORK: [refused, 403],
   PORT_IN_USE: [failed, 500],
   PROTOCOL_UNSUPPORTED: [failed, 502],
+  RENDEZVOUS_UNAVAILABLE: [failed, 501],
   ROTATION_REFUSED: [refused, 409],
   SECRET_INVALID: [failed, 500],
   STREAM_BROKEN: [failed, 502],

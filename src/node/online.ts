@@ -57,6 +57,8 @@ export interface OnlineDeps {
   environment: Environment
   beforeFolderRename?: BeforeFolderRename
   observer?: Observer
+  /** The settings that were given when the peer was opened, which config.json may not have. */
+  flags?: Partial<Config>
 }
 
 /** Everything that a peer needs from the operating system, except its home and its store. */
@@ -194,7 +196,7 @@ type Changing = Pick<Online, 'host' | 'hubs' | 'components' | 'machines'> & { co
 
 async function changeParts({ host, hubs, components, machines, collecting }: Changing, config: Config): Promise<void> {
   // First what may be refused.
-  await host.change({ announce: config.announce, relayRate: config['relay.rate'] })
+  await host.change({ announce: config.announce, relayRate: config['relay.rate'], rendezvous: config.rendezvous })
   hubs.configured = config.hubs
   machines.rename(config.name)
   collecting.capacity = config.capacity

@@ -293,7 +293,7 @@ export class LocalPeer implements Peer {
     return this.#operations.run(options, (signal) => this.#belonging.join(line, { signal }))
   }
 
-  readonly joinPreview: Peer['joinPreview'] = async () => this.#belonging.visible
+  readonly joinPreview: Peer['joinPreview'] = ({ line } = {}) => this.#belonging.preview(line)
 
   rotate({ exclude = [], ...options }: RotateOptions = {}): Promise<Rotated> {
     return this.#naming(exclude, options, (signal) => this.#belonging.rotate(exclude, { signal }))

@@ -72,7 +72,7 @@ export async function openPeer({
   await pieces.migrate().catch((error) => log.warn(`cannot upgrade the list of fetched files: ${sentenceOf(error)}`))
   const environment = { ...realEnvironment(home, systemRandom), alerts: realAlertPorts({ hasDesktop }) }
   const parts = { environment, store, pieces, readable: store.readable, beforeFolderRename: followingRenames(store) }
-  const peer = new LocalPeer({ ...deps, ...parts }, config, scope.move())
+  const peer = new LocalPeer({ ...deps, ...parts, flags }, config, scope.move())
   if (!online) return peer
   scope.use(peer)
   await peer.goOnline()

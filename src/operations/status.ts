@@ -18,6 +18,7 @@ import { presenceFacts } from './presence/facts.ts'
 import { exclusionOf } from './problems/evidence.ts'
 import type { Monitor } from './problems/monitor.ts'
 import { infoOf } from './problems/problem.ts'
+import { type RendezvousFacts, rendezvousCheck } from './rendezvous-check.ts'
 import { ill, safetyOf } from './safety.ts'
 
 export interface OwnFacts extends Pick<OnlineDeps, 'store' | 'home' | 'clock'> {
@@ -109,12 +110,33 @@ export async function* checkup(own: OwnFacts, options: Abortable): AsyncGenerato
   if (!facts?.isOffline) yield* monitor.alerts.checks()
   const certificate = await certificateCheck(config, clock.nowMs())
   if (certificate) yield certificate
+  const rendezvous =
+    online &&
+    rendezvousCheck({ ...rendezvousFacts(online), setting: config.rendezvous, isOffline: facts?.isOffline === true })
+  if (rendezvous) yield rendezvous
   const members = online?.components.members
   if (members?.standing !== 'member') return
   const isIgnored =
     config.presence === 'sometimes' &&
     members.view().members.some(({ peer, sleeps }) => peer === members.self && !sleeps)
   yield presenceCheck(config.presence, { ...(await presenceFacts(store)), isIgnored })
+}
+
+function rendezvousFacts({
+  host,
+  components: { members },
+  machines,
+}: Online): Omit<RendezvousFacts, 'setting' | 'isOffline'> {
+  const connected = new Set(host.network.connected().map(({ peer }) => peer))
+  const ownZone = members.member(members.self)?.zone
+  const unconnected = members
+    .members()
+    .filter(({ peer, state }) => peer !== members.self && state !== 'left' && !connected.has(peer))
+    .map(({ peer, addresses, liveness, zone }) => {
+      const isElsewhere = liveness === 'alive' || zone !== ownZone
+      return { peer, name: machines.names.get(peer) ?? peer, addresses, isElsewhere }
+    })
+  return { status: host.status().rendezvous, hasConnections: connected.size > 0, unconnected }
 }
 
 async function factsOf(online: Online, monitor: Monitor, options: Abortable): Promise<OnlineFacts> {

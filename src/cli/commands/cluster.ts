@@ -74,6 +74,10 @@ const registerInvite: Register = (parent) =>
       await output.result(invited, invited.line)
       if (invited.rotated) sayRotated(output, invited.rotated)
       if (invited.note) output.say(invited.note)
+      if (invited.disclosure)
+        output.say(
+          `to connect without an open port, run 'potluck config rendezvous public' on each machine here, and invite again. Then ${invited.disclosure}`,
+        )
       if (role === 'storage' && zone === undefined)
         output.say(
           "its copies count as off-site only in a zone of its own: add '--zone NAME' if it stands in another house",

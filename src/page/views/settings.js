@@ -48,6 +48,7 @@ const groups = [
     title: 'How others reach it',
     labels: {
       upnp: 'Ask the router for a port',
+      rendezvous: 'Connect without an open port',
       mdns: 'Find machines in the same network',
       listen: 'Listens at',
       announce: 'Addresses to tell others',

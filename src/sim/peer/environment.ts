@@ -142,6 +142,7 @@ function hostOf({ network, signer, admission, broadcast }: MachinePorts, first: 
       connections: network.connected().length,
       dhtServers: 0,
       clocksAheadMs: [],
+      rendezvous: { state: 'off' },
     }),
     reach: () => ({
       kind: 'direct',
@@ -150,7 +151,7 @@ function hostOf({ network, signer, admission, broadcast }: MachinePorts, first: 
       mapped: false,
       why: 'it is simulated',
     }),
-    door: { handle: () => () => {} },
+    door: { handle: () => () => {}, receive: nothing },
     hubTokens: () => undefined,
     findPeer: nothing,
     change: nothing,
