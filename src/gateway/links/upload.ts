@@ -1,7 +1,7 @@
 // What an upload link answers: a page with a form, and the files that are sent by PUT to `/link/SECRET/NAME` or in a multipart
 // POST. It shows nothing of the directory, and refuses everything else.
 import { codeOf } from '../../base/errors.ts'
-import { formatSize } from '../../core/units.ts'
+import { givenSize } from '../../core/units.ts'
 import { describeError, NodeError } from '../../home/errors.ts'
 import { partsOf } from '../../http/kubo/multipart.ts'
 import type { Link } from '../../operations/links/kept.ts'
@@ -100,7 +100,7 @@ function refusalOf(error: unknown): [status: number, why: string] {
   return [503, 'the machine that receives the files cannot take them now; try again later']
 }
 
-const roomText = ({ inbox }: Link): string => `(up to ${formatSize(inbox!.maxBytes)} in all)`
+const roomText = ({ inbox }: Link): string => `(up to ${givenSize(inbox!.maxBytes)} in all)`
 
 function formPage(status: number, { link, nowMs }: Visit, result?: string): Reply {
   const title = link.name ? `Send files to ${link.name}` : 'Send files'

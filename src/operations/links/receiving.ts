@@ -3,7 +3,7 @@
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { Turns } from '../../base/turns.ts'
-import { formatSize } from '../../core/units.ts'
+import { givenSize } from '../../core/units.ts'
 import { addStream } from '../../files/add/add.ts'
 import { FilesError } from '../../files/errors.ts'
 import { defaultProfile } from '../../files/unixfs/profiles.ts'
@@ -161,7 +161,7 @@ export class Receiving {
     if (sending.reduce((sum, { bytes }) => sum + bytes, inbox.bytes) > inbox.maxBytes)
       throw new NodeError(
         'LINK_FULL',
-        `this link takes ${formatSize(inbox.maxBytes)} in all, and the file does not fit`,
+        `this link takes ${givenSize(inbox.maxBytes)} in all, and the file does not fit`,
       )
     return inbox
   }
