@@ -21,6 +21,7 @@ export type NodeErrorCode =
   | 'API_FAILED'
   | 'CLIENT_GONE'
   | 'CONFIG_INVALID'
+  | 'CONFIRMATION_NEEDED'
   | 'DOCTOR_FOUND'
   | 'FILE_MISSING'
   | 'HOME_BUSY'
@@ -305,6 +306,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   REQUEST_INVALID: [usage, 400],
   SERVICE_FAILED: [failed, 500],
   SIMULATION_FAILED: [failed, 500],
+  CONFIRMATION_NEEDED: [usage, 409],
   STILL_NAMED: [failed, 409],
   UNSETTLED: [unavailable, 503],
   UPLOAD_UNKNOWN: [notFound, 404],

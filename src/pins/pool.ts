@@ -83,10 +83,15 @@ export class Pool {
     return this.#deps.holder.gate(set, (signal, sizeBytes) => gate(signal, sizeBytes >= groupLimits.collectBytes))
   }
 
-  /** Moves the groups of a folder to the trash. */
-  async remove(set: string, options: Abortable): Promise<void> {
+  /** Moves the groups of a folder to the trash, or ends them. */
+  async remove(set: string, { skipsTrash, ...options }: Abortable & { skipsTrash?: boolean }): Promise<void> {
     const { time, trashMs } = this.#deps
-    await this.#change(set, (pin) => (isWanted(pin) ? removed(pin, time.nowMs(), trashMs) : pin), options)
+    const change = (pin: GroupPin): Pin => removed(pin, time.nowMs(), skipsTrash ? 0 : trashMs)
+    await this.#change(set, (pin) => (skipsTrash || isWanted(pin) ? change(pin) : pin), options)
+  }
+
+  async hasGroups(set: string, options: Abortable): Promise<boolean> {
+    return (await this.#deps.groups.list(set, options)).values().some(({ wishes }) => wishes.length > 0)
   }
 
   async restore(set: string, options: Abortable): Promise<void> {

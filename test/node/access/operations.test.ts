@@ -101,6 +101,7 @@ const rows: Record<string, Row> = {
   'folders.list': ['listed'],
   'folders.status': ['listed', () => [undefined]],
   'folders.close': ['members', ({ own }) => [`${own}-bare`]],
+  'folders.set to private': ['admins', ({ own }) => [`${own}-bare`, { private: true }]],
   'folders.purge': ['admins', ({ own }) => [own, 'b']],
   'folders.remove': ['admins', folder],
   'folders.share privately': ['members', (context) => [directory(context, 'secret'), { private: true }]],
