@@ -111,6 +111,13 @@ export const presets = {
       faults: [...diskFaults, ...diskFaults, 'rotContent', 'passDays', 'cutPowerInWrite'],
     }),
   },
+  conversion: {
+    ...{ peers: 4, steps: 30, peersMin: 3, bugs: [] },
+    shapeOf: (random) => ({
+      ...{ ...paceOf(random), faultEverySteps: 4, trouble: 'still', faults: Array<FaultName>(5).fill('convert') },
+      conversion: { roles: ['whole', 'whole', 'lean', 'bare', 'holder'], storageMachines: pick(random, [0, 1, 1]) },
+    }),
+  },
   // Two admins and a member, besides the storage machines.
   rights: {
     ...{ peers: 6, steps: 40, peersMin: 5, bugs: rightsBugs },

@@ -49,7 +49,7 @@ export function runPeers(
         return model
       },
     },
-    { ...options, peers: peers - (shape.rights?.storageMachines ?? 0) },
+    { ...options, peers: peers - ((shape.rights ?? shape.conversion)?.storageMachines ?? 0) },
   )
 }
 

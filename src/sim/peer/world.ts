@@ -1,5 +1,6 @@
 // The workloads of one run. Its shape says which of them there are.
 import { BucketWorkload } from '../buckets/workload.ts'
+import { ConversionWorkload } from '../conversion/workload.ts'
 import type { Faults } from '../faults.ts'
 import { DisksWorkload } from '../folders/workload.ts'
 import { HistoryWorkload } from '../history/workload.ts'
@@ -18,6 +19,7 @@ export interface World extends Stage {
   bucket: BucketWorkload | undefined
   versions: HistoryWorkload | undefined
   household: HouseholdWorkload | undefined
+  conversion: ConversionWorkload | undefined
 }
 
 export function worldOf(stage: Stage, faults: World['faults']): World {
@@ -30,6 +32,7 @@ export function worldOf(stage: Stage, faults: World['faults']): World {
     bucket: shape.bucket && new BucketWorkload(own()),
     versions: shape.history && new HistoryWorkload(own(), shape.history),
     household: shape.household && new HouseholdWorkload(own(), shape.household),
+    conversion: shape.conversion && new ConversionWorkload(own(), shape.conversion),
   }
   users.workloads.push(...Object.values(workloads).filter((workload) => workload !== undefined))
   return { ...own(), ...workloads, faults }
