@@ -10,7 +10,10 @@ export const conversionOptions = {
 }
 
 const affected = object({
-  kind: word(['key', 'device', 'link'], 'a key or device loses the folder; a link goes on showing its plaintext'),
+  kind: word(
+    ['key', 'device', 'upload link', 'link'],
+    'a link goes on showing the plaintext; the others stop working for the folder',
+  ),
   name: text('of a key or device; the REF of a link'),
   peerId: optional(text<PeerId>('the machine that serves a link')),
 })

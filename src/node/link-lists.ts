@@ -14,6 +14,7 @@ export const linkListProtocol = '/potluck/link-list/1.0.0'
 
 export interface PlainLink {
   ref: string
+  /** Undefined for an upload link. */
   shown: CID | undefined
 }
 

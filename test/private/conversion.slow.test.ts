@@ -108,6 +108,7 @@ test('keys and links are confirmed first, and a full disk changes nothing', asyn
   const { cid } = await folders.stat('photos', 'a.txt')
   t.mock.method(ben.peer.opening, 'base', async () => ({ url: 'http://127.0.0.1:1', opens: 'here' }))
   for (const ref of ['photos/a.txt', cid, 'other']) await ben.peer.links.create(ref)
+  await ben.peer.links.create('photos/inbox', { upload: true })
 
   const { conversion } = await folders.set('photos', { private: true, dryRun: true })
   assert.deepEqual(
@@ -117,6 +118,7 @@ test('keys and links are confirmed first, and a full disk changes nothing', asyn
       ['key', 'everything', undefined],
       ['link', 'photos/a.txt', ben.id],
       ['link', cid, ben.id],
+      ['upload link', 'photos/inbox', ben.id],
     ],
   )
   await assert.rejects(folders.set('photos', { private: true }), refusal('CONFIRMATION_NEEDED', /the key 'backup'/))

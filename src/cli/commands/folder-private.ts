@@ -12,7 +12,7 @@ import { keyAdvice } from './folder-access.ts'
 function affectedLine({ kind, name, peerId }: Affected): string {
   if (kind === 'link')
     return `  the link to ${JSON.stringify(name)} on ${peerId} goes on showing it to anybody who has the URL`
-  return `  the ${kind} ${JSON.stringify(name)} stops working for it`
+  return `  the ${kind} ${JSON.stringify(name)}${peerId ? ` on ${peerId}` : ''} stops working for it`
 }
 
 /** True if the user has agreed to what is affected, false if nothing is. Throws CONFIRMATION_NEEDED. */
@@ -60,7 +60,7 @@ export function sayConverted(
     `its unencrypted copies are deleted once the encrypted ones are proven; see 'potluck folder status ${shellWord(name)}'`,
   )
   if (!isListed) for (const one of affected) output.say(affectedLine(one).trim())
-  if (affected.some(({ kind }) => kind !== 'link'))
+  if (affected.some(({ kind }) => kind === 'key' || kind === 'device'))
     output.say(`a key or device needs the folder by name: potluck key create KEY --folder ${shellWord(name)}`)
   if (unasked.length > 0)
     output.say(`links on ${unasked.join(', ')} could not be checked; 'potluck link ls' there shows them`)

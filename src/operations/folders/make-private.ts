@@ -110,7 +110,7 @@ async function affectedBy(
   const answers = await Promise.all(members.map(ask))
   const all = members.flatMap((peerId, at) => (answers[at] ?? []).map((link) => ({ ...link, peerId })))
   const links = (await linksInto(deps, folder, all, signal)).map(
-    ({ ref, peerId }): Affected => ({ kind: 'link', name: ref, peerId }),
+    ({ ref, shown, peerId }): Affected => ({ kind: shown ? 'link' : 'upload link', name: ref, peerId }),
   )
   return { affected: [...keys, ...links], unasked: members.filter((_, at) => !answers[at]) }
 }
