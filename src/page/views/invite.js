@@ -98,7 +98,7 @@ function Invite({ invite: { line, note, role, rotated, disclosure }, terms, onRe
       disclosure &&
       html`<div class="banner">
         <p>The rendezvous connects two homes without an open port. If you turn it on, ${disclosure}. Your other machines need it too.</p>
-        <${Act} run=${onRendezvous}>Turn it on and make a new invite<//>
+        <${Act} run=${onRendezvous}>Turn it on, invite again<//>
       </div>`
     }
     <button aria-expanded=${isCode} onClick=${() => showCode(!isCode)}>${isCode ? 'Hide the QR code' : 'Show it as a QR code'}</button>
