@@ -82,6 +82,18 @@ const rotated = object({
   generation: count('number of times the secret has been replaced'),
   reached: list(text<PeerId>(), 'members that have the new secret'),
   missed: list(text<PeerId>(), 'members that did not answer'),
+  folders: optional(
+    list(
+      object({
+        id: text(),
+        name: optional(text('if this machine can read it')),
+        recoveryKeys: list(text<PeerId>(), 'excluded machines whose recovery keys do not open later changes'),
+        readers: list(text<PeerId>(), 'the readers that remain'),
+      }),
+      'the private folders that the excluded machines could read',
+    ),
+  ),
+  kits: optional(list(text(), 'the IDs of their kits, which get no new keys until a reader confirms them')),
 })
 export type Rotated = TypeOf<typeof rotated>
 

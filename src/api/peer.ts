@@ -109,6 +109,7 @@ export const peerStatus = object({
   membership: optional(text("description of this peer's membership")),
   problems: optional(list(problem, 'everything that needs attention, the most urgent first')),
   troubles: optional(list(text(), 'the problems as sentences with suggested fixes, except one that `safety` states')),
+  notices: optional(list(text(), 'recovery kits that were made, confirmed or revoked in the last week')),
   voting: optional(
     object(
       {

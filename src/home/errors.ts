@@ -31,6 +31,7 @@ export type NodeErrorCode =
   | 'JOIN_UNREACHED'
   | 'KEY_EXISTS'
   | 'KEY_UNKNOWN'
+  | 'KIT_UNKNOWN'
   | 'LINK_ENDED'
   | 'LINK_FULL'
   | 'LOGINS_LIMITED'
@@ -314,6 +315,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   STOPPING: [failed, 503],
   KEY_EXISTS: [failed, 409],
   KEY_UNKNOWN: [notFound, 404],
+  KIT_UNKNOWN: [notFound, 404],
   TOKEN_INVALID: [refused, 401],
   VERIFY_FAILED: [corrupt, 500],
 }

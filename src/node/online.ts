@@ -202,6 +202,7 @@ async function openLinkCalls(
 
 async function observe(observer: Observer | undefined, components: Components, scope: Scope): Promise<Calls> {
   scope.defer(components.members.onChange(() => observer?.membersChanged()))
+  scope.defer(components.ledger.onChange(() => components.ledger.state.kits.size > 0 && observer?.folderChanged()))
   const answer = observer?.answer ?? (async (): Promise<Uint8Array> => new Uint8Array())
   return scope.use(await components.openCalls({ protocol: problemsProtocol, answer }))
 }

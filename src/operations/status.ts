@@ -55,6 +55,7 @@ async function statusOf(
   const connected = host.network.connected()
   const safety = await monitor.safety(online, options)
   const problems = await monitor.list(options)
+  const notices = monitor.notices().map(sentenceOfTrouble)
   const exclusion = exclusionOf(online)
   const { replicas, offSite } = safety
   const { isCopying: _, doubt: __, ...waiting } = safety.waiting ?? { pins: 0, reasons: [], unreached: [] }
@@ -78,6 +79,7 @@ async function statusOf(
     membership: missingAdmission(components)?.what ?? components.members.status(),
     problems: problems.map(infoOf),
     troubles: problems.filter(({ what }) => what !== verdict?.message).map(sentenceOfTrouble),
+    ...(notices.length > 0 && { notices }),
     ...(components.members.standing === 'member' && { voting: { state, voters, absent } }),
     ...(components.members.member(host.network.self)?.state === 'leaving' && { leaving: true }),
     members: members.length,

@@ -225,6 +225,8 @@ const refusals: Record<Refusal | 'unknown parent' | 'too many', string> = {
   'last writer':
     "this is the last machine that can write to the folder; run 'potluck folder grant' for another one first",
   outranked: "only an admin can reduce an admin's access to a folder",
+  'no kit': 'there is no such kit',
+  'no maker': "only an admin or the machine that made a kit can revoke it; 'potluck members' shows the admins",
   'unknown parent': 'it follows a statement that is not known here',
   'too many': 'this machine has made as many changes to rights as it can',
 }

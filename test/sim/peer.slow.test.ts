@@ -98,6 +98,15 @@ const presets = {
       'the folder gets its copies',
     ],
   },
+  kits: {
+    ...{ seed: 1, peers: 4, steps: 16 },
+    checkers: [
+      'no machine keeps or sends the secret of a kit',
+      'a kit that is cut off opens nothing newer',
+      'a valid kit restores after a fire',
+      'a restore that lacks something says so',
+    ],
+  },
 }
 const seedsMost = 10
 

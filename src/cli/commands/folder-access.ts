@@ -46,7 +46,10 @@ export const registerFolderAccess: Register = (folder) => {
     action: onPeer(async ({ peer, output, signal }, [name = '', machine = '']) => {
       const revoked = await peer.folders.revoke(name, machine, { signal })
       await output.result(revoked, `${revoked.peerId} has no access to ${revoked.name}`)
-      if (revoked.changed) output.say('it keeps the files that it has; a recovery key that it printed no longer works')
+      if (revoked.changed)
+        output.say(
+          "it keeps the files that it has; a recovery key that it printed no longer works, and a kit that it made gets no new keys ('potluck kit ls')",
+        )
       if (!revoked.readers.some(({ recoveryKey }) => recoveryKey)) output.say(`on a reader, ${keyAdvice(revoked.name)}`)
     }),
   })

@@ -54,12 +54,16 @@ export type PeerFoldersDeps = Omit<Deps, 'placeOf' | 'keys'>
 type Deps = FolderUploadsDeps & FolderReadsDeps & MakePrivateDeps & Pick<OnlineDeps, 'environment' | 'store'>
 
 export function peerFolders(deps: PeerFoldersDeps, keys: Deps['keys']): PeerFolders {
+  return withFolderArguments(folderMethods({ ...withPlaces(deps), keys }), deps.needFolders)
+}
+
+export function withPlaces(deps: PeerFoldersDeps): Omit<Deps, 'keys'> {
   const placeOf = async (path: string): Promise<string> => {
     const real = await deps.environment.futurePath(path)
     await requireOutside(deps, real)
     return real
   }
-  return withFolderArguments(folderMethods({ ...deps, placeOf, keys }), deps.needFolders)
+  return { ...deps, placeOf }
 }
 
 const modes = ['both', 'send', 'receive']

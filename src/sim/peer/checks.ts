@@ -5,6 +5,7 @@ import { checkConverted, checkConverts, searchPlaintext } from '../conversion/en
 import { checkDisks, checkReports } from '../folders/ending.ts'
 import { checkRestores, checkVersions } from '../history/checks.ts'
 import type { Judged } from '../judged.ts'
+import { checkFire } from '../kits/fire.ts'
 import { PoolEnding } from '../pool/ending.ts'
 import { RightsEnding } from '../rights/ending.ts'
 import { checkVerdicts } from './verdicts.ts'
@@ -40,5 +41,8 @@ export const checks: Record<'healed' | 'running' | 'atRest' | 'last', Record<str
     content: ({ pool }, judged) => pool?.checkReadable(judged),
     restores: ({ versions }, judged) => versions && checkRestores(versions, judged),
     objects: async ({ bucket }, judged) => bucket && checkObjects(await bucket.readEverywhere(), judged),
+    kits: ({ kits }) => kits?.checkKeys(),
+    // It destroys machines, so it comes last.
+    fire: ({ kits }, judged) => kits && checkFire(kits, judged),
   },
 }

@@ -126,4 +126,11 @@ export const presets = {
       faults: ['rotSome', 'rotAll', 'wipeStorage', 'cutPowerInWrite'],
     }),
   },
+  kits: {
+    ...{ peers: 4, steps: 16, peersMin: 4, bugs: rightsBugs },
+    shapeOf: (random) => ({
+      ...{ ...paceOf(random), trouble: 'still', kits: true, faults: ['rotSome', 'cutPowerInWrite'] },
+      rights: { storageMachines: pick(random, [1, 1, 2]), expels: true },
+    }),
+  },
 } satisfies Record<string, Preset>

@@ -86,6 +86,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
     const how = { isStorage: ticket !== undefined }
     return PeerProgram.start(ports, {
       ...{ ticket, bug: bug && bugNamed(bug), settings: household?.settingsOf(peer) },
+      doors: this.#world.kits?.doors,
       onAlert: household && ((alert) => household.alerts.receive(peer, alert)),
       disks: workloads.flatMap(({ machines }) => machines?.start(ports, peer.disk.blocks, how).disk ?? []),
       onComponents(components) {
