@@ -124,7 +124,7 @@ export class LocalPeer implements Peer {
     this.keys = new AccessKeys(parts)
     const ofFolders = { ...parts, reading: this.reading, thumbnails: this.thumbnails, uploading }
     this.folders = peerFolders(ofFolders, this.keys)
-    this.kits = peerKits(withPlaces(ofFolders))
+    this.kits = peerKits({ ...withPlaces(ofFolders), config: () => this.#config })
     this.devices = new Devices({ ...deps, keys: this.keys, config: () => this.#config })
     this.served = new ServedFolders({ ...parts, reading: this.reading, folders: this.folders })
     this.uploads = new Uploads({ ...parts, space: () => this.served.diskSpace() })

@@ -3,10 +3,12 @@
 import { resolve } from 'node:path'
 import { renderUnicodeCompact } from 'uqr'
 import type { KitChecked, KitCreated, KitInfo } from '../../api/kits.ts'
+import { disclosureOf, isRendezvous, nodesIn } from '../../core/rendezvous.ts'
 import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { expandPath } from '../../home/local-path.ts'
 import { recoveredText } from '../../operations/folders/recovered-text.ts'
+import { agrees } from '../agree.ts'
 import { define, type OnPeer, onPeer, type Register } from '../define.ts'
 import { count } from './folder-versions.ts'
 
@@ -30,7 +32,7 @@ export const registerKits: Register = (parent) => {
       if (made.folders.length === 0) output.say('this machine reads no private folder yet; plain folders are in no kit')
       if (made.localOnly)
         output.say(
-          "warning: no other machine has an address that is known to work from everywhere, so a restore may need --from and the holder's address",
+          "warning: no other machine has an address that is known to work from everywhere, so a restore may need --from and the holder's address; see 'potluck config rendezvous'",
         )
       sayUnreached(output, made.unreached, 'cannot serve it')
     }),
@@ -78,7 +80,10 @@ const registerCheck: Register = (kit) =>
     flags: [fromFlag],
     examples: ['potluck kit check potluckkit1-…', 'potluck kit check potluckkit1-… --from nas.example.org'],
     action: onPeer(async ({ peer, output, signal }, [key = ''], { from }) => {
-      const checked = await peer.kits.check(key, { from: from as string | undefined, signal })
+      const checked = await peer.kits.check(await agreedKey({ peer, output, signal }, key), {
+        from: from as string | undefined,
+        signal,
+      })
       const { id, folders, state } = checked
       const lines = folders.map(({ name, holders }) =>
         holders.length > 0
@@ -103,7 +108,11 @@ const registerRestore: Register = (kit) =>
       // An empty argument, as an unset variable gives, must not name the working directory.
       if (directory === '') throw new NodeError('REQUEST_INVALID', 'the directory cannot be empty')
       const options = { from: from as string | undefined, signal, onProgress: output.progress }
-      const got = await peer.kits.restore(key, resolve(expandPath(directory)), options)
+      const got = await peer.kits.restore(
+        await agreedKey({ peer, output, signal }, key),
+        resolve(expandPath(directory)),
+        options,
+      )
       const lines = got.folders.map((one) => `${one.name}  ${formatSize(one.size)}, ${recoveredText(one)}`)
       await output.result(got, lines.join('\n') || 'the kit has no folders')
       sayRest(output, got)
@@ -114,15 +123,31 @@ const registerRestore: Register = (kit) =>
     }),
   })
 
+/** Says what third parties learn if the key leads to a rendezvous. Returns the key without those addresses if the user declines. */
+async function agreedKey({ peer, output, signal }: OnPeer, typed: string): Promise<string> {
+  const { formatKitKey, parseKitKey } = await import('../../folders/private/kit-key.ts')
+  const { unpackAddress } = await import('../../net/packed-address.ts')
+  const key = parseKitKey(typed)
+  const nodes = nodesIn(key.addresses.flatMap((bytes) => unpackAddress(bytes) ?? []))
+  if (!nodes || (await peer.config('rendezvous')).rendezvous !== 'off') return typed
+  output.say(`unless you have set 'rendezvous' to off, this kit uses it while the command runs: ${disclosureOf(nodes)}`)
+  if ((await agrees('use the rendezvous?', signal)) !== false) return typed
+  return formatKitKey({ ...key, addresses: key.addresses.filter((bytes) => !isRendezvous(unpackAddress(bytes) ?? '')) })
+}
+
 function sayUnreached(output: OnPeer['output'], unreached: readonly string[], effect: string): void {
   if (unreached.length > 0)
     output.say(`warning: these machines ${effect} until they have connected: ${unreached.join(', ')}`)
 }
 
 function sayRest(output: OnPeer['output'], { holders, others }: Pick<KitChecked, 'holders' | 'others'>): void {
-  const silent = holders.filter(({ why }) => why !== undefined).map(({ address }) => address)
+  const silent = holders.flatMap(({ why, address }) =>
+    why === undefined ? [] : [isRendezvous(address) ? 'a rendezvous address' : address],
+  )
   if (silent.length > 0)
-    output.say(`no answer for this kit at ${silent.join(', ')}; what only those machines have is not included`)
+    output.say(
+      `no answer for this kit at ${[...new Set(silent)].join(', ')}; what only those machines have is not included`,
+    )
   if (others > 0) output.say(`the cluster has ${count(others, 'private folder')} that this kit was not made for`)
 }
 
@@ -151,6 +176,6 @@ export function pageOf({ id, key, machine, maker, created, holders }: KitCreated
     "  potluck kit restore 'KEY' DIRECTORY",
     'KEY is the text above, or that of the QR code. Its first line is enough if you',
     "add --from and the address of a holder. The holders' addresses were:",
-    ...holders.map(({ peerId, address }) => `  ${address}  ${peerId}`),
+    ...holders.map(({ peerId, address }) => `  ${isRendezvous(address) ? 'the rendezvous' : address}  ${peerId}`),
   ].join('\n')
 }

@@ -67,7 +67,9 @@ export const registerSim: Register = (parent) =>
       countBuffersAsHeap()
       if (name === 'records') await simRecords(output, signal, flags)
       else if (name === 'pins') await simPins(output, signal, flags)
-      else if (['peer', 'folders', 'disks', 'history', 'household', 'pool', 'conversion', 'rights', 'kits'].includes(name))
+      else if (
+        ['peer', 'folders', 'disks', 'history', 'household', 'pool', 'conversion', 'rights', 'kits'].includes(name)
+      )
         await simPeers(name as PresetName, output, signal, flags)
       else if (name === 'members') await simMembers(output, signal, flags)
       else if (name === 'network') await simNetwork(output, signal, flags)

@@ -19,12 +19,12 @@ import { type Kit, levelIn } from '../../rights/state.ts'
 import type { AccessDeps } from '../folders/access.ts'
 import { timeOf } from '../folders/history.ts'
 import { chooseAddresses, worksFromAfar } from './addresses.ts'
-import { checkKit, restoreKit } from './restore.ts'
+import { checkKit, type KitsDeps, restoreKit } from './restore.ts'
 
 /** Each valid kit adds an envelope to every new key. */
 const kitsMax = 32
 
-export function peerKits(deps: AccessDeps): Peer['kits'] {
+export function peerKits(deps: KitsDeps): Peer['kits'] {
   const { operations } = deps
   return {
     create: (options = {}) => operations.run(options, (signal) => create(deps, signal)),

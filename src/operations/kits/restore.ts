@@ -2,14 +2,17 @@
 import { join } from 'node:path'
 import type { KitChecked, KitRestored } from '../../api/kits.ts'
 import type { LongOptions } from '../../api/operation.ts'
-import { sentenceOf } from '../../base/errors.ts'
+import { CodedError, sentenceOf } from '../../base/errors.ts'
+import { isRendezvous, underSetting } from '../../core/rendezvous.ts'
 import { FoldersError } from '../../folders/errors.ts'
 import { parseKitKey } from '../../folders/private/kit-key.ts'
 import { recoveredAt, recoverFolder, type Source } from '../../folders/private/recovery.ts'
 import { seedOf } from '../../folders/private/recovery-key.ts'
+import { type Config, readSettings } from '../../home/config.ts'
 import { NodeError } from '../../home/errors.ts'
 import { unpackAddress } from '../../net/packed-address.ts'
 import { typedAddress } from '../../net/typed-address.ts'
+import type { OnlineDeps } from '../../node/online.ts'
 import { foldersAwaiting, isOrphaned } from '../../rights/kits.ts'
 import { type AccessDeps, ownRecoveryKey } from '../folders/access.ts'
 import { outdatedReasons, writtenOut } from '../folders/recovered.ts'
@@ -17,28 +20,44 @@ import { lossReasons, recoveredText } from '../folders/recovered-text.ts'
 import { type Contents, contentsOf, type KitFolder } from './contents.ts'
 import { ask, type Survey, surveyHolders, type Visiting } from './survey.ts'
 
+export interface KitsDeps extends AccessDeps, Pick<OnlineDeps, 'home' | 'flags'> {
+  config: () => Config
+}
+
 type Options = LongOptions & { from?: string | undefined }
 
 /** More than `kit create` writes. */
 const addressesMax = 64
 
 async function visit(
-  deps: AccessDeps,
+  deps: KitsDeps,
   typed: string,
   { from, signal, onProgress }: Options,
 ): Promise<{ id: string; visiting: Visiting; survey: Survey; contents: Contents }> {
   const { environment, needOnline, clock } = deps
   const key = parseKitKey(String(typed))
   const given = from === undefined ? [] : [typedAddress(String(from))]
-  const addresses = [...new Set([...given, ...key.addresses.flatMap((bytes) => unpackAddress(bytes) ?? [])])]
+  const all = [...given, ...key.addresses.flatMap((bytes) => unpackAddress(bytes) ?? [])]
+  const addresses = [...new Set(underSetting(all, await chosenRendezvous(deps)))]
   const visiting = { visitor: environment.visitor(deps, seedOf(key)), signer: needOnline().host.signer, clock, signal }
   onProgress?.({ phase: 'dialing', done: 0, unit: 'peers', note: 'asking the holders' })
-  const survey = await surveyHolders(visiting, key, addresses.slice(0, addressesMax))
+  const survey = await surveyHolders(visiting, key, addresses.slice(0, addressesMax)).catch((error: unknown) => {
+    if (error instanceof CodedError && all.some(isRendezvous) && !addresses.some(isRendezvous))
+      error.message +=
+        ". The kit also has addresses at the rendezvous, which is off here: see 'potluck config rendezvous'"
+    throw error
+  })
   return { id: key.id, visiting, survey, contents: contentsOf(survey, clock.nowMs()) }
 }
 
+/** Undefined unless the user has set it. */
+async function chosenRendezvous({ config, flags, home }: KitsDeps): Promise<string | undefined> {
+  const { rendezvous } = config()
+  return rendezvous !== 'off' || flags?.rendezvous !== undefined ? rendezvous : (await readSettings(home)).rendezvous
+}
+
 /** Throws RECOVERY_INCOMPLETE unless a restore from the holders that answer would be complete. */
-export async function checkKit(deps: AccessDeps, key: string, options: Options): Promise<KitChecked> {
+export async function checkKit(deps: KitsDeps, key: string, options: Options): Promise<KitChecked> {
   const { id, survey, contents } = await visit(deps, key, options)
   const { folders, others } = contents
   const problems = [
@@ -57,7 +76,7 @@ export async function checkKit(deps: AccessDeps, key: string, options: Options):
 }
 
 /** Restores as much as it can. Then throws RECOVERY_INCOMPLETE if anything is missing. */
-export async function restoreKit(deps: AccessDeps, key: string, path: string, options: Options): Promise<KitRestored> {
+export async function restoreKit(deps: KitsDeps, key: string, path: string, options: Options): Promise<KitRestored> {
   const { needOnline, placeOf, clock } = deps
   if (typeof path !== 'string' || path === '') throw new NodeError('REQUEST_INVALID', 'say into which directory')
   const parent = await placeOf(path)
@@ -99,7 +118,7 @@ export async function restoreKit(deps: AccessDeps, key: string, path: string, op
 
 /** The folder keeps its name unless this machine knows another of that name. */
 async function placeFor(
-  { needFolders, placeOf, environment }: AccessDeps,
+  { needFolders, placeOf, environment }: KitsDeps,
   folder: KitFolder,
   parent: string,
   options: Options,
