@@ -115,15 +115,15 @@ export class Conversions implements Worker, AsyncDisposable {
   }
 
   /** Takes up the rest of a conversion that this machine had no part in, such as after the loss of the admin's machine. */
-  async resume(name: string, options: Abortable): Promise<void> {
+  async resume({ id, name }: { id: string; name: string }, options: Abortable): Promise<void> {
     const known = await this.#deps.records.get(name, options)
-    if (known) this.#heard(known, { isAsked: true })
+    if (known) this.#heard(known, id)
   }
 
   /** Undefined unless the folder has been converted. True while commits that are staged for it may be nowhere else. */
   async needsStaged(id: string, name: string, options: Abortable): Promise<boolean | undefined> {
     const known = this.#of(id) ? undefined : await this.#deps.records.get(name, options)
-    if (known?.converted.some(({ ids }) => ids.includes(id))) this.#heard(known, { isAsked: true })
+    if (known) this.#heard(known, id)
     const stage = this.#of(id)?.job.stage
     return stage === undefined || stage === 'preparing' ? undefined : stage !== 'done'
   }
@@ -192,13 +192,13 @@ export class Conversions implements Worker, AsyncDisposable {
     return running
   }
 
-  /** `isAsked`: also if this machine has nothing of the folder. */
-  #heard({ name, converted }: Definition, { isAsked = false } = {}): void {
+  /** `asked`: the plain or private ID of one that is taken up even if this machine has nothing of the folder. */
+  #heard({ name, converted }: Definition, asked = ''): void {
     for (const { ids, to } of converted) {
       const isOpen = openPlain(this.#deps, { ids }) !== undefined
       const isKept = !isOpen && ids.some((id) => keptState(this.#deps.store.pins, id))
       const wasClosed = isKept && !this.#deps.private.all().some(({ id, folders }) => id === to && folders.get(name))
-      if ((isAsked || isOpen || isKept) && !ids.some((id) => this.#of(id)))
+      if (([to, ...ids].includes(asked) || isOpen || isKept) && !ids.some((id) => this.#of(id)))
         this.#add({ name, ids, to, stage: 'moving', wasClosed }, { isStored: false })
     }
   }

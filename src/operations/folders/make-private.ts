@@ -51,7 +51,7 @@ export async function makePrivate(deps: MakePrivateDeps, name: string, options: 
   const readersIn = (id: string): PeerId[] => readersOf(online.components, id).map(({ peer }) => peer)
   const existing = await folders.privateOf(name, { signal })
   if (existing) {
-    if (!options.dryRun) await folders.conversions.resume(existing.name, { signal })
+    if (!options.dryRun) await folders.conversions.resume(existing, { signal })
     return { changed: false, readers: readersIn(existing.id), affected: [], unasked: [] }
   }
   using handle = await folders.read(name, signal)
