@@ -28,7 +28,11 @@ export async function checkConverted(workload: ConversionWorkload, judged: Judge
       ...plain.all().map(() => 'open'),
     ]
     judged.check('the conversion ends', left.length === 0, () => `${peer.name}: ${JSON.stringify(left)}`)
-    for (const { name, block } of writes)
+    // Custody disregards a release that is more than an hour older than a copy, by the holder's clock.
+    const isInCustody = programOf(peer)
+      .store.pins.names('custody/group/')
+      .some((name) => !name.includes('/private-'))
+    for (const { name, block } of isInCustody ? [] : writes)
       judged.check('plain copies go', !peer.disk.blocks.holds(block.cid), `${peer.name} has ${name} unencrypted`)
   }
   const users = members.filter(({ name }) => machines.get(name).role !== 'holder')

@@ -63,21 +63,16 @@ export class ConversionWorkload implements Workload {
     for (const peer of members) this.disks.learn(programOf(peer).components.ledger.all())
     this.disks.update()
     const { cluster, judged } = this.stage
-    const wanted = this.wantedCopies
+    // What a lean machine stores is only passing through.
+    const able = cluster.peers.filter(({ name }) => !isLean(this.machines.get(name).role))
     for (const write of this.writes) {
       const { cid } = write.block
       const holders = cluster.peers.filter((peer) => peer.disk.blocks.holds(cid) || this.disks.namesOn(peer, cid)[0])
-      write.wasReplicated ||= holders.filter(({ disk }) => disk.blocks.holds(cid)).length >= 3
+      write.wasReplicated ||= able.filter(({ disk }) => disk.blocks.holds(cid)).length >= 3
       if (!write.wasReplicated) continue
       const sentence = (): string => `${write.name} is only on [${holders.map(({ name }) => name)}]`
-      judged.check('plain copies outlast the making of encrypted ones', holders.length >= wanted, sentence)
+      judged.check('plain copies outlast the making of encrypted ones', holders.length >= 3, sentence)
     }
-  }
-
-  /** A lean machine holds none. */
-  get wantedCopies(): number {
-    const able = this.stage.cluster.peers.filter(({ name }) => !isLean(this.machines.get(name).role))
-    return Math.min(3, able.length)
   }
 
   step(awake: readonly Peer[]): void {

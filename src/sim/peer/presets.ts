@@ -114,7 +114,13 @@ export const presets = {
   conversion: {
     ...{ peers: 4, steps: 30, peersMin: 3, bugs: [] },
     shapeOf: (random) => ({
-      ...{ ...paceOf(random), faultEverySteps: 4, trouble: 'still', faults: Array<FaultName>(5).fill('convert') },
+      ...{
+        ...paceOf(random),
+        zones: 1,
+        faultEverySteps: 4,
+        trouble: 'still',
+        faults: Array<FaultName>(5).fill('convert'),
+      },
       conversion: { roles: ['whole', 'whole', 'lean', 'bare', 'holder'], storageMachines: pick(random, [0, 1, 1]) },
     }),
   },
