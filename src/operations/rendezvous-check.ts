@@ -2,14 +2,18 @@
 // While it is off, it says something only if another member needs it.
 import type { CheckResult } from '../api/peer.ts'
 import type { PeerId } from '../core/peer.ts'
-import { nodesIn } from '../core/rendezvous.ts'
+import { isRendezvous, nodesIn } from '../core/rendezvous.ts'
+import { isAddress } from '../net/addresses.ts'
 import { rendezvousLimits } from '../net/rendezvous/limits.ts'
 import type { RendezvousStatus } from '../net/rendezvous/transport.ts'
+import { worksElsewhere } from '../net/secrets/invite-addresses.ts'
 import { ill, well } from './safety.ts'
 
 export interface RendezvousFacts {
   status: RendezvousStatus
   setting: string
+  /** Those of this machine. */
+  addresses: readonly string[]
   /** Whether any peer is connected. */
   hasConnections: boolean
   /** It is no surprise that nobody answers, as on a laptop that travels. */
@@ -53,6 +57,15 @@ export function rendezvousCheck(facts: RendezvousFacts): CheckResult | undefined
       check,
       `fewer than ${rendezvousLimits.nodesMin} nodes of the rendezvous answer, which is too few to cross a NAT`,
       'start more nodes in that DHT',
+    )
+  const unknown = unconnected.filter(
+    ({ addresses, isElsewhere }) => isElsewhere && !addresses.filter(isAddress).some(worksElsewhere),
+  )
+  if (unknown.length > 0)
+    return ill(
+      check,
+      `this machine is not connected to ${unknown.map(({ name }) => name).join(', ')}, and knows no address that leads there`,
+      `run 'potluck config rendezvous ${setting}' there, and then once 'potluck connect ${facts.addresses.find(isRendezvous)}'`,
     )
   const limit = status.isSymmetric
     ? '; it is behind a symmetric NAT, so it cannot reach members behind another one'

@@ -138,7 +138,12 @@ function rendezvousFacts({
       const isElsewhere = liveness === 'alive' || zone !== ownZone
       return { peer, name: machines.names.get(peer) ?? peer, addresses, isElsewhere }
     })
-  return { status: host.status().rendezvous, hasConnections: connected.size > 0, unconnected }
+  return {
+    status: host.status().rendezvous,
+    addresses: host.network.addresses(),
+    hasConnections: connected.size > 0,
+    unconnected,
+  }
 }
 
 async function factsOf(online: Online, monitor: Monitor, options: Abortable): Promise<OnlineFacts> {

@@ -98,7 +98,14 @@ test('doctor names what keeps the rendezvous from working, and is silent while n
   const away = { peer: nas, name: 'attic', addresses: [meeting], isElsewhere: true }
   const ready = { state: 'ready', lacksNodes: false, isSymmetric: false, uncrossable: [] }
   const said = (status, unconnected = [away], setting = status.state === 'off' ? 'off' : 'public') => {
-    const result = rendezvousCheck({ status, setting, unconnected, hasConnections: true, isOffline: false })
+    const result = rendezvousCheck({
+      status,
+      setting,
+      unconnected,
+      addresses: [meeting],
+      hasConnections: true,
+      isOffline: false,
+    })
     return result && `${result.ok} ${result.message}; ${result.mend}`
   }
   assert.equal(
@@ -112,6 +119,9 @@ test('doctor names what keeps the rendezvous from working, and is silent while n
   assert.match(said({ state: 'blocked' }), /^false .*blocks UDP/)
   assert.match(said({ state: 'unavailable', why: 'no build' }), /^false no build/)
   assert.match(said({ ...ready, lacksNodes: true }), /^false fewer than 3/)
+  const carriedAway = { ...away, addresses: ['/ip4/192.168.1.9/tcp/4101', 'junk'] }
+  assert.match(said(ready, [carriedAway]), /^false .*attic.*'potluck connect \/memory/)
+  assert.match(said(ready), /^true /)
   const stuck = { ...ready, isSymmetric: true, uncrossable: [nas] }
   assert.match(said(stuck), /^false this machine and attic both seem to be behind symmetric NATs/)
   assert.match(said(stuck, []), /^true .*behind a symmetric NAT/, 'a relay connects them')
