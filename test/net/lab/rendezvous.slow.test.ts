@@ -2,11 +2,11 @@
 // The machines of one home share a place, and differ in their ports.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { isRendezvous } from '../../../src/core/rendezvous.ts'
-import { bytesOf, eventually, MiB } from '../../twins/cluster.ts'
+import { bytesOf, digest, eventually, MiB } from '../../twins/cluster.ts'
 import { deadlineMs } from '../../twins/until.ts'
 import { type Actor, Cast } from './cast.ts'
 import { Lab, labMissing, type Place } from './lab.ts'
@@ -32,7 +32,9 @@ async function doctorSays(actor: Actor, pattern: RegExp): Promise<void> {
   }).catch((error) => assert.fail(`${error.message}: ${JSON.stringify(checks)}`))
 }
 
-test('a private folder gets a copy in another home, with no forwarded port', { skip }, async () => {
+test('with no forwarded port, a kit alone restores a folder from another home after the first is destroyed', {
+  skip,
+}, async () => {
   await using cast = await Cast.open()
   await using lab = await Lab.open()
   const [nodes, home, cabin] = [await startDht(lab), await lab.home('port'), await lab.home('double')]
@@ -51,8 +53,25 @@ test('a private folder gets a copy in another home, with no forwarded port', { s
   writeFileSync(cast.at('diary/film'), bytesOf(3 * MiB, 1))
   writeFileSync(cast.at('diary/monday.txt'), 'rain')
   await laptop.ask('call', 'folders.share', cast.at('diary'), { private: true })
-  await laptop.ask('call', 'wait', { folder: 'diary', timeoutMs: deadlineMs })
-  await eventually('the friend holds it', async () => (await friend.ask('call', 'status')).store.bytes > 3 * MiB)
+  const settle = () => laptop.ask('call', 'wait', { folder: 'diary', timeoutMs: deadlineMs })
+  await settle()
+  const { key, localOnly } = await laptop.ask('call', 'kits.create')
+  assert.equal(localOnly, false)
+  writeFileSync(cast.at('diary/monday.txt'), 'rain, then sun')
+  await settle()
+
+  for (const one of [laptop, desk, nas]) await one.kill()
+  rmSync(cast.at('diary'), { recursive: true })
+  const fresh = await machine(cast, await lab.home('port'), 'fresh')
+  await fresh.ask('call', 'kits.restore', key, cast.at('back'))
+  assert.equal(digest(readFileSync(cast.at('back/diary/film'))), digest(bytesOf(3 * MiB, 1)))
+  assert.equal(readFileSync(cast.at('back/diary/monday.txt'), 'utf8'), 'rain, then sun')
+  const versions = await fresh.ask('call', 'folders.versions', 'diary', 'monday.txt')
+  const texts = await Promise.all(versions.map(({ cid }) => fresh.ask('cat', cid)))
+  assert.deepEqual(
+    texts.map(({ sha256 }) => sha256),
+    ['rain, then sun', 'rain'].map(digest),
+  )
 })
 
 test('a ticket works through a forwarded port, and doctor names what the rendezvous cannot cross', {
