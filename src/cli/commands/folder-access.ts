@@ -11,7 +11,7 @@ import { define, onPeer, type Register } from '../define.ts'
 import { count } from './folder-versions.ts'
 
 export const keyAdvice = (name: string): string =>
-  `run 'potluck folder key ${shellWord(name)}' and keep the recovery key away from this machine: without a reader or that key, nobody can decrypt the folder`
+  `run 'potluck folder key ${shellWord(name)}' and keep the recovery key away from this machine: without a reader or that key, nobody can decrypt the folder ('potluck kit create' prints one key for all private folders)`
 
 export function readerLines({ name, readers }: Pick<FolderInfo, 'name' | 'readers'>): string[] {
   if (!readers) return []

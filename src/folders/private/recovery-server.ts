@@ -7,7 +7,7 @@ import type { Channel } from '../../core/ports.ts'
 import { keyIdIn, labelBytes } from '../../core/sealed.ts'
 import type { Pins } from '../../pins/types.ts'
 import type { Found, Records } from '../../records/types.ts'
-import { foldersOpenedBy } from '../../rights/kits.ts'
+import { foldersOpenedBy, kitIdOf } from '../../rights/kits.ts'
 import type { Ledger } from '../../rights/ledger.ts'
 import { isAuthorIn } from '../../rights/state.ts'
 import { folderIdOf } from '../../rights/statement.ts'
@@ -41,10 +41,11 @@ export async function serveKit(deps: RecoveryServerDeps, channel: Channel, accep
   const { ledger, pins } = deps
   const options = { signal: channel.gone }
   const request = await new ByteReader((options) => channel.read(options)).frame(kitRequestBytesMax, options)
-  const { folder } = kitRequests.decode(request ?? new Uint8Array(0))
-  const kits = [...ledger.state.kits.values()].filter(({ key }) => key === channel.peer)
-  // Another member can name the same key in a kit of its own, which must neither revive nor end this one.
-  if (!kits[0] || kits[0].isRevoked) return await send(channel, { kind: 'refused', isRevoked: kits.length > 0 })
+  const { kit: kitId, folder } = kitRequests.decode(request ?? new Uint8Array(0))
+  // The ID decides, since another member can name the same key in a kit of its own, and revoke that.
+  const [, kit] =
+    ledger.state.kits.entries().find(([id, { key }]) => key === channel.peer && kitIdOf(id) === kitId) ?? []
+  if (!kit || kit.isRevoked) return await send(channel, { kind: 'refused', isRevoked: kit !== undefined })
   const [statements, ids] = [ledger.all(), [...ledger.state.folders.keys()]]
   const opened = foldersOpenedBy(statements, channel.peer).intersection(new Set(ids))
   if (folder !== undefined && !opened.has(folder)) return await send(channel, { kind: 'refused', isRevoked: false })

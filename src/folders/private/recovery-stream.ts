@@ -15,7 +15,7 @@ export const kitService = '/potluck/kit/1'
 
 const folderId = text('folder', limits.folderWriterCharactersMax)
 export const kitRequestBytesMax = 1_024
-export const kitRequests = message(row('request', { folder: maybe(folderId) }), {
+export const kitRequests = message(row('request', { kit: text('ID', 16), folder: maybe(folderId) }), {
   bytesMax: kitRequestBytesMax,
   refuse: invalid,
 })

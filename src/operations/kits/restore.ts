@@ -39,7 +39,13 @@ async function visit(
   const given = from === undefined ? [] : [typedAddress(String(from))]
   const all = [...given, ...key.addresses.flatMap((bytes) => unpackAddress(bytes) ?? [])]
   const addresses = [...new Set(underSetting(all, await chosenRendezvous(deps)))]
-  const visiting = { visitor: environment.visitor(deps, seedOf(key)), signer: needOnline().host.signer, clock, signal }
+  const visiting = {
+    kit: key.id,
+    visitor: environment.visitor(deps, seedOf(key)),
+    signer: needOnline().host.signer,
+    clock,
+    signal,
+  }
   onProgress?.({ phase: 'dialing', done: 0, unit: 'peers', note: 'asking the holders' })
   const survey = await surveyHolders(visiting, key, addresses.slice(0, addressesMax)).catch((error: unknown) => {
     if (error instanceof CodedError && all.some(isRendezvous) && !addresses.some(isRendezvous))

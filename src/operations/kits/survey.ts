@@ -28,6 +28,8 @@ import type { Kit, State } from '../../rights/state.ts'
 import { decodeStatement, isSigned, type Statement } from '../../rights/statement.ts'
 
 export interface Visiting extends Abortable {
+  /** The ID. */
+  kit: string
   visitor: Visitor
   signer: Pick<Signer, 'verify'>
   clock: Clock
@@ -58,13 +60,13 @@ const surveyBytesMax = 256 * 1024 * 1024
 
 /** Without `folder` it asks for the survey. Throws what `knock` and `read` throw. */
 export async function ask<T>(
-  { visitor, clock, signal }: Visiting,
+  { kit, visitor, clock, signal }: Visiting,
   { address, folder }: { address: string; folder?: string },
   read: (next: NextFrame, channel: Channel) => Promise<T>,
 ): Promise<T> {
   const channel = await visitor.knock(address, kitService, { signal })
   try {
-    const request = kitRequests.encode({ folder })
+    const request = kitRequests.encode({ kit, folder })
     await channel.write([varintBytes(request.byteLength), request], { signal })
     const bytesMax = folder === undefined ? surveyBytesMax : undefined
     return await read(framesOf(channel, { clock, signal, bytesMax }), channel)
