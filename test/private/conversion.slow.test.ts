@@ -152,3 +152,17 @@ test('keys and links are confirmed first, and a full disk changes nothing', asyn
     ['other'],
   )
 })
+
+test('a write that is under way during the conversion is refused, and can be repeated', async () => {
+  await using machines = new Cluster()
+  const anna = await machines.start('anna')
+  const { folders } = anna.peer
+  await folders.create('photos')
+  async function* content() {
+    yield Buffer.from('sand')
+    await folders.set('photos', { private: true })
+  }
+  await assert.rejects(folders.put('photos', 'a.txt', content()), refusal('FOLDER_PAUSED', /during this write/))
+  await folders.put('photos', 'a.txt', new Blob(['sand']).stream())
+  assert.equal(`${await anna.cat('photos/a.txt')}`, 'sand')
+})
