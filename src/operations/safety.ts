@@ -220,7 +220,7 @@ function safetyOfShared(facts: SafetyFacts): CheckResult {
   if (unsealed)
     return alone(
       `the folder ${unsealed.name} is`,
-      "storage machines keep only private folders: share it with --private, or add a member with 'potluck invite'",
+      "storage machines keep only private folders: run 'potluck folder set NAME --private', or add a member with 'potluck invite'",
     )
   const single = folders.find(({ is, isSparse }) => isSparse && (is === 'alone' || is === 'awaited'))
   if (single)
