@@ -5,6 +5,8 @@ import { test } from 'node:test'
 import { CID } from 'multiformats/cid'
 import { FilesError } from '../../src/files/errors.ts'
 import { Headroom } from '../../src/folders/space/headroom.ts'
+import { Home } from '../../src/home/home.ts'
+import { openPeer } from '../../src/operations/open.ts'
 import { bytesOf, Cluster, eventually, MiB, offline, settle, synced } from '../twins/cluster.ts'
 import { formsOf, has, leaksIn, open, refusal } from './readers.ts'
 
@@ -164,5 +166,29 @@ test('a write that is under way during the conversion is refused, and can be rep
   }
   await assert.rejects(folders.put('photos', 'a.txt', content()), refusal('FOLDER_PAUSED', /during this write/))
   await folders.put('photos', 'a.txt', new Blob(['sand']).stream())
+  assert.equal(`${await anna.cat('photos/a.txt')}`, 'sand')
+})
+
+test('an S3 write that is under way during the conversion is not acknowledged', async () => {
+  await using machines = new Cluster()
+  const anna = machines.create('anna')
+  const flags = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
+  anna.peer = await openPeer({ home: new Home(anna.at('home')), online: true, doing: 'start', flags })
+  const { folders, served } = anna.peer
+  const grant = { id: '', name: 'backup', secret: '', isReadOnly: false }
+  await served.run({}, (signal) => served.create(grant, 'photos', { signal }))
+  const write = (meanwhile) =>
+    served.run({}, async (signal) => {
+      const bucket = await served.buckets.open(grant, 'photos', 'write', { signal })
+      await using content = await served.ingest(bucket.folder, new Blob(['sand']).stream(), { signal })
+      await meanwhile?.()
+      await bucket.write({ key: 'a.txt', object: { content, mtimeMs: 0, extension: new Uint8Array() } })
+    })
+  await assert.rejects(
+    write(() => folders.set('photos', { private: true })),
+    refusal('FOLDER_PAUSED', /being made private/),
+  )
+  await folders.put('photos', 'a.txt', new Blob(['sand']).stream())
+  await anna.peer.gc()
   assert.equal(`${await anna.cat('photos/a.txt')}`, 'sand')
 })
