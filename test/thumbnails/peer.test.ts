@@ -107,7 +107,15 @@ test('thumbnails of a private folder never reach the disk, nor whoever knows onl
   await assert.rejects(peer.thumbnails.of(Block.of(0x55, picture), 'small'), /not there/)
 })
 
-test('garbage collection deletes the thumbnails of what it has deleted', async () => {
+test('garbage collection deletes the thumbnails of what it has deleted', async (t) => {
+  // A peer without folders: a collection spares what was written while any of their background work was under way.
+  const home = new Home(await mkdtemp(join(tmpdir(), 'potluck-thumbnails-')))
+  t.after(() => rm(home.path, { recursive: true }))
+  await using peer = await openPeer({ home, online: false, doing: 'test' })
+  const cached = () => readdir(home.at('thumbnails'))
+  const pinned = await pictureOf(7)
+  await peer.add(Readable.from([pinned]))
+  await peer.thumbnails.of(Block.of(0x55, pinned), 'small')
   const picture = await pictureOf(6)
   const { cid } = await peer.add(Readable.from([picture]), { pin: false })
   await peer.thumbnails.of(Block.of(0x55, picture), 'small')
