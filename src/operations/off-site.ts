@@ -73,7 +73,10 @@ function lackOf(
 const doWithout = "or do without one: 'potluck config offsite.except NAME'"
 
 const explanations: Record<OffSiteLack['cause'], [why: string, mend?: string]> = {
-  plain: ['storage machines keep only private folders', `encrypt it with 'potluck folder set NAME --private', ${doWithout}`],
+  plain: [
+    'storage machines keep only private folders',
+    `encrypt it with 'potluck folder set NAME --private', ${doWithout}`,
+  ],
   excluded: [
     'no machine in another zone keeps copies of it',
     `keep all of it on a machine there that is not lean, ${doWithout}`,

@@ -159,10 +159,7 @@ export class Receiving {
     if (inbox.files + sending.length > inboxLimits.filesMax)
       throw new NodeError('LINK_FULL', `this link takes at most ${inboxLimits.filesMax} files`)
     if (sending.reduce((sum, { bytes }) => sum + bytes, inbox.bytes) > inbox.maxBytes)
-      throw new NodeError(
-        'LINK_FULL',
-        `this link takes ${givenSize(inbox.maxBytes)} in all, and the file does not fit`,
-      )
+      throw new NodeError('LINK_FULL', `this link takes ${givenSize(inbox.maxBytes)} in all, and the file does not fit`)
     return inbox
   }
 
