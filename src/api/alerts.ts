@@ -18,7 +18,6 @@ export const problemKinds = [
   'paused',
   'mass-change',
   'upgrade',
-  'kit',
 ] as const
 export type ProblemKind = (typeof problemKinds)[number]
 

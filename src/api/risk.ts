@@ -35,11 +35,9 @@ const finding = object({
 export type RiskFinding = TypeOf<typeof finding>
 
 const report = object({
-  peerId: text<PeerId>('for a zone, one of its machines'),
+  peerId: text<PeerId>(),
   machine: optional(text('machine name')),
-  zone: optional(text('present if the report is about a zone')),
-  machines: optional(list(text(), 'the machines that are lost with the zone')),
-  self: flag('true if the report is about this peer, or its zone'),
+  self: flag('true if the report is about this peer'),
   at: text('ISO 8601: when the check began'),
   verdict: word(['loss', 'unknown', 'access', 'nothing'], 'the highest severity among the findings'),
   findings: list(finding, 'the most severe first'),
@@ -51,12 +49,10 @@ export type RiskReport = TypeOf<typeof report>
 
 export const risk = operation({
   path: 'risk',
-  summary:
-    'Report what would be lost if a machine or a zone were lost now, counting only proven copies on other machines',
+  summary: 'Report what would be lost if a machine died now, counting only proven copies on other machines',
   allows: 'read',
   positional: positional<[machine?: string]>({
-    machine: optional(text('machine name, peer ID or a suffix of the peer ID, or else a zone; default: this machine')),
+    machine: optional(text('machine name, peer ID or a suffix of the peer ID; default: this machine')),
   }),
-  options: { zone: optional(text('a zone, even if a machine has the same name')) },
   result: report,
 })

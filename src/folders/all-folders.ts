@@ -6,11 +6,9 @@ import type { Abortable } from '../base/abort.ts'
 import { Turns } from '../base/turns.ts'
 import { CoreError } from '../core/block.ts'
 import { requireName } from '../records/names.ts'
-import type { Conversions } from './conversion/conversions.ts'
 import type { Definition } from './definitions.ts'
 import { FoldersError, unknownFolder } from './errors.ts'
-import type { Folders } from './folders.ts'
-import type { ShareOptions } from './folders-deps.ts'
+import type { Folders, ShareOptions } from './folders.ts'
 import type { OpenFolder } from './open-folder.ts'
 import { requireApart, type Wish } from './open-options.ts'
 import type { PrivateFolder } from './private/private-folder.ts'
@@ -27,22 +25,19 @@ interface Route {
 export class AllFolders implements AsyncDisposable {
   readonly plain: Folders
   readonly private: PrivateFolders
-  readonly conversions: Conversions
   /** Of the plain folders. */
   readonly #records: FolderRecords
   /** Two folders must not take one name or one directory at the same moment. */
   readonly #opening = new Turns()
 
-  constructor(plain: Folders, records: FolderRecords, privateFolders: PrivateFolders, conversions: Conversions) {
-    this.conversions = conversions
+  constructor(plain: Folders, records: FolderRecords, privateFolders: PrivateFolders) {
     this.#records = records
     this.plain = plain
     this.private = privateFolders
   }
 
   all(): OpenFolder[] {
-    const shown = this.private.all().filter(({ id }) => !this.conversions.isHidden(id))
-    return [...this.plain.all(), ...shown.flatMap(({ folders }) => folders.all())]
+    return [...this.plain.all(), ...this.private.all().flatMap(({ folders }) => folders.all())]
   }
 
   get(name: string): OpenFolder | undefined {
@@ -78,8 +73,6 @@ export class AllFolders implements AsyncDisposable {
 
   async end(name: string, options: Abortable = {}): Promise<void> {
     const route = await this.#writable(name, options)
-    const open = route.private ? undefined : this.plain.get(name)
-    if (open && this.conversions.obstacleOf(open.options.id)) throw beingConverted(name)
     await route.folders.end(route.name, options)
   }
 
@@ -115,7 +108,6 @@ export class AllFolders implements AsyncDisposable {
   readonly requireCurrent = async ({ options: { id, name } }: OpenFolder, signal: AbortSignal): Promise<void> => {
     const known = this.#withId(id) === this.plain ? await this.#records.get(name, { signal }) : undefined
     if (known) this.plain.names.heard(known)
-    if (known?.converted.some(({ ids }) => ids.includes(id))) throw beingConverted(name)
     if (known?.isEnded) throw new FoldersError('FOLDER_UNKNOWN', `the folder '${name}' has been removed`)
     if (known && !known.ids.includes(id))
       throw new FoldersError('FOLDER_PAUSED', `the folder '${name}' was replaced; try again`, { retryable: true })
@@ -168,7 +160,6 @@ export class AllFolders implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.conversions[Symbol.asyncDispose]()
     await this.private[Symbol.asyncDispose]()
     await this.plain[Symbol.asyncDispose]()
   }
@@ -184,9 +175,7 @@ export class AllFolders implements AsyncDisposable {
   }
 
   async #sets(): Promise<Folders[]> {
-    const readable = (await this.private.current()).filter(
-      ({ access, id }) => access !== 'none' && !this.conversions.isHidden(id),
-    )
+    const readable = (await this.private.current()).filter(({ access }) => access !== 'none')
     return [this.plain, ...readable.map(({ folders }) => folders)]
   }
 
@@ -248,10 +237,6 @@ async function isDefined(
   options: Abortable,
 ): Promise<boolean> {
   return (await records.get(name, options))?.isEnded === false
-}
-
-function beingConverted(name: string): FoldersError {
-  return new FoldersError('FOLDER_PAUSED', `the folder '${name}' is being made private; try again`, { retryable: true })
 }
 
 function noAccess(name: string): CoreError {

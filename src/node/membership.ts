@@ -15,7 +15,6 @@ import { sentenceOfTrouble } from '../members/problems.ts'
 import { ringOf } from '../placement/ring.ts'
 import { requireMayBeForgotten } from './access/role-checks.ts'
 import type { Components } from './assemble.ts'
-import { affectedBy } from './kits.ts'
 import { type MachineNames, machinePrefix } from './machines.ts'
 import type { Online } from './online.ts'
 
@@ -205,7 +204,7 @@ export async function forgetMember(
 
 /** Makes a new secret. Who is excluded is shut out and forgotten. Throws CONFIG_INVALID in an open network, REQUEST_INVALID. */
 export async function rotateSecret(
-  { rotations, components, host, machines, folders }: Online,
+  { rotations, components, host, machines }: Online,
   exclude: readonly string[],
   { clock, signal }: Abortable & { clock: Clock },
 ): Promise<Rotated> {
@@ -216,11 +215,7 @@ export async function rotateSecret(
   // Before they are cut off: so they hear of it themselves, and nobody takes them for members that missed the new secret.
   const { members, ledger } = components
   for (const peer of excluded) if (members.member(peer) || ledger.standingOf(peer)) await members.forget(peer)
-  const rotated = await rotations.rotate({ exclude: excluded }, { signal })
-  if (excluded.length === 0) return rotated
-  // Without roles this ends their access to private folders. If it fails, the worker tries again.
-  await folders?.private.step().catch(() => {})
-  return { ...rotated, ...affectedBy(components, excluded) }
+  return await rotations.rotate({ exclude: excluded }, { signal })
 }
 
 // Members of the release of December 2026 would refuse each other from the second rotation on, until the first secret ends.

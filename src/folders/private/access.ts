@@ -16,13 +16,12 @@ interface AccessDeps {
 export interface Reader {
   peer: PeerId
   access: 'write' | 'read'
-  /** It has printed a recovery key, or made or confirmed a kit. */
+  /** It has printed a recovery key. */
   hasRecoveryKey: boolean
 }
 
 export function readersOf({ ledger: { state } }: Pick<AccessDeps, 'ledger'>, folder: string): Reader[] {
-  const sponsors = [...state.kits.values()].flatMap((kit) => (kit.isRevoked ? [] : kit.sponsors))
-  const owners = new Set([...(state.folders.get(folder)?.recovery.values() ?? []), ...sponsors])
+  const owners = new Set(state.folders.get(folder)?.recovery.values())
   return readersIn(state, folder).map((peer) => ({
     peer,
     access: levelIn(state, folder, peer) === 'write' ? 'write' : 'read',

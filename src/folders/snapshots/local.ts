@@ -23,17 +23,12 @@ export class LocalRoots {
     this.#checkpointsPrefix = `folder-recent/${folderId}/`
   }
 
-  /** Of the block that lists the snapshots. */
-  get root(): CID | undefined {
-    return this.#store.pins.kept(this.#snapshotsName)
-  }
-
   get hasSnapshots(): boolean {
-    return this.root !== undefined
+    return this.#store.pins.kept(this.#snapshotsName) !== undefined
   }
 
   async snapshots(): Promise<Snapshot[]> {
-    const cid = this.root
+    const cid = this.#store.pins.kept(this.#snapshotsName)
     return cid ? await readState(this.#store, cid).then(snapshotsOf, () => []) : []
   }
 

@@ -19,7 +19,6 @@ import { hopProtocol } from '../relay/messages.ts'
 import { RelayRateLimit } from '../relay/rate-limit.ts'
 import { Reservations, requestReservation } from '../relay/reservations.ts'
 import { memberTerms, RelayServer, type RelayStatus, strangerTerms } from '../relay/server.ts'
-import { isThroughRendezvous } from '../rendezvous/transport.ts'
 import { Autonat, serveAutonat } from './autonat.ts'
 import { askDialBack, dialBackProtocol, serveDialBack } from './dial-back.ts'
 import { Reachability } from './reachability.ts'
@@ -45,8 +44,7 @@ export interface Reachable {
   loops: WorkerLoop[]
 }
 
-export interface ReachableDeps
-  extends Pick<Node, 'node' | 'circuit' | 'components' | 'confirmed' | 'announce' | 'rendezvous'> {
+export interface ReachableDeps extends Pick<Node, 'node' | 'circuit' | 'components' | 'confirmed' | 'announce'> {
   network: Libp2pNetwork
   clock: Clock
   random: Random
@@ -66,10 +64,9 @@ export async function keepReachable(deps: ReachableDeps, options: Options, scope
   scope.defer(() => relay.close())
   if (options.alwaysRelay) await relay.serve(true)
   const tell = () => void deps.announce().catch((error) => log.warn(`addresses were not told: ${sentenceOf(error)}`))
-  const overTcp = () => node.getConnections().filter((connection) => !isThroughRendezvous(connection))
   const reachability: Reachability = new Reachability({
     candidates: () => candidatesOf(deps),
-    connections: overTcp,
+    connections: () => node.getConnections(),
     canDialBack: (peer) => (options.private ? network.speaks(peer, dialBackProtocol) : autonat.canDialBack(peer)),
     ask: (connection, addresses, signal) =>
       options.private ? askDialBack(connection, addresses, { signal }) : autonat.ask(connection, addresses, signal),
@@ -89,7 +86,7 @@ export async function keepReachable(deps: ReachableDeps, options: Options, scope
     !options.private && node.getConnections().some(({ direct, remoteAddr }) => direct && !isLocalAddress(remoteAddr))
   const reservations = new Reservations({
     reservations: circuit.reservations,
-    connections: overTcp,
+    connections: () => node.getConnections(),
     isRelay: (peer) => network.speaks(peer, hopProtocol),
     isNeeded: () => reachability.verdict === 'undialable' || (reachability.verdict === 'unknown' && isAmongStrangers()),
     onChange: tell,
@@ -122,7 +119,7 @@ export async function keepReachable(deps: ReachableDeps, options: Options, scope
 }
 
 function reachOf(
-  { node, network, circuit, components, rendezvous }: ReachableDeps,
+  { node, network, circuit, components }: ReachableDeps,
   known: Pick<ReachFacts, 'verdict' | 'results'>,
   options: Options,
 ): Reach {
@@ -135,7 +132,6 @@ function reachOf(
     relayCount: circuit.reservations.size,
     mapped: mappings.size > 0,
     private: options.private,
-    atRendezvous: rendezvous.status().state === 'ready',
     connections: node.getConnections().length,
   }
   return {

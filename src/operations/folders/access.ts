@@ -10,7 +10,7 @@ import type { Random } from '../../base/random.ts'
 import { CoreError } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { FoldersError } from '../../folders/errors.ts'
-import type { ShareOptions } from '../../folders/folders-deps.ts'
+import type { ShareOptions } from '../../folders/folders.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { addRecoveryKey, readersOf, setAccess } from '../../folders/private/access.ts'
 import type { PrivateFolder } from '../../folders/private/private-folder.ts'
@@ -93,7 +93,7 @@ export function shownReaders({ components, machines }: Online, id: string): NonN
   })
 }
 
-export async function ownRecoveryKey({ host, components }: Online, id: string): Promise<string> {
+async function ownRecoveryKey({ host, components }: Online, id: string): Promise<string> {
   const key = recoveryKeyOf(host.signer, id)
   await addRecoveryKey(components, id, recoveryIdentityOf(key))
   return formatRecoveryKey(key)
