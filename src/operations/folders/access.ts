@@ -160,7 +160,7 @@ async function recover(
   const reasons = outdatedReasons(recovered)
   if (reasons.length === 0) return { ...got, key: recoveryKey }
   const advice = recovered.isLocked
-    ? 'The machine that printed this key was removed; use a recovery kit or the key of a later reader'
+    ? 'The machine that printed this key was removed; use the key of a later reader'
     : 'Try another holder'
   throw new FoldersError(
     'RECOVERY_INCOMPLETE',
