@@ -1,5 +1,5 @@
 // Waits until a recovered folder is in its directory, and says what it lacks.
-// A recovery key and a kit both end here.
+// It also says why a recovered state is not the newest one.
 import type { RecoveredFolder } from '../../api/folder-access.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
