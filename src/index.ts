@@ -25,6 +25,7 @@ export type {
 } from './api/content.ts'
 export type { DiskInfo, RemovedDisk } from './api/disks.ts'
 export type { KeyInfo } from './api/keys.ts'
+export type { KitChecked, KitCreated, KitInfo, KitRestored } from './api/kits.ts'
 export type { LinkInfo } from './api/links.ts'
 export type { NameInfo, NameReadOptions, NameWriteOptions, PastValue } from './api/names.ts'
 export type { PeerNames } from './api/operations.ts'

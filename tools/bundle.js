@@ -6,6 +6,7 @@ import { readFile } from 'node:fs/promises'
 import { join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { stateOfSources } from '../src/cli/sources.js'
+import { buildHyperDht } from './hyperdht.js'
 
 const root = fileURLToPath(new URL('..', import.meta.url)).replace(/[\\/]$/, '')
 const outdir = `${root}/dist/bundle`
@@ -91,6 +92,7 @@ if (esbuild) {
   const roles = readdirSync(`${root}/src/bench`).filter((name) => name.endsWith('-role.ts'))
   const entryPoints = roles.map((name) => `${root}/src/bench/${name}`)
   await esbuild.build({ ...common, banner: { js: head }, splitting: true, format: 'esm', entryPoints })
+  await buildHyperDht(esbuild)
   mkdirSync(outdir, { recursive: true })
   writeFileSync(stamp, state)
 }

@@ -18,6 +18,7 @@ export const problemKinds = [
   'paused',
   'mass-change',
   'upgrade',
+  'kit',
 ] as const
 export type ProblemKind = (typeof problemKinds)[number]
 

@@ -49,16 +49,24 @@ export const member = object({
 })
 export type MemberInfo = TypeOf<typeof member>
 
+const broughtAlong = { folders: list(text()), pins: count(), names: count(), keys: count('access keys') }
 const visible = object(
-  { folders: list(text()), pins: count(), names: count(), keys: count('access keys') },
+  broughtAlong,
   'what this machine brings along, which every admin and member of the cluster can read and change',
 )
 export type Visible = TypeOf<typeof visible>
+
+const joinPreview = object({
+  ...broughtAlong,
+  disclosure: optional(text('what third parties learn; present if joining with the line turns the rendezvous on')),
+})
+export type JoinPreview = TypeOf<typeof joinPreview>
 
 const joined = object({
   bootstrap: addresses('addresses contained in the invite'),
   connected: flag('true if the running peer has switched to the cluster; false if it will at the next start'),
   zone: optional(text('the zone that this machine has taken from the invite')),
+  rendezvous: optional(text('the setting of that name, if this machine has taken it from the invite')),
   visible: optional(visible),
   members: optional(list(text<PeerId>(), 'the other machines of a new cluster, once connected')),
   renamed: optional(
@@ -74,6 +82,18 @@ const rotated = object({
   generation: count('number of times the secret has been replaced'),
   reached: list(text<PeerId>(), 'members that have the new secret'),
   missed: list(text<PeerId>(), 'members that did not answer'),
+  folders: optional(
+    list(
+      object({
+        id: text(),
+        name: optional(text('if this machine can read it')),
+        recoveryKeys: list(text<PeerId>(), 'excluded machines whose recovery keys do not open later changes'),
+        readers: list(text<PeerId>(), 'the readers that remain'),
+      }),
+      'the private folders that the excluded machines could read',
+    ),
+  ),
+  kits: optional(list(text(), 'the IDs of their kits, which get no new keys until a reader confirms them')),
 })
 export type Rotated = TypeOf<typeof rotated>
 
@@ -88,6 +108,11 @@ export type RoleChanged = TypeOf<typeof roleChanged>
 const invited = object({
   line: text(),
   note: optional(text('where the invite will not work, and how to fix that')),
+  disclosure: optional(
+    text(
+      'present if no member can be reached from elsewhere: what third parties learn with `rendezvous` set to `public`',
+    ),
+  ),
   role: optional(word(roles, 'present if the line is a ticket, which this machine redeems')),
   zone: optional(text('the zone that the invited machine takes')),
   rotated: optional(rotated),
@@ -194,7 +219,8 @@ export const clusterOperations = {
     path: 'join/preview',
     summary: 'List what of this machine would become visible by joining another cluster',
     allows: 'manage',
-    result: visible,
+    options: { line: optional(text('an invite, to see whether it turns the rendezvous on')) },
+    result: joinPreview,
   }),
   rotate: operation({
     path: 'rotate',

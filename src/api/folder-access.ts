@@ -10,7 +10,7 @@ export const readers = list(
     peerId: text<PeerId>(),
     machine: optional(text('machine name')),
     access: word(['write', 'read']),
-    recoveryKey: flag('it has printed a recovery key, which works for as long as it is a reader'),
+    recoveryKey: flag('it has a recovery key or a kit, which works for as long as it is a reader'),
   }),
   'the machines that can read a private folder',
 )

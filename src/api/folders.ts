@@ -1,6 +1,7 @@
 // Operations on folders that live: the same on every machine that has them open, with every version kept.
 import type { PeerId } from '../core/peer.ts'
 import { accessOperations, readers } from './folder-access.ts'
+import { conversionOptions, converted, converting } from './folder-conversion.ts'
 import { aFile, byName, fileOperations, inFolder } from './folder-files.ts'
 import { existingFiles, held, heldOperations, relocated } from './folder-held.ts'
 import { merge } from './folder-merge.ts'
@@ -125,6 +126,7 @@ export const folderStatus = object({
   replication: optional(replication),
   private: isPrivate,
   readers: optional(readers),
+  converting: optional(converting),
   only: optional(list(text(), 'the paths that this machine keeps; absent if it keeps all')),
   lean,
   paused: optional(flag('true if it was paused with `folder/pause`')),
@@ -285,7 +287,7 @@ export const folderOperations = {
   set: operation({
     path: 'folder/set',
     summary:
-      'Change the retention period, snapshot schedule and read policy of a folder on all machines, or lean mode and its directory on this one',
+      'Change the retention period, snapshot schedule and read policy of a folder or make it private on all machines, or change lean mode and its directory on this one',
     allows: 'write',
     positional: byName,
     options: {
@@ -297,8 +299,12 @@ export const folderOperations = {
       ),
       path: optional(text('an absolute path: move the folder there, or find it there')),
       reads,
+      ...conversionOptions,
     },
-    result: object({ name: text(), ...retention, ...scheduleOptions, lean, reads, directory: optional(relocated) }),
+    result: object({
+      ...{ name: text(), ...retention, ...scheduleOptions, lean, reads, directory: optional(relocated) },
+      ...{ private: isPrivate, conversion: optional(converted) },
+    }),
   }),
   list: operation({
     path: 'folder/ls',

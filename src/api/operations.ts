@@ -8,6 +8,7 @@ import { diskOperations } from './disks.ts'
 import { eventOperations } from './events.ts'
 import { folderOperations } from './folders.ts'
 import { keyOperations } from './keys.ts'
+import { kitOperations } from './kits.ts'
 import { linkOperations } from './links.ts'
 import { nameOperations } from './names.ts'
 import type { Methods } from './operation.ts'
@@ -26,6 +27,7 @@ export const operations = {
   names: nameOperations,
   folders: folderOperations,
   keys: keyOperations,
+  kits: kitOperations,
   links: linkOperations,
   overview: overviewOperations,
   service: serviceOperations,

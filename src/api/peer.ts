@@ -4,6 +4,7 @@ import type { PeerId } from '../core/peer.ts'
 import { problem } from './alerts.ts'
 import { addresses } from './content.ts'
 import { ui } from './devices.ts'
+import { offSite } from './off-site.ts'
 import { operation, positional } from './operation.ts'
 import { cause, lostFields, type PinInfo, type PreviewInfo, pin, preview } from './pins.ts'
 import {
@@ -97,6 +98,7 @@ export const peerStatus = object({
   peerId: optional(text<PeerId>('this and the following fields are present only for a running peer')),
   name: optional(text('machine name')),
   safety: optional(checked),
+  offSite: optional(offSite),
   addresses: optional(addresses()),
   reachability: optional(reachability),
   network: optional(word(['private', 'open'])),
@@ -107,6 +109,7 @@ export const peerStatus = object({
   membership: optional(text("description of this peer's membership")),
   problems: optional(list(problem, 'everything that needs attention, the most urgent first')),
   troubles: optional(list(text(), 'the problems as sentences with suggested fixes, except one that `safety` states')),
+  notices: optional(list(text(), 'recovery kits that were made, confirmed or revoked in the last week')),
   voting: optional(
     object(
       {

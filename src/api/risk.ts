@@ -35,9 +35,11 @@ const finding = object({
 export type RiskFinding = TypeOf<typeof finding>
 
 const report = object({
-  peerId: text<PeerId>(),
+  peerId: text<PeerId>('for a zone, one of its machines'),
   machine: optional(text('machine name')),
-  self: flag('true if the report is about this peer'),
+  zone: optional(text('present if the report is about a zone')),
+  machines: optional(list(text(), 'the machines that are lost with the zone')),
+  self: flag('true if the report is about this peer, or its zone'),
   at: text('ISO 8601: when the check began'),
   verdict: word(['loss', 'unknown', 'access', 'nothing'], 'the highest severity among the findings'),
   findings: list(finding, 'the most severe first'),
@@ -49,10 +51,12 @@ export type RiskReport = TypeOf<typeof report>
 
 export const risk = operation({
   path: 'risk',
-  summary: 'Report what would be lost if a machine died now, counting only proven copies on other machines',
+  summary:
+    'Report what would be lost if a machine or a zone were lost now, counting only proven copies on other machines',
   allows: 'read',
   positional: positional<[machine?: string]>({
-    machine: optional(text('machine name, peer ID or a suffix of the peer ID; default: this machine')),
+    machine: optional(text('machine name, peer ID or a suffix of the peer ID, or else a zone; default: this machine')),
   }),
+  options: { zone: optional(text('a zone, even if a machine has the same name')) },
   result: report,
 })

@@ -16,6 +16,7 @@ import { registerConfig } from './commands/config.ts'
 import { registerDisks } from './commands/disks.ts'
 import { registerFolders } from './commands/folders.ts'
 import { registerKeys } from './commands/keys.ts'
+import { registerKits } from './commands/kits.ts'
 import { registerLinks } from './commands/links.ts'
 import { registerMembers } from './commands/members.ts'
 import { registerNames } from './commands/names.ts'
@@ -64,6 +65,7 @@ export function program(): Command {
     registerFolders,
     registerLinks,
     registerKeys,
+    registerKits,
     registerCluster,
     registerMembers,
     registerStatus,

@@ -60,7 +60,11 @@ export class Output {
 
   /** A sentence for people. */
   say(sentence: string): void {
-    if (this.#quiet) return
+    if (!this.#quiet) this.warn(sentence)
+  }
+
+  /** What the user must know to answer a question; shown even when quiet. */
+  warn(sentence: string): void {
     this.clear()
     process.stderr.write(`${this.#shown(sentence)}\n`)
   }

@@ -2,15 +2,20 @@
 import { addAbortSignal } from 'node:stream'
 import { decodeText } from '../base/text-file.ts'
 import { limits } from '../core/limits.ts'
+import { isRendezvous } from '../core/rendezvous.ts'
 import { NetError } from '../net/errors.ts'
 import type { Context } from './context.ts'
 
 /** Throws INVITE_INVALID. */
-export async function readInvite(words: string[], context: Context): Promise<{ line: string; isHub: boolean }> {
+export async function readInvite(
+  words: string[],
+  context: Context,
+): Promise<{ line: string; isHub: boolean; hasRendezvous: boolean }> {
   const { decodeInvite } = await import('../net/secrets/invite.ts')
   const line = words.join() === '-' ? await readStdin(context) : words.join(' ')
   const invite = decodeInvite(line)
-  return { line, isHub: 'key' in invite && invite.key.kind === 'hub' }
+  const hasRendezvous = [...invite.addresses, ...(invite.further ?? [])].some(isRendezvous)
+  return { line, hasRendezvous, isHub: 'key' in invite && invite.key.kind === 'hub' }
 }
 
 async function readStdin({ output, signal }: Context): Promise<string> {

@@ -345,6 +345,9 @@ export const limits = {
   gossipQueueBytesMax: 16 * MiB,
   /** Addresses in an invite line: some of one peer on each of its networks, and the line still pastes well. */
   inviteAddressesMax: 8,
+  /** Those of its rendezvous and of other members, and their characters: the line must still fit into a QR code. */
+  inviteFurtherMax: 4,
+  inviteFurtherCharactersMax: 800,
   /** Characters of an invite line, when one is read. */
   inviteCharactersMax: 4_096,
   /** Of a typed size, duration or date; bounds the time spent matching patterns. */
@@ -552,6 +555,8 @@ export const limits = {
   /** Pins without a reachable copy whose lost files `status` looks for. */
   pinsNamedDown: 8,
   reasonsListed: 5,
+  /** Folders without an off-site copy that are named; a household has fewer, and the rest are counted. */
+  oneSiteListed: 200,
   /** Lost files that a status names. */
   lostPathsNamed: 100,
   /** Members, in ring order, that are considered first as holders of a pin: nearly always they are enough, and all 500 cost time. */

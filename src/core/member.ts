@@ -56,7 +56,12 @@ export interface RingMember {
   capacity: number
   /** Its presence is `sometimes`, and every member knows what that means. */
   sleeps?: true
+  /** It has the role `storage`. Only the choice of holders goes by that, and the ring does not. */
+  isStorage?: true
 }
+
+/** The zone of a machine whose user has named none. */
+export const defaultZone = 'home'
 
 /** Those that vote: the members that give space and stay on, or all if there is no such member. */
 export function votersOf<T extends RingMember>(members: readonly T[]): readonly T[] {
@@ -65,9 +70,10 @@ export function votersOf<T extends RingMember>(members: readonly T[]): readonly 
   return staying.length > 0 ? staying : members
 }
 
-/** Equal for views with the same ring and the same sleepers. */
+/** Equal for views with the same ring, the same sleepers and the same storage machines. */
 export function viewKey(view: View): string {
-  return [view.epoch, ...sleepersOf(view)].join(' ')
+  const storage = view.members.flatMap(({ peer, isStorage }) => (isStorage ? [`storage:${peer}`] : []))
+  return [view.epoch, ...sleepersOf(view), ...storage].join(' ')
 }
 
 const sleepersOfView = new WeakMap<View, ReadonlySet<PeerId>>()

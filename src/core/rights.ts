@@ -50,6 +50,7 @@ const table = {
   removeOthersKey: { least: 'admin', text: "remove another machine's key" },
   removeFolder: { least: 'admin', text: 'remove a folder', writes: /^folder-ended\//, removes: /^folder\// },
   restoreFolder: { least: 'admin', text: 'restore a folder from the trash' },
+  makePrivate: { least: 'admin', text: 'make a folder private' },
   purgeVersions: { least: 'admin', text: 'purge versions' },
   shortenRetention: { least: 'admin', text: 'shorten how long a folder keeps its versions' },
   removeSnapshot: { least: 'admin', text: 'remove a snapshot', writes: /^folder-snapshots\// },

@@ -6,9 +6,11 @@ import type { Abortable } from '../base/abort.ts'
 import { Turns } from '../base/turns.ts'
 import { CoreError } from '../core/block.ts'
 import { requireName } from '../records/names.ts'
+import type { Conversions } from './conversion/conversions.ts'
 import type { Definition } from './definitions.ts'
 import { FoldersError, unknownFolder } from './errors.ts'
-import type { Folders, ShareOptions } from './folders.ts'
+import type { Folders } from './folders.ts'
+import type { ShareOptions } from './folders-deps.ts'
 import type { OpenFolder } from './open-folder.ts'
 import { requireApart, type Wish } from './open-options.ts'
 import type { PrivateFolder } from './private/private-folder.ts'
@@ -25,19 +27,22 @@ interface Route {
 export class AllFolders implements AsyncDisposable {
   readonly plain: Folders
   readonly private: PrivateFolders
+  readonly conversions: Conversions
   /** Of the plain folders. */
   readonly #records: FolderRecords
   /** Two folders must not take one name or one directory at the same moment. */
   readonly #opening = new Turns()
 
-  constructor(plain: Folders, records: FolderRecords, privateFolders: PrivateFolders) {
+  constructor(plain: Folders, records: FolderRecords, privateFolders: PrivateFolders, conversions: Conversions) {
+    this.conversions = conversions
     this.#records = records
     this.plain = plain
     this.private = privateFolders
   }
 
   all(): OpenFolder[] {
-    return [...this.plain.all(), ...this.private.all().flatMap(({ folders }) => folders.all())]
+    const shown = this.private.all().filter(({ id }) => !this.conversions.isHidden(id))
+    return [...this.plain.all(), ...shown.flatMap(({ folders }) => folders.all())]
   }
 
   get(name: string): OpenFolder | undefined {
@@ -73,6 +78,8 @@ export class AllFolders implements AsyncDisposable {
 
   async end(name: string, options: Abortable = {}): Promise<void> {
     const route = await this.#writable(name, options)
+    const open = route.private ? undefined : this.plain.get(name)
+    if (open && this.conversions.obstacleOf(open.options.id)) throw beingConverted(name)
     await route.folders.end(route.name, options)
   }
 
@@ -108,6 +115,7 @@ export class AllFolders implements AsyncDisposable {
   readonly requireCurrent = async ({ options: { id, name } }: OpenFolder, signal: AbortSignal): Promise<void> => {
     const known = this.#withId(id) === this.plain ? await this.#records.get(name, { signal }) : undefined
     if (known) this.plain.names.heard(known)
+    if (known?.converted.some(({ ids }) => ids.includes(id))) throw beingConverted(name)
     if (known?.isEnded) throw new FoldersError('FOLDER_UNKNOWN', `the folder '${name}' has been removed`)
     if (known && !known.ids.includes(id))
       throw new FoldersError('FOLDER_PAUSED', `the folder '${name}' was replaced; try again`, { retryable: true })
@@ -160,6 +168,7 @@ export class AllFolders implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    await this.conversions[Symbol.asyncDispose]()
     await this.private[Symbol.asyncDispose]()
     await this.plain[Symbol.asyncDispose]()
   }
@@ -175,7 +184,9 @@ export class AllFolders implements AsyncDisposable {
   }
 
   async #sets(): Promise<Folders[]> {
-    const readable = (await this.private.current()).filter(({ access }) => access !== 'none')
+    const readable = (await this.private.current()).filter(
+      ({ access, id }) => access !== 'none' && !this.conversions.isHidden(id),
+    )
     return [this.plain, ...readable.map(({ folders }) => folders)]
   }
 
@@ -237,6 +248,10 @@ async function isDefined(
   options: Abortable,
 ): Promise<boolean> {
   return (await records.get(name, options))?.isEnded === false
+}
+
+function beingConverted(name: string): FoldersError {
+  return new FoldersError('FOLDER_PAUSED', `the folder '${name}' is being made private; try again`, { retryable: true })
 }
 
 function noAccess(name: string): CoreError {

@@ -43,6 +43,8 @@ export class FolderNames implements Worker {
   readonly name = 'names of folders'
   /** By former name, the folders that got another one since this peer went online. */
   readonly renamed = new Map<string, string>()
+  /** Hears of records that tell of a conversion. */
+  onConverted: (found: Definition) => void = () => {}
   readonly #deps: FolderNamesDeps
   readonly #folders: Folders
   readonly #turns = new Turns()
@@ -89,6 +91,12 @@ export class FolderNames implements Worker {
   heard(found: Definition): void {
     const { name, ids, rivals } = found
     const folder = isWithdrawn(this.#deps.table, name) ? undefined : this.#folders.get(name)
+    if (found.converted.length > 0) this.onConverted(found)
+    if (folder && found.converted.some((one) => one.ids.includes(folder.options.id))) {
+      // It stays open until the private folder takes over, and sends nothing unencrypted any more.
+      folder.isKnown = false
+      return
+    }
     const isListed = folder !== undefined && ids.includes(folder.options.id)
     if (isListed) {
       folder.isKnown = true

@@ -4,23 +4,22 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import { sentenceOf } from '../base/errors.ts'
-import type { Random } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
 import { Turns, TurnsByKey } from '../base/turns.ts'
 import { runWorkers, WorkerLoop } from '../base/worker.ts'
-import type { Table, TableOperation } from '../core/ports.ts'
-import type { Pins } from '../pins/types.ts'
-import type { Definition } from './definitions.ts'
+import type { TableOperation } from '../core/ports.ts'
+import { type Definition, replacedBySharing } from './definitions.ts'
 import { type Relocation, setRelocation } from './disk/closed-index.ts'
-import { type EndedDeps, EndedFolders } from './ended.ts'
+import { EndedFolders } from './ended.ts'
 import { FoldersError, unknownFolder } from './errors.ts'
-import { FolderNames, type FolderNamesDeps } from './folder-names.ts'
+import { FolderNames } from './folder-names.ts'
+import type { FoldersDeps, ShareOptions } from './folders-deps.ts'
 import { FolderGuard } from './guard.ts'
 import { FolderHistory } from './history.ts'
 import { LeftFolders, notLeft, nowLeft } from './left.ts'
 import type { State } from './map/types.ts'
-import { MapRepair, type MapRepairDeps } from './map-repair.ts'
-import { OpenFolder, type OpenFolderDeps } from './open-folder.ts'
+import { MapRepair } from './map-repair.ts'
+import { OpenFolder } from './open-folder.ts'
 import {
   type LocalOptions,
   nameTaken,
@@ -39,16 +38,6 @@ import { SpaceWatch } from './space/watch.ts'
 import { isStateLost, withoutState } from './start-over.ts'
 import { dropState, keptState } from './state-roots.ts'
 import { type FolderHandle, FolderViews, type ViewOptions } from './views.ts'
-
-export interface FoldersDeps extends OpenFolderDeps, Pick<FolderNamesDeps, 'isJoining' | 'beforeRename'> {
-  store: MapRepairDeps['store']
-  /** Which folders are open here. */
-  table: Table
-  pins: OpenFolderDeps['pins'] & EndedDeps['pins'] & Pick<Pins, 'requireUpgraded'>
-  random: Random
-}
-
-export type ShareOptions = Wish & Abortable & { keepMs: number; id?: string | undefined; hasEntries?: boolean }
 
 export class Folders implements AsyncDisposable {
   readonly ended: EndedFolders
@@ -216,7 +205,7 @@ export class Folders implements AsyncDisposable {
       const id = given ?? Buffer.from(random.bytes(12)).toString('base64url')
       if (this.guard.hasRoles) await this.#deps.pins.history.statePeriod(id, keepMs, { signal })
       const origin = wish.path === undefined ? undefined : this.names.origin(hasEntries)
-      await records.set(name, { id, keepMs, origin }, known?.version, { signal })
+      await records.set(name, { id, keepMs, origin }, replacedBySharing(known), { signal })
       return await this.#begin({ ...wish, id, keepMs }, [id], { isNew: true })
     })
   }
@@ -268,7 +257,7 @@ export class Folders implements AsyncDisposable {
     }
     if (this.get(name)) return await this.close(name, { hasEnded: true })
     // Perhaps nobody has it open, and members keep copies.
-    await this.#deps.table.write((known?.ids ?? []).map((id) => this.#nowLeft({ id, name }, true)))
+    await this.#deps.table.write((known?.ids ?? []).map((id) => nowLeft(this.#deps.clock, { id, name }, true)))
     this.#left.look()
   }
 
@@ -300,13 +289,28 @@ export class Folders implements AsyncDisposable {
         await table.write([
           deleteOpenRow(folder.options.name),
           { delete: retentionKey(folder.options.id) },
-          this.#nowLeft(folder.options, hasEnded),
+          nowLeft(this.#deps.clock, folder.options, hasEnded),
         ])
         this.#left.look()
         await folder.disk.forget()
         await folder.state.leaveDisk()
       }
     })
+  }
+
+  /** Closes a folder whose directory goes to another set of folders. Its head, state and index stay. */
+  handOver(name: string, rowsOf: (options: OpenFolderOptions) => TableOperation[]): Promise<void> {
+    return this.#exclusively(name, async () => {
+      const folder = this.need(name)
+      await this.#deps.table.write([deleteOpenRow(name), ...rowsOf(folder.options)])
+      this.#open.delete(name)
+      await folder[Symbol.asyncDispose]()
+    })
+  }
+
+  /** Gives a folder that is open without a directory one that was handed over, whose index is in this table by now. */
+  adopt(options: OpenFolderOptions): Promise<OpenFolder> {
+    return this.#exclusively(options.name, () => this.#reopen(this.need(options.name), options))
   }
 
   /** Opens a folder again as a new writer without a state. Its files stay, and are compared with the states of others. */
@@ -349,7 +353,7 @@ export class Folders implements AsyncDisposable {
       this.#open.set(name, folder)
       return folder
     } catch (error) {
-      await table.write([deleteOpenRow(name), this.#nowLeft(one, false)])
+      await table.write([deleteOpenRow(name), nowLeft(this.#deps.clock, one, false)])
       throw error
     }
   }
@@ -386,10 +390,6 @@ export class Folders implements AsyncDisposable {
 
   #requireRunning(): void {
     if (this.#isClosed) throw new FoldersError('FOLDER_PAUSED', 'this peer has stopped, or left its cluster, meanwhile')
-  }
-
-  #nowLeft({ id, name }: Pick<OpenFolderOptions, 'id' | 'name'>, hasEnded: boolean): TableOperation {
-    return nowLeft({ id, name, hasEnded, atMs: Math.max(0, Math.round(this.#deps.clock.nowMs())) })
   }
 
   #requireFree(wish: Wish, except?: OpenFolder): void {

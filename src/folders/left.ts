@@ -22,6 +22,7 @@ import { includes } from './map/join.ts'
 import type { FolderRecords } from './records.ts'
 import { releaseIntentKeys } from './release-intent.ts'
 import { compactionKey } from './replication/hooks.ts'
+import { retentionKey } from './retention.ts'
 import { LocalRoots } from './snapshots/local.ts'
 import { snapshotsKey } from './snapshots/removals.ts'
 import { readState, type StateDeps } from './state.ts'
@@ -40,7 +41,10 @@ const rows = message(left, { refuse: invalid })
 const prefix = 'left/'
 
 /** Written when a folder is closed. */
-export const nowLeft = (one: Left): TableOperation => ({ put: prefix + one.id, value: rows.encode(one) })
+export function nowLeft(clock: Clock, { id, name }: Pick<Left, 'id' | 'name'>, hasEnded: boolean): TableOperation {
+  return { put: prefix + id, value: rows.encode({ id, name, hasEnded, atMs: Math.max(0, Math.round(clock.nowMs())) }) }
+}
+
 /** Written when it is opened again. */
 export const notLeft = (id: string): TableOperation => ({ delete: prefix + id })
 
@@ -54,6 +58,24 @@ export interface LeftDeps {
   rights?: Rights | undefined
   clock: Clock
   log: Log
+}
+
+export function leftFolders(table: Table): Left[] {
+  return Array.from(table.range({ from: prefix, to: 'left0' }), ([, value]) => rows.decode(value))
+}
+
+/** Drops all that this machine keeps of a folder that is not open. */
+export async function forgetFolder(
+  { table, store, pins }: Pick<LeftDeps, 'table' | 'store' | 'pins'>,
+  id: string,
+  { hasEnded }: { hasEnded: boolean },
+): Promise<void> {
+  await pins.pool.forget(id)
+  await dropState(store.pins, id)
+  await new LocalRoots(store, id).drop()
+  if (hasEnded) await closedIndex(table, id).clear()
+  const keys = [compactionKey(id), snapshotsKey(id), retentionKey(id), ...releaseIntentKeys(id), ...expiryKeys(id)]
+  await table.write([notLeft(id), ...keys.map((key) => ({ delete: key }))])
 }
 
 export class LeftFolders implements Worker {
@@ -78,15 +100,13 @@ export class LeftFolders implements Worker {
   }
 
   status(): string {
-    const { table } = this.#deps
-    return `${[...table.range({ from: prefix, to: 'left0' })].length} folders were closed here lately`
+    return `${leftFolders(this.#deps.table).length} folders were closed here lately`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { table, log } = this.#deps
     let isDone = true
-    for (const [, value] of [...table.range({ from: prefix, to: 'left0' })]) {
-      const one = rows.decode(value)
+    for (const one of leftFolders(table)) {
       await this.#letGo(one, { signal }).catch((error: unknown) => {
         signal.throwIfAborted()
         isDone = false
@@ -97,7 +117,7 @@ export class LeftFolders implements Worker {
   }
 
   async #letGo({ id, name, atMs, hasEnded: hadEnded }: Left, options: Abortable): Promise<void> {
-    const { records, pins, table, store } = this.#deps
+    const { records, pins, table } = this.#deps
     // It may have been brought back since, and ended once more.
     const hasEnded = hadEnded && (await records.lacksId(name, id, options))
     if (hasEnded === undefined) return
@@ -117,12 +137,7 @@ export class LeftFolders implements Worker {
     await this.#turns.run(async () => {
       // Opened again meanwhile.
       if (table.get(prefix + id) === undefined) return
-      await pins.pool.forget(id)
-      await dropState(store.pins, id)
-      await new LocalRoots(store, id).drop()
-      if (hasEnded) await closedIndex(table, id).clear()
-      const keys = [compactionKey(id), snapshotsKey(id), ...releaseIntentKeys(id), ...expiryKeys(id)]
-      await table.write([notLeft(id), ...keys.map((key) => ({ delete: key }))])
+      await forgetFolder(this.#deps, id, { hasEnded })
     })
   }
 

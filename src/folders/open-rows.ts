@@ -30,7 +30,10 @@ export function openRows(table: Table): OpenFolderOptions[] {
   return Array.from(table.range({ from: prefix, to: 'open0' }), ([, value]) => rows.decode(value))
 }
 
-export function putOpenRow({ only, lean, isPaused, isShort, ...options }: OpenFolderOptions): TableOperation {
+export function putOpenRow({ only, lean, isPaused, isShort, ...options }: OpenFolderOptions): {
+  put: string
+  value: Uint8Array
+} {
   return { put: prefix + options.name, value: rows.encode({ ...options, only, lean, isPaused, isShort }) }
 }
 

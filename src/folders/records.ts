@@ -20,6 +20,7 @@ import {
   definitionOf,
   definitions,
   folderPrefix,
+  type MayConvert,
   type Renamed,
   renames,
 } from './definitions.ts'
@@ -142,13 +143,15 @@ const pinnedPrefix = 'folder-pinned/'
 
 export class FolderRecords {
   readonly #records: RecordAccess
+  readonly #mayConvert: MayConvert
   /** By key, the version that this peer wrote last. */
   readonly #versions = new Map<string, string>()
   /** By key, heads of this peer that `tell` has replaced without having written them, until `heads` reports them. */
   readonly #replaced = new Map<string, Head[]>()
 
-  constructor(records: RecordAccess) {
+  constructor(records: RecordAccess, mayConvert: MayConvert = () => false) {
     this.#records = records
+    this.#mayConvert = mayConvert
   }
 
   get access(): RecordAccess {
@@ -157,13 +160,13 @@ export class FolderRecords {
 
   /** Undefined if nothing is known of it. Throws KEY_INVALID and what reading a record throws. */
   async get(name: string, options: Abortable = {}): Promise<Definition | undefined> {
-    return definitionOf(await this.#records.get(keyOf(name), options))
+    return definitionOf(await this.#records.get(keyOf(name), options), this.#mayConvert)
   }
 
   /** The same, and `unreached` if too few members answered to tell that it does not exist. */
   async find(name: string, options: Abortable = {}): Promise<Definition | 'unreached' | undefined> {
     const found = await this.#records.get(keyOf(name), options)
-    return found.stale && found.siblings.length === 0 ? 'unreached' : definitionOf(found)
+    return found.stale && found.siblings.length === 0 ? 'unreached' : definitionOf(found, this.#mayConvert)
   }
 
   /** Throws QUORUM_UNAVAILABLE unless a majority of the machines that keep this name answers. */
@@ -177,12 +180,12 @@ export class FolderRecords {
    */
   async set(
     name: string,
-    { id, keepMs, origin }: Defined,
+    { id, keepMs, origin, converted }: Defined,
     before: string | undefined,
     options: Abortable = {},
   ): Promise<void> {
     const context = before ?? nothingSeen
-    await this.#records.put(keyOf(name), definitions.encode({ id, keepMs, origin }), { ...options, context })
+    await this.#records.put(keyOf(name), definitions.encode({ id, keepMs, origin, converted }), { ...options, context })
   }
 
   /** The name that a folder got in place of the one under which it was shared. */
@@ -221,7 +224,7 @@ export class FolderRecords {
 
   async *list({ signal }: Abortable = {}): AsyncGenerator<Definition> {
     for await (const found of this.#all(folderPrefix, signal)) {
-      const folder = definitionOf(found)
+      const folder = definitionOf(found, this.#mayConvert)
       if (folder && !folder.isEnded) yield folder
     }
   }
@@ -330,7 +333,7 @@ export class FolderRecords {
 
   onFolder(listener: (folder: Definition) => void): () => void {
     return this.#records.watch(folderPrefix, (found) => {
-      const folder = definitionOf(found)
+      const folder = definitionOf(found, this.#mayConvert)
       if (folder) listener(folder)
     })
   }

@@ -1,11 +1,13 @@
 // What the shared state of a folder needs from the rest of the peer. Types only; the state itself is in state.ts, and the parts
 // that work on its store use the same type for it.
+import type { Abortable } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { PeerInfo } from '../core/peer.ts'
 import type { BlockStore, Fetcher } from '../core/ports.ts'
 import type { GcRoots } from '../store/gc-roots.ts'
 import type { CostStore } from './cost.ts'
+import type { Put } from './map/put.ts'
 import type { State } from './map/types.ts'
 
 export interface StateDeps {
@@ -18,4 +20,6 @@ export interface StateDeps {
   isSafe: (state: State) => Promise<boolean>
   clock: Clock
   log: Log
+  /** Throws if the content of a write was stored for another folder, where nothing would keep it. */
+  requireContent?: (puts: readonly Put[], options: Abortable) => Promise<void>
 }

@@ -154,6 +154,7 @@ export class SharedState implements FolderState {
 
   /** Somebody changes the folder without a disk; what was there becomes a version. Content as for `edit`. */
   async put(given: readonly Put[], options: ChangeOptions = {}): Promise<void> {
+    await this.#deps.requireContent?.(given, options)
     const puts = await withStorableDates(this, given, options)
     return await this.#change(options, async (deps) => {
       requirePermitted(puts, options)

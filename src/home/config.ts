@@ -25,12 +25,14 @@ import {
   transferRate,
 } from './config-parsers.ts'
 import { type PresenceConfig, presenceKeys } from './config-presence.ts'
+import { type RendezvousConfig, rendezvousKeys } from './config-rendezvous.ts'
 import { requireSeparateOrigins, type WebConfig, webKeys } from './config-web.ts'
+import { type ZoneConfig, zoneKeys } from './config-zones.ts'
 import { dnslinksIn } from './dnslinks.ts'
 import { NodeError } from './errors.ts'
 import type { Home } from './home.ts'
 
-export interface Config extends WebConfig, PresenceConfig, AlertsConfig {
+export interface Config extends WebConfig, PresenceConfig, AlertsConfig, ZoneConfig, RendezvousConfig {
   /** What people call this machine. */
   readonly name: string
   readonly listen: readonly string[]
@@ -61,7 +63,6 @@ export interface Config extends WebConfig, PresenceConfig, AlertsConfig {
   /** Bytes per second that this machine relays for others; 0 is no limit. */
   readonly 'relay.rate': number
   readonly profile: string
-  readonly zone: string
   readonly capacity: number
   readonly copies: number
   /** Bytes per second; 0 is no limit. */
@@ -224,6 +225,7 @@ export const configKeys: KeyDocs = {
       'multiaddrs to tell other peers before those that it listens on (in the open network: instead), such as /dns4/home.example/tcp/4101',
     parse: textList,
   },
+  ...rendezvousKeys,
   'relay.rate': {
     atOnce: true,
     fallback: 16e6,
@@ -238,17 +240,7 @@ export const configKeys: KeyDocs = {
     explain: 'how `add` builds files: `unixfs-v1-2025`, or `unixfs-v0-2015` for the CIDs of older Kubo',
     ...oneOf(['unixfs-v1-2025', 'unixfs-v0-2015']),
   },
-  zone: {
-    atOnce: true,
-    fallback: 'home',
-    explain: 'where this machine stands (a house, a room, a data centre): copies go to different zones',
-    parse: (value) => {
-      if (typeof value === 'string' && isLabel(value) && Buffer.byteLength(value) <= limits.zoneBytesMax) return value
-      throw invalid(
-        `a name of letters, digits, spaces and punctuation such as . _ - ' ( ), at most ${limits.zoneBytesMax} bytes`,
-      )
-    },
-  },
+  ...zoneKeys,
   capacity: {
     atOnce: true,
     fallback: 100e9,

@@ -21,6 +21,7 @@ export type NodeErrorCode =
   | 'API_FAILED'
   | 'CLIENT_GONE'
   | 'CONFIG_INVALID'
+  | 'CONFIRMATION_NEEDED'
   | 'DOCTOR_FOUND'
   | 'FILE_MISSING'
   | 'HOME_BUSY'
@@ -30,6 +31,7 @@ export type NodeErrorCode =
   | 'JOIN_UNREACHED'
   | 'KEY_EXISTS'
   | 'KEY_UNKNOWN'
+  | 'KIT_UNKNOWN'
   | 'LINK_ENDED'
   | 'LINK_FULL'
   | 'LOGINS_LIMITED'
@@ -225,6 +227,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   OTHER_NETWORK: [refused, 403],
   PORT_IN_USE: [failed, 500],
   PROTOCOL_UNSUPPORTED: [failed, 502],
+  RENDEZVOUS_UNAVAILABLE: [failed, 501],
   ROTATION_REFUSED: [refused, 409],
   SECRET_INVALID: [failed, 500],
   STREAM_BROKEN: [failed, 502],
@@ -304,6 +307,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   REQUEST_INVALID: [usage, 400],
   SERVICE_FAILED: [failed, 500],
   SIMULATION_FAILED: [failed, 500],
+  CONFIRMATION_NEEDED: [usage, 409],
   STILL_NAMED: [failed, 409],
   UNSETTLED: [unavailable, 503],
   UPLOAD_UNKNOWN: [notFound, 404],
@@ -311,6 +315,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   STOPPING: [failed, 503],
   KEY_EXISTS: [failed, 409],
   KEY_UNKNOWN: [notFound, 404],
+  KIT_UNKNOWN: [notFound, 404],
   TOKEN_INVALID: [refused, 401],
   VERIFY_FAILED: [corrupt, 500],
 }

@@ -10,6 +10,7 @@ import { limits } from '../core/limits.ts'
 import { type Claim, type View, viewKey } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Signer, Table } from '../core/ports.ts'
+import { isRendezvous } from '../core/rendezvous.ts'
 import type { Rights } from '../core/rights.ts'
 import { times } from '../core/times.ts'
 import { type ClaimEntry, decodeEntry, type Entry, idOf, isGenuine, signClaim, signNotice } from './claim.ts'
@@ -330,6 +331,7 @@ export class MemberList {
 export function claimedAddresses(addresses: string[]): string[] {
   const bare = addresses.map(withoutPeerId)
   const fit = [...new Set(bare)].filter((address) => address.length <= limits.addressCharactersMax).sort()
+  const rank = (one: string): number => (isRendezvous(one) ? 0 : isLoopback(one) ? 2 : 1)
   // The last place is for the mark of presence.
-  return [...fit.filter((one) => !isLoopback(one)), ...fit.filter(isLoopback)].slice(0, limits.claimAddressesMax - 1)
+  return fit.sort((a, b) => rank(a) - rank(b)).slice(0, limits.claimAddressesMax - 1)
 }

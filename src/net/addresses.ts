@@ -4,6 +4,7 @@ import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { withoutPeerId } from '../core/address.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
+import { isRendezvous } from '../core/rendezvous.ts'
 import { NetError } from './errors.ts'
 import { isLocalIp } from './ip.ts'
 
@@ -18,6 +19,7 @@ export function parseAddress(text: string): Multiaddr {
   } catch {
     throw new NetError('ADDRESS_INVALID', `'${shown}' is not a multiaddr; one looks like ${example}`)
   }
+  if (isRendezvous(address.toString())) return address
   // A dnsaddr name stands for addresses that are looked up when it is dialed.
   if (!address.getComponents().some(({ name }) => name === 'tcp' || name === 'dnsaddr'))
     throw new NetError('ADDRESS_INVALID', `'${shown}' has no TCP port, and potluck speaks TCP; write ${example}`)

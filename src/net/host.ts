@@ -1,6 +1,6 @@
 // A host is this peer on the network: a libp2p node behind the ports of core, so that nothing of libp2p shows. Identity and
 // network are part of every handshake. Closing takes seconds at most, whatever other peers do.
-import type { Libp2p } from '@libp2p/interface'
+import type { Connection, Libp2p } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Abortable } from '../base/abort.ts'
 import { type Clock, sleep } from '../base/clock.ts'
@@ -21,6 +21,7 @@ import { limitConnections } from './connections/limit.ts'
 import { type DhtNetwork, Libp2pDht } from './dht/dht.ts'
 import { SelfLookup } from './dht/self-lookup.ts'
 import type { Door } from './door/door.ts'
+import { forwardVisitors } from './door/forward.ts'
 import { envelopesOf } from './envelopes.ts'
 import { NetError } from './errors.ts'
 import { listenFailure } from './failures.ts'
@@ -37,6 +38,7 @@ import { announcedAddresses } from './reach/announced-addresses.ts'
 import { keepReachable, type Reachable, type ReachOptions } from './reach/keep-reachable.ts'
 import type { Reach } from './reach/verdict.ts'
 import type { RelayStatus } from './relay/server.ts'
+import type { RendezvousStatus } from './rendezvous/transport.ts'
 import { Keyring, noAdmission } from './secrets/keyring.ts'
 import type { Secrets } from './secrets/secrets.ts'
 import { Ed25519Signer } from './signer.ts'
@@ -64,6 +66,8 @@ export interface HostOptions {
   upnp?: boolean
   /** Multiaddrs to tell others instead of those that were found. */
   announce?: readonly string[]
+  /** The setting of that name; off if left out, and in the open network. */
+  rendezvous?: string
   /** How this peer relays for others; without a limit once it can be reached, if left out. */
   relay?: ReachOptions
   /** Connections that it takes; `limits.connectionsMax` if left out. */
@@ -82,6 +86,7 @@ export interface HostStatus {
   /** Those among them that answer, and have another secret. */
   refusing: string[]
   clocksAheadMs: number[]
+  rendezvous: RendezvousStatus
 }
 
 export interface KnownPeer extends PeerInfo {
@@ -96,7 +101,7 @@ export interface Host extends AsyncDisposable {
   readonly signer: Signer
   readonly envelopes: Envelopes
   /** Services for machines that have no cluster key. */
-  readonly door: Pick<Door, 'handle'>
+  readonly door: Pick<Door, 'handle' | 'receive'>
   readonly admission: Admission
   /** What opens the index of a hub: the first is current, all of them do. Undefined in the open network, where none is needed. */
   hubTokens(): string[] | undefined
@@ -106,8 +111,8 @@ export interface Host extends AsyncDisposable {
   secrets(): Secrets | undefined
   /** Puts other secrets in force, in a private network. With `only`, connections to all other peers are closed. */
   changeSecrets(secrets: Secrets, options?: { only?: readonly PeerId[] | undefined }): void
-  /** Other settings from now on. Throws ADDRESS_INVALID, and nothing has changed. */
-  change(options: { announce: readonly string[]; relayRate: number }): Promise<void>
+  /** Other settings from now on. Throws ADDRESS_INVALID or RENDEZVOUS_UNAVAILABLE, and nothing has changed. */
+  change(options: { announce: readonly string[]; relayRate: number; rendezvous?: string }): Promise<void>
   status(): HostStatus
   /** How others reach this peer. */
   reach(): Reach
@@ -133,11 +138,14 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
   scope.defer(() => datastore.flush())
   const signer = new Ed25519Signer(options.identity)
   const created = await createNode({ ...deps, datastore, signer }, { ...options, keyring })
-  const { node, gossip, dhts, ownCopy } = created
+  const { node, gossip, dhts, ownCopy, rendezvous } = created
   const listening = (): Multiaddr[] => created.components.transportManager.getAddrs()
   const network = new Libp2pNetwork({ node, ownCopy, clock, log, ...(keyring && { listening }) })
   const dht = new Libp2pDht({ node, network, networks: dhts, datastore, clock, log })
+  scope.defer(() => rendezvous.change('off'))
   scope.defer(() => stopNode(node, clock, log))
+  if (keyring) scope.defer(forwardVisitors({ ...created, network, clock }))
+  if (keyring) await rendezvous.begin(options.rendezvous ?? 'off')
   await startPunching({ ...created, clock, log }, scope)
   ownCopy.suspect(await formerAddresses(node, options))
   try {
@@ -155,16 +163,8 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
   const autoDialer = startAutoDialer({ ...deps, node, network, ownCopy, keyring, listening }, options, scope)
   const protectedPeers = () =>
     new Set([...autoDialer.bootstrapPeers(), ...reachable.relayPeers(), ...(keyring?.provenPeers() ?? [])])
-  limitConnections(
-    {
-      node,
-      most: options.connectionsMax,
-      protectedPeers,
-      isUseful: (connection) => network.wasUseful(connection),
-      clock,
-    },
-    scope,
-  )
+  const isUseful = (connection: Connection) => network.wasUseful(connection)
+  limitConnections({ node, most: options.connectionsMax, protectedPeers, isUseful, clock }, scope)
   if (keyring) closeIdleConnections({ ...created, autoDialer, reachable, clock, log }, scope)
   runWorkers(scope, deps, [new SelfLookup({ dht, self: node.peerId.toMultihash().bytes, clock }), ownCopy])
   const closing = scope.move()
@@ -180,11 +180,16 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
     findPeer: (peer, options) => findPeer(node, peer, options),
     secrets: () => keyring?.secrets,
     changeSecrets: (secrets, options) => keyring && changeKeys({ ...created, keyring, log }, secrets, options),
-    change: async ({ announce, relayRate }) => {
-      await created.announceOnly(announce.map(parseAddress))
+    change: async ({ announce, relayRate, rendezvous: setting }) => {
+      const addresses = announce.map(parseAddress)
+      if (keyring && setting) await rendezvous.change(setting)
+      await created.announceOnly(addresses)
       reachable.limitRelaying(relayRate)
     },
-    status: () => statusOf({ network, dht, autoDialer, reachable, isOpen: !keyring }),
+    status: () => ({
+      ...statusOf({ network, dht, autoDialer, reachable, isOpen: !keyring }),
+      rendezvous: rendezvous.status(),
+    }),
     reach: reachable.reach,
     onOwnCopy: (listen) => ownCopy.onMet(listen),
     suspectCopyAt: (addresses) => ownCopy.suspect(dialableAddresses(network.self, addresses)),
@@ -226,7 +231,7 @@ function statusOf({
   autoDialer: AutoDialer
   reachable: Reachable
   isOpen: boolean
-}): HostStatus {
+}): Omit<HostStatus, 'rendezvous'> {
   return {
     listening: network.addresses(),
     connections: network.connected().length,

@@ -1,12 +1,13 @@
 // The online part of a peer, and the cluster that it belongs to. Joining, leaving and replacing the secret take turns, and the
 // online part is opened anew with what they leave: when that fails, all is put back and opened as it was; and when even that
 // fails it is tried again until it works, so that a peer which runs is never offline for good.
-import type { Joined, Left, Rotated, Visible } from '../api/cluster.ts'
+import type { Joined, JoinPreview, Left, Rotated, Visible } from '../api/cluster.ts'
 import type { LongOptions } from '../api/operation.ts'
 import { type Abortable, linkedController, withDeadline } from '../base/abort.ts'
 import { sleep } from '../base/clock.ts'
-import { codeOf, sentenceOf } from '../base/errors.ts'
+import { sentenceOf } from '../base/errors.ts'
 import type { PeerId } from '../core/peer.ts'
+import { disclosureOf } from '../core/rendezvous.ts'
 import { times } from '../core/times.ts'
 import { changeHome, finishChange, wayBack, writeDown } from '../home/change.ts'
 import {
@@ -22,7 +23,8 @@ import { withDiskDefaults } from '../home/config-disks.ts'
 import { NodeError } from '../home/errors.ts'
 import { requireMayLeave } from './access/role-checks.ts'
 import { visibleAfterJoin } from './arriving.ts'
-import { joining, leaving } from './join.ts'
+import { connectToAny } from './first-contact.ts'
+import { joining, leaving, readLine } from './join.ts'
 import { leaveCluster, requireMember, rotateSecret } from './membership.ts'
 import type { Online, OnlineDeps } from './online.ts'
 
@@ -68,6 +70,18 @@ export class Belonging implements AsyncDisposable {
     return visibleAfterJoin(this.#deps.store)
   }
 
+  /** The same, and what third parties would learn if the line turns the rendezvous on. Throws INVITE_INVALID. */
+  async preview(line: string | undefined): Promise<JoinPreview> {
+    const nodes = line && (await readLine(this.#deps.home, line, this.#chosenRendezvous)).rendezvous
+    return { ...this.visible, ...(nodes && { disclosure: disclosureOf(nodes) }) }
+  }
+
+  /** Undefined if the rendezvous is off, unless this peer was opened with that choice. */
+  get #chosenRendezvous(): string | undefined {
+    const { rendezvous } = this.#config
+    return rendezvous !== 'off' || this.#deps.flags?.rendezvous !== undefined ? rendezvous : undefined
+  }
+
   /** Throws NO_PEER when this peer is offline. */
   need(): Online {
     if (this.#online) return this.#online
@@ -108,9 +122,10 @@ export class Belonging implements AsyncDisposable {
   }
 
   async #joinOnce(line: string, { signal }: Abortable): Promise<Joined> {
-    const { bootstrap, change, isSame, zone } = await joining(this.#deps, line, this.#online, { signal })
+    const options = { signal, chosen: this.#chosenRendezvous }
+    const { bootstrap, change, isSame, zone, rendezvous } = await joining(this.#deps, line, this.#online, options)
     const visible = !isSame && { visible: this.visible }
-    const placed = zone !== undefined && { zone }
+    const placed = { ...(zone !== undefined && { zone }), ...(rendezvous !== undefined && { rendezvous }) }
     if (!this.#online && !this.#wayOnline) {
       await changeHome(this.#deps, change)
       return { bootstrap, connected: false, ...placed, ...visible }
@@ -128,12 +143,7 @@ export class Belonging implements AsyncDisposable {
       })
       throw error
     }
-    const { network } = this.need().host
-    await Promise.any(bootstrap.map((address) => network.connect(address, { signal }))).catch((error: unknown) => {
-      const reasons = error instanceof AggregateError ? error.errors : []
-      const isRefused = reasons.some((reason) => ['HUNG_UP', 'OTHER_NETWORK'].includes(codeOf(reason) ?? ''))
-      throw new NodeError('JOIN_UNREACHED', isRefused ? outdated : unreached, { retryable: !isRefused })
-    })
+    await connectToAny({ host: this.need().host, clock: this.#deps.clock }, bootstrap, { signal })
     return { bootstrap, connected: true, ...placed, ...visible }
   }
 
@@ -289,9 +299,3 @@ export class Belonging implements AsyncDisposable {
     })
   }
 }
-
-const outdated =
-  "the machines in this line refuse it: the secret of their cluster was replaced since; ask for a new line of 'potluck invite'"
-
-const unreached =
-  'joined, but none of the addresses in the line answers now; is the other peer running, and can this machine reach it?'

@@ -108,7 +108,13 @@ class SubsetCircle implements Circle {
     if (!ledger.hasRoles) return all
     if (this.#view?.of !== all || this.#view.state !== state) {
       const listed = all.members.filter(({ peer }) => peer === members.self || this.includes(peer))
-      const view = viewOf(listed.map((one) => ({ ...one, capacity: this.#adjust(members.member(one.peer)!).capacity })))
+      const view = viewOf(
+        listed.map((one) => ({
+          ...one,
+          capacity: this.#adjust(members.member(one.peer)!).capacity,
+          ...(ledger.roleOf(one.peer) === 'storage' && { isStorage: true }),
+        })),
+      )
       const before = this.#view?.view
       this.#view = { of: all, state, view: before && viewKey(view) === viewKey(before) ? before : view }
     }

@@ -66,6 +66,7 @@ function hostOptions(config: Config, identity: Uint8Array, secret: Uint8Array | 
     mdns: config.mdns,
     upnp: config.upnp,
     announce: config.announce,
+    rendezvous: config.rendezvous,
     relay: { alwaysRelay: config.hub, relayRate: config['relay.rate'] },
     version,
   }

@@ -7,6 +7,7 @@ import { Scope } from '../base/scope.ts'
 import { measureDag, measureLaterDag } from '../files/read/dag.ts'
 import { linksOf } from '../files/unixfs/links.ts'
 import { AllFolders } from '../folders/all-folders.ts'
+import { Conversions } from '../folders/conversion/conversions.ts'
 import { Folders } from '../folders/folders.ts'
 import type { OpenDisk } from '../folders/private/private-folder.ts'
 import { PrivateFolders } from '../folders/private/private-folders.ts'
@@ -53,7 +54,7 @@ export async function openFolders(
   }
   const { members, records, exchange, pins, circles, ledger, keys, sealed, openVault } = components
   const table = store.table('folders')
-  const plainRecords = new FolderRecords(records)
+  const plainRecords = new FolderRecords(records, (author, atMs) => ledger.wasAdmin(author, atMs))
   await using scope = new Scope()
   const plain = scope.use(
     await Folders.open({
@@ -72,7 +73,9 @@ export async function openFolders(
   )
   const isForgotten: Components['members']['isForgotten'] = (peer) => members.isForgotten(peer)
   const parts = { table, exchange, ledger, keys, sealed, openVault, isForgotten, linksOf }
-  const all = new AllFolders(plain, plainRecords, await PrivateFolders.open({ ...ports, ...circles.vault, ...parts }))
+  const hidden = await PrivateFolders.open({ ...ports, ...circles.vault, ...parts })
+  const both = { plain, private: hidden, table, records: plainRecords, fetcher: exchange, pins }
+  const all = new AllFolders(plain, plainRecords, hidden, new Conversions({ ...ports, ...circles.readable, ...both }))
   scope.move()
   return all
 }

@@ -4,11 +4,15 @@
 import { createHmac } from 'node:crypto'
 import { equals } from 'uint8arrays/equals'
 import type { Abortable } from '../base/abort.ts'
+import { codeOf } from '../base/errors.ts'
+import { nodesIn, underSetting } from '../core/rendezvous.ts'
 import { publicBootstrap } from '../home/bootstrap.ts'
 import type { Change } from '../home/change.ts'
 import { mergeConfig, parseSetting, readSettings, settingsText } from '../home/config.ts'
+import { NodeError } from '../home/errors.ts'
 import { type Home, secretText } from '../home/home.ts'
 import { clusterTables } from '../home/tables.ts'
+import { isAddress } from '../net/addresses.ts'
 import { NetError } from '../net/errors.ts'
 import { identityFromSeed, newIdentity, peerIdOf } from '../net/identity.ts'
 import { decodeInvite, type Invite, type Ticket } from '../net/secrets/invite.ts'
@@ -36,7 +40,12 @@ interface Joining {
   /** It is the cluster that this machine is in. */
   isSame: boolean
   zone: string | undefined
+  /** The setting that this machine takes from the invite. */
+  rendezvous?: string | undefined
 }
+
+/** `chosen`: a setting `rendezvous` that goes before config.json. */
+type JoinOptions = Abortable & { chosen?: string | undefined }
 
 /**
  * The key and the addresses of an invite become part of the home. Who belonged to another cluster is nothing to this
@@ -48,14 +57,55 @@ export async function joining(
   deps: JoinDeps,
   line: string,
   online: Running,
-  options: Abortable = {},
+  { chosen, ...options }: JoinOptions = {},
 ): Promise<Joining> {
-  const invite = decodeInvite(line.trim())
+  const { invite, rendezvous, isDeclined } = await readLine(deps.home, line, chosen)
   // Before a ticket is used up.
   if (invite.zone !== undefined) parseSetting('zone', invite.zone, 'the invite')
-  return 'token' in invite
-    ? await withTicket(deps, invite, online, options)
-    : await withSecret(deps, invite, online, options)
+  const joined = await ('token' in invite
+    ? withTicket(deps, invite, online, options)
+    : withSecret(deps, invite, online, options)
+  ).catch((error: Error) => {
+    if (!isDeclined || codeOf(error) !== 'JOIN_UNREACHED') throw error
+    const hint = "the invite also names a rendezvous, which is off here: see 'potluck config rendezvous'"
+    throw new NodeError('JOIN_UNREACHED', `${error.message}; ${hint}`, { retryable: true })
+  })
+  const { bootstrap, zone, change } = joined
+  const taken = { ...(zone && { zone }), ...(rendezvous && { rendezvous }) }
+  change.files['config.json'] = settingsText({
+    ...(await readSettings(deps.home)),
+    ...taken,
+    network: 'private',
+    bootstrap,
+  })
+  return { ...joined, rendezvous }
+}
+
+/**
+ * The invite with the addresses that this machine may use. It takes the invite's `rendezvous` only if its user has never set
+ * one. Throws INVITE_INVALID.
+ */
+export async function readLine(
+  home: Home,
+  line: string,
+  chosen: string | undefined,
+): Promise<{ invite: Invite | Ticket; rendezvous: string | undefined; isDeclined: boolean }> {
+  const invite = decodeInvite(line.trim())
+  const setting = chosen ?? (await readSettings(home)).rendezvous
+  // A later release may add kinds of addresses.
+  const further = invite.further?.filter(isAddress) ?? []
+  const offered = nodesIn([...invite.addresses, ...further])
+  const addresses = underSetting(invite.addresses, setting)
+  if (addresses.length === 0 && offered && 'token' in invite)
+    throw new NetError(
+      'INVITE_INVALID',
+      "this invite needs the rendezvous, which is off here: see 'potluck config rendezvous'",
+    )
+  return {
+    invite: { ...invite, addresses, further: underSetting(further, setting) },
+    rendezvous: setting === undefined ? offered : undefined,
+    isDeclined: setting === 'off' && offered !== undefined,
+  }
 }
 
 async function withSecret(deps: JoinDeps, invite: Invite, online: Running, options: Abortable): Promise<Joining> {
@@ -112,16 +162,14 @@ async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, optio
 async function changeTo(
   home: Home,
   { secrets, statements }: Redeemed,
-  { addresses, zone }: Invite | Ticket,
+  { addresses, further = [], zone }: Invite | Ticket,
   isSame: boolean,
 ): Promise<Joining> {
   const settings = await readSettings(home)
   // Peers of another cluster would refuse this one from now on.
   const known = isSame ? mergeConfig({}, settings).bootstrap.filter((entry) => entry !== publicBootstrap) : []
-  const bootstrap = [...new Set([...known, ...addresses])]
-  const files: Change['files'] = {
-    'config.json': settingsText({ ...settings, ...(zone && { zone }), network: 'private', bootstrap }),
-  }
+  const bootstrap = [...new Set([...known, ...addresses, ...further])]
+  const files: Change['files'] = {}
   if (!(await holds(home, secrets.current.bytes))) files['cluster.key'] = secretText(encodeSecrets(secrets))
   const members = ledgerRows(statements).map(([row, bytes]): [string, string] => [
     row,

@@ -15,6 +15,7 @@ import { sentenceOfTrouble } from '../members/problems.ts'
 import { ringOf } from '../placement/ring.ts'
 import { requireMayBeForgotten } from './access/role-checks.ts'
 import type { Components } from './assemble.ts'
+import { affectedBy } from './kits.ts'
 import { type MachineNames, machinePrefix } from './machines.ts'
 import type { Online } from './online.ts'
 
@@ -204,7 +205,7 @@ export async function forgetMember(
 
 /** Makes a new secret. Who is excluded is shut out and forgotten. Throws CONFIG_INVALID in an open network, REQUEST_INVALID. */
 export async function rotateSecret(
-  { rotations, components, host, machines }: Online,
+  { rotations, components, host, machines, folders }: Online,
   exclude: readonly string[],
   { clock, signal }: Abortable & { clock: Clock },
 ): Promise<Rotated> {
@@ -215,7 +216,11 @@ export async function rotateSecret(
   // Before they are cut off: so they hear of it themselves, and nobody takes them for members that missed the new secret.
   const { members, ledger } = components
   for (const peer of excluded) if (members.member(peer) || ledger.standingOf(peer)) await members.forget(peer)
-  return await rotations.rotate({ exclude: excluded }, { signal })
+  const rotated = await rotations.rotate({ exclude: excluded }, { signal })
+  if (excluded.length === 0) return rotated
+  // Without roles this ends their access to private folders. If it fails, the worker tries again.
+  await folders?.private.step().catch(() => {})
+  return { ...rotated, ...affectedBy(components, excluded) }
 }
 
 // Members of the release of December 2026 would refuse each other from the second rotation on, until the first secret ends.

@@ -33,6 +33,7 @@ import { Scrub } from '../store/scrub.ts'
 import { prepareArrival } from './arriving.ts'
 import type { assemble, Components, Ports } from './assemble.ts'
 import { type BeforeFolderRename, openFolders } from './folders.ts'
+import { answerLinkLists, linkListProtocol, type PlainLink } from './link-lists.ts'
 import { answerTries, tryProtocol } from './link-tries.ts'
 import { Machines } from './machines.ts'
 import { openObjects } from './objects.ts'
@@ -56,7 +57,10 @@ export interface OnlineDeps {
   hubPort: HubPort
   environment: Environment
   beforeFolderRename?: BeforeFolderRename
+  plainLinks?: () => PlainLink[]
   observer?: Observer
+  /** The settings that were given when the peer was opened, which config.json may not have. */
+  flags?: Partial<Config>
 }
 
 /** Everything that a peer needs from the operating system, except its home and its store. */
@@ -106,6 +110,8 @@ export interface Online extends AsyncDisposable {
   readonly machines: Machines
   /** Asks members whether links of this machine open. */
   readonly linkTries: Calls
+  /** Asks members what their links show. */
+  readonly linkLists: Calls
   /** Exchanges problems with members. */
   readonly problemCalls: Calls
   /** The hubs that this peer asks. */
@@ -161,8 +167,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   const disks = scope.use(new DiskMonitor(store, space.onLetGo))
   const machines = scope.use(new Machines({ ...components, table }, config))
   components.records.votes.useNames(machines.names)
-  const answer = answerTries({ fetch: fetchLate, clock })
-  const linkTries = scope.use(await components.openCalls({ protocol: tryProtocol, answer }))
+  const linkCalls = await openLinkCalls(deps, components, scope)
   const problemCalls = await observe(deps.observer, components, scope)
   const kept = announceKept(store.pins, components.announcer)
   const uptime = uptimeWorker({ table: store.table(uptimeTable), clock }, () => inForce.presence === '')
@@ -170,7 +175,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   const loops = [...host.loops, ...components.loops, ...objectLoops, ...runWorkers(scope, deps, housekeeping)]
   const closing = scope.move()
   return {
-    ...{ host, components, folders, objects, machines, linkTries, problemCalls, hubs, loops },
+    ...{ host, components, folders, objects, machines, ...linkCalls, problemCalls, hubs, loops },
     ...secrets,
     async change(config) {
       const isPresenceNew = config.presence !== inForce.presence
@@ -184,8 +189,20 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   }
 }
 
+async function openLinkCalls(
+  { clock, plainLinks }: OnlineDeps,
+  { openCalls, ledger }: Components,
+  scope: Scope,
+): Promise<Pick<Online, 'linkTries' | 'linkLists'>> {
+  return {
+    linkTries: scope.use(await openCalls({ protocol: tryProtocol, answer: answerTries({ fetch: fetchLate, clock }) })),
+    linkLists: scope.use(await openCalls({ protocol: linkListProtocol, answer: answerLinkLists(ledger, plainLinks) })),
+  }
+}
+
 async function observe(observer: Observer | undefined, components: Components, scope: Scope): Promise<Calls> {
   scope.defer(components.members.onChange(() => observer?.membersChanged()))
+  scope.defer(components.ledger.onChange(() => components.ledger.state.kits.size > 0 && observer?.folderChanged()))
   const answer = observer?.answer ?? (async (): Promise<Uint8Array> => new Uint8Array())
   return scope.use(await components.openCalls({ protocol: problemsProtocol, answer }))
 }
@@ -194,7 +211,7 @@ type Changing = Pick<Online, 'host' | 'hubs' | 'components' | 'machines'> & { co
 
 async function changeParts({ host, hubs, components, machines, collecting }: Changing, config: Config): Promise<void> {
   // First what may be refused.
-  await host.change({ announce: config.announce, relayRate: config['relay.rate'] })
+  await host.change({ announce: config.announce, relayRate: config['relay.rate'], rendezvous: config.rendezvous })
   hubs.configured = config.hubs
   machines.rename(config.name)
   collecting.capacity = config.capacity

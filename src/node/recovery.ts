@@ -1,5 +1,5 @@
 // Connects the recovery of private folders with the door, through which a machine without a cluster key reaches a holder. The
-// door is open for it only while some folder has a recovery key.
+// door is open for it only while some folder has a recovery key, or there is a kit.
 import type { Abortable } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
@@ -8,8 +8,9 @@ import type { PeerId } from '../core/peer.ts'
 import type { Channel } from '../core/ports.ts'
 import type { Envelopes } from '../core/rights.ts'
 import { type RecoveryKey, seedOf } from '../folders/private/recovery-key.ts'
-import { serveRecovery } from '../folders/private/recovery-server.ts'
-import { recoveryService } from '../folders/private/recovery-stream.ts'
+import { serveKit, serveRecovery } from '../folders/private/recovery-server.ts'
+import { kitService, recoveryService } from '../folders/private/recovery-stream.ts'
+import type { DoorHandler } from '../net/door/door.ts'
 import { knock } from '../net/door/knock.ts'
 import { envelopesOf } from '../net/envelopes.ts'
 import type { Host } from '../net/host.ts'
@@ -22,18 +23,27 @@ export function recoveryIdentityOf(key: RecoveryKey): PeerId {
 
 /** Returns the way to stop. */
 export function offerRecovery({ door }: Pick<Host, 'door'>, { ledger, openVault }: Components): () => void {
-  let close: (() => void) | undefined
+  const services = [
+    {
+      name: recoveryService,
+      serve: serveRecovery,
+      isNeeded: () => ledger.state.folders.values().some(({ recovery }) => recovery.size > 0),
+    },
+    { name: kitService, serve: serveKit, isNeeded: () => ledger.state.kits.size > 0 },
+  ]
+  const closers = new Map<string, () => void>()
   const update = (): void => {
-    if (close || !ledger.state.folders.values().some(({ recovery }) => recovery.size > 0)) return
-    close = door.handle(recoveryService, async (channel, accept) => {
-      await serveRecovery({ ...(await openVault()), ledger }, channel, accept)
-    })
+    for (const { name, serve, isNeeded } of services) {
+      if (closers.has(name) || !isNeeded()) continue
+      const handler: DoorHandler = async (channel, accept) => serve({ ...(await openVault()), ledger }, channel, accept)
+      closers.set(name, door.handle(name, handler))
+    }
   }
   update()
   const stopListening = ledger.onChange(update)
   return () => {
     stopListening()
-    close?.()
+    for (const close of closers.values()) close()
   }
 }
 

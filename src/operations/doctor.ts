@@ -91,11 +91,19 @@ function checksOf(facts: Facts): CheckResult[] {
     clockCheck(online),
     membersCheck(online),
     safetyOf(online),
+    ...zoneChecks(online),
     ...local,
     well('store', 'no block was found damaged or missing lately'),
     announcingCheck(online),
     workersCheck(online),
   ]
+}
+
+/** A storage machine may well stand at home, so its unnamed zone is a question and no fault. */
+function zoneChecks({ offSite }: OnlineFacts): CheckResult[] {
+  return (offSite?.warnings ?? []).map(({ kind, message, mend }) =>
+    kind === 'case' ? ill('zones', message, mend) : well('zones', `${message}; ${mend}`),
+  )
 }
 
 function notRunning({ home }: Facts): CheckResult {

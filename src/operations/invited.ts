@@ -2,11 +2,14 @@
 
 import type { Invited, InviteOptions } from '../api/cluster.ts'
 import type { Clock } from '../base/clock.ts'
+import { disclosureOf, isRendezvous } from '../core/rendezvous.ts'
 import { parseSetting } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
 import { parseRole } from '../home/parse-role.ts'
-import { isLocalAddress, isLoopbackAddress, parseAddress, tcpEndpoint } from '../net/addresses.ts'
+import { isLoopbackAddress, parseAddress, tcpEndpoint } from '../net/addresses.ts'
 import type { Host } from '../net/host.ts'
+import type { RendezvousStatus } from '../net/rendezvous/transport.ts'
+import { furtherAddresses, worksElsewhere } from '../net/secrets/invite-addresses.ts'
 import { rotationOf } from '../net/secrets/rotation-message.ts'
 import { inviteLine } from '../net/secrets/secrets.ts'
 import { requireMember } from '../node/membership.ts'
@@ -17,7 +20,11 @@ import type { Online } from '../node/online.ts'
  * nobody. For a ticket also REQUEST_INVALID, ROLE_REFUSED and UPGRADE_NEEDED.
  */
 export async function invitation(
-  { host, components, access }: Pick<Online, 'components' | 'access'> & { host: Pick<Host, 'secrets' | 'network'> },
+  {
+    host,
+    components,
+    access,
+  }: Pick<Online, 'components' | 'access'> & { host: Pick<Host, 'secrets' | 'network' | 'status'> },
   { hub = false, role: given, expiresMs, once = false, zone: place, signal }: InviteOptions,
   clock: Clock,
 ): Promise<Invited> {
@@ -25,16 +32,22 @@ export async function invitation(
   const secrets = host.secrets()
   if (!secrets) throw new NodeError('CONFIG_INVALID', 'an open network needs no invitation: anybody may connect')
   const addresses = host.network.addresses()
-  const note = placesOfInvite(addresses, { hub })
+  const { members } = components
+  const others = members
+    .members()
+    .filter((one) => one.peer !== members.self && one.state === 'joined' && one.liveness !== 'dead')
+  // A hub trusts every machine that its invite names.
+  const further = hub ? [] : furtherAddresses(addresses, others)
+  const advice = adviceOn([...addresses.filter((one) => !isRendezvous(one)), ...further], host.status().rendezvous, hub)
   const zone = place === undefined ? undefined : (parseSetting('zone', place, 'invite') as string)
-  const noted = { ...(note !== undefined && { note }), ...(zone !== undefined && { zone }) }
+  const noted = { ...advice, ...(zone !== undefined && { zone }) }
   const hasTerms = given !== undefined || expiresMs !== undefined || once
   if (hub && (hasTerms || zone !== undefined))
     throw new NodeError('REQUEST_INVALID', 'an invite for a hub cannot have a role, a zone, an expiry or a single use')
   // A machine that has lost its ledger still has a secret that was made for roles.
   const usesRoles = components.ledger.hasRoles || rotationOf(secrets)?.roles !== undefined
   if (hub || !access || !(hasTerms || usesRoles))
-    return { line: inviteLine(secrets, { hub, addresses, zone }), ...noted }
+    return { line: inviteLine(secrets, { hub, addresses, further, zone }), ...noted }
   const role = parseRole(given ?? 'admin')
   if (expiresMs !== undefined && !(Number.isSafeInteger(expiresMs) && expiresMs > clock.nowMs()))
     throw new NodeError('REQUEST_INVALID', 'the expiry of an invite must be a time in the future')
@@ -43,8 +56,20 @@ export async function invitation(
       'REQUEST_INVALID',
       "no machine could redeem this invite here: set 'potluck config listen' first",
     )
-  const { line, rotated } = await access.tickets.issue({ role, expiresMs, once, zone }, { signal })
+  const { line, rotated } = await access.tickets.issue({ role, expiresMs, once, zone, further }, { signal })
   return { line, ...noted, role, ...(rotated && { rotated }) }
+}
+
+function adviceOn(
+  addresses: readonly string[],
+  { state }: RendezvousStatus,
+  hub: boolean,
+): Pick<Invited, 'note' | 'disclosure'> {
+  const isBlocked = state === 'blocked' && !hub
+  const note = placesOfInvite(isBlocked ? addresses.filter((one) => !isRendezvous(one)) : addresses, { hub })
+  if (note === undefined) return {}
+  if (isBlocked) return { note: `no node of the rendezvous answers ('potluck doctor' says more), so ${note}` }
+  return { note, ...(state === 'off' && !hub && { disclosure: disclosureOf('public') }) }
 }
 
 /** A sentence for whoever made a line with these addresses; undefined if it works wherever there is an internet. */
@@ -52,13 +77,12 @@ export function placesOfInvite(
   addresses: readonly string[],
   { hub = false }: { hub?: boolean } = {},
 ): string | undefined {
+  if (addresses.some(worksElsewhere)) return undefined
   const all = addresses.map(parseAddress)
-  // Home routers block what comes in over IPv6, and not every network has it.
-  if (all.some((address) => !isLocalAddress(address) && !`${address}`.startsWith('/ip6/'))) return undefined
   if (hub)
     return "a hub elsewhere cannot reach this machine by itself: when it runs, connect to it from here, once, with 'potluck connect' and the address that its 'potluck start' shows"
   const port = all.flatMap((address) => tcpEndpoint(address)?.port ?? [])[0] ?? 4101
   if (all.every(isLoopbackAddress))
     return "the line works on this machine alone, since its peer listens nowhere else: 'potluck config listen' says where"
-  return `the line works in your own network alone. For a machine elsewhere forward TCP port ${port} of your router to this one, and say where that is: 'potluck config announce /ip4/ADDRESS/tcp/${port}'. Or rent a small machine as a hub: 'potluck invite --hub'`
+  return `the line works in your own network alone. For a machine elsewhere forward TCP port ${port} of your router to this or another member, and say there where that is: 'potluck config announce /ip4/ADDRESS/tcp/${port}'. Or rent a small machine as a hub: 'potluck invite --hub'`
 }

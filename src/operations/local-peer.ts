@@ -41,9 +41,10 @@ import { importContent } from './content.ts'
 import { ContentReads } from './content-reads.ts'
 import { Devices, wantsPairing } from './devices/devices.ts'
 import { peerDisks } from './disks.ts'
-import { peerFolders } from './folders/folders.ts'
+import { peerFolders, withPlaces } from './folders/folders.ts'
 import { invitation } from './invited.ts'
 import { AccessKeys } from './keys/access-keys.ts'
+import { peerKits } from './kits/kits.ts'
 import { Links } from './links/links.ts'
 import { type Opening, openingOf } from './links/opening.ts'
 import { Live, looksAt } from './live.ts'
@@ -79,6 +80,7 @@ export class LocalPeer implements Peer {
     needOnline: () => this.#needOnline().components,
   })
   readonly folders: PeerFolders
+  readonly kits: Peer['kits']
   readonly keys: AccessKeys
   readonly devices: Devices
   /** For the adapters of other protocols. */
@@ -119,8 +121,10 @@ export class LocalPeer implements Peer {
     this.#reads = new ContentReads({ ...parts, reading: this.reading, online: () => this.#online })
     this.thumbnails = new Thumbnails({ ...deps, reading: this.reading })
     const uploading = () => ({ served: this.served, uploads: this.uploads })
-    this.folders = peerFolders({ ...parts, reading: this.reading, thumbnails: this.thumbnails, uploading })
     this.keys = new AccessKeys(parts)
+    const ofFolders = { ...parts, reading: this.reading, thumbnails: this.thumbnails, uploading }
+    this.folders = peerFolders(ofFolders, this.keys)
+    this.kits = peerKits({ ...withPlaces(ofFolders), config: () => this.#config })
     this.devices = new Devices({ ...deps, keys: this.keys, config: () => this.#config })
     this.served = new ServedFolders({ ...parts, reading: this.reading, folders: this.folders })
     this.uploads = new Uploads({ ...parts, space: () => this.served.diskSpace() })
@@ -293,7 +297,7 @@ export class LocalPeer implements Peer {
     return this.#operations.run(options, (signal) => this.#belonging.join(line, { signal }))
   }
 
-  readonly joinPreview: Peer['joinPreview'] = async () => this.#belonging.visible
+  readonly joinPreview: Peer['joinPreview'] = ({ line } = {}) => this.#belonging.preview(line)
 
   rotate({ exclude = [], ...options }: RotateOptions = {}): Promise<Rotated> {
     return this.#naming(exclude, options, (signal) => this.#belonging.rotate(exclude, { signal }))

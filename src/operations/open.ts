@@ -21,6 +21,7 @@ import { realEnvironment } from '../node/environment.ts'
 import { openStore } from '../store/open.ts'
 import { realAlertPorts } from './alerts/delivery.ts'
 import { followingRenames } from './folders/follow-rename.ts'
+import { plainLinks } from './links/plain-links.ts'
 import { LocalPeer } from './local-peer.ts'
 import { adviceOn, suggestPresence } from './presence/advice.ts'
 import { presenceFacts } from './presence/facts.ts'
@@ -72,7 +73,8 @@ export async function openPeer({
   await pieces.migrate().catch((error) => log.warn(`cannot upgrade the list of fetched files: ${sentenceOf(error)}`))
   const environment = { ...realEnvironment(home, systemRandom), alerts: realAlertPorts({ hasDesktop }) }
   const parts = { environment, store, pieces, readable: store.readable, beforeFolderRename: followingRenames(store) }
-  const peer = new LocalPeer({ ...deps, ...parts }, config, scope.move())
+  const links = { plainLinks: () => plainLinks({ ...deps, store }) }
+  const peer = new LocalPeer({ ...deps, ...parts, ...links, flags }, config, scope.move())
   if (!online) return peer
   scope.use(peer)
   await peer.goOnline()

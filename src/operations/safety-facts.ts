@@ -6,16 +6,18 @@ import type { OpenFolder } from '../folders/open-folder.ts'
 import type { Circle } from '../node/circles.ts'
 import { hasMetNobody } from '../node/membership.ts'
 import type { Online } from '../node/online.ts'
+import { joinOnOneSite } from '../pins/one-site.ts'
 import type { Shortage } from '../pins/ports.ts'
 import { isPrivateId } from '../rights/statement.ts'
 import type { Store } from '../store/open.ts'
 import { lostContent } from './lost.ts'
+import { hasSites, offSiteOf, type SiteFacts } from './off-site.ts'
 import { copiesOfFolder, type FolderCopies, type SafetyFacts } from './safety.ts'
 
 /** What is known of the copies of everything, and of folders that are open here. */
 export async function safetyFacts(
-  { components, folders }: Pick<Online, 'components' | 'folders'>,
-  { hasLostCatalog }: Pick<Store, 'hasLostCatalog'>,
+  { components, folders, machines: { names } }: Pick<Online, 'components' | 'folders' | 'machines'>,
+  { hasLostCatalog, except }: Pick<Store, 'hasLostCatalog'> & Pick<SiteFacts, 'except'>,
   options: Abortable,
 ): Promise<SafetyFacts> {
   const { members, pins } = components
@@ -52,7 +54,8 @@ export async function safetyFacts(
       disk: disk.status(),
     }
   }
-  const asked = { ...options, except: open.flatMap(({ ids }) => ids) }
+  const placed = everybody.membership.view().members.map((one) => ({ ...one, name: names.get(one.peer) ?? one.peer }))
+  const asked = { ...options, except: open.flatMap(({ ids }) => ids), hasSites: hasSites(placed) }
   const vault = components.vault()?.pins
   const shortages = await Promise.all(
     [...(isStorage ? [] : [pins]), ...(vault ? [vault] : [])].map((one) => one.waiting(asked)),
@@ -68,10 +71,23 @@ export async function safetyFacts(
   if (open.some(({ state }) => state.state.form === 3)) await pins.pool.upgrades.withoutForm3(options)
   const copies = await Promise.all(open.map(copiesOf))
   const machine = { isStorage, hasMetNobody: hasMetNobody(components), hasLostCatalog }
-  return { ...machine, replicas, waiting, lost, revoked, folders: copies, machines: ableIn(everybody) }
+  const offSite = offSiteOf({ members: placed, except, ...siteFacts(shortages, open) })
+  return { ...machine, replicas, waiting, offSite, lost, revoked, folders: copies, machines: ableIn(everybody) }
 }
 
-function jointShortage(all: readonly Shortage[]): Omit<Shortage, 'down'> {
+/** Folders that were merged have several sets, and count once. */
+function siteFacts(all: readonly Shortage[], open: readonly OpenFolder[]): Pick<SiteFacts, 'onOne' | 'silent'> {
+  const found = all
+    .flatMap(({ sites }) => sites?.onOne ?? [])
+    .map((one) => {
+      const { id = one.set, name = one.name } = open.find(({ ids }) => ids.includes(one.set ?? ''))?.options ?? {}
+      return { ...one, set: id, name }
+    })
+  const onOne = joinOnOneSite(found).map((one) => ({ ...one, isPrivate: isPrivateId(one.set ?? '') }))
+  return { onOne, silent: all.flatMap(({ sites }) => sites?.silent ?? []) }
+}
+
+function jointShortage(all: readonly Shortage[]): Omit<Shortage, 'down' | 'sites'> {
   return {
     pins: all.reduce((sum, { pins }) => sum + pins, 0),
     reasons: all.flatMap(({ reasons }) => reasons),

@@ -8,6 +8,7 @@ import type { PeerId } from '../core/peer.ts'
 import type { DiskStatus } from '../folders/types.ts'
 import type { Doubt } from '../pins/messages.ts'
 import type { PinsSummary, Shortage } from '../pins/ports.ts'
+import { isTemporary, type OffSiteFacts } from './off-site.ts'
 
 export interface SafetyFacts {
   /** Only of a member. */
@@ -21,6 +22,7 @@ export interface SafetyFacts {
   /** Folders with a directory here to which this machine no longer has access. */
   revoked?: readonly string[]
   isStorage?: boolean
+  offSite?: OffSiteFacts | undefined
   /** This machine was invited, and has not reached any other yet. */
   hasMetNobody?: boolean
   hasLostCatalog?: boolean
@@ -135,7 +137,7 @@ export function safetyOf(facts: SafetyFacts): CheckResult {
       `in the folder ${failing.name} ${failing.disk?.failure}`,
       'it goes on by itself once that is mended',
     )
-  const check = withAbsences(safetyOfShared(facts), facts, losses)
+  const check = withOffSite(withAbsences(safetyOfShared(facts), facts, losses), facts)
   const exceptions = facts.folders.flatMap(({ name, disk, lostVersions }) => {
     if (lostVersions) return `some earlier versions in ${name} cannot be read`
     if (disk?.state === 'paused') return `${name} is paused here`
@@ -157,6 +159,16 @@ export function safetyOf(facts: SafetyFacts): CheckResult {
   if (!check.ok || shown.length === 0) return check
   const more = facts.isStorage ? '' : ": see 'potluck folder status'"
   return { ...check, message: `${check.message}, but ${shown.join(', and ')}${more}` }
+}
+
+/** Enough copies are not safe while they are all in one house and the cluster has another. */
+function withOffSite(check: CheckResult, { offSite }: SafetyFacts): CheckResult {
+  const [first, ...others] = offSite?.missing.filter(({ accepted }) => !accepted) ?? []
+  if (!first || !check.ok || check.unknown) return check
+  if (isTemporary(first)) return check.copying ? check : { ...well('copies', first.message), copying: true }
+  const more = others.reduce((sum, { count }) => sum + count, 0)
+  const rest = more === 0 ? '' : `; ${more} more ${more === 1 ? 'has' : 'have'} none either`
+  return ill('copies', first.message + rest, first.mend!)
 }
 
 /** What merely waits for a machine to wake or to reconnect is no failure, and is not being copied either. */
@@ -208,7 +220,7 @@ function safetyOfShared(facts: SafetyFacts): CheckResult {
   if (unsealed)
     return alone(
       `the folder ${unsealed.name} is`,
-      "storage machines keep only private folders: share it with --private, or add a member with 'potluck invite'",
+      "storage machines keep only private folders: run 'potluck folder set NAME --private', or add a member with 'potluck invite'",
     )
   const single = folders.find(({ is, isSparse }) => isSparse && (is === 'alone' || is === 'awaited'))
   if (single)

@@ -18,6 +18,7 @@ import { presenceFacts } from './presence/facts.ts'
 import { exclusionOf } from './problems/evidence.ts'
 import type { Monitor } from './problems/monitor.ts'
 import { infoOf } from './problems/problem.ts'
+import { type RendezvousFacts, rendezvousCheck } from './rendezvous-check.ts'
 import { ill, safetyOf } from './safety.ts'
 
 export interface OwnFacts extends Pick<OnlineDeps, 'store' | 'home' | 'clock'> {
@@ -54,8 +55,9 @@ async function statusOf(
   const connected = host.network.connected()
   const safety = await monitor.safety(online, options)
   const problems = await monitor.list(options)
+  const notices = monitor.notices().map(sentenceOfTrouble)
   const exclusion = exclusionOf(online)
-  const { replicas } = safety
+  const { replicas, offSite } = safety
   const { isCopying: _, doubt: __, ...waiting } = safety.waiting ?? { pins: 0, reasons: [], unreached: [] }
   const verdict = exclusion ? ill('members', exclusion.what, exclusion.mend) : replicas && safetyOf(safety)
   const lost = [
@@ -67,6 +69,7 @@ async function statusOf(
     peerId: host.network.self,
     name: machines.names.get(host.network.self),
     safety: verdict,
+    ...(offSite && { offSite: { ...offSite, missing: offSite.missing.map(({ isPrivate: _, ...lack }) => lack) } }),
     addresses: host.network.addresses(),
     reachability: host.reach(),
     connections: connected.length,
@@ -76,6 +79,7 @@ async function statusOf(
     membership: missingAdmission(components)?.what ?? components.members.status(),
     problems: problems.map(infoOf),
     troubles: problems.filter(({ what }) => what !== verdict?.message).map(sentenceOfTrouble),
+    ...(notices.length > 0 && { notices }),
     ...(components.members.standing === 'member' && { voting: { state, voters, absent } }),
     ...(components.members.member(host.network.self)?.state === 'leaving' && { leaving: true }),
     members: members.length,
@@ -108,12 +112,38 @@ export async function* checkup(own: OwnFacts, options: Abortable): AsyncGenerato
   if (!facts?.isOffline) yield* monitor.alerts.checks()
   const certificate = await certificateCheck(config, clock.nowMs())
   if (certificate) yield certificate
+  const rendezvous =
+    online &&
+    rendezvousCheck({ ...rendezvousFacts(online), setting: config.rendezvous, isOffline: facts?.isOffline === true })
+  if (rendezvous) yield rendezvous
   const members = online?.components.members
   if (members?.standing !== 'member') return
   const isIgnored =
     config.presence === 'sometimes' &&
     members.view().members.some(({ peer, sleeps }) => peer === members.self && !sleeps)
   yield presenceCheck(config.presence, { ...(await presenceFacts(store)), isIgnored })
+}
+
+function rendezvousFacts({
+  host,
+  components: { members },
+  machines,
+}: Online): Omit<RendezvousFacts, 'setting' | 'isOffline'> {
+  const connected = new Set(host.network.connected().map(({ peer }) => peer))
+  const ownZone = members.member(members.self)?.zone
+  const unconnected = members
+    .members()
+    .filter(({ peer, state }) => peer !== members.self && state !== 'left' && !connected.has(peer))
+    .map(({ peer, addresses, liveness, zone }) => {
+      const isElsewhere = liveness === 'alive' || zone !== ownZone
+      return { peer, name: machines.names.get(peer) ?? peer, addresses, isElsewhere }
+    })
+  return {
+    status: host.status().rendezvous,
+    addresses: host.network.addresses(),
+    hasConnections: connected.size > 0,
+    unconnected,
+  }
 }
 
 async function factsOf(online: Online, monitor: Monitor, options: Abortable): Promise<OnlineFacts> {

@@ -18,15 +18,23 @@ const addMachine = {
   link: ['Add a machine', to('machines')],
 }
 
+/** @type {Pick<Description, 'advice' | 'link'>} */
+const addZone = {
+  advice: 'Add a machine in another house, and say where it stands. A storage machine helps only private folders.',
+  link: ['Add a machine', to('machines')],
+}
+
 /**
  * @param {RiskFinding} finding
+ * @param {boolean} [isZone]
  * @returns {Description}
  */
-export function describeFinding({ kind, severity, folder, count, bytes, obstacles }) {
+export function describeFinding({ kind, severity, folder, count, bytes, obstacles }, isZone = false) {
+  const [elsewhere, addOne] = isZone ? ['in another zone', addZone] : ['on another machine', addMachine]
   const amount = (/** @type {string} */ word) => `${counted(count, word)}${bytes > 0 ? ` (${sizeText(bytes)})` : ''}`
-  const lack = severity === 'loss' ? 'with no copy on another machine' : 'with no proven copy on another machine'
+  const lack = `with no ${severity === 'loss' ? '' : 'proven '}copy ${elsewhere}`
   const hasCandidate = obstacles.some(({ reason }) => reason !== 'lean')
-  const remedy = hasCandidate ? { link: ['See the machines', to('machines')] } : addMachine
+  const remedy = hasCandidate ? { link: ['See the machines', to('machines')] } : addOne
   const open = folder === undefined ? {} : { link: ['Open the folder', to('folders', folder)] }
   const descriptions = {
     files: { title: `${amount('file')} ${lack}`, ...remedy },
@@ -34,7 +42,7 @@ export function describeFinding({ kind, severity, folder, count, bytes, obstacle
     pins: { title: `${amount('pin')} ${lack}`, ...remedy },
     names: { title: `${amount('name')} ${lack}`, ...remedy },
     encrypted: { title: `Encrypted data of ${amount('private folder')} ${lack}`, ...remedy },
-    changes: { title: 'The latest changes have no proven copy on another machine', advice: 'Check again in a moment.' },
+    changes: { title: `The latest changes have no proven copy ${elsewhere}`, advice: 'Check again in a moment.' },
     unscanned: {
       title: 'Not all changes on this disk have been read',
       advice: 'Check again when the folder is up to date.',
@@ -55,7 +63,7 @@ export function describeFinding({ kind, severity, folder, count, bytes, obstacle
       advice: 'They are never sent. Copy these files into a folder that sends.',
       ...open,
     },
-    records: { title: `${amount('record')} locating folders and pins may be lost`, ...addMachine },
+    records: { title: `${amount('record')} locating folders and pins may be lost`, ...addOne },
     soleReader: {
       title:
         severity === 'unknown'
@@ -65,14 +73,15 @@ export function describeFinding({ kind, severity, folder, count, bytes, obstacle
       ...open,
     },
     soleAdmin: {
-      title: severity === 'unknown' ? 'No other admin is online' : 'It is the only admin',
+      title:
+        severity === 'unknown' ? 'No other admin is online' : isZone ? 'All admins are there' : 'It is the only admin',
       advice: 'Nobody could add or remove machines or change roles any more. Make another machine an admin.',
       link: ['See the machines', to('machines')],
     },
     unchecked: { title: 'Not everything could be checked' },
     remote: {
-      title: 'Its disks and its private folders cannot be checked from here',
-      advice: 'Open this view on that machine.',
+      title: `${isZone ? 'The disks and private folders of the other machines' : 'Its disks and its private folders'} cannot be checked from here`,
+      advice: `Open this view on ${isZone ? 'each of them' : 'that machine'}.`,
     },
   }
   return /** @type {Description} */ (descriptions[kind])

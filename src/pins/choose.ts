@@ -8,16 +8,21 @@ export interface Candidate {
   zone: string
   /** It is on only sometimes. */
   sleeps?: true
+  /** It may stand in another house even if its zone does not say so. */
+  isStorage?: true
 }
 
 /**
  * The first `copies` of the walk, each from a zone that has fewest so far among the zones that still have somebody; fewer if
- * there are fewer. The first is one that stays on, if there is any. The walk holds each peer once.
+ * there are fewer. The first is one that stays on, if there is any. Among equal zones, the first storage machine and the first
+ * other machine come before a second of either kind. The walk holds each peer once.
  */
 export function chooseHolders(walk: readonly Candidate[], copies: number): PeerId[] {
   const left = [...walk]
   const taken = new Map<string, number>()
   const chosen: PeerId[] = []
+  const kinds = new Set<Candidate['isStorage']>()
+  const rank = ({ zone, isStorage }: Candidate): number => 2 * (taken.get(zone) ?? 0) + Number(kinds.has(isStorage))
   while (chosen.length < copies && left.length > 0) {
     let best =
       chosen.length === 0
@@ -26,9 +31,9 @@ export function chooseHolders(walk: readonly Candidate[], copies: number): PeerI
             left.findIndex(({ sleeps }) => !sleeps),
           )
         : 0
-    for (const [at, { zone }] of left.entries())
-      if ((taken.get(zone) ?? 0) < (taken.get(left[best]!.zone) ?? 0)) best = at
-    const [{ peer, zone }] = left.splice(best, 1) as [Candidate]
+    for (const [at, one] of left.entries()) if (rank(one) < rank(left[best]!)) best = at
+    const [{ peer, zone, isStorage }] = left.splice(best, 1) as [Candidate]
+    kinds.add(isStorage)
     taken.set(zone, (taken.get(zone) ?? 0) + 1)
     chosen.push(peer)
   }

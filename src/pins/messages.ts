@@ -23,6 +23,7 @@ import { snapshot } from './custody/formats.ts'
 import { custodyLimits } from './custody/limits.ts'
 import { PinsError } from './errors.ts'
 import { groupLimits } from './groups/limits.ts'
+import { siteCauses } from './safety/sites.ts'
 
 const why = maybe(sentence('reason', 512))
 const key = text('key', limits.recordKeyBytesMax)
@@ -142,6 +143,8 @@ const request = rows('request', 'kind', {
     except: maybe(list('list of sets', key, limits.membersMax)),
     /** Members that the sender knows to be away. */
     away: maybe(list('list of members', peerId, limits.membersMax)),
+    /** The cluster has two sites: the sender also asks what is at one only. */
+    hasSites: flag,
   },
   /** Answered with which of them the other can serve, without reading them. Refused by older members. */
   has: { blocks: list('list of blocks', cid, groupLimits.blocksProbed) },
@@ -169,6 +172,17 @@ const reason = row('reason', {
 })
 export type Reason = TypeOf<typeof reason>
 
+const onOneSite = row('content', {
+  cause: word('cause', siteCauses),
+  isFolder: flag,
+  count: count('number'),
+  set: maybe(key),
+  /** Of a plain folder. */
+  name: maybe(sentence('name', 256)),
+})
+/** A folder or large pin, or a number of them, without proven copies at two sites. */
+export type OnOneSite = TypeOf<typeof onOneSite>
+
 const answer = rows('answer', 'kind', {
   progress: { ...head, progress: perPin(progressOfPin) },
   /** Undefined where the other does not drive it. */
@@ -183,6 +197,7 @@ const answer = rows('answer', 'kind', {
     // Earlier releases do not send the rest.
     isCopying: flag,
     doubt: maybe(doubt),
+    onOneSite: maybe(list('list of content', onOneSite, limits.oneSiteListed)),
   },
   /** One byte for each block: 1 if it is there. */
   has: { ...head, present: bytes('list of answers', groupLimits.blocksProbed) },

@@ -70,16 +70,37 @@ function targetOf({ named, copies, walk, preferred = [], standing }: Situation):
   const able = walk.filter(({ peer }) => canHold(standing(peer)))
   // What went to others while a member slept stays there when it wakes, unless that member adds a zone.
   const holding = able.filter(({ peer }) => named.includes(peer))
-  const isPassedOver = ({ peer, zone, sleeps }: Candidate): boolean =>
-    sleeps === true && !named.includes(peer) && !preferred.includes(peer) && holding.some((one) => one.zone === zone)
+  const isPassedOver = ({ peer, zone, sleeps, isStorage }: Candidate): boolean =>
+    sleeps === true &&
+    !named.includes(peer) &&
+    !preferred.includes(peer) &&
+    holding.some((one) => one.zone === zone && one.isStorage === isStorage)
   const chosen = chooseHolders(holding.length < copies ? able : able.filter((one) => !isPassedOver(one)), copies)
   const target = [...chosen, ...preferred.filter((peer) => !chosen.includes(peer) && canHold(standing(peer)))]
+  target.push(...keptElsewhere({ walk, preferred, copies }, holding, target))
   // New content does not stay on one machine until another wakes.
   const missing = Math.min(2, copies) - target.filter((peer) => !standing(peer).lags).length
   if (missing <= 0) return target
   const spare = able.filter(({ peer }) => !target.includes(peer) && !standing(peer).lags)
   const namedFirst = spare.toSorted((a, b) => Number(named.includes(b.peer)) - Number(named.includes(a.peer)))
   return [...target, ...namedFirst.slice(0, missing).map(({ peer }) => peer)]
+}
+
+/**
+ * Holders outside the target that keep their copies all the same. A copy on a storage machine, or in a zone where nobody has the
+ * content open, gives way to another such copy and to the first one at home, and never to one more.
+ */
+function keptElsewhere(
+  { walk, preferred = [], copies }: Pick<Situation, 'walk' | 'preferred' | 'copies'>,
+  holding: readonly Candidate[],
+  target: readonly PeerId[],
+): PeerId[] {
+  const homes = new Set(walk.flatMap(({ peer, zone }) => (preferred.includes(peer) ? [zone] : [])))
+  const isElsewhere = ({ zone, isStorage }: Candidate): boolean => isStorage || (homes.size > 0 && !homes.has(zone))
+  const elsewhere = holding.filter(isElsewhere)
+  const staying = walk.filter((one) => isElsewhere(one) && target.includes(one.peer))
+  const missing = Math.min(elsewhere.length, Math.max(1, copies - 1)) - staying.length
+  return elsewhere.flatMap(({ peer }) => (target.includes(peer) ? [] : [peer])).slice(0, Math.max(0, missing))
 }
 
 export interface OnRing extends Omit<Situation, 'walk'> {

@@ -7,6 +7,7 @@ import { chunksOf } from '../base/parallel.ts'
 import { type Block, keyOfBlock } from '../core/block.ts'
 import { BlockIndex } from '../core/block-index.ts'
 import type { Fetcher, Table } from '../core/ports.ts'
+import { keyIdIn } from '../core/sealed.ts'
 import type { FolderHooks, FolderSet, ReplicatedFolder, StoredSet } from './folder-set.ts'
 import { prefixOfSet } from './group-keys.ts'
 import { FolderGroups } from './groups/folder-groups.ts'
@@ -83,10 +84,15 @@ export class Pool {
     return this.#deps.holder.gate(set, (signal, sizeBytes) => gate(signal, sizeBytes >= groupLimits.collectBytes))
   }
 
-  /** Moves the groups of a folder to the trash. */
-  async remove(set: string, options: Abortable): Promise<void> {
+  /** Moves the groups of a folder to the trash, or ends them. */
+  async remove(set: string, { skipsTrash, ...options }: Abortable & { skipsTrash?: boolean }): Promise<void> {
     const { time, trashMs } = this.#deps
-    await this.#change(set, (pin) => (isWanted(pin) ? removed(pin, time.nowMs(), trashMs) : pin), options)
+    const change = (pin: GroupPin): Pin => removed(pin, time.nowMs(), skipsTrash ? 0 : trashMs)
+    await this.#change(set, (pin) => (skipsTrash || isWanted(pin) ? change(pin) : pin), options)
+  }
+
+  async hasGroups(set: string, options: Abortable): Promise<boolean> {
+    return (await this.#deps.groups.list(set, options)).values().some(({ wishes }) => wishes.length > 0)
   }
 
   async restore(set: string, options: Abortable): Promise<void> {
@@ -117,6 +123,23 @@ export class Pool {
     const { local, table } = this.#deps
     await table.write([{ delete: coveredRow(set) }])
     for (const key of local.keys(prefixOfSet(set))) await local.drop(key)
+  }
+
+  /** The groups of an encrypted set, whether each is completely here, and the keys that those here need. It fetches no block. */
+  async survey(
+    id: string,
+    options: Abortable,
+  ): Promise<{ groups: { manifest: string; isHeld: boolean }[]; keyIds: string[] }> {
+    const { groups, readable } = this.#deps
+    const [found, keyIds] = [[] as { manifest: string; isHeld: boolean }[], new Set<string>()]
+    for (const pin of (await groups.list(id, options)).values()) {
+      if (!isWanted(pin)) continue
+      const contents = await readManifest(readable, CID.parse(pin.cid), options).catch(() => undefined)
+      options.signal?.throwIfAborted()
+      for (const { label } of contents?.live ?? []) keyIds.add((label && keyIdIn(label)) ?? '')
+      found.push({ manifest: pin.cid, isHeld: contents?.live.every(({ cid }) => readable.has(cid)) ?? false })
+    }
+    return { groups: found, keyIds: [...keyIds].filter(Boolean) }
   }
 
   /** Passes on every block of a set that some member can give, and returns how many live ones none can. `isLast`: in its group. */

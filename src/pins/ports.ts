@@ -19,7 +19,7 @@ import type {
   Table,
 } from '../core/ports.ts'
 import type { Rights } from '../core/rights.ts'
-import type { Cause, Doubt } from './messages.ts'
+import type { Cause, Doubt, OnOneSite } from './messages.ts'
 
 /** A record as pins see it: the values that were written at the same time, and the version that they make. */
 export interface PinRecord {
@@ -166,6 +166,8 @@ export interface Shortage {
   isCopying?: boolean
   /** Why the answer may be incomplete, although the members that it needs are here. */
   doubt?: Doubt | undefined
+  /** If asked for: what is at one site only, and the members that did not say. It does not leave out any set. */
+  sites?: { onOne: OnOneSite[]; silent: PeerId[] }
 }
 
 export interface PinsSummary {

@@ -15,6 +15,7 @@ import { PinsError } from './errors.ts'
 import type { PinSets } from './groups/pin-sets.ts'
 import type { HolderWorker } from './holder.ts'
 import { type Answer, answers, type Doubt, type Request, requests } from './messages.ts'
+import { onOneSiteHere } from './one-site.ts'
 import { pinKey } from './pin.ts'
 import type { PinRecords } from './ports.ts'
 import type { Presence } from './presence.ts'
@@ -104,8 +105,10 @@ export async function act(deps: ServeDeps, request: Request, from: PeerId): Prom
     case 'custody':
       requireRight(deps.rights, from, 'readCustody')
       return { ...head(), kind: 'custody', ...custodyOf(deps.custody, request.key) }
-    case 'waiting':
-      return { ...head(), kind: 'waiting', ...waitingHere(deps, request.except), doubt: doubtOf(deps, request.away) }
+    case 'waiting': {
+      const [doubt, onOneSite] = [doubtOf(deps, request.away), request.hasSites ? onOneSiteHere(deps) : undefined]
+      return { ...head(), kind: 'waiting', ...waitingHere(deps, request.except), doubt, onOneSite }
+    }
   }
 }
 

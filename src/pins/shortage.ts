@@ -12,7 +12,8 @@ import { times } from '../core/times.ts'
 import { askDrivers, type ReportDeps, reportOn } from './driver-report.ts'
 
 import { isOfPin, setOfKey } from './group-keys.ts'
-import type { Reason } from './messages.ts'
+import type { OnOneSite, Reason } from './messages.ts'
+import { joinOnOneSite } from './one-site.ts'
 import { copiesOf, decodePinOf, isWanted } from './pin.ts'
 import type { Shortage } from './ports.ts'
 import { hasPossibleCopies, untrackedText } from './safety/verdict.ts'
@@ -57,22 +58,26 @@ export function waitingHere(
 /** The same for the whole cluster: each member is asked for what it drives. */
 export async function waitingAnywhere(
   deps: ShortageDeps,
-  { except = [], signal }: Abortable & { except?: readonly string[] },
+  { except = [], hasSites = false, signal }: Abortable & { except?: readonly string[]; hasSites?: boolean },
 ): Promise<Shortage> {
   const { membership, presence, peers, clock, log } = deps
   const members = membership.members().filter(({ state }) => state !== 'left')
   const absent = members.filter((member) => !presence.isHere(member)).map(({ peer }) => peer)
   const unreached: PeerId[] = []
   const found: Reason[] = []
+  const onOneSite: OnOneSite[] = []
+  const unasked: PeerId[] = []
   let pins = 0
   const progress: Pick<Shortage, 'isCopying' | 'doubt'> = {}
   const ask = async (peer: PeerId): Promise<void> => {
     const question = (signal: AbortSignal) =>
-      peers.ask(peer, { kind: 'waiting', except, away: absent }, 'waiting', { signal })
+      peers.ask(peer, { kind: 'waiting', except, away: absent, hasSites }, 'waiting', { signal })
     try {
       const waiting = await withDeadline(clock, times.waitingAskedMs, 'asking for its pins', question, { signal })
       pins += waiting.pins
       found.push(...waiting.reasons)
+      if (waiting.onOneSite) onOneSite.push(...waiting.onOneSite)
+      else unasked.push(peer)
       if (waiting.isCopying) progress.isCopying = true
       if (waiting.doubt) progress.doubt = waiting.doubt
     } catch (error) {
@@ -110,6 +115,7 @@ export async function waitingAnywhere(
     ...progress,
     ...(isPartial && { isPartial }),
     ...(down && { down }),
+    ...(hasSites && { sites: { onOne: joinOnOneSite(onOneSite), silent: [...unasked, ...unreached] } }),
   }
 }
 

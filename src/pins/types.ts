@@ -78,7 +78,7 @@ export interface Pins extends AsyncDisposable {
    */
   outlook(cid: CID, options?: Abortable): Promise<PinInfo | undefined>
   /** What waits for copies, anywhere in the cluster. Takes no longer than a moment. `except`: IDs of folders to leave out. */
-  waiting(options?: Abortable & { except?: readonly string[] }): Promise<Shortage>
+  waiting(options?: Abortable & { except?: readonly string[]; hasSites?: boolean }): Promise<Shortage>
   /** All pins of the cluster, or all that is in its trash, in the order of their CIDs. Throws PINS_UNREACHED at the end if some may be missing. */
   list(options?: Abortable & { removed?: boolean | undefined }): AsyncIterable<PinInfo>
   /** Resolves when `count` members hold it. Throws COPIES_UNAVAILABLE when so many never can, NOT_KEPT when it is unpinned. */

@@ -14,8 +14,8 @@ import type { PinRecords } from './ports.ts'
 import type { Presence } from './presence.ts'
 
 /** What a release understands; later releases raise it. */
-const levels = { groups: 1, roles: 2, form3: 3 }
-export const poolLevel = levels.form3
+const levels = { groups: 1, roles: 2, form3: 3, conversion: 4 }
+export const poolLevel = levels.conversion
 /** Of a member's record, and of the local row that remembers it. */
 const prefix = 'level/'
 
@@ -90,6 +90,11 @@ export class Upgrades implements Worker {
   /** The same for what needs form 3 of a folder. */
   requireForm3(feature: string, options: Abortable = {}): Promise<void> {
     return this.#requireLevel(levels.form3, feature, options)
+  }
+
+  /** The same for making a plain folder private. */
+  requireConversion(feature: string, options: Abortable = {}): Promise<void> {
+    return this.#requireLevel(levels.conversion, feature, options)
   }
 
   /** Members that are here and answer that they support groups, but not form 3. */

@@ -17,8 +17,8 @@ export interface Move {
 
 /** The view of these members, given in any order. A PeerId given twice, or a capacity that is no size, is a bug and throws. */
 export function viewOf(members: Iterable<RingMember>): View {
-  const sorted = [...members].map(({ peer, zone, capacity, sleeps }) =>
-    Object.freeze({ peer, zone, capacity, ...(sleeps && { sleeps }) }),
+  const sorted = [...members].map(({ peer, zone, capacity, sleeps, isStorage }) =>
+    Object.freeze({ peer, zone, capacity, ...(sleeps && { sleeps }), ...(isStorage && { isStorage }) }),
   )
   sorted.sort((a, b) => (a.peer < b.peer ? -1 : 1))
   for (const [index, { peer, capacity }] of sorted.entries()) {

@@ -9,6 +9,7 @@ import { CoreError } from '../core/block.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Envelopes } from '../core/rights.ts'
 import { FolderKey, folderKeyBytes, keyIdIn } from '../core/sealed.ts'
+import { getsKeys, kitsAdmitted } from './kits.ts'
 import type { Ledger } from './ledger.ts'
 import { ledgerLimits, ledgerTimes } from './limits.ts'
 import { levelIn, readersIn, type State } from './state.ts'
@@ -94,15 +95,16 @@ export class KeyRing {
 
 const contextOf = (folder: string): Uint8Array => Buffer.from(`potluck folder keys 1\n${folder}`)
 
-/** The readers of a folder, and the recovery keys that they have printed. */
+/** The readers of a folder, and the recovery keys and kits that they answer for. */
 export function recipientsIn(state: State, folder: string): PeerId[] {
   const readers = readersIn(state, folder)
   const recovery = [...(state.folders.get(folder)?.recovery ?? [])].filter(([, owner]) => readers.includes(owner))
-  return [...readers, ...recovery.map(([key]) => key)]
+  const kits = [...state.kits.values()].filter((kit) => getsKeys(state, kit, folder))
+  return [...new Set([...readers, ...recovery.map(([key]) => key), ...kits.map(({ key }) => key)])]
 }
 
 /**
- * The machines that became readers by a statement that the maker of a key did not know. Any reader may have handed them the key,
+ * The machines and kits that became readers by a statement that the maker of a key did not know. Any reader may have handed them the key,
  * also one that has not heard of their revocation, and the statement that says so may not have arrived here.
  */
 function admittedSince(statements: readonly Statement[], folder: string, keyId: string): Set<PeerId> {
@@ -119,7 +121,9 @@ function admittedSince(statements: readonly Statement[], folder: string, keyId: 
     if (isGrant) granted.add(content.peer)
     if ((isGrant || isPromotion) && !earlier.has(id)) since.add(content.peer)
   }
-  return since.intersection(granted)
+  const sharer = statements.filter((statement) => folderIdOf(statement) === folder).map(({ author }) => author)
+  const readers = { ever: granted.union(new Set(sharer)), since: since.intersection(granted) }
+  return readers.since.union(kitsAdmitted(statements, earlier, readers))
 }
 
 export interface FolderKeysDeps {
@@ -181,12 +185,12 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
 
   /** Makes a private folder that only this machine reads, and returns its ID. Throws ROLE_REFUSED. */
   create(name: string): Promise<string> {
-    const { ledger, self, random } = this.#deps
+    const { ledger, random } = this.#deps
     return this.#turns.run(async () => {
       const key = new FolderKey(random.bytes(folderKeyBytes))
       const shared = await ledger.record(() => ({ kind: 'share', name: key.seal(Buffer.from(name)) }), quietly)
       const folder = folderIdOf(shared!)
-      await this.#send(folder, [key], [self])
+      await this.#send(folder, [key], recipientsIn(ledger.state, folder))
       return folder
     })
   }

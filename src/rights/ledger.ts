@@ -103,11 +103,13 @@ export class Ledger implements Rights {
   }
 
   /** The IDs of the private folders that no other machine reads. */
-  soleReaderOf(peer: PeerId): string[] {
+  soleReaderOf(...peers: PeerId[]): string[] {
     const present = this.hasRoles ? this.admitted() : (this.links?.roster().present ?? [])
     const isAlone = (id: string): boolean =>
-      readersIn(this.state, id).every((reader) => reader === peer || !present.includes(reader))
-    return [...this.state.folders.keys()].filter((id) => levelIn(this.state, id, peer) !== 'none' && isAlone(id))
+      readersIn(this.state, id).every((reader) => peers.includes(reader) || !present.includes(reader))
+    return [...this.state.folders.keys()].filter(
+      (id) => peers.some((peer) => levelIn(this.state, id, peer) !== 'none') && isAlone(id),
+    )
   }
 
   heads(): string[] {
@@ -223,6 +225,8 @@ const refusals: Record<Refusal | 'unknown parent' | 'too many', string> = {
   'last writer':
     "this is the last machine that can write to the folder; run 'potluck folder grant' for another one first",
   outranked: "only an admin can reduce an admin's access to a folder",
+  'no kit': 'there is no such kit',
+  'no maker': "only an admin or the machine that made a kit can revoke it; 'potluck members' shows the admins",
   'unknown parent': 'it follows a statement that is not known here',
   'too many': 'this machine has made as many changes to rights as it can',
 }

@@ -25,16 +25,35 @@ export interface FolderAccess {
   readonly recovery: ReadonlyMap<PeerId, PeerId>
 }
 
+export interface Kit {
+  readonly key: PeerId
+  /** Its maker, and then the machines that have confirmed it. */
+  readonly sponsors: readonly PeerId[]
+  readonly isRevoked: boolean
+  readonly atMs: number
+}
+
 export interface State {
   /** Undefined until roles are first used. */
   readonly machines: ReadonlyMap<PeerId, Machine> | undefined
   readonly folders: ReadonlyMap<string, FolderAccess>
+  /** By the ID of the statement that made each. */
+  readonly kits: ReadonlyMap<string, Kit>
 }
 
-export const emptyState: State = { machines: undefined, folders: new Map() }
+export const emptyState: State = { machines: undefined, folders: new Map(), kits: new Map() }
 
 /** Why a statement does not apply. */
-export type Refusal = 'no admin' | 'last admin' | 'forgotten' | 'no member' | 'no writer' | 'last writer' | 'outranked'
+export type Refusal =
+  | 'no admin'
+  | 'last admin'
+  | 'forgotten'
+  | 'no member'
+  | 'no writer'
+  | 'last writer'
+  | 'outranked'
+  | 'no kit'
+  | 'no maker'
 
 const standingRanks: Record<Standing, number> = { admin: 4, member: 3, storage: 2, left: 1, forgotten: 0 }
 const levelRanks: Record<Level, number> = { write: 2, read: 1, none: 0, lost: 0 }
@@ -89,6 +108,14 @@ export function apply(state: State, statement: Statement, depth: number): State 
   if (content.kind === 'found') return found(state, statement, content, depth)
   if (content.kind === 'role') return assign(state, statement, content, depth)
   if (!isMember(state, author)) return 'no member'
+  if (content.kind === 'kit')
+    return withKit(state, statement.id, {
+      key: content.key,
+      sponsors: [author],
+      isRevoked: false,
+      atMs: statement.atMs,
+    })
+  if (content.kind === 'confirm' || content.kind === 'revoke') return changeKit(state, author, content)
   if (content.kind === 'share') {
     const readers = new Map([[author, { level: 'write', isLost: false, seniority: depth } as const]])
     return withFolder(state, folderIdOf(statement), { readers, recovery: new Map() })
@@ -162,4 +189,17 @@ function grant(
 
 function withFolder(state: State, id: string, folder: FolderAccess): State {
   return { ...state, folders: new Map(state.folders).set(id, folder) }
+}
+
+/** A confirmation gives the kit only what its author reads, so any member may make one. */
+function changeKit(state: State, author: PeerId, { kind, kit: id }: { kind: string; kit: string }): State | Refusal {
+  const kit = state.kits.get(id)
+  if (!kit) return 'no kit'
+  if (kind === 'confirm') return withKit(state, id, { ...kit, sponsors: [...new Set([...kit.sponsors, author])] })
+  if (author !== kit.sponsors[0] && roleIn(state, author) !== 'admin') return 'no maker'
+  return withKit(state, id, { ...kit, isRevoked: true })
+}
+
+function withKit(state: State, id: string, kit: Kit): State {
+  return { ...state, kits: new Map(state.kits).set(id, kit) }
 }

@@ -38,6 +38,10 @@ const content = rows('statement', 'kind', {
   },
   /** The public half of the author's recovery key for a folder. */
   recovery: { folder, key: peerId },
+  /** The public half of a recovery key for all folders that the author reads. The other two name this statement. */
+  kit: { key: peerId },
+  confirm: { kit: statementId },
+  revoke: { kit: statementId },
 })
 export type Content = TypeOf<typeof content>
 

@@ -86,7 +86,7 @@ export class Faults<P extends Leaving> {
       () => this.#partition({ oneWay: true }),
       (peer) => this.#skew(peer),
       (peer) => this.#slow(peer),
-      (peer) => this.#fill(peer),
+      (peer) => this.fill(peer),
     ]
     const moving: Inflict<P>[] = [
       () => this.#join(),
@@ -211,7 +211,7 @@ export class Faults<P extends Leaving> {
     })
   }
 
-  #fill(peer: SimulatedPeer<P>): void {
+  fill(peer: SimulatedPeer<P>): void {
     const forMs = this.#between(1_000, 20_000)
     this.#history.event(`the disk of ${peer.name} is full for ${seconds(forMs)} s`)
     peer.disk.faults.isFull = true

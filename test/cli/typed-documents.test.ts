@@ -98,7 +98,8 @@ async function prepare({ text }: Line): Promise<void> {
   if (/disk add/.test(text)) await said('desk', `mkdir -p ${await real('desk', ` ${text.split(' ')[3]}`)}`)
   if (/folder merge/.test(text))
     for (const name of text.split(' ').slice(3, 5)) await said('desk', `potluck folder create ${name}`)
-  if (/share ~\/diary/.test(text) && known.key) await said('desk', 'potluck folder rm diary')
+  if (/share ~\/diary/.test(text) && /diary/.test(await said('desk', 'potluck folder ls')))
+    await said('desk', 'potluck folder rm diary')
   if (/^potluck pin restore/.test(text)) await shell.type('desk', `potluck pin rm --force ${known.cid}`)
   if (/folder recover/.test(text)) {
     known.holder = (await said('attic', 'potluck --json status')).match(/\/ip4[^"]*/)![0]

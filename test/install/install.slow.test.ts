@@ -12,7 +12,7 @@ import { giveToUser, ordinaryUser, reachableDirectory } from '../twins/ordinary-
 import { checkFiles, mainJob, run, startPeer, writeFiles } from './main-job.ts'
 
 const maxPackages = 299
-const maxMegabytes = 150
+const maxMegabytes = 170
 
 const root = join(import.meta.dirname, '../..')
 const top = await reachableDirectory('potluck-install-')

@@ -4,6 +4,7 @@
 //   node test/install/main-job.ts PATH_OF_POTLUCK
 import assert from 'node:assert/strict'
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -91,6 +92,15 @@ async function checkThumbnail(command, { cwd, env }, hasThumbnails) {
   else await assert.rejects(thumbnail, /cannot make thumbnails/)
 }
 
+/** hyperdht and its native code were installed if it writes to the bootstrap node, which is a socket of this job. */
+async function checkRendezvous(potluck) {
+  await using node = createSocket('udp4')
+  await once(node.bind(0, '127.0.0.1'), 'listening')
+  const asked = once(node, 'message')
+  await potluck('first', 'config', 'rendezvous', `127.0.0.1:${node.address().port}`)
+  await asked
+}
+
 export async function startPeer(scope, command, home, options) {
   const child = start(command, ['--home', home, '--json', 'start', ...loopback], options)
   const [stderr, closed] = [text(child.stderr), once(child, 'close')]
@@ -129,6 +139,7 @@ export async function mainJob(command, env = process.env, { hasThumbnails = true
   await checkFiles(join(cwd, 'fetched'))
   await checkPage(api)
   await checkThumbnail(command, { cwd, env }, hasThumbnails)
+  await checkRendezvous(potluck)
 }
 
 if (import.meta.main) {

@@ -1,4 +1,4 @@
-// The page asks for files with a link, and a visitor sends some.
+// The page asks for files with a link, a visitor sends some, and Home says what would burn with the house.
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import { findingsOf, noBrowser, phone, Viewer } from '../page/browser.ts'
@@ -24,4 +24,22 @@ test('a visitor sends files to a link that the page has made', { skip: noBrowser
   assert.deepEqual(await findingsOf(visitor), [])
   const files = await Array.fromAsync(viewer.peer.folders.files('party'), ({ name }) => name)
   assert.deepEqual(files, ['<b>#1?.jpg'])
+})
+
+test('Home names a folder without an off-site copy, and what would burn', { skip: noBrowser }, async () => {
+  await using viewer = await Viewer.open()
+  await using desktop = await viewer.neighbour('desktop')
+  await using friend = await viewer.neighbour('friend', { role: 'storage' })
+  await viewer.peer.folders.create('films')
+  await viewer.peer.folders.put('films', 'one.mov', ReadableStream.from([Buffer.alloc(5000)]), { wait: 2 })
+  await desktop.wait()
+  const { page, errors } = await viewer.look()
+  const card = page.getByRole('region', { name: 'Off-site copies' })
+  await card.getByText('do not count as off-site').waitFor()
+  await friend.config('zone', 'cabin')
+  await card.getByText('The folder films has no off-site copy').waitFor()
+  assert.deepEqual(await findingsOf(page), [])
+  await page.getByRole('link', { name: 'What if this house burned?' }).click()
+  await page.getByText(/1 file .* with no copy in another zone/).waitFor()
+  assert.deepEqual(errors, [])
 })

@@ -104,9 +104,9 @@ export class Viewer implements AsyncDisposable {
   }
 
   /** Another machine of the same cluster. */
-  async neighbour(name: string): Promise<LocalPeer> {
+  async neighbour(name: string, terms = {}): Promise<LocalPeer> {
     const peer = await open(this.directory, name)
-    await peer.join((await this.peer.invite()).line)
+    await peer.join((await this.peer.invite(terms)).line)
     return peer
   }
 

@@ -38,6 +38,8 @@ test('somebody looks around, adds a machine, ends a link, and renames this machi
   await page.getByRole('button', { name: 'Create the invite' }).click()
   assert.match(await page.getByLabel('Command').inputValue(), /^potluck join potluck1-/)
   await page.locator('code').getByText('potluck config listen').waitFor()
+  // Pressing its button would contact the public DHT.
+  await page.getByText(/rendezvous.*strangers.*IP address/).waitFor()
   await page.keyboard.press('Escape')
   // A browser on another machine may have a clock that is years off.
   await page.clock.setFixedTime('2001-01-01')

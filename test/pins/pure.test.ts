@@ -244,7 +244,7 @@ test('messages come through as they are; garbage is refused, and never does anyt
     { kind: 'release', keys: ['pin/x', 'pin/y'] },
     { kind: 'report', progress: [{ key: 'pin/x', state: 'failing', doneBytes: 7, why: 'no', root: cid }] },
     { kind: 'has', blocks: [block] },
-    { kind: 'waiting', except: ['a folder'], away: ['b'] },
+    { kind: 'waiting', except: ['a folder'], away: ['b'], hasSites: true },
     { kind: 'tell', keys: [], isDetailed: true },
     { kind: 'audit', blocks: [block], nonce: Uint8Array.of(1, 2) },
     { kind: 'used' },
@@ -279,6 +279,7 @@ test('messages come through as they are; garbage is refused, and never does anyt
       pins: 4,
       isCopying: true,
       doubt: 'records',
+      onOneSite: [{ cause: 'room', isFolder: true, count: 1, set: 'f', name: 'photos' }],
     },
     { ...head, kind: 'noted' as const, level: 1, freeBytes: 9, isDamaged: true },
   ])

@@ -6,9 +6,9 @@ import { VirtualClock } from '../twins/clock.ts'
 import { MemoryTable } from '../twins/table.ts'
 
 /** The other member refuses so many requests, as it does until its handshake with this one has ended. */
-function besideMember(refusals) {
+function besideMember(refusals, level = poolLevel) {
   const clock = new VirtualClock()
-  const ask = async () => (refusals-- > 0 ? Promise.reject(new Error('not proven yet')) : { level: poolLevel })
+  const ask = async () => (refusals-- > 0 ? Promise.reject(new Error('not proven yet')) : { level })
   const upgrades = new Upgrades({
     membership: { self: 'a', members: () => [{ peer: 'b', state: 'joined', incarnation: 1 }] },
     presence: { seesPeer: () => true },
@@ -25,3 +25,11 @@ for (const method of ['require', 'requireRoles'])
     await besideMember(3)(method)
     await assert.rejects(besideMember(Number.POSITIVE_INFINITY)(method), { code: 'UPGRADE_NEEDED' })
   })
+
+test('no folder is made private beside a member that could not follow', async () => {
+  await besideMember(0)('requireConversion')
+  await assert.rejects(besideMember(0, 3)('requireConversion'), {
+    code: 'UPGRADE_NEEDED',
+    message: /newer potluck on b/,
+  })
+})

@@ -41,3 +41,46 @@ test('a key that another reader may have handed to a revoked machine is not used
   await writer.hear(reader)
   assert.equal(await writer.keys.current(folder), key)
 })
+
+test('a key that another reader may have handed to a revoked kit is not used', async () => {
+  const [writer, reader, kit] = [machineOf(1), machineOf(2), machineOf(3)]
+  const folder = await writer.keys.create('photos')
+  await writer.ledger.record(() => ({ kind: 'access', folder, peer: reader.self, level: 'read' }))
+  await writer.keys.handOut(folder)
+  const { id } = await writer.ledger.record(() => ({ kind: 'kit', key: kit.self }))
+  await reader.hear(writer)
+  await reader.keys.handOut(folder)
+  await writer.ledger.record(() => ({ kind: 'revoke', kit: id }))
+
+  const key = await writer.keys.current(folder)
+  for (const other of [reader, writer]) await kit.hear(other)
+  assert.equal(kit.keys.nameOf(folder), 'photos')
+  assert.equal(kit.keys.byId(key.id), undefined)
+})
+
+test('a kit has the current key exactly while it is not revoked and its maker or a confirmer reads', async () => {
+  for (let seed = 0; seed < 25; seed++) {
+    const random = seededRandom(seed)
+    const [writer, maker, helper, kit] = [1, 2, 3, 4].map(machineOf)
+    const folder = await writer.keys.create('photos')
+    const { id } = await maker.ledger.record(() => ({ kind: 'kit', key: kit.self }))
+    const [readers, sponsors] = [new Set(), new Set([maker])]
+    let isRevoked = false
+    for (let step = 0; step < 10; step++) {
+      const [roll, one] = [random.unit(), random.unit() < 0.5 ? maker : helper]
+      await writer.hear(maker)
+      await one.hear(writer)
+      if (roll < 0.8) {
+        const level = readers.delete(one) ? 'none' : readers.add(one) && 'read'
+        await writer.ledger.record(() => ({ kind: 'access', folder, peer: one.self, level }))
+      } else await one.ledger.record(() => ({ kind: roll < 0.95 ? 'confirm' : 'revoke', kit: id }))
+      if (roll >= 0.8 && roll < 0.95) sponsors.add(one)
+      isRevoked ||= roll >= 0.95
+      await writer.hear(one)
+      await writer.keys.handOut(folder)
+      const key = await writer.keys.current(folder)
+      await kit.hear(writer)
+      assert.equal(!!kit.keys.byId(key.id), !isRevoked && !sponsors.isDisjointFrom(readers), `seed ${seed}`)
+    }
+  }
+})

@@ -32,7 +32,7 @@ function exposureIn(all, { isReported = true } = {}) {
   const peers = (holds) => all.filter(holds).map(({ peer }) => peer)
   const holders = isReported ? all.filter(({ state }) => state !== undefined) : undefined
   const evidence = { holders, isBehind: false, keepers: peers(({ isKeeper }) => isKeeper), involved: [] }
-  return exposureOfCopies(evidence, { target, silent: new Set(peers(({ isSilent }) => isSilent)) })
+  return exposureOfCopies(evidence, { targets: new Set([target]), silent: new Set(peers(({ isSilent }) => isSilent)) })
 }
 
 test('proven means that the death loses nothing, and loss that no copy survives', () => {
@@ -66,7 +66,7 @@ test('a record is proven only by a current copy that another member has sent', (
   const holds = fc.property(machines, (all) => {
     const copies = all.flatMap(({ peer, luck, isSilent }) => (isSilent ? [] : [{ peer, isCurrent: luck }]))
     const silent = new Set(all.flatMap(({ peer, isSilent }) => (isSilent ? [peer] : [])))
-    const exposure = exposureOfRecord(copies, { target, silent })
+    const exposure = exposureOfRecord(copies, { targets: new Set([target]), silent })
     const { level } = exposure
     assert.equal(untracked(exposure).level === levels.proven, level === levels.proven)
     const others = all.slice(1)

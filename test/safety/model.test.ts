@@ -57,7 +57,8 @@ test('risk and status agree on whether one machine may be lost', () => {
   fc.assert(
     fc.property(group, (state) => {
       const evidence = { holders: state.report.holders, isBehind: false, keepers: [], involved: machines }
-      const survives = (target) => exposureOfCopies(evidence, { target, silent: new Set() }).level === levels.proven
+      const survives = (target) =>
+        exposureOfCopies(evidence, { targets: new Set([target]), silent: new Set() }).level === levels.proven
       assert.equal(machines.every(survives), summarize([state], 3).tolerates?.now.machines >= 1)
     }),
   )
@@ -130,6 +131,6 @@ test('a late proof of the state before a commit does not replace the copies of t
 
 test('the only member needs no report to know what its death loses', () => {
   const evidence = { holders: undefined, isBehind: false, keepers: [], involved: [] }
-  const exposure = exposureOfCopies(evidence, { target: 'A', silent: new Set(), isAlone: true })
+  const exposure = exposureOfCopies(evidence, { targets: new Set(['A']), silent: new Set(), isAlone: true })
   assert.deepEqual(exposure, { level: levels.loss, obstacles: [] })
 })

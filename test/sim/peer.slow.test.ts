@@ -66,6 +66,17 @@ const presets = {
     ...{ seed: 8, peers: 3, steps: 60 },
     checkers: ['a dead disk is reported', 'the blocks of a dead disk stop counting', 'what exists gets its copies'],
   },
+  conversion: {
+    ...{ seed: 1, peers: 4, steps: 20 },
+    checkers: [
+      'conversion loses no write',
+      'plain copies outlast the making of encrypted ones',
+      'plain copies go',
+      'directories go on as they were',
+      'no message shows a write after the conversion',
+      'storage machines see nothing of a converted folder',
+    ],
+  },
   rights: {
     ...{ seed: 1, peers: 5, steps: 20 },
     checkers: [
@@ -85,6 +96,15 @@ const presets = {
       'no write of a writer is lost',
       'claimed copies exist',
       'the folder gets its copies',
+    ],
+  },
+  kits: {
+    ...{ seed: 1, peers: 4, steps: 16 },
+    checkers: [
+      'no machine keeps or sends the secret of a kit',
+      'a kit that is cut off opens nothing newer',
+      'a valid kit restores after a fire',
+      'a restore that lacks something says so',
     ],
   },
 }

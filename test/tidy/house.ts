@@ -68,6 +68,7 @@ const house: Record<string, Room> = {
     'uint8arraylist',
     'uint8arrays',
     'node:crypto',
+    'node:module',
     'node:net',
     'node:os',
   ]),

@@ -74,6 +74,10 @@ const registerInvite: Register = (parent) =>
       await output.result(invited, invited.line)
       if (invited.rotated) sayRotated(output, invited.rotated)
       if (invited.note) output.say(invited.note)
+      if (invited.disclosure)
+        output.say(
+          `to connect without an open port, run 'potluck config rendezvous public' on each machine here, and invite again. Then ${invited.disclosure}`,
+        )
       if (role === 'storage' && zone === undefined)
         output.say(
           "its copies count as off-site only in a zone of its own: add '--zone NAME' if it stands in another house",
@@ -108,6 +112,7 @@ const registerRotate: Register = (parent) =>
       const having = reached === 1 ? '1 other member has it' : `${reached} other members have it`
       await output.result(rotated, `the cluster has a new secret; ${having}`)
       if (rotated.missed.length > 0) output.say(missedHint(rotated.missed, excluded.length > 0))
+      for (const line of affectedLines(rotated)) output.say(line)
       output.say(
         excluded.length > 0
           ? "hubs need a new line of 'potluck invite --hub'"
@@ -115,6 +120,20 @@ const registerRotate: Register = (parent) =>
       )
     }),
   })
+
+function affectedLines({ folders = [], kits = [] }: Rotated): string[] {
+  const ofFolders = folders.map(({ id, name = id, recoveryKeys, readers }) => {
+    if (readers.length === 0)
+      return `the private folder ${name} has no reader left, and opens only with a recovery key or a kit`
+    const keys = `; the recovery key printed on ${recoveryKeys.join(', ')} does not open later changes, so run 'potluck kit create' or 'potluck folder key' on ${readers.join(' or ')}`
+    return `the private folder ${name} gets a new key with its next change${recoveryKeys.length > 0 ? keys : ''}`
+  })
+  const ofKits = kits.map(
+    (id) =>
+      `the recovery kit ${id} gets no new keys: if you have it and nobody else does, run 'potluck kit confirm ${id}' on a remaining reader, and otherwise 'potluck kit revoke ${id}'`,
+  )
+  return [...ofFolders, ...ofKits]
+}
 
 function missedHint(missed: string[], shutOut: boolean): string {
   const days = times.rotationOverlapMs / 86_400_000

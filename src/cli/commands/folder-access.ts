@@ -11,7 +11,7 @@ import { define, onPeer, type Register } from '../define.ts'
 import { count } from './folder-versions.ts'
 
 export const keyAdvice = (name: string): string =>
-  `run 'potluck folder key ${shellWord(name)}' and keep the recovery key away from this machine: without a reader or that key, nobody can decrypt the folder`
+  `run 'potluck folder key ${shellWord(name)}' and keep the recovery key away from this machine: without a reader or that key, nobody can decrypt the folder ('potluck kit create' prints one key for all private folders)`
 
 export function readerLines({ name, readers }: Pick<FolderInfo, 'name' | 'readers'>): string[] {
   if (!readers) return []
@@ -46,7 +46,10 @@ export const registerFolderAccess: Register = (folder) => {
     action: onPeer(async ({ peer, output, signal }, [name = '', machine = '']) => {
       const revoked = await peer.folders.revoke(name, machine, { signal })
       await output.result(revoked, `${revoked.peerId} has no access to ${revoked.name}`)
-      if (revoked.changed) output.say('it keeps the files that it has; a recovery key that it printed no longer works')
+      if (revoked.changed)
+        output.say(
+          "it keeps the files that it has; a recovery key that it printed no longer works, and a kit that it made gets no new keys ('potluck kit ls')",
+        )
       if (!revoked.readers.some(({ recoveryKey }) => recoveryKey)) output.say(`on a reader, ${keyAdvice(revoked.name)}`)
     }),
   })

@@ -7,6 +7,7 @@ import { NodeError } from '../../home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { durationFlag } from '../typed-flags.ts'
 import { sayExisting } from './folder-checks.ts'
+import { confirmPrivate, privateText, sayConverted } from './folder-private.ts'
 import { scheduleText } from './folder-snapshots.ts'
 
 export const leanFlag: [string, string] = [
@@ -31,6 +32,8 @@ export const registerFolderSet: Register = (folder) =>
         '--reads <policy>',
         "'available': S3 serves what a machine has even without a majority; 'strict' is the default",
       ],
+      ['--private', 'encrypt it with its versions, so that storage machines can keep it; this cannot be undone'],
+      ['--yes', 'with --private: do not ask, although keys or links are affected'],
       ['--path <directory>', 'move the folder on this machine, or find it where you have moved it'],
       leanFlag,
       ['--no-lean', 'store a copy of the files on this machine again'],
@@ -40,44 +43,52 @@ export const registerFolderSet: Register = (folder) =>
       "potluck folder set photos --keep '1 year'",
       'potluck folder set photos --keep-monthly 12 --keep-yearly 5',
       'potluck folder set photos --lean',
+      'potluck folder set photos --private',
       'potluck folder set backups --reads available',
       'potluck folder set photos --path /mnt/big/photos',
     ],
-    action: onPeer(async ({ peer, output, signal }, [name = ''], flags) => {
-      const keepMs = durationFlag(output, '--keep', flags.keep)
-      const lean = flags.lean as boolean | undefined
-      const path = flags.path ? resolve(flags.path as string) : undefined
-      const keepMonthly = countFlag('--keep-monthly', flags.keepMonthly)
-      const keepYearly = countFlag('--keep-yearly', flags.keepYearly)
-      const budget = flags.historyMax as string | undefined
-      const historyMax = budget === undefined ? undefined : budget === 'none' ? 0 : parseSize(budget)
-      const isScheduled = (keepMonthly ?? keepYearly) !== undefined
-      const reads = flags.reads as FolderInfo['reads']
-      if ((keepMs ?? historyMax ?? reads) === undefined && lean === undefined && path === undefined && !isScheduled)
-        throw new NodeError('REQUEST_INVALID', 'nothing to change; give a setting such as --keep 90d')
-      const settings = await peer.folders.set(name, {
-        keepMs,
-        historyMax,
-        keepMonthly,
-        keepYearly,
-        lean,
-        path,
-        reads,
-        signal,
-      })
-      const { directory } = settings
-      const changed = [
-        (keepMs ?? historyMax) !== undefined && retentionText(settings),
-        isScheduled && scheduleText(settings),
-        lean !== undefined && `lean mode is ${lean ? 'on' : 'off'} here`,
-        reads && readsText(reads),
-        directory && `${directory.moved ? 'moved to' : 'is at'} ${directory.path}`,
-      ]
-      await output.result(settings, `${settings.name}  ${changed.filter(Boolean).join('; ')}`)
-      if (directory?.left) output.say(`${directory.from} is no longer synchronized, and still has files`)
-      if (directory) sayExisting(output, settings.name, directory)
-    }),
+    action: setFolder,
   })
+
+const setFolder = onPeer(async ({ peer, output, signal }, [name = ''], flags) => {
+  const keepMs = durationFlag(output, '--keep', flags.keep)
+  const lean = flags.lean as boolean | undefined
+  const path = flags.path ? resolve(flags.path as string) : undefined
+  const keepMonthly = countFlag('--keep-monthly', flags.keepMonthly)
+  const keepYearly = countFlag('--keep-yearly', flags.keepYearly)
+  const budget = flags.historyMax as string | undefined
+  const historyMax = budget === undefined ? undefined : budget === 'none' ? 0 : parseSize(budget)
+  const isScheduled = (keepMonthly ?? keepYearly) !== undefined
+  const reads = flags.reads as FolderInfo['reads']
+  if ((keepMs ?? historyMax ?? reads ?? lean ?? path ?? flags.private) === undefined && !isScheduled)
+    throw new NodeError('REQUEST_INVALID', 'nothing to change; give a setting such as --keep 90d')
+  const isListed =
+    flags.private === true && !flags.yes && (await confirmPrivate({ folders: peer.folders, output, signal }, name))
+  const settings = await peer.folders.set(name, {
+    keepMs,
+    historyMax,
+    keepMonthly,
+    keepYearly,
+    lean,
+    path,
+    reads,
+    ...(flags.private === true && { private: true, yes: isListed || flags.yes === true, onProgress: output.progress }),
+    signal,
+  })
+  const { directory, conversion } = settings
+  const changed = [
+    conversion && privateText(conversion),
+    (keepMs ?? historyMax) !== undefined && retentionText(settings),
+    isScheduled && scheduleText(settings),
+    lean !== undefined && `lean mode is ${lean ? 'on' : 'off'} here`,
+    reads && readsText(reads),
+    directory && `${directory.moved ? 'moved to' : 'is at'} ${directory.path}`,
+  ]
+  await output.result(settings, `${settings.name}  ${changed.filter(Boolean).join('; ')}`)
+  if (conversion) sayConverted(output, settings.name, conversion, { isListed })
+  if (directory?.left) output.say(`${directory.from} is no longer synchronized, and still has files`)
+  if (directory) sayExisting(output, settings.name, directory)
+})
 
 export const registerFolderMerge: Register = (folder) =>
   define(folder, {

@@ -15,6 +15,7 @@ import { checkLines, registerFolderChecks, sayExisting } from './folder-checks.t
 import { copyLines } from './folder-copies.ts'
 import { registerFolderFiles } from './folder-files.ts'
 import { registerFolderLocal, warnMissing } from './folder-local.ts'
+import { convertingLines } from './folder-private.ts'
 import { leanFlag, readsText, registerFolderMerge, registerFolderSet, retentionText } from './folder-set.ts'
 import { massChangeLines, registerFolderSnapshots, snapshotLines } from './folder-snapshots.ts'
 import { registerFolderThumbnail } from './folder-thumbnail.ts'
@@ -56,7 +57,7 @@ export const registerFolders: Register = (parent) => {
 const keepFlag: [string, string] = ['--keep <time>', 'how long versions are kept (default: 30d)']
 const privateFlag: [string, string] = [
   '--private',
-  "encrypt it; only machines given access with 'folder grant' can read it",
+  "encrypt it, so that storage machines can keep it; only machines given access with 'folder grant' can read it",
 ]
 
 const registerOpenings: Register = (folder) => {
@@ -232,6 +233,7 @@ function text({
     ...massChangeLines(name, checks),
     ...modeLines[mode],
     ...readerLines({ name, ...checks }),
+    ...convertingLines(checks),
     ...copyLines(checks),
     ...(disk && disk.shared + disk.besides > 0 ? [`  ${costs(disk)}`] : []),
     ...behind.map(({ machine, files, bytes, why }) => {

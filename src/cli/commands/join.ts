@@ -6,6 +6,7 @@ import { shellWord } from '../../base/shell-word.ts'
 import { givenSize } from '../../core/units.ts'
 import { adviceOn, suggestPresence } from '../../operations/presence/advice.ts'
 import { hasBattery } from '../../operations/presence/battery.ts'
+import { agrees } from '../agree.ts'
 import { define, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { readInvite } from '../read-invite.ts'
@@ -20,17 +21,24 @@ export const registerJoin: Register = (parent) =>
     examples: ['potluck join potluck1-…', 'potluck join potluck1-… && potluck start', 'potluck join - < mail.txt'],
     async action(context, words, flags) {
       const { output, signal } = context
-      const { line, isHub } = await readInvite(words, context)
+      const { line, isHub, hasRendezvous } = await readInvite(words, context)
       if (flags.dryRun) {
         await using peer = await context.readingPeer('join')
-        const visible = await peer.joinPreview({ signal })
+        const visible = await peer.joinPreview({ signal, ...(hasRendezvous && { line }) })
+        if (visible.disclosure) output.say(`${turnsOn} ${visible.disclosure}`)
         return await output.result(visible, visibleLines(visible).join('\n') || 'this machine has nothing to show yet')
       }
       await using peer = await context.anyPeer('join')
+      const { disclosure } = hasRendezvous ? await peer.joinPreview({ line, signal }) : {}
+      if (disclosure) {
+        output.say(`${turnsOn} ${disclosure}`)
+        if ((await agrees('use the rendezvous?', signal)) === false) await peer.config('rendezvous', 'off')
+      }
       const joined = await peer.join(line, { signal })
       const next = joined.connected ? 'this peer is now in the cluster' : "'potluck start' will connect to it"
       await output.result(joined, `joined; ${next}`)
       if (isHub) return
+      if (joined.rendezvous) output.say("the rendezvous is on; 'potluck config rendezvous off' turns it off")
       if (joined.zone)
         output.say(`this machine is now in the zone ${joined.zone}; 'potluck config zone NAME' changes that`)
       for (const text of joinedLines(joined)) output.say(text)
@@ -44,6 +52,8 @@ export const registerJoin: Register = (parent) =>
         output.say(adviceOn(suggestPresence({ hasBattery: await hasBattery() })))
     },
   })
+
+const turnsOn = 'this invite turns on the rendezvous, which connects homes without an open port:'
 
 function visibleLines({ folders, pins, names, keys }: Visible, members: readonly string[] = []): string[] {
   const whom = `every member of the cluster${members.length > 0 ? ` (now ${members.join(', ')})` : ''}`

@@ -56,6 +56,7 @@ export const registerMembers: Register = (parent) => {
       await output.result(forgotten, `${forgotten.peerId} is forgotten`)
       output.say("it still has the cluster's secret: 'potluck rotate --exclude PEER' shuts it out")
       output.say('if it read private folders, the recovery keys that it printed do not open later changes')
+      output.say("kits that it made get no new keys until a reader confirms them; 'potluck kit ls' shows them")
       if (acceptLoss)
         output.say("a private folder that only it read now opens only with its key: 'potluck folder recover'")
       output.say(accessKeysEnded)

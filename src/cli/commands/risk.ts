@@ -1,21 +1,33 @@
 // `potluck risk`: what would be lost if a machine died now, and what to do about it. It puts the typed report into sentences.
 import type { Obstacle, RiskFinding, RiskReport } from '../../api/risk.ts'
 import { describeDuration, formatSize } from '../../core/units.ts'
+import { NodeError } from '../../home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 
 export const registerRisk: Register = (parent) =>
   define(parent, {
     name: 'risk',
-    args: '[machine]',
-    summary: 'show what would be lost if this machine, or another member, died now; only proven copies count',
-    examples: ['potluck risk', 'potluck risk attic', 'potluck --json risk | jq -e \'.verdict == "nothing"\''],
-    action: onPeer(async ({ peer, output, signal }, [machine]) => {
-      const report = await peer.overview.risk(machine, { signal })
+    args: '[machine-or-zone]',
+    summary: 'show what would be lost with this machine, another member or a whole zone; only proven copies count',
+    flags: [['--zone <name>', 'a zone, even if a machine has the same name']],
+    examples: [
+      'potluck risk',
+      'potluck risk attic',
+      'potluck risk home',
+      'potluck --json risk | jq -e \'.verdict == "nothing"\'',
+    ],
+    action: onPeer(async ({ peer, output, signal }, [machine], flags) => {
+      const zone = flags.zone as string | undefined
+      const report = await peer.overview.risk(machine, { zone, signal })
+      if (zone !== undefined && report.zone === undefined)
+        throw new NodeError('PEER_OUTDATED', 'the running peer cannot check a zone; restart it with this release')
       const most = output.isVerbose ? report.itemsMax : itemsShown
       await output.result(
         report,
-        [headline(report), ...report.findings.flatMap((one) => linesOf(one, most))].join('\n'),
+        [headline(report), ...report.findings.flatMap((one) => linesOf(one, most, report.zone !== undefined))].join(
+          '\n',
+        ),
       )
     }),
   })
@@ -24,8 +36,21 @@ const itemsShown = 10
 
 const counted = (count: number, word: string): string => `${count} ${word}${count === 1 ? '' : 's'}`
 
-function headline({ verdict, self, machine, peerId, at, checked, proofAgeMs }: RiskReport): string {
-  const died = `if ${self ? 'this machine' : (machine ?? peerId)} died`
+function headline({
+  verdict,
+  self,
+  machine,
+  zone,
+  machines = [],
+  peerId,
+  at,
+  checked,
+  proofAgeMs,
+}: RiskReport): string {
+  const died =
+    zone === undefined
+      ? `if ${self ? 'this machine' : (machine ?? peerId)} died`
+      : oneLine(`if the zone ${zone} were destroyed, with ${machines.join(', ')}`)
   if (verdict === 'loss') return `data would be lost ${died}`
   if (verdict === 'unknown') return `unknown: there is no proof that nothing would be lost ${died}`
   const { folders, pins, names } = checked
@@ -34,9 +59,9 @@ function headline({ verdict, self, machine, peerId, at, checked, proofAgeMs }: R
   return `${verdict === 'access' ? 'access, but no data,' : 'nothing'} would be lost ${died} (${proof})`
 }
 
-function linesOf(finding: RiskFinding, most: number): string[] {
+function linesOf(finding: RiskFinding, most: number, isZone: boolean): string[] {
   const { severity, folder, count, items, obstacles, why } = finding
-  const [what, advice] = describe(finding)
+  const [what, advice] = describe(finding, isZone)
   const shown = items.slice(0, most)
   const isCut = shown.length > 0 && finding.kind !== 'versions' && finding.kind !== 'records' && count > shown.length
   return [
@@ -49,13 +74,18 @@ function linesOf(finding: RiskFinding, most: number): string[] {
   ]
 }
 
-function describe({ kind, severity, count, bytes, obstacles }: RiskFinding): [what: string, advice?: string] {
-  const hasCandidate = obstacles.some(({ reason }) => reason !== 'lean')
-  const advice = hasCandidate
-    ? ''
+function describe(
+  { kind, severity, count, bytes, obstacles }: RiskFinding,
+  isZone: boolean,
+): [what: string, advice?: string] {
+  const elsewhere = isZone ? 'in another zone' : 'on another machine'
+  const addOne = isZone
+    ? "add a machine in another house with 'potluck invite --zone NAME'; 'potluck status' then says what does not go there"
     : "add a machine with 'potluck invite', and keep 'potluck config copies' at 2 or more"
+  const hasCandidate = obstacles.some(({ reason }) => reason !== 'lean')
+  const advice = hasCandidate ? '' : addOne
   const exposed = (word: string): [string, string] => [
-    `${counted(count, word)}${bytes > 0 ? ` (${formatSize(bytes)})` : ''} without ${severity === 'loss' ? 'a' : 'a proven'} copy on another machine`,
+    `${counted(count, word)}${bytes > 0 ? ` (${formatSize(bytes)})` : ''} without ${severity === 'loss' ? 'a' : 'a proven'} copy ${elsewhere}`,
     advice,
   ]
   const texts: Record<RiskFinding['kind'], [string, string?]> = {
@@ -64,7 +94,7 @@ function describe({ kind, severity, count, bytes, obstacles }: RiskFinding): [wh
     pins: exposed('pin'),
     names: exposed('name'),
     encrypted: [`encrypted data of ${exposed('private folder')[0]}`, advice],
-    changes: ['the latest changes have no proven copy on another machine', 'check again in a moment'],
+    changes: [`the latest changes have no proven copy ${elsewhere}`, 'check again in a moment'],
     unscanned: [
       'changes on the disk have not all been read yet',
       "check again once 'potluck folder status' is in step",
@@ -75,10 +105,7 @@ function describe({ kind, severity, count, bytes, obstacles }: RiskFinding): [wh
     ],
     unshareable: [`${counted(count, 'file')} cannot be shared`, "'potluck folder status' gives the reasons"],
     localChanges: [`${counted(count, 'local change')} in a receive-only folder`, 'copy them into a folder that sends'],
-    records: [
-      `${counted(count, 'record')} that locate folders and pins have no current copy on another machine`,
-      "add a machine with 'potluck invite', and keep 'potluck config copies' at 2 or more",
-    ],
+    records: [`${counted(count, 'record')} that locate folders and pins have no current copy ${elsewhere}`, addOne],
     soleReader: [
       severity === 'unknown'
         ? 'no other reader of this private folder is online'
@@ -88,11 +115,16 @@ function describe({ kind, severity, count, bytes, obstacles }: RiskFinding): [wh
     soleAdmin: [
       severity === 'unknown'
         ? 'no other admin is online'
-        : 'it is the only admin: nobody could invite, forget or change roles any more',
+        : `${isZone ? 'all admins are there' : 'it is the only admin'}: nobody could invite, forget or change roles any more`,
       "make another machine an admin with 'potluck role MACHINE admin'",
     ],
     unchecked: ['not everything could be checked'],
-    remote: ['its disks and its private folders cannot be checked from here', "run 'potluck risk' there"],
+    remote: isZone
+      ? [
+          'the disks and private folders of the other machines there cannot be checked from here',
+          "run 'potluck risk' on each",
+        ]
+      : ['its disks and its private folders cannot be checked from here', "run 'potluck risk' there"],
   }
   return texts[kind]
 }

@@ -5,6 +5,7 @@ import { formatSize, formatTime, givenSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { waitingText } from '../../operations/safety.ts'
 import { define, type Register } from '../define.ts'
+import { oneLine } from '../output.ts'
 import { pinPage, previewText } from '../pin-text.ts'
 
 export const registerStatus: Register = (parent) =>
@@ -63,12 +64,24 @@ export function shortText(status: Status): string {
     ...(safety?.mend ? [`  ${safety.mend}`] : []),
     ...(status.problems && troubles.length > 0 ? [troubles.length === 1 ? 'PROBLEM:' : 'PROBLEMS:'] : []),
     ...troubles,
+    ...offSiteLines(status, 5),
+    ...(status.notices ?? []).map((notice) => `note: ${notice}`),
     ...(status.leaving ? ["this machine is leaving the cluster; 'potluck leave' finishes that"] : []),
     ...(members > 0 ? [machines] : []),
     `${status.name} ${given ?? `has stored ${formatSize(store.bytes)}`}`,
     ...(reachability ? [reachability.why] : []),
     "more: 'potluck doctor', 'potluck status --verbose'",
   ].join('\n')
+}
+
+/** What the verdict has not said already. */
+function offSiteLines({ offSite, safety }: Pick<Status, 'offSite' | 'safety'>, most: number): string[] {
+  const missing = offSite?.missing.filter(({ message }) => !safety?.message.startsWith(message)) ?? []
+  return [
+    ...missing.slice(0, most).map(({ message }) => message),
+    ...(missing.length > most ? ["more has no off-site copy: see 'potluck status --verbose'"] : []),
+    ...(offSite?.warnings.map(({ message, mend }) => `${message}; ${mend}`) ?? []),
+  ].map(oneLine)
 }
 
 function verdictWord({ ok, copying, unknown }: CheckResult): string {
@@ -92,6 +105,8 @@ function longText(status: Status): string {
     ...(status.relaying?.serving ? [relayingLine(status.relaying)] : []),
     `cluster: ${status.membership}; ${status.records} records here, ${status.hints} kept for others, ${status.partitionsToHandOver} partitions to hand over`,
     ...(status.troubles ?? []),
+    ...offSiteLines({ offSite: status.offSite }, Number.POSITIVE_INFINITY),
+    ...(status.notices ?? []),
     ...(status.replicas ? [replicasLine(status.replicas)] : []),
     ...(status.waiting && status.waiting.pins > 0 ? [waitingText(status.waiting)] : []),
     `sent ${formatSize(status.bytesSent ?? 0)}, received ${formatSize(status.bytesReceived ?? 0)}`,

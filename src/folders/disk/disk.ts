@@ -262,7 +262,7 @@ export class Disk implements FolderDisk {
   async untilWritten(options: Abortable = {}): Promise<void> {
     const { state, clock } = this.#deps
     const signal = this.#untilClosed(options)
-    const isBusy = (): boolean => !this.#scanning.isScanned || state.done !== state.root || this.#writing.isBusy
+    const isBusy = (): boolean => !this.#scanning.isScanned || (state.done ?? '') !== state.root || this.#writing.isBusy
     while (isBusy() && (this.#paused ?? this.#failure) === undefined) await sleep(clock, times.folderDiskLookMs, signal)
   }
 

@@ -80,6 +80,8 @@ export class ObjectFolders implements AsyncDisposable {
   async adopt(id: string, { name }: Register, signal: AbortSignal): Promise<boolean> {
     const { folders } = this.#deps
     if (name === undefined && folders.private.all().find((one) => one.id === id)?.access !== 'write') return true
+    const isNeeded = name === undefined ? undefined : await folders.conversions.needsStaged(id, name, { signal })
+    if (isNeeded !== undefined) return isNeeded
     try {
       const folder = await folders.attach(name ?? id, signal)
       if (folder.ids.includes(id)) this.#noteStaged(folder)

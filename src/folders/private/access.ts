@@ -16,12 +16,13 @@ interface AccessDeps {
 export interface Reader {
   peer: PeerId
   access: 'write' | 'read'
-  /** It has printed a recovery key. */
+  /** It has printed a recovery key, or made or confirmed a kit. */
   hasRecoveryKey: boolean
 }
 
 export function readersOf({ ledger: { state } }: Pick<AccessDeps, 'ledger'>, folder: string): Reader[] {
-  const owners = new Set(state.folders.get(folder)?.recovery.values())
+  const sponsors = [...state.kits.values()].flatMap((kit) => (kit.isRevoked ? [] : kit.sponsors))
+  const owners = new Set([...(state.folders.get(folder)?.recovery.values() ?? []), ...sponsors])
   return readersIn(state, folder).map((peer) => ({
     peer,
     access: levelIn(state, folder, peer) === 'write' ? 'write' : 'read',

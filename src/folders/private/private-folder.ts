@@ -1,5 +1,6 @@
 // One private folder on a machine that has its keys. It is an ordinary set of folders with a single member, opened over parts
 // that hide and encrypt: its own view of the store, its own fetcher and records, and the pins of the vault.
+import type { Abortable } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
 import { Scope } from '../../base/scope.ts'
 import { runWorkers, type StepResult, type Worker } from '../../base/worker.ts'
@@ -14,7 +15,10 @@ import type { Ledger } from '../../rights/ledger.ts'
 import { levelIn } from '../../rights/state.ts'
 import type { Store } from '../../store/open.ts'
 import type { DiskStore } from '../disk/storage.ts'
-import { Folders, type FoldersDeps } from '../folders.ts'
+import { FoldersError } from '../errors.ts'
+import { Folders } from '../folders.ts'
+import type { FoldersDeps } from '../folders-deps.ts'
+import type { Put } from '../map/put.ts'
 import { FolderSealing } from './folder-sealing.ts'
 import { HiddenStore } from './hidden-store.ts'
 import { privateLimits } from './limits.ts'
@@ -122,6 +126,7 @@ export class PrivateFolder implements Space, AsyncDisposable {
       pins: sealedPins(pins, this.sealing),
       // Only members of earlier releases need the size of a whole state.
       measure: async () => 0,
+      requireContent: (puts, options) => this.#requireContent(puts, options),
       openDisk: (state, options) => openDisk({ store, table }, state, options),
     })
     this.#opened = { folders, access }
@@ -131,6 +136,15 @@ export class PrivateFolder implements Space, AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.#scope.close()
+  }
+
+  /** A write that began before the folder was made private has put its content into the plain store. */
+  async #requireContent(puts: readonly Put[], options: Abortable): Promise<void> {
+    const contents = puts.flatMap(({ item }) => (item && item.type !== 'folder' ? [item.cid] : []))
+    const plain = contents.filter((cid) => this.#deps.store.has(cid) && !this.store.readable.has(cid))
+    if (plain.length === 0 || (await this.sealing.namesOf(plain, options)).every(({ length }) => length > 0)) return
+    const why = `the folder '${this.name}' was made private during this write; try again`
+    throw new FoldersError('FOLDER_PAUSED', why, { retryable: true })
   }
 
   #sweeper(): Worker {

@@ -13,10 +13,11 @@ export interface RecoveryKey {
 }
 
 const prefix = 'potluckkey1-'
-const [secretBytes, folderBytes, checksumBytes] = [20, 16, 4]
+export const secretBytes = 20
+const [folderBytes, checksumBytes] = [16, 4]
 const charactersMax = 1_000
 
-const hashOf = (purpose: string, bytes: Uint8Array): Uint8Array =>
+export const hashOf = (purpose: string, bytes: Uint8Array): Uint8Array =>
   sha256(Buffer.concat([Buffer.from(`potluck recovery ${purpose} 1\n`), bytes]))
 
 export function folderHashOf(id: string): Uint8Array {
@@ -29,24 +30,40 @@ export function recoveryKeyOf(signer: Signer, id: string): RecoveryKey {
   return { secret: hashOf('secret', signature).subarray(0, secretBytes), folder: folderHashOf(id) }
 }
 
-export function seedOf({ secret }: RecoveryKey): Uint8Array {
+export function seedOf({ secret }: Pick<RecoveryKey, 'secret'>): Uint8Array {
   return hashOf('seed', secret)
 }
 
 export function formatRecoveryKey({ secret, folder }: RecoveryKey): string {
   const body = Buffer.concat([secret, folder])
-  const text = base32.baseEncode(Buffer.concat([body, hashOf('checksum', body).subarray(0, checksumBytes)]))
-  return prefix + text.match(/.{8}/g)!.join('-')
+  return prefix + groupsOf(Buffer.concat([body, hashOf('checksum', body).subarray(0, checksumBytes)]))
+}
+
+/** Base32 in groups of eight characters, which are five bytes. */
+export function groupsOf(bytes: Uint8Array): string {
+  return base32.baseEncode(bytes).match(/.{8}/g)!.join('-')
+}
+
+/** In lower case, without spaces and dashes. Empty if it is too long. */
+export function compactOf(typed: string, lengthMax: number): string {
+  return typed.length > lengthMax ? '' : typed.toLowerCase().replace(/[\s\p{Pd}\p{Cf}]/gu, '')
+}
+
+/** Replaces the digits that base32 lacks with the letters that they look like. */
+export function lettersOf(text: string): string {
+  return text.replaceAll('0', 'o').replaceAll('1', 'l').replaceAll('8', 'b')
 }
 
 /** Accepts any case, spaces and dashes, and the digits that look like letters. Throws RECOVERY_KEY_INVALID. */
 export function parseRecoveryKey(typed: string): RecoveryKey {
   const invalid = (why: string): FoldersError => new FoldersError('RECOVERY_KEY_INVALID', why)
-  const compact = typed.length > charactersMax ? '' : typed.toLowerCase().replace(/[\s\p{Pd}\p{Cf}]/gu, '')
+  const compact = compactOf(typed, charactersMax)
   const text = /potluckkey[1l](.*)/.exec(compact)?.[1]
+  if (text === undefined && compact.includes('potluckkit'))
+    throw invalid("this is the key of a recovery kit, which 'potluck kit restore' takes")
   if (text === undefined)
     throw invalid(`this is not a recovery key: one starts with '${prefix}', and 'potluck folder key' prints it`)
-  const letters = text.replaceAll('0', 'o').replaceAll('1', 'l').replaceAll('8', 'b')
+  const letters = lettersOf(text)
   const bytes = /^[a-z2-7]{64}$/.test(letters) ? base32.baseDecode(letters) : new Uint8Array(0)
   const body = bytes.subarray(0, -checksumBytes)
   if (!sameBytes(hashOf('checksum', body).subarray(0, checksumBytes), bytes.subarray(-checksumBytes)))

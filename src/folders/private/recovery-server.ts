@@ -1,15 +1,17 @@
-// Sends a private folder's ciphertext to a visitor that has proven one of its recovery keys. It needs no key itself, so a storage
-// machine can do it alone. Blocks that it lacks are fetched from other members, if any are left.
+// Sends a private folder's ciphertext to a visitor that has proven one of its recovery keys, or a kit. It needs no key itself, so a
+// storage machine can do it alone. Blocks that it lacks are fetched from other members, if any are left.
 import type { Abortable } from '../../base/abort.ts'
-import { varintBytes } from '../../base/frames.ts'
+import { ByteReader, varintBytes } from '../../base/frames.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Channel } from '../../core/ports.ts'
+import { keyIdIn, labelBytes } from '../../core/sealed.ts'
 import type { Pins } from '../../pins/types.ts'
 import type { Found, Records } from '../../records/types.ts'
+import { foldersOpenedBy, kitIdOf } from '../../rights/kits.ts'
 import type { Ledger } from '../../rights/ledger.ts'
 import { isAuthorIn } from '../../rights/state.ts'
 import { folderIdOf } from '../../rights/statement.ts'
-import { type RecoveryFrame, recoveryFrames } from './recovery-stream.ts'
+import { kitRequestBytesMax, kitRequests, type RecoveryFrame, recoveryFrames } from './recovery-stream.ts'
 
 export interface RecoveryServerDeps {
   ledger: Ledger
@@ -17,41 +19,72 @@ export interface RecoveryServerDeps {
   pins: Pins
 }
 
-type Send = (frame: RecoveryFrame) => Promise<void>
+function send(channel: Channel, frame: RecoveryFrame): Promise<void> {
+  const bytes = recoveryFrames.encode(frame)
+  return channel.write([varintBytes(bytes.byteLength), bytes])
+}
 
 /** `accept` is called once the visitor is known to be allowed. */
 export async function serveRecovery(deps: RecoveryServerDeps, channel: Channel, accept: () => void): Promise<void> {
-  const { ledger } = deps
-  const options = { signal: channel.gone }
-  const send: Send = (frame) => {
-    const bytes = recoveryFrames.encode(frame)
-    return channel.write([varintBytes(bytes.byteLength), bytes])
-  }
-  const [id, folder] = [...ledger.state.folders].find(([, { recovery }]) => recovery.has(channel.peer)) ?? []
-  if (!id || !folder) return await send({ kind: 'refused', isRevoked: false })
+  const { folders } = deps.ledger.state
+  const [id, folder] = [...folders].find(([, { recovery }]) => recovery.has(channel.peer)) ?? []
+  if (!id || !folder) return await send(channel, { kind: 'refused', isRevoked: false })
   // The key of a lost machine stays valid: that is what it is for.
-  const isRevoked = (): boolean =>
-    ledger.state.folders.get(id)?.readers.get(folder.recovery.get(channel.peer)!)?.level === 'none'
-  if (isRevoked()) return await send({ kind: 'refused', isRevoked: true })
+  if (folder.readers.get(folder.recovery.get(channel.peer)!)?.level === 'none')
+    return await send(channel, { kind: 'refused', isRevoked: true })
   accept()
-  for (const statement of ledger.all()) {
-    const { content, bytes } = statement
-    if (content.kind === 'share' && folderIdOf(statement) === id) await send({ kind: 'folder', statement: bytes })
-    const own =
-      content.kind === 'keys' && content.folder === id && content.envelopes.find(({ to }) => to === channel.peer)
-    if (own) await send({ kind: 'envelope', sealed: own.sealed })
-  }
-  await sendRecords(deps, id, send, options)
-  const sendBlock = (sealed: Uint8Array, isLast: boolean): Promise<void> => send({ kind: 'block', sealed, isLast })
-  await send({ kind: 'end', absent: await deps.pins.pool.readAll(id, sendBlock, options) })
+  await sendFolder(deps, channel, id)
 }
 
-async function sendRecords({ records, ledger }: RecoveryServerDeps, id: string, send: Send, options: Abortable) {
+/** The same for a kit, which asks for one folder or for a survey of all. */
+export async function serveKit(deps: RecoveryServerDeps, channel: Channel, accept: () => void): Promise<void> {
+  const { ledger, pins } = deps
+  const options = { signal: channel.gone }
+  const request = await new ByteReader((options) => channel.read(options)).frame(kitRequestBytesMax, options)
+  const { kit: kitId, folder } = kitRequests.decode(request ?? new Uint8Array(0))
+  // The ID decides, since another member can name the same key in a kit of its own, and revoke that.
+  const [, kit] =
+    ledger.state.kits.entries().find(([id, { key }]) => key === channel.peer && kitIdOf(id) === kitId) ?? []
+  if (!kit || kit.isRevoked) return await send(channel, { kind: 'refused', isRevoked: kit !== undefined })
+  const [statements, ids] = [ledger.all(), [...ledger.state.folders.keys()]]
+  const opened = foldersOpenedBy(statements, channel.peer).intersection(new Set(ids))
+  if (folder !== undefined && !opened.has(folder)) return await send(channel, { kind: 'refused', isRevoked: false })
+  accept()
+  if (folder !== undefined) return await sendFolder(deps, channel, folder)
+  for (const { bytes } of statements) await send(channel, { kind: 'statement', statement: bytes })
+  for (const id of ids) {
+    if (opened.has(id)) await sendRecords(deps, channel, id, options)
+    await send(channel, { kind: 'holding', folder: id, ...(await pins.pool.survey(id, options)) })
+  }
+  await send(channel, { kind: 'end', absent: 0 })
+}
+
+async function sendFolder(deps: RecoveryServerDeps, channel: Channel, id: string): Promise<void> {
+  const options = { signal: channel.gone }
+  const keyIds = new Set<string | undefined>()
+  for (const statement of deps.ledger.all()) {
+    const { content, bytes } = statement
+    if (content.kind === 'share' && folderIdOf(statement) === id)
+      await send(channel, { kind: 'folder', statement: bytes })
+    if (content.kind !== 'keys' || content.folder !== id) continue
+    const own = content.envelopes.find(({ to }) => to === channel.peer)
+    if (!own) continue
+    for (const keyId of content.ids) keyIds.add(keyId)
+    await send(channel, { kind: 'envelope', sealed: own.sealed })
+  }
+  await sendRecords(deps, channel, id, options)
+  // Of a block that the visitor cannot open it gets the label, from which it learns that something is missing.
+  const sendBlock = (bytes: Uint8Array, isLast: boolean): Promise<void> =>
+    send(channel, { kind: 'block', sealed: keyIds.has(keyIdIn(bytes)) ? bytes : bytes.subarray(0, labelBytes), isLast })
+  await send(channel, { kind: 'end', absent: await deps.pins.pool.readAll(id, sendBlock, options) })
+}
+
+async function sendRecords({ records, ledger }: RecoveryServerDeps, channel: Channel, id: string, options: Abortable) {
   const valuesOf = ({ siblings }: Found, author?: PeerId): Uint8Array[] =>
     siblings.flatMap((one) => (one.value && one.author === (author ?? one.author) ? [one.value] : []))
   const read = async (key: string): Promise<Uint8Array[]> => valuesOf(await records.get(key, options))
   const definition = await records.get(`folder/${id}`, options)
-  await send({
+  await send(channel, {
     kind: 'records',
     definitions: valuesOf(definition),
     retentions: await read(`folder-retention/${id}`),
@@ -61,6 +94,6 @@ async function sendRecords({ records, ledger }: RecoveryServerDeps, id: string, 
   for (const peer of ledger.state.folders.get(id)!.readers.keys()) {
     if (!isAuthorIn(ledger.state, id, peer)) continue
     for (const sealed of valuesOf(await records.get(`folder-head/${id}/${peer}`, options), peer))
-      await send({ kind: 'head', head: { peer, sealed } })
+      await send(channel, { kind: 'head', head: { peer, sealed } })
   }
 }

@@ -1,16 +1,24 @@
-// What a holder sends to whoever shows a recovery key: one stream of frames with a folder's ciphertext. The visitor asks for
-// nothing, so it cannot ask for anything else.
+// What a holder sends to whoever shows a recovery key: one stream of frames with a folder's ciphertext. That visitor asks for
+// nothing. One with a kit names the folder, or asks for a survey of all.
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { ByteReader } from '../../base/frames.ts'
 import { limits } from '../../core/limits.ts'
 import type { Channel } from '../../core/ports.ts'
-import { bytes, count, flag, list, maybe, message, peerId, row, rows, type TypeOf } from '../../core/shapes.ts'
+import { bytes, count, flag, list, maybe, message, peerId, row, rows, type TypeOf, text } from '../../core/shapes.ts'
 import { ledgerLimits } from '../../rights/limits.ts'
 import { invalid } from '../errors.ts'
 import { privateLimits } from './limits.ts'
 
 export const recoveryService = '/potluck/recovery/1'
+export const kitService = '/potluck/kit/1'
+
+const folderId = text('folder', limits.folderWriterCharactersMax)
+export const kitRequestBytesMax = 1_024
+export const kitRequests = message(row('request', { kit: text('ID', 16), folder: maybe(folderId) }), {
+  bytesMax: kitRequestBytesMax,
+  refuse: invalid,
+})
 
 const sealedRecord = bytes('record', limits.recordValueBytesMax)
 const sealedRecords = list('list of records', sealedRecord, limits.recordSiblingsHeldMax)
@@ -28,6 +36,17 @@ const frame = rows('frame', 'kind', {
   /** `isLast`: the last of its group, which is a state if the group has one. */
   block: { sealed: bytes('block', limits.blockBytesMax), isLast: flag },
   end: { absent: count('number of blocks') },
+  /** A survey has the whole ledger, and then for each folder its records, its heads and this summary of its groups. */
+  statement: { statement: bytes('statement', ledgerLimits.statementBytesMax) },
+  holding: {
+    folder: folderId,
+    groups: list(
+      'list of groups',
+      row('group', { manifest: text('CID', limits.cidCharactersMax), isHeld: flag }),
+      2 ** 16,
+    ),
+    keyIds: list('list of keys', text('key ID', 32), ledgerLimits.statementsMax),
+  },
 })
 export type RecoveryFrame = TypeOf<typeof frame>
 
@@ -37,7 +56,11 @@ export const recoveryFrames = message(frame, { bytesMax: frameBytesMax, refuse: 
 export type NextFrame = () => Promise<RecoveryFrame>
 
 /** The returned function throws FOLDER_INVALID, TIMED_OUT, and what the channel throws. */
-export function framesOf(channel: Channel, { clock, signal }: Abortable & { clock: Clock }): NextFrame {
+export function framesOf(
+  channel: Channel,
+  { clock, signal, bytesMax = Number.POSITIVE_INFINITY }: Abortable & { clock: Clock; bytesMax?: number | undefined },
+): NextFrame {
+  let readBytes = 0
   const read = (signal: AbortSignal): ReturnType<Channel['read']> => channel.read({ signal })
   const reader = new ByteReader(() =>
     withDeadline(clock, privateLimits.holderSilenceMs, "the holder's answer", read, { signal }),
@@ -45,6 +68,8 @@ export function framesOf(channel: Channel, { clock, signal }: Abortable & { cloc
   return async () => {
     const bytes = await reader.frame(frameBytesMax, { signal })
     if (!bytes) throw invalid('a stream that ends too early')
+    readBytes += bytes.byteLength
+    if (readBytes > bytesMax) throw invalid('too long a stream')
     return recoveryFrames.decode(bytes)
   }
 }

@@ -23,12 +23,17 @@ export class LocalRoots {
     this.#checkpointsPrefix = `folder-recent/${folderId}/`
   }
 
+  /** Of the block that lists the snapshots. */
+  get root(): CID | undefined {
+    return this.#store.pins.kept(this.#snapshotsName)
+  }
+
   get hasSnapshots(): boolean {
-    return this.#store.pins.kept(this.#snapshotsName) !== undefined
+    return this.root !== undefined
   }
 
   async snapshots(): Promise<Snapshot[]> {
-    const cid = this.#store.pins.kept(this.#snapshotsName)
+    const cid = this.root
     return cid ? await readState(this.#store, cid).then(snapshotsOf, () => []) : []
   }
 

@@ -1,5 +1,7 @@
 // The IPFS Pinning Service API at /pins. Specification: https://ipfs.github.io/pinning-services-api-spec/
+
 import type { ServerResponse } from 'node:http'
+import { isRendezvous } from '../../core/rendezvous.ts'
 import { describeError } from '../../home/errors.ts'
 import { requestLimits } from '../../operations/rpc/limits.ts'
 import type { RequestStatus } from '../../operations/rpc/pin-requests.ts'
@@ -34,7 +36,7 @@ async function answer(call: ForeignCall): Promise<void> {
   if (request.method !== 'GET') requireWriter(call)
   const requests = await call.rpc.requests()
   const { network } = call.deps.needOnline().host
-  const addresses = [...new Set(network.addresses())].slice(0, delegatesMax)
+  const addresses = [...new Set(network.addresses())].filter((one) => !isRendezvous(one)).slice(0, delegatesMax)
   const shown = (status: RequestStatus): object =>
     show(status, addresses.length > 0 ? addresses : [`/p2p/${network.self}`])
   if (request.method === 'POST') {

@@ -7,6 +7,7 @@ import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
+import { isRendezvous } from '../../core/rendezvous.ts'
 import { times } from '../../core/times.ts'
 import { ipOfAddress, isLoopbackAddress, relayOfAddress } from '../addresses.ts'
 import { type Interfaces, IpNetworks, isLocalIp, machineInterfaces } from '../ip.ts'
@@ -40,6 +41,8 @@ export class DialOrder {
     const relay = relayOfAddress(address)
     const isConnected = relay !== undefined && this.#isConnected(relay)
     const text = address.toString()
+    // It has a backoff of its own. Behind the failed addresses of another home, its turn might never come.
+    if (isRendezvous(text)) return 2.5
     if (this.#hasFailed(text)) return 6
     // A relay that did not answer does not answer for others either.
     if (relay !== undefined && !isConnected && this.#hasFailed(text.split('/p2p-circuit')[0]!)) return 6

@@ -1,4 +1,4 @@
-// The door lets a machine without any cluster key talk to one service of this peer, over its ordinary TCP port. A visitor
+// The door lets a machine without any cluster key talk to one service of this peer, over its TCP port or the rendezvous. A visitor
 // never becomes a libp2p connection, so it cannot reach the DHT, identify, gossip or the relay. While no service is
 // registered, inbound sockets go to libp2p untouched.
 import type { MultiaddrConnection, Stream, StreamMuxer } from '@libp2p/interface'
@@ -15,6 +15,7 @@ import { NetError } from '../errors.ts'
 import { rawStream } from '../libp2p/internals.ts'
 import { doorLimits } from './limits.ts'
 import { greeting, openSession } from './session.ts'
+import { Tunnel } from './tunnel.ts'
 
 /**
  * Serves one visitor, whose proven identity is `channel.peer`. The visitor is dropped after `doorLimits.acceptMs` unless the
@@ -61,6 +62,14 @@ export class Door {
       socket.abort(error)
     })
     return true
+  }
+
+  /** Serves a visitor that the peer at the other end of the channel forwards. Resolves when the visit is over. */
+  async receive(channel: Channel): Promise<void> {
+    const socket = new Tunnel(channel, 'inbound')
+    const closed = new Promise((resolve) => socket.addEventListener('close', resolve))
+    if (!(await this.intercept(socket))) socket.abort(dropped('it is no visitor'))
+    await closed
   }
 
   async #serve(socket: MultiaddrConnection): Promise<void> {

@@ -9,6 +9,15 @@ export const doorLimits = {
   acceptMs: 20_000,
   /** For connecting, the handshake and selecting a service. */
   knockMs: 15_000,
+  /** Visitors that are forwarded to other members at a time: fewer than `acceptedMax`, so that they cannot keep a recovery out. */
+  forwardedMax: 4,
+  /** For all of a forwarded visit. The door behind drops a visitor without a valid ticket much sooner. */
+  forwardMs: 90_000,
+  /** A member hears of an issuer's first ticket a moment after it was printed. */
+  forwardTries: 3,
+  forwardRetryMs: 1_500,
+  /** A PeerId as text. */
+  peerBytesMax: 128,
   /** How often a finished visitor checks whether its last bytes have been sent. */
   flushPollMs: 50,
 }

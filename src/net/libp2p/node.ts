@@ -22,6 +22,7 @@ import { Door } from '../door/door.ts'
 import { peerIdOf, privateKeyOf } from '../identity.ts'
 import { OwnCopy } from '../own-copy.ts'
 import type { CircuitTransport } from '../relay/transport.ts'
+import { RendezvousTransport } from '../rendezvous/transport.ts'
 import type { Keyring } from '../secrets/keyring.ts'
 import { withBackpressure } from './backpressure.ts'
 import type { TableDatastore } from './datastore.ts'
@@ -56,6 +57,7 @@ export interface Node {
   circuit: CircuitTransport
   components: Libp2pComponents
   tcp: TcpTransport
+  rendezvous: RendezvousTransport
   ownCopy: OwnCopy
   door: Door
   /** Where others have reached this peer; after a change `announce` tells everybody. */
@@ -74,15 +76,12 @@ export async function createNode(
   const kads = keyring ? privateKads.map((kad) => ({ ...kad, clientMode: keyring.isStorage })) : openKads
   const door = new Door(deps, identity)
   const tcp = new TcpTransport({ ...deps, door })
+  const rendezvous = new RendezvousTransport({ ...deps, door }, identity)
   const ownCopy = new OwnCopy(deps, identity)
   const order: DialOrder = new DialOrder({ clock: deps.clock, isConnected: (peer) => transports.isConnected(peer) })
   const transports = createTransports(
-    { ...deps, order },
-    {
-      self: peerIdOf(identity),
-      private: keyring !== undefined,
-      announce,
-    },
+    { ...deps, order, rendezvous },
+    { self: peerIdOf(identity), private: keyring !== undefined, announce },
   )
   const node = await createLibp2p({
     start: false,
@@ -90,7 +89,7 @@ export async function createNode(
     nodeInfo: { name: 'potluck', version, userAgent: `potluck/${version}` },
     addresses: { listen, announceFilter: transports.announced },
     datastore,
-    transports: [tcpWithDialOrder(order, tcp), transports.transport],
+    transports: [tcpWithDialOrder(order, tcp), transports.transport, (components) => rendezvous.attach(components)],
     connectionEncrypters: [
       keyring ? (components) => keyring.attach(components, ownCopy) : leanNoise({ onlooker: ownCopy }),
     ],
@@ -124,6 +123,7 @@ export async function createNode(
     circuit,
     components,
     tcp,
+    rendezvous,
     ownCopy,
     door,
     confirmed: transports.confirmed,

@@ -11,6 +11,7 @@ import type { DialOrder } from '../connections/dial-order.ts'
 import { libp2pPeerId } from '../peer-id.ts'
 import { announcedAddresses } from '../reach/announced-addresses.ts'
 import { CircuitTransport } from '../relay/transport.ts'
+import type { RendezvousTransport } from '../rendezvous/transport.ts'
 import type { TcpTransport } from './tcp.ts'
 
 /** Components that libp2p hands only to modules that it creates. */
@@ -24,7 +25,7 @@ export interface Libp2pComponents {
 
 /** The relay transport, with what needs the components that libp2p hands to it. */
 export function createTransports(
-  deps: { order: DialOrder; clock: Clock; log: Log },
+  deps: { order: DialOrder; rendezvous: Pick<RendezvousTransport, 'addresses'>; clock: Clock; log: Log },
   options: { self: PeerId; private: boolean; announce: readonly string[] },
 ) {
   const { self } = options
@@ -46,7 +47,7 @@ export function createTransports(
       return circuit
     },
     announced: (believed: Multiaddr[]) => {
-      const relayed = made?.circuit.addresses() ?? []
+      const relayed = [...(made?.circuit.addresses() ?? []), ...deps.rendezvous.addresses()]
       if (set.length > 0) return announcedAddresses({ believed: set, confirmed: [], listening: [], relayed }, self)
       // Public addresses count for libp2p only once its AutoNAT has verified them; in a cluster there may be nobody to ask.
       const listening = options.private ? (made?.components.transportManager.getAddrs() ?? []) : []

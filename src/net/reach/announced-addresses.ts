@@ -1,6 +1,7 @@
 // Puts together the addresses that this peer announces, in the order in which others dial them: direct ones that work from
-// anywhere, those of its own network, IPv6, which home routers mostly block, then its relays.
+// anywhere, those of its own network, IPv6, which home routers mostly block, then its relays and the rendezvous.
 import type { Multiaddr } from '@multiformats/multiaddr'
+import { isRendezvous } from '../../core/rendezvous.ts'
 import { ipOfAddress, isLocalAddress, tcpEndpoint } from '../addresses.ts'
 import { isSameIpv6Network } from '../ip.ts'
 
@@ -11,7 +12,7 @@ export interface AnnouncedParts {
   listening: readonly Multiaddr[]
   /** Where others have reached it. */
   confirmed: readonly Multiaddr[]
-  /** By way of relays. */
+  /** By way of relays or the rendezvous. */
   relayed: readonly Multiaddr[]
 }
 
@@ -26,7 +27,8 @@ export function announcedAddresses(
     const whole = address.toString().endsWith(tail) ? address : address.encapsulate(tail)
     found.set(whole.toString(), whole)
   }
-  const direct = [...found.values()].filter((address) => !isRelayed(address))
+  const rendezvous = [...found.values()].filter((address) => isRendezvous(address.toString()))
+  const direct = [...found.values()].filter((address) => !isRelayed(address) && !rendezvous.includes(address))
   const { ipv6 = [], other = [] } = Object.groupBy(direct, (one) =>
     ipOfAddress(one)?.includes(':') ? 'ipv6' : 'other',
   )
@@ -36,6 +38,7 @@ export function announcedAddresses(
     // An interface has many temporary addresses in one network, which would crowd the relays out of invites and claims.
     ...ipv6.filter((address, at) => !ipv6.slice(0, at).some((before) => isAlias(before, address))),
     ...[...found.values()].filter(isRelayed),
+    ...rendezvous,
   ]
 }
 

@@ -19,6 +19,7 @@ import { hopProtocol } from '../relay/messages.ts'
 import { RelayRateLimit } from '../relay/rate-limit.ts'
 import { Reservations, requestReservation } from '../relay/reservations.ts'
 import { memberTerms, RelayServer, type RelayStatus, strangerTerms } from '../relay/server.ts'
+import { isThroughRendezvous } from '../rendezvous/transport.ts'
 import { Autonat, serveAutonat } from './autonat.ts'
 import { askDialBack, dialBackProtocol, serveDialBack } from './dial-back.ts'
 import { Reachability } from './reachability.ts'
@@ -44,7 +45,8 @@ export interface Reachable {
   loops: WorkerLoop[]
 }
 
-export interface ReachableDeps extends Pick<Node, 'node' | 'circuit' | 'components' | 'confirmed' | 'announce'> {
+export interface ReachableDeps
+  extends Pick<Node, 'node' | 'circuit' | 'components' | 'confirmed' | 'announce' | 'rendezvous'> {
   network: Libp2pNetwork
   clock: Clock
   random: Random
@@ -64,9 +66,10 @@ export async function keepReachable(deps: ReachableDeps, options: Options, scope
   scope.defer(() => relay.close())
   if (options.alwaysRelay) await relay.serve(true)
   const tell = () => void deps.announce().catch((error) => log.warn(`addresses were not told: ${sentenceOf(error)}`))
+  const overTcp = () => node.getConnections().filter((connection) => !isThroughRendezvous(connection))
   const reachability: Reachability = new Reachability({
     candidates: () => candidatesOf(deps),
-    connections: () => node.getConnections(),
+    connections: overTcp,
     canDialBack: (peer) => (options.private ? network.speaks(peer, dialBackProtocol) : autonat.canDialBack(peer)),
     ask: (connection, addresses, signal) =>
       options.private ? askDialBack(connection, addresses, { signal }) : autonat.ask(connection, addresses, signal),
@@ -86,7 +89,7 @@ export async function keepReachable(deps: ReachableDeps, options: Options, scope
     !options.private && node.getConnections().some(({ direct, remoteAddr }) => direct && !isLocalAddress(remoteAddr))
   const reservations = new Reservations({
     reservations: circuit.reservations,
-    connections: () => node.getConnections(),
+    connections: overTcp,
     isRelay: (peer) => network.speaks(peer, hopProtocol),
     isNeeded: () => reachability.verdict === 'undialable' || (reachability.verdict === 'unknown' && isAmongStrangers()),
     onChange: tell,
@@ -119,7 +122,7 @@ export async function keepReachable(deps: ReachableDeps, options: Options, scope
 }
 
 function reachOf(
-  { node, network, circuit, components }: ReachableDeps,
+  { node, network, circuit, components, rendezvous }: ReachableDeps,
   known: Pick<ReachFacts, 'verdict' | 'results'>,
   options: Options,
 ): Reach {
@@ -132,6 +135,7 @@ function reachOf(
     relayCount: circuit.reservations.size,
     mapped: mappings.size > 0,
     private: options.private,
+    atRendezvous: rendezvous.status().state === 'ready',
     connections: node.getConnections().length,
   }
   return {

@@ -70,12 +70,15 @@ export interface ReachFacts {
   mapped: boolean
   private: boolean
   connections: number
+  /** Whether nodes of the rendezvous answer. */
+  atRendezvous?: boolean
 }
 
-export function kindOf({ verdict, relayCount, connections, listens }: ReachFacts): Reach['kind'] {
+export function kindOf({ verdict, relayCount, connections, listens, atRendezvous }: ReachFacts): Reach['kind'] {
   if (connections === 0 && listens) return 'unknown'
   if (verdict === 'dialable') return 'direct'
   if (relayCount > 0) return 'relayed'
+  if (atRendezvous) return 'direct'
   return verdict === 'undialable' ? 'unreachable' : 'unknown'
 }
 
@@ -89,6 +92,7 @@ export function whyOf(facts: ReachFacts): string {
       return 'the peers of its own network reach this peer directly; nobody outside has tried yet'
     return `others reach this peer directly${mapped ? ': the router maps a port to it (UPnP)' : ''}`
   }
+  if (facts.atRendezvous && relayCount === 0) return 'members that use the rendezvous reach this peer through it'
   if (verdict === 'unknown') return 'it is not known yet whether others can reach this peer: none has tried'
   const hidden = whyUndialable(facts)
   const noPunching = platform.sharesDialPorts ? '' : ', and hole punching is not available on this system'
@@ -113,5 +117,5 @@ function portAdvice({ listens, port }: ReachFacts): string {
 function noRelayAdvice(facts: ReachFacts): string {
   if (!facts.private) return `${portAdvice(facts)}; or connect to peers that relay`
   const port = facts.port ?? 4101
-  return `A private cluster without one reachable machine of its own cannot cross NATs: forward TCP port ${port} to one of its machines, or start a hub on a machine with an open port ('potluck invite --hub' prints the line for it)`
+  return `A private cluster without one reachable machine of its own cannot cross NATs: forward TCP port ${port} to one of its machines, or start a hub on a machine with an open port ('potluck invite --hub' prints the line for it). 'potluck config rendezvous' explains a way without an open port`
 }

@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto'
 import * as dagCbor from '@ipld/dag-cbor'
 import { isLoopback } from '../../core/address.ts'
 import { limits } from '../../core/limits.ts'
+import { isRendezvous } from '../../core/rendezvous.ts'
 import { type Role, roles } from '../../core/rights.ts'
 import { exactBytes, list, map, maybe, message, text, word } from '../../core/shapes.ts'
 import { NetError } from '../errors.ts'
@@ -16,6 +17,8 @@ export interface Invite {
   generation: number
   /** Multiaddrs, with `/p2p/` tail, of peers to meet the others through. */
   addresses: string[]
+  /** More of them, which earlier releases ignore; see invite-addresses.ts. */
+  further?: readonly string[] | undefined
   /** The zone that the joining machine takes. */
   zone?: string | undefined
 }
@@ -29,37 +32,52 @@ export interface Ticket {
   addresses: readonly string[]
   /** Only if an address is relayed, since a relay serves nobody without it. */
   networkKey: Uint8Array | undefined
+  /** The issuer's rendezvous, and members that forward to the issuer. */
+  further?: readonly string[] | undefined
   zone?: string | undefined
 }
 
 export const tokenBytes = 16
 const checksumBytes = 4
 
+const refuse = (what: string): NetError => invalid(`this invite line was made by another program: it has ${what}`)
+const addressList = list('list of addresses', text('address', limits.inviteCharactersMax), limits.inviteAddressesMax)
+
 const tickets = message(
   map('form', {
     token: exactBytes('token', tokenBytes),
     role: word('role', roles),
-    addresses: list('list of addresses', text('address', limits.inviteCharactersMax), limits.inviteAddressesMax),
+    addresses: addressList,
     networkKey: maybe(exactBytes('key', secretBytes)),
     zone: maybe(text('zone', limits.zoneBytesMax)),
+    further: maybe(addressList),
   }),
-  { refuse: (what) => invalid(`this invite line was made by another program: it has ${what}`) },
+  { refuse },
 )
 
-export function encodeTicket({ addresses: all, networkKey, zone, ...rest }: Ticket): string {
-  const addresses = addressesToShow(all)
+export function encodeTicket({ addresses: all, networkKey, zone, further, ...rest }: Ticket): string {
+  const shown = addressesToShow(all)
+  // The addresses also say who the issuer is.
+  const addresses = shown.length > 0 ? shown : all
   const isRelayed = addresses.some((address) => address.includes('/p2p-circuit'))
-  const body = tickets.encode({ ...rest, addresses, zone, networkKey: isRelayed ? networkKey : undefined })
+  const body = tickets.encode({
+    ...rest,
+    addresses,
+    zone,
+    further: further?.length ? further : undefined,
+    networkKey: isRelayed ? networkKey : undefined,
+  })
   return `potluck2-${Buffer.concat([body, checksumOf(body)]).toString('base64url')}`
 }
 
-function addressesToShow(addresses: readonly string[]): string[] {
+function addressesToShow(all: readonly string[]): string[] {
+  const addresses = all.filter((address) => !isRendezvous(address))
   const reachable = addresses.filter((address) => !isLoopback(address))
   return (reachable.length > 0 ? reachable : addresses).slice(0, limits.inviteAddressesMax)
 }
 
 /** The line for `potluck join`. Loopback addresses are in it only if there are no others: they mean another peer there. */
-export function encodeInvite({ key, generation, addresses, zone }: Invite): string {
+export function encodeInvite({ key, generation, addresses, zone, further = [] }: Invite): string {
   const shown = addressesToShow(addresses)
   const field = key.kind === 'hub' ? { networkKey: key.bytes } : { secret: key.bytes }
   const body = dagCbor.encode({
@@ -67,6 +85,7 @@ export function encodeInvite({ key, generation, addresses, zone }: Invite): stri
     ...field,
     ...(generation > 0 && { generation }),
     ...(zone && { zone }),
+    ...(further.length > 0 && { further }),
   })
   return `${prefixes[key.kind]}1-${Buffer.concat([body, checksumOf(body)]).toString('base64url')}`
 }
@@ -129,7 +148,7 @@ function checkedBody(text: string): Uint8Array | undefined {
 }
 
 function decodeBody(kind: Invite['key']['kind'], body: Uint8Array): Invite {
-  const { secret, networkKey, addresses, zone, generation = 0 } = dagCbor.decode<Record<string, unknown>>(body)
+  const { secret, networkKey, addresses, zone, further, generation = 0 } = dagCbor.decode<Record<string, unknown>>(body)
   const key = kind === 'hub' ? networkKey : secret
   const listed = Array.isArray(addresses) && addresses.every((address) => typeof address === 'string')
   const counted = Number.isSafeInteger(generation) && (generation as number) >= 0
@@ -140,6 +159,7 @@ function decodeBody(kind: Invite['key']['kind'], body: Uint8Array): Invite {
     generation: generation as number,
     addresses,
     ...(typeof zone === 'string' && { zone }),
+    ...(further !== undefined && { further: addressList.read(further, refuse) }),
   }
 }
 

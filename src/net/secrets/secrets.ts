@@ -26,7 +26,7 @@ import {
 } from '../../core/shapes.ts'
 import { times } from '../../core/times.ts'
 import { NetError } from '../errors.ts'
-import { encodeInvite } from './invite.ts'
+import { encodeInvite, type Invite } from './invite.ts'
 import { type ClusterKeys, deriveKeys, hubKeys, secretBytes } from './keys.ts'
 
 /** What opens a cluster: its secret, or for a hub or a storage machine the network key that is derived from it; 32 bytes either way. */
@@ -89,7 +89,7 @@ export function keysOf({ kind, bytes }: ClusterKey): ClusterKeys {
 /** An invite line for a member, or for a hub. Throws NOT_A_MEMBER: a hub can only invite hubs. */
 export function inviteLine(
   secrets: Secrets,
-  { hub, ...rest }: { hub: boolean; addresses: string[]; zone?: string | undefined },
+  { hub, ...rest }: { hub: boolean } & Omit<Invite, 'key' | 'generation'>,
 ): string {
   const { current, generation } = secrets
   if (current.kind !== 'member' && !hub)

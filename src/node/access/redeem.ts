@@ -11,7 +11,7 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Channel, Table } from '../../core/ports.ts'
 import { NodeError } from '../../home/errors.ts'
 import { parseAddress, peerOfAddress, relayOfAddress } from '../../net/addresses.ts'
-import { knock } from '../../net/door/knock.ts'
+import { knock, knockThrough } from '../../net/door/knock.ts'
 import { NetError } from '../../net/errors.ts'
 import { openHost } from '../../net/host.ts'
 import { newIdentity } from '../../net/identity.ts'
@@ -74,9 +74,13 @@ async function reachIssuer(deps: RedeemDeps, ticket: Ticket, scope: Scope, optio
   const { controller, detach } = linkedController(options.signal)
   const { signal } = controller
   const isRelayed = (address: string): boolean => relayOfAddress(parseAddress(address)) !== undefined
-  const attempts = ticket.addresses
+  const peer = issuerOf(ticket)
+  const attempts = [...new Set([...(ticket.further ?? []), ...ticket.addresses])]
     .filter((address) => !isRelayed(address))
-    .map((address) => knock(deps, { identity: newIdentity(), address, service: ticketProtocol, signal }))
+    .map((address) => {
+      const visit = { identity: newIdentity(), address, service: ticketProtocol, signal }
+      return peerOfAddress(parseAddress(address)) === peer ? knock(deps, visit) : knockThrough(deps, { ...visit, peer })
+    })
   const relayed = ticket.addresses.filter(isRelayed)
   const hosts = new Scope()
   if (ticket.networkKey && relayed.length > 0)
@@ -110,7 +114,7 @@ function unreached(errors: unknown[]): NodeError {
   const reasons = [...new Set(errors.map(sentenceOf))].slice(0, 3).join('; ')
   return new NodeError(
     'JOIN_UNREACHED',
-    `not joined: the machine that issued this invite must be running and reachable, then try again (${reasons})`,
+    `not joined: the machine that issued this invite must be running, and reachable directly or through another member; then try again (${reasons})`,
     { retryable: true },
   )
 }

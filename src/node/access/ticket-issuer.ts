@@ -1,5 +1,5 @@
-// Issues tickets and redeems them. A joining machine has no key yet, so it comes through the door, or through a relay with the
-// network key from its ticket. Neither way is open while this machine has no ticket stored.
+// Issues tickets and redeems them. A joining machine has no key yet, so it comes to the door, directly or forwarded by
+// a member, or through a relay with the network key from its ticket. No way is open while this machine has no ticket stored.
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { ByteReader, frameOf } from '../../base/frames.ts'
@@ -14,8 +14,10 @@ import { may, type Role } from '../../core/rights.ts'
 import { times } from '../../core/times.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Members } from '../../members/members.ts'
+import { forwardedProtocol } from '../../net/door/forward.ts'
+import { doorLimits } from '../../net/door/limits.ts'
 import type { Host } from '../../net/host.ts'
-import { encodeTicket, tokenBytes } from '../../net/secrets/invite.ts'
+import { encodeTicket, type Ticket, tokenBytes } from '../../net/secrets/invite.ts'
 import type { Rotated } from '../../net/secrets/rotation.ts'
 import { rotationOf, storageFormOf } from '../../net/secrets/rotation-message.ts'
 import { formFor } from '../../net/secrets/rotation-rights.ts'
@@ -62,7 +64,7 @@ export class TicketIssuer implements AsyncDisposable {
 
   /** Starts to use roles if need be. The ticket is durable when its line is returned. Throws ROLE_REFUSED, UPGRADE_NEEDED. */
   async issue(
-    { zone, ...terms }: Pick<IssuedTicket, 'role' | 'expiresMs' | 'once'> & { zone?: string | undefined },
+    { zone, further, ...terms }: Pick<IssuedTicket, 'role' | 'expiresMs' | 'once'> & Pick<Ticket, 'zone' | 'further'>,
     options: Abortable = {},
   ): Promise<{ line: string; rotated: Rotated | undefined }> {
     const { host, roles, random } = this.#deps
@@ -77,7 +79,7 @@ export class TicketIssuer implements AsyncDisposable {
       await this.#serve()
       const { networkKey } = keysOf(current)
       return {
-        line: encodeTicket({ token, role: terms.role, addresses: host.network.addresses(), networkKey, zone }),
+        line: encodeTicket({ token, role: terms.role, addresses: host.network.addresses(), networkKey, zone, further }),
         rotated,
       }
     })
@@ -103,6 +105,8 @@ export class TicketIssuer implements AsyncDisposable {
     const { streamsMax } = ticketLimits
     this.#serving.defer(await network.handle(ticketProtocol, { streamsMax }, (one) => this.#answer(one, () => {})))
     this.#serving.defer(door.handle(ticketProtocol, (channel, accept) => this.#answer(channel, accept)))
+    const forwarded = { streamsMax: doorLimits.forwardedMax }
+    this.#serving.defer(await network.handle(forwardedProtocol, forwarded, (channel) => door.receive(channel)))
     this.#isServing = true
   }
 

@@ -86,7 +86,7 @@ export class Alerts {
     problems: readonly Problem[],
     { isComplete, self }: { isComplete: boolean; self: PeerId | undefined },
   ): Promise<number> {
-    const { clock, config, log } = this.#deps
+    const { clock, config } = this.#deps
     const moment = { nowMs: clock.monotonicMs(), holdMs: soon(alertLimits.holdMs, config()), isComplete }
     const listed = new Map(problems.map((problem) => [problem.id, problem]))
     let [isChanged, nextMs] = [this.#retarget(), Number.POSITIVE_INFINITY]
@@ -99,20 +99,33 @@ export class Alerts {
       else this.#incidents.delete(id)
       nextMs = Math.min(nextMs, dueMs)
       if (!event) continue
-      const sent = event === 'begin' ? alert! : this.#end(alert!)
-      log[event === 'begin' ? 'warn' : 'info'](sent.message)
-      if (config()['alerts.url'] !== '') this.#url.add(sent)
-      if (config()['alerts.desktop']) this.#desktop.add(sent)
+      this.#send(event === 'begin' ? alert! : this.#end(alert!))
       isChanged = true
     }
     const wasWell = this.#isWell
     this.#isWell = problems.length === 0 && (isComplete || this.#open().length === 0)
     if (this.#isWell && !wasWell) this.#heartbeat.wake()
-    if (isChanged) {
-      await this.#save()
-      for (const outbox of [this.#url, this.#desktop]) outbox.wake()
-    }
+    if (isChanged) await this.#flush()
     return nextMs - clock.monotonicMs()
+  }
+
+  /** For events that have no end. Their text names the machine. */
+  async announce(events: readonly Problem[]): Promise<void> {
+    this.#retarget()
+    for (const event of events) this.#send(this.#beginning(event, undefined))
+    await this.#flush()
+  }
+
+  #send(alert: Alert): void {
+    const { config, log } = this.#deps
+    log[alert.event === 'begin' ? 'warn' : 'info'](alert.message)
+    if (config()['alerts.url'] !== '') this.#url.add(alert)
+    if (config()['alerts.desktop']) this.#desktop.add(alert)
+  }
+
+  async #flush(): Promise<void> {
+    await this.#save()
+    for (const outbox of [this.#url, this.#desktop]) outbox.wake()
   }
 
   /** For `doctor`: channels that fail. */

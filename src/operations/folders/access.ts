@@ -10,7 +10,7 @@ import type { Random } from '../../base/random.ts'
 import { CoreError } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { FoldersError } from '../../folders/errors.ts'
-import type { ShareOptions } from '../../folders/folders.ts'
+import type { ShareOptions } from '../../folders/folders-deps.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { addRecoveryKey, readersOf, setAccess } from '../../folders/private/access.ts'
 import type { PrivateFolder } from '../../folders/private/private-folder.ts'
@@ -93,7 +93,7 @@ export function shownReaders({ components, machines }: Online, id: string): NonN
   })
 }
 
-async function ownRecoveryKey({ host, components }: Online, id: string): Promise<string> {
+export async function ownRecoveryKey({ host, components }: Online, id: string): Promise<string> {
   const key = recoveryKeyOf(host.signer, id)
   await addRecoveryKey(components, id, recoveryIdentityOf(key))
   return formatRecoveryKey(key)
@@ -160,7 +160,7 @@ async function recover(
   const reasons = outdatedReasons(recovered)
   if (reasons.length === 0) return { ...got, key: recoveryKey }
   const advice = recovered.isLocked
-    ? 'The machine that printed this key was removed; use the key of a later reader'
+    ? 'The machine that printed this key was removed; use a recovery kit or the key of a later reader'
     : 'Try another holder'
   throw new FoldersError(
     'RECOVERY_INCOMPLETE',

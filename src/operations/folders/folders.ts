@@ -15,7 +15,7 @@ import { FilesError } from '../../files/errors.ts'
 import type { WriteOptions } from '../../files/write/write.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import { snapshotBytes } from '../../folders/cost.ts'
-import type { ShareOptions } from '../../folders/folders.ts'
+import type { ShareOptions } from '../../folders/folders-deps.ts'
 import { attributesBelow } from '../../folders/map/attributes.ts'
 import { originalOf } from '../../folders/map/conflict-names.ts'
 import { Nodes } from '../../folders/map/nodes.ts'
@@ -29,7 +29,7 @@ import { isName } from '../../records/names.ts'
 import { isPrivateId } from '../../rights/statement.ts'
 import { requireNoDisk } from '../disks.ts'
 import { almostCid } from '../refs.ts'
-import { type AccessDeps, folderAccess, sharePrivate, shownReaders } from './access.ts'
+import { folderAccess, sharePrivate, shownReaders } from './access.ts'
 import { requireChoice, requireFlag, withFolderArguments } from './arguments.ts'
 import { folderBatches } from './batches.ts'
 import { folderBrowse } from './browse.ts'
@@ -39,6 +39,7 @@ import { folderFiles } from './files.ts'
 import { changeOf, folderHistory, timeOf } from './history.ts'
 import { Listings } from './listings.ts'
 import { localOptions, readSelection, selectionIn, withDirectory } from './local-options.ts'
+import { type MakePrivateDeps, makePrivate, requireConversionOptions } from './make-private.ts'
 import { folderMerge } from './merge.ts'
 import { type FolderReadsDeps, folderReads } from './reads.ts'
 import { relocateIfAsked } from './relocate.ts'
@@ -49,16 +50,20 @@ import { requireBudget, spaceOf } from './space.ts'
 
 import { type FolderUploadsDeps, folderUploads } from './uploads.ts'
 
-export type PeerFoldersDeps = Omit<Deps, 'placeOf'>
-type Deps = FolderUploadsDeps & FolderReadsDeps & AccessDeps & Pick<OnlineDeps, 'environment' | 'store'>
+export type PeerFoldersDeps = Omit<Deps, 'placeOf' | 'keys'>
+type Deps = FolderUploadsDeps & FolderReadsDeps & MakePrivateDeps & Pick<OnlineDeps, 'environment' | 'store'>
 
-export function peerFolders(deps: PeerFoldersDeps): PeerFolders {
+export function peerFolders(deps: PeerFoldersDeps, keys: Deps['keys']): PeerFolders {
+  return withFolderArguments(folderMethods({ ...withPlaces(deps), keys }), deps.needFolders)
+}
+
+export function withPlaces(deps: PeerFoldersDeps): Omit<Deps, 'keys'> {
   const placeOf = async (path: string): Promise<string> => {
     const real = await deps.environment.futurePath(path)
     await requireOutside(deps, real)
     return real
   }
-  return withFolderArguments(folderMethods({ ...deps, placeOf }), deps.needFolders)
+  return { ...deps, placeOf }
 }
 
 const modes = ['both', 'send', 'receive']
@@ -125,8 +130,14 @@ function settings(deps: Deps): PeerFolders['set'] {
       requireSchedule({ keepMonthly, keepYearly })
       requireBudget(historyMax)
       if (reads !== undefined) requireChoice('reads', reads, readPolicies)
-      if ((historyMax ?? lean ?? path ?? keepMonthly ?? keepYearly ?? reads) === undefined || given !== undefined)
-        validKeepMs(given)
+      const hasOthers = (historyMax ?? lean ?? path ?? keepMonthly ?? keepYearly ?? reads) !== undefined
+      if (!(hasOthers || options.private !== undefined) || given !== undefined) validKeepMs(given)
+      requireConversionOptions(options, { isAlone: !hasOthers && given === undefined })
+      const conversion = options.private && (await makePrivate(deps, name, { ...options, signal }))
+      if (conversion && !hasOthers && given === undefined) {
+        using handle = await folders.read(name, signal, { isKnown: async () => true })
+        return { name, ...retentionOf(handle.folder), private: handle.folder.isPrivate, conversion }
+      }
       const schedule = await scheduleIfAsked(folders, name, { keepMonthly, keepYearly, signal })
       const directory = await relocateIfAsked(deps, name, path, { ...options, signal })
       if (lean !== undefined) {
@@ -146,6 +157,7 @@ function settings(deps: Deps): PeerFolders['set'] {
         ...(lean !== undefined && { lean }),
         ...(reads && { reads }),
         ...(directory && { directory }),
+        ...(conversion && { private: true, conversion }),
       }
     })
 }
@@ -153,18 +165,8 @@ function settings(deps: Deps): PeerFolders['set'] {
 function folderMethods(deps: Deps): PeerFolders {
   const { operations, needFolders } = deps
   const listings = new Listings()
-  const statusOf = async (folder: OpenFolder, signal: AbortSignal, measures = false): Promise<FolderInfo> => {
-    const { id } = folder.options
-    const access = isPrivateId(id) && { private: true, readers: shownReaders(deps.needOnline(), id) }
-    const { replication, ...status } = await commonStatusOf(folder, signal)
-    // The copies that others keep are not those of this directory any more.
-    return {
-      ...status,
-      ...(await spaceOf(folder, { measures, signal })),
-      ...(folder.access !== 'none' && { replication }),
-      ...access,
-    }
-  }
+  const statusOf = (folder: OpenFolder, signal: AbortSignal, measures = false): Promise<FolderInfo> =>
+    fullStatusOf(deps, folder, { signal, measures })
   return {
     ...openings(deps),
     list: (options = {}) =>
@@ -266,6 +268,26 @@ function listed(name: string, folder: OpenFolder | undefined, ids: readonly stri
     files: folder ? (top?.files ?? 0) : null,
     size: folder ? (top?.bytes ?? 0) : null,
     ...(id !== undefined && { private: true, id }),
+  }
+}
+
+async function fullStatusOf(
+  deps: Deps,
+  folder: OpenFolder,
+  { signal, measures }: { signal: AbortSignal; measures: boolean },
+): Promise<FolderInfo> {
+  const { id } = folder.options
+  const access = isPrivateId(id) && { private: true, readers: shownReaders(deps.needOnline(), id) }
+  const { replication, ...status } = await commonStatusOf(folder, signal)
+  const converting = deps.needFolders().conversions.obstacleOf(id)
+  // The copies that others keep are not those of this directory any more.
+  return {
+    ...status,
+    ...(await spaceOf(folder, { measures, signal })),
+    ...(folder.access !== 'none' && { replication }),
+    ...access,
+    ...(converting && { converting }),
+    ...(converting && folder.isKnown === false && { why: 'changes are shared again once it is private here' }),
   }
 }
 

@@ -11,9 +11,10 @@ export function lossReasons({ lostFiles, lostVersions, unwritten }: RecoveredFol
 }
 
 /** `12 files in /data/photos, last changed 2026-05-01 10:30 UTC`. */
-export function recoveredText({ files, path, changed }: RecoveredFolder): string {
+export function recoveredText({ files, path, changed, lostFiles, unwritten }: RecoveredFolder): string {
   const when = changed ? `, last changed ${changed.slice(0, 16).replace('T', ' ')} UTC` : ''
-  return `${counted(files, 'file')} in ${path}${when}`
+  const part = lostFiles > 0 || unwritten !== undefined ? 'a part of ' : ''
+  return `${part}${counted(files, 'file')} in ${path}${when}`
 }
 
 const counted = (number: number, noun: string): string => `${number} ${noun}${number === 1 ? '' : 's'}`

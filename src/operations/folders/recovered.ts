@@ -1,8 +1,9 @@
 // Waits until a recovered folder is in its directory, and says what it lacks.
-// It also says why a recovered state is not the newest one.
+// A recovery key and a kit both end here.
 import type { RecoveredFolder } from '../../api/folder-access.ts'
 import type { Abortable } from '../../base/abort.ts'
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, sleep } from '../../base/clock.ts'
+import { times } from '../../core/times.ts'
 import { lockedText, type Recovered } from '../../folders/private/recovery.ts'
 import { searchLostFiles } from '../../folders/replication/lost-files.ts'
 import { timeOf } from './history.ts'
@@ -16,6 +17,12 @@ export async function writtenOut(
     blocks.filter((cid) => !store.has(cid))
   const lost = await searchLostFiles({ state, clock }, { absent, away: [] }, { signal })
   await disk.untilWritten?.({ signal })
+  // After an earlier recovery has failed, its files wait for a retry that may be minutes away. A scan starts it now.
+  if (disk.status().missing.files > (lost?.files ?? 0) && disk.status().why === undefined) {
+    await disk.scan({ signal }).catch(() => signal?.throwIfAborted())
+    const isRetrying = ({ isWriting, why, failure } = disk.status()): boolean => !!isWriting && !(why ?? failure)
+    while (isRetrying()) await sleep(clock, times.folderDiskLookMs, signal)
+  }
   const { why, failure, missing } = disk.status()
   const unwritten = why ?? failure ?? (missing.files > (lost?.files ?? 0) ? missing.why : undefined)
   const { files = 0, bytes: size = 0, latestMs } = state.state.top ?? {}

@@ -21,6 +21,7 @@ import { blockSpace } from '../../store/disk-space.ts'
 import type { Store } from '../../store/open.ts'
 import type { Operations } from '../operations.ts'
 import { riskReport } from '../risk/risk.ts'
+import { zoneNamed } from '../risk/subject.ts'
 import { FirstRun } from './first-run.ts'
 import { inFolder, type Kept, keptOf, ofMachine, whenKept, whenRemoved } from './happenings.ts'
 import { MachineLog } from './machine-log.ts'
@@ -60,9 +61,11 @@ export class Overview implements PeerOverview, Worker {
   risk: PeerOverview['risk'] = (machine, options = {}) => {
     const { operations, clock, config, needOnline, store } = this.#deps
     return operations.run(options, async (signal) => {
-      if (machine !== undefined) await learnMachines(needOnline(), [machine], { clock, signal })
+      if (machine !== undefined && !zoneNamed(needOnline(), machine))
+        await learnMachines(needOnline(), [machine], { clock, signal })
       return await riskReport(needOnline(), {
         machine,
+        zone: options.zone,
         copies: config().copies,
         hasLostCatalog: store.hasLostCatalog,
         clock,

@@ -40,7 +40,8 @@ export function lacksWith(before: readonly Lack[], facts: SafetyFacts, patience:
   const found = isOffline || hasMetNobody ? [] : foundIn(facts, patience)
   const isComplete = !isOffline && !waiting?.doubt && !waiting?.isPartial && !folders.some(({ isUnknown }) => isUnknown)
   const isOver = ({ problem }: Lack): boolean =>
-    isComplete || folders.some(({ name, is }) => name === problem.folder && is === 'safe')
+    isComplete ||
+    (problem.id.startsWith('content/') && folders.some(({ name, is }) => name === problem.folder && is === 'safe'))
   const earlier = new Map(before.map((lack) => [lack.problem.id, lack]))
   const confirmed = found.map(({ problem, allowedMs }): Lack => {
     const old = earlier.get(problem.id)
@@ -67,6 +68,7 @@ function foundIn(facts: SafetyFacts, patience: Patience): Found[] {
     return { problem: { id: `content/${folder.name}`, kind: 'lost', ...text }, allowedMs }
   })
   const short = [...folders.flatMap((folder) => ofFolder(folder, facts)), ...ofPins(facts)]
+  short.push(...offSite(facts, short))
   const all = [...short.map((problem) => ({ problem, allowedMs: problemLimits.lackingMs })), ...unreadable]
   return [...new Map(all.map((one) => [one.problem.id, one])).values()]
 }
@@ -89,4 +91,14 @@ function ofPins(facts: SafetyFacts): Problem[] {
   const { ok, message, mend = '' } = copiesCheck(facts)
   const what = 'some pins or folders have lacked copies for more than a day'
   return ok ? [] : [{ id: 'content', kind: 'copies', what: `${what}: ${message}`, mend, outside: { what, mend } }]
+}
+
+/** One problem for all, since the cause is usually the same. A folder that lacks copies altogether is reported as that. */
+function offSite({ offSite }: SafetyFacts, short: readonly Problem[]): Problem[] {
+  const isNew = ({ folder }: { folder?: string | undefined }): boolean => !short.some((one) => one.folder === folder)
+  const first = offSite?.missing.find((one) => !one.accepted && isNew(one))
+  if (!first) return []
+  const what = 'some content has had no off-site copy for more than a day'
+  const details = { what: `${what}; ${first.message}`, mend: first.mend ?? 'keep the machines on until it is done' }
+  return [{ id: 'off-site', kind: 'copies', ...details, outside: { what, mend: seeStatus } }]
 }

@@ -14,6 +14,7 @@ import { massChangeText } from '../folders/mass-change-text.ts'
 import { massChangesOf } from '../folders/snapshots.ts'
 import { spaceOf } from '../folders/space.ts'
 import type { Sample } from '../overview/space-log.ts'
+import { kitProblems } from './kits.ts'
 import { problemLimits } from './limits.ts'
 import type { Evidence, FolderEvidence } from './list.ts'
 import { fullInMs } from './trend.ts'
@@ -51,6 +52,7 @@ export async function localEvidence(deps: EvidenceDeps, options: Abortable): Pro
       ...(space ? [{ path: home.path, ...space, fullInMs: added ? undefined : trend }] : []),
       ...(added?.totalBytes ? [{ path: undefined, ...added, fullInMs: trend }] : []),
     ],
+    kits: pins && online && kitProblems(online),
     failedDisks: store.disks.lastStatuses().filter(({ state }) => state !== 'ok'),
     capacity: pins && { heldBytes: store.heldBytes ?? pins.summary().heldBytes, bytes: settings.capacity },
     hasLostCatalog: store.hasLostCatalog,

@@ -30,6 +30,8 @@ export const problemLimits = {
   lostMs: minuteMs,
   /** Rot is reported until this much time has passed without more. */
   rotMs: 7 * dayMs,
+  /** `status` shows a notice for this long. */
+  noticeMs: 7 * dayMs,
   /** A disk will soon be full if it would be within this time. */
   fullSoonMs: 14 * dayMs,
   /** How much counted time a crash may lose: while a machine that should be on is gone, and otherwise. */

@@ -28,6 +28,8 @@ export interface Evidence {
   folders: readonly FolderEvidence[]
   /** Content that has lacked copies for too long (content.ts). */
   content: readonly Problem[]
+  /** Kits that wait for this machine's confirmation. */
+  kits?: readonly Problem[] | undefined
   disks: readonly DiskEvidence[]
   /** Added disks that are missing, have failed or take no writes. */
   failedDisks?: readonly Pick<DiskStatus, 'path' | 'state' | 'why'>[] | undefined
@@ -79,6 +81,7 @@ const rows: readonly ((evidence: Evidence) => Problem[])[] = [
   diskFailures,
   damage,
   ({ folders, self }) => folders.flatMap((folder) => ofFolder(folder, self)),
+  ({ kits = [] }) => [...kits],
   fullDisks,
   fullCapacity,
   reported,

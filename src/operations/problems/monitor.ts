@@ -16,9 +16,11 @@ import { CopiesWatch } from './copies-watch.ts'
 import { type EvidenceDeps, localEvidence } from './evidence.ts'
 import { ReportExchange } from './exchange.ts'
 import { emptyState, isKnownKind, type MonitorState, monitorStates, type Report, reports } from './formats.ts'
+import { kitEvents } from './kits.ts'
 import { problemLimits, soon } from './limits.ts'
 import { type MachineEvidence, problemsOf } from './list.ts'
 import { Lookout } from './lookout.ts'
+import { Notices } from './notices.ts'
 import { forOutside, type Problem } from './problem.ts'
 import { StoredRow } from './stored.ts'
 
@@ -35,6 +37,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   readonly #deps: MonitorDeps
   readonly #row: StoredRow<MonitorState>
   readonly #lookout: Lookout
+  readonly #notices: Notices
   readonly #copies: CopiesWatch
   readonly #exchange: ReportExchange
   readonly #reported: Map<PeerId, Reported>
@@ -57,6 +60,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     this.#row = new StoredRow(deps, 'monitor', monitorStates)
     const state = this.#row.read() ?? emptyState
     this.#lookout = new Lookout(state)
+    this.#notices = new Notices(deps)
     this.#lacks = state.lacks.map((lack) => ({ ...lack, isConfirmed: false }))
     this.#rot = state.rot
     this.#listed = new Set(state.listed)
@@ -124,7 +128,8 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   /** What the safety model knows now. It asks every member that is here. */
   async safety(online: Online, options: Abortable): Promise<SafetyFacts> {
     const { store, config } = this.#deps
-    const found = await safetyFacts(online, store, options)
+    const own = { hasLostCatalog: store.hasLostCatalog, except: config()['offsite.except'] }
+    const found = await safetyFacts(online, own, options)
     this.#observe()
     const mayBeGoneMs = (peer: PeerId): number => allowedMs(online.components.members.member(peer)?.presence, config())
     const others = this.#others()
@@ -169,6 +174,11 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     return problems
   }
 
+  notices(): Problem[] {
+    const online = this.#deps.online()
+    return online ? this.#notices.recent(kitEvents(online), this.#deps.clock.nowMs()) : []
+  }
+
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock, config } = this.#deps
     const online = this.#deps.online()
@@ -183,6 +193,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const startLeftMs = this.#started.atMs + problemLimits.startMs - this.#steppedMs
     const isComplete = online !== undefined && startLeftMs <= 0
     this.#share(problems, isComplete)
+    if (online) await this.#notices.update(kitEvents(online), clock.nowMs(), (news) => this.alerts.announce(news))
     const savedMs = this.#lookout.isWatching ? soon(problemLimits.saveWatchedMs, config()) : problemLimits.saveMs
     if (this.#signature !== this.#saved.signature || this.#steppedMs - this.#saved.atMs >= savedMs) await this.#save()
     const delayMs = Math.min(

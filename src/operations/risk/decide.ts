@@ -1,4 +1,4 @@
-// The findings of the risk report: what the loss of one machine means for records and rights, and the sum of it all. Pure.
+// The findings of the risk report: what the loss of a machine or zone means for records and rights, and the sum of it all. Pure.
 // src/pins/safety/exposure.ts decides it for content.
 import type { Obstacle, RiskFinding, RiskReport } from '../../api/risk.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -7,10 +7,10 @@ import type { RecordCopy } from '../../records/types.ts'
 import { riskLimits } from './limits.ts'
 
 /** `copies`: the members that have just sent the record. An outdated version is no copy. */
-export function exposureOfRecord(copies: readonly RecordCopy[], { target, silent }: Scenario): Exposure {
-  if (copies.some(({ peer, isCurrent }) => isCurrent && peer !== target)) return proven
+export function exposureOfRecord(copies: readonly RecordCopy[], { targets, silent }: Scenario): Exposure {
+  if (copies.some(({ peer, isCurrent }) => isCurrent && !targets.has(peer))) return proven
   const obstacles = [...silent].flatMap((peerId): Obstacle[] =>
-    peerId === target ? [] : [{ reason: 'offline', peerId }],
+    targets.has(peerId) ? [] : [{ reason: 'offline', peerId }],
   )
   return { level: obstacles.length > 0 ? levels.unknown : levels.loss, obstacles }
 }

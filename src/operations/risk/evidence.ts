@@ -15,6 +15,8 @@ export interface Check extends Scenario {
   signal: AbortSignal
 }
 
+export const isOnlyThisMachine = ({ targets, self }: Check): boolean => targets.size === 1 && targets.has(self)
+
 export interface ListedRecord extends Found {
   copies: readonly RecordCopy[]
 }

@@ -15,7 +15,7 @@ import type { OpenFolder } from '../../folders/open-folder.ts'
 import { distinct, type Exposure, type Level, levelOfWrite, levels, worstOf } from '../../pins/safety/exposure.ts'
 import type { GroupState } from '../../pins/safety/verdict.ts'
 import { findingOf, Tally } from './decide.ts'
-import { type Check, exposureOfState } from './evidence.ts'
+import { type Check, exposureOfState, isOnlyThisMachine } from './evidence.ts'
 import { riskLimits } from './limits.ts'
 
 export interface FolderCheck extends Check {
@@ -88,7 +88,7 @@ export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promi
 /** A block is as safe as the safest group that lists it. */
 async function blockLevels(folder: OpenFolder, groups: Judged[], check: Check): Promise<(cid: CID) => Level> {
   const listed = await folder.replication.set.levels(groups, check)
-  const isSelf = check.target === check.self
+  const isSelf = isOnlyThisMachine(check)
   const ungrouped = isSelf && listed.isComplete ? levels.loss : levels.unknown
   return (cid) => {
     if (impliedBytes(cid)) return levels.proven
@@ -119,15 +119,15 @@ async function levelOfContent(
   return worst as Level
 }
 
-function leanMachines({ others, self, state }: OpenFolder, { target }: Check): Obstacle[] {
+function leanMachines({ others, self, state }: OpenFolder, { targets }: Check): Obstacle[] {
   return [...others, { peer: self, keeps: state.roots.keeps }].flatMap(({ peer, keeps }): Obstacle[] =>
-    keeps === 'files' && peer !== target ? [{ reason: 'lean', peerId: peer }] : [],
+    keeps === 'files' && !targets.has(peer) ? [{ reason: 'lean', peerId: peer }] : [],
   )
 }
 
 /** When the last machine that could have a copy went offline; infinite if one is online, or if that cannot be told. */
 function lastSeenOf({ others }: OpenFolder, obstacles: readonly Obstacle[], check: FolderCheck): number {
-  if (check.target !== check.self || obstacles.some(({ peerId }) => !peerId)) return Number.POSITIVE_INFINITY
+  if (!isOnlyThisMachine(check) || obstacles.some(({ peerId }) => !peerId)) return Number.POSITIVE_INFINITY
   const assigned = obstacles.flatMap(({ reason, peerId }) => (reason === 'full' ? [] : [peerId!]))
   const awayMs = Math.min(...[...assigned, ...others.map(({ peer }) => peer)].map(check.awayMs))
   return awayMs > 0 && Number.isFinite(awayMs) ? check.clock.nowMs() - awayMs : Number.POSITIVE_INFINITY

@@ -1,4 +1,4 @@
-// The risk report: what would be lost if one machine died now. It goes through the cluster's pins, names, folders and rights, and
+// The risk report: what would be lost if a machine or a zone were lost now. It goes through the cluster's pins, names, folders and rights, and
 // reports as unknown whatever it cannot check. It changes nothing, apart from scanning this machine's folders.
 import type { RiskFinding, RiskReport } from '../../api/risk.ts'
 import { withDeadline } from '../../base/abort.ts'
@@ -9,7 +9,7 @@ import { times } from '../../core/times.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { readersOf } from '../../folders/private/access.ts'
 import type { Components } from '../../node/assemble.ts'
-import { hasMetNobody, memberNamed, requireMember } from '../../node/membership.ts'
+import { hasMetNobody, requireMember } from '../../node/membership.ts'
 import type { Online } from '../../node/online.ts'
 import { groupPrefix, isOfPin, keysOfSet, setOfKey } from '../../pins/group-keys.ts'
 import { type Pin, pinKey, pinPrefix } from '../../pins/pin.ts'
@@ -19,6 +19,7 @@ import { absentHeirs, conclude, exposureOfRecord, findingOf, repeats, Tally, unt
 import { type Check, exposureOfState, recordsBelow, statesOf, wantedPin } from './evidence.ts'
 import { contentRisk, diskRisk, type FolderCheck } from './folder-risk.ts'
 import { riskLimits } from './limits.ts'
+import { subjectOf } from './subject.ts'
 
 type Circle = Pick<Components, 'records' | 'pins'>
 
@@ -39,22 +40,31 @@ export async function riskReport(
   online: Online,
   {
     machine,
+    zone: asked,
     copies,
     hasLostCatalog,
     clock,
     signal,
-  }: { machine: string | undefined; copies: number; hasLostCatalog: boolean; clock: Clock; signal: AbortSignal },
+  }: {
+    machine: string | undefined
+    zone: string | undefined
+    copies: number
+    hasLostCatalog: boolean
+    clock: Clock
+    signal: AbortSignal
+  },
 ): Promise<RiskReport> {
   const components = requireMember(online.components)
   const { members, ledger, pins } = components
   const { self } = members
   const { names } = online.machines
-  const target = machine === undefined ? self : memberNamed(members, names, machine).peer
+  const { peers, zone } = subjectOf(online, { machine, zone: asked })
+  const [target, targets] = [peers[0]!, new Set(peers)]
   const at = new Date(clock.nowMs()).toISOString()
   const check: FolderCheck = {
-    ...{ target, self, clock, signal, silent: new Set<PeerId>() },
+    ...{ targets, self, clock, signal, silent: new Set<PeerId>() },
     isAlone:
-      !hasMetNobody(components) && members.members().every(({ peer, state }) => peer === self || state === 'left'),
+      !hasMetNobody(components) && members.members().every(({ peer, state }) => targets.has(peer) || state === 'left'),
     isMember: (peer) => (members.member(peer)?.state ?? 'left') !== 'left',
     awayMs: (peer) => pins.awayMs(peer),
     hasOutdatedMembers: pins.pool.upgrades.pending().length > 0,
@@ -71,7 +81,7 @@ export async function riskReport(
   const folders = await folderRisk(online, sets, check)
   const obstacles = hidden.map((peerId) => ({ reason: 'offline', peerId }) as const)
   const ignorance = hasLostCatalog ? [lostCatalog.what] : hasMetNobody(components) ? [unmetText] : []
-  const isRemote = target !== self && ledger.roleOf(target) !== 'storage'
+  const isRemote = peers.some((peer) => peer !== self && ledger.roleOf(peer) !== 'storage')
   const content = [...folders.findings, ...pinned.findings, ...named.findings]
   const { verdict, findings } = conclude([
     ...content,
@@ -84,7 +94,10 @@ export async function riskReport(
   for (const finding of findings)
     finding.obstacles = finding.obstacles.map((one) => ({ ...one, machine: one.peerId && names.get(one.peerId) }))
   return {
-    ...{ peerId: target, machine: names.get(target), self: target === self, at, verdict, findings },
+    ...{ peerId: target, self: target === self, at, verdict, findings },
+    ...(zone === undefined
+      ? { machine: names.get(target) }
+      : { zone, machines: peers.map((peer) => names.get(peer) ?? peer) }),
     checked: { folders: folders.checked, pins: pinned.checked, names: named.checked },
     itemsMax: riskLimits.itemsMax,
     proofAgeMs: times.proofCountsMs,
@@ -127,7 +140,9 @@ async function pinRisk(components: Components, records: Tally, check: Check): Pr
     pins.add(exposure, label, pin.sizeBytes)
     if (exposure.level === levels.proven) records.add(untracked(record), label)
   }
-  const local = check.target === check.self ? [...components.roots.list()].filter((cid) => !known.has(pinKey(cid))) : []
+  const local = check.targets.has(check.self)
+    ? [...components.roots.list()].filter((cid) => !known.has(pinKey(cid)))
+    : []
   for (const cid of local) pins.add(exposureOfRecord([], check), cid.toString())
   return { checked: wanted.length + local.length, findings: pins.findings }
 }
@@ -154,12 +169,12 @@ async function folderRisk(online: Online, sets: Map<string, GroupSet>, check: Fo
   const { components } = online
   const { ledger } = components
   const all = await foldersOf(online, check)
-  const soleReads = ledger.soleReaderOf(check.target)
+  const soleReads = ledger.soleReaderOf(...check.targets)
   const readerRisk = (id: string): RiskFinding[] => {
     const readers = readersOf(components, id)
     if (soleReads.includes(id))
       return [findingOf('soleReader', readers.some(({ hasRecoveryKey }) => hasRecoveryKey) ? 'access' : 'loss')]
-    const heirs = readers.flatMap(({ peer }) => (peer === check.target ? [] : [peer]))
+    const heirs = readers.flatMap(({ peer }) => (check.targets.has(peer) ? [] : [peer]))
     return heirs.length < readers.length ? absentHeirs('soleReader', heirs, isAbsent(components.members, check)) : []
   }
   const findings: RiskFinding[] = []
@@ -170,7 +185,7 @@ async function folderRisk(online: Online, sets: Map<string, GroupSet>, check: Fo
       using view = await online.folders!.read(ids.find((id) => ledger.state.folders.has(id)) ?? name, signal)
       return await contentRisk(view.folder, { ...check, signal })
     }
-    const onDisk = open && check.target === check.self ? await diskRisk(open, check) : []
+    const onDisk = open && check.targets.has(check.self) ? await diskRisk(open, check) : []
     const checking = open || isExposed ? withDeadline(check.clock, riskLimits.folderMs, 'the check', work, check) : []
     const content = await Promise.resolve(checking).catch((error: unknown) => {
       check.signal.throwIfAborted()
@@ -203,10 +218,10 @@ async function foldersOf(
 function adminRisk({ members, ledger }: Components, check: Check): RiskFinding[] {
   const others = members
     .members()
-    .flatMap(({ peer, state }) => (peer !== check.target && state === 'joined' ? [peer] : []))
+    .flatMap(({ peer, state }) => (!check.targets.has(peer) && state === 'joined' ? [peer] : []))
   const admins = others.filter((peer) => ledger.roleOf(peer) === 'admin')
   // Where all are admins, whoever survives is one.
-  if (ledger.roleOf(check.target) !== 'admin' || admins.length === others.length) return []
+  if (![...check.targets].some((peer) => ledger.roleOf(peer) === 'admin') || admins.length === others.length) return []
   return admins.length === 0
     ? [findingOf('soleAdmin', 'access')]
     : absentHeirs('soleAdmin', admins, isAbsent(members, check))

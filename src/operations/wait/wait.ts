@@ -160,19 +160,24 @@ class Waiting {
   async #folder(first: OpenFolder): Promise<SettledFolder[]> {
     const folders = this.#deps.needFolders()
     const { name, id, isView } = first.options
-    const { membership } = this.#online.components.circles[first.isPrivate ? 'vault' : 'readable']
+    const { conversions } = folders
     let work: FolderWork | undefined
     await this.#follow(
       async (onStep) => {
         // A change of its options or of this machine's access opens it again.
         await folders.private.current()
-        const folder = isView ? first : folders.all().find(({ options }) => options.id === id)
+        const unmoved = isView ? undefined : await conversions.move(id, this.#signal)
+        if (unmoved) return [{ kind: unmoved.waitingFor === 'access' ? 'arriving' : 'merging' }]
+        const current = conversions.successorOf(id) ?? id
+        const folder = isView ? first : folders.all().find(({ options }) => options.id === current)
         if (!folder) return []
+        const { membership } = this.#online.components.circles[folder.isPrivate ? 'vault' : 'readable']
         if (work?.folder !== folder) work = new FolderWork(folder, folders, membership)
         return await work.check(this.#signal, onStep)
       },
       { folder: name },
     )
+    if (work?.settled) await abortable(conversions.finish(id, this.#signal), this.#signal)
     return work?.settled ? [work.settled] : []
   }
 

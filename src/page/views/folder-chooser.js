@@ -43,7 +43,7 @@ export function ShareDialog({ onDone, onClose }) {
       <${DirectoryPicker} onChange=${setPath} />
       <${Option}
         label="Private"
-        hint="Other machines keep it encrypted, unless you grant them access. This cannot be changed later."
+        hint="Only private folders go to storage machines, such as one at a friend's house. Other machines keep it encrypted, unless you grant them access. A folder can be made private later, but not plain again."
         checked=${isPrivate}
         onChange=${setPrivate}
       />

@@ -11,6 +11,7 @@ import { ask } from '../peer.js'
 import { go, to } from '../place.js'
 import { counted } from '../words.js'
 import { OpenHere } from './folder-chooser.js'
+import { MakePrivateDialog } from './folder-private.js'
 import { ReadersDialog, RecoveryKeyDialog } from './folder-readers.js'
 import { SelectionDialog } from './folder-selection.js'
 
@@ -43,6 +44,7 @@ export function FolderMore({ folder }) {
     selection: SelectionDialog,
     readers: ReadersDialog,
     key: RecoveryKeyDialog,
+    private: MakePrivateDialog,
     close: Ending,
     end: Ending,
   }[shown]
@@ -76,6 +78,7 @@ function Menu({ folder, show, onClose }) {
             ? html`<${OpenHere} name=${name} onDone=${onClose} />`
             : html`<${Item} title="What this machine keeps" hint=${kept} run=${() => show('selection')} />`
         }
+        ${!readers && html`<${Item} title="Make it private" hint=${`Only private folders go to storage machines.${isAdmin ? '' : ' Only an admin can do this.'}`} disabled=${!isAdmin} run=${() => show('private')} />`}
         ${readers && html`<${Item} title="Who can read it" hint=${counted(readers.length, 'machine')} run=${() => show('readers')} />`}
         ${readers && access && html`<${Item} title="Recovery key" hint="The way back if every reader is lost." run=${() => show('key')} />`}
       </div>

@@ -22,6 +22,7 @@ import { orderNamed } from './file-toolbar.js'
 import { Findings, FolderChecks } from './folder-checks.js'
 import { OpenHere } from './folder-chooser.js'
 import { FolderMore } from './folder-more.js'
+import { Converting, useKindText } from './folder-private.js'
 import { LinkButton } from './links.js'
 import { MassChange, Snapshots } from './snapshots.js'
 
@@ -68,6 +69,7 @@ function Directory({ name, path, query, folder }) {
       <${Facts} name=${name} path=${path} folder=${folder} listing=${listing} query=${query} />
       ${folder?.massChanges?.map((change) => html`<${MassChange} key=${change.snapshot} name=${name} change=${change} isReadOnly=${isReadOnly} />`)}
       <${Obstacle} folder=${folder} readOnly=${listing?.readOnly} />
+      ${folder?.converting && html`<${Converting} converting=${folder.converting} />`}
       ${folder?.shortage && html`<p class="banner care">${sentence(folder.shortage.why)} ${sentence(folder.shortage.mend)}</p>`}
       ${folder?.unwritten && !folder.shortage && html`<${Unwritten} ...${folder.unwritten} />`}
       ${!device && folder && html`<${LocalState} folder=${folder} isTop=${path.length === 0} />`}
@@ -97,6 +99,7 @@ function Facts({ name, path, folder, listing, query }) {
   const here = to('folders', name, ...path)
   const inside = listing ?? (path.length === 0 ? folder : undefined)
   const copies = copiesText(folder?.replication)
+  const kind = useKindText()(folder?.private)
   const link = (view, text) =>
     query.has(view) ? html`<a href=${here}>Back to the files</a>` : html`<a href=${`${here}?${view}`}>${text}</a>`
   return html`
@@ -104,7 +107,7 @@ function Facts({ name, path, folder, listing, query }) {
       ${folder && html`<${FolderState} folder=${folder} />`}
       ${inside && html`<span class="quiet">${counted(inside.files, 'file')}, ${sizeText(inside.size)}${copies && `, ${copies}`}</span>`}
       ${!device && !folder?.path && html`<span class="quiet">Not synchronized to this machine; files are fetched when needed</span>`}
-      ${!device && folder?.readers && html`<span class="quiet">Private, read by ${folder.readers.map(readerText).join(', ')}</span>`}
+      ${!device && folder && kind && html`<span class="quiet">${kind}${folder.readers && `, read by ${folder.readers.map(readerText).join(', ')}`}</span>`}
       ${!device && folder && html`<span class="quiet wide-only">Versions kept for ${(folder.keepLimit ?? folder).keep}</span>`}
       <span class="folder-links">
         ${inside?.files > 0 && html`<a href=${addressOf({ folder: name, path: path.join('/') }, { format: 'zip' })} download>Download all</a>`}

@@ -10,6 +10,7 @@ import { go, to } from '../place.js'
 import { capital, copiesText, counted, sizeText } from '../words.js'
 import { Folder } from './folder.js'
 import { OpenHere, RecoverDialog, ShareDialog } from './folder-chooser.js'
+import { useKindText } from './folder-private.js'
 
 export function Folders({ names, query }) {
   const [name, ...path] = names
@@ -23,6 +24,7 @@ function AllFolders() {
   const device = useDevice()
   const { role } = useRole()
   const elsewhere = useOtherFolders() ?? []
+  const kindText = useKindText()
   const [dialog, show] = useState()
   if (!open) return html`<p class="quiet" role="status">Looking at your folders …</p>`
   const mayAdd = !device && role !== 'storage'
@@ -51,7 +53,7 @@ function AllFolders() {
               <li key=${id ?? name} class="with-action">
                 <a href=${to('folders', name)}>
                   <${Icon} name="folder" size=${24} />
-                  <span class="name">${name}${isPrivate && html`<small>Private</small>`}</span>
+                  <span class="name">${name}${kindText(isPrivate) && html`<small>${kindText(isPrivate)}</small>`}</span>
                 </a>
                 ${mayAdd && html`<${OpenHere} name=${name} id=${id} onDone=${outcomes.onDone} />`}
               </li>`,
@@ -74,12 +76,13 @@ const emptyTexts = {
 function OpenRow({ folder }) {
   const { name, path, files, size, replication, private: isPrivate } = folder
   const device = useDevice()
+  const kind = useKindText()(isPrivate)
   const contents = `${counted(files, 'file')}, ${sizeText(size)}`
   return html`
     <li>
       <a href=${to('folders', name)}>
         <${Icon} name="folder" size=${24} />
-        <span class="name">${name}<small>${isPrivate ? 'Private · ' : ''}${device ? contents : path || 'No directory on this machine'}</small></span>
+        <span class="name">${name}<small>${kind && `${kind} · `}${device ? contents : path || 'No directory on this machine'}</small></span>
         ${
           !device &&
           html`<span class="quiet wide-only">${contents}</span><span class="quiet wide-only">${capital(copiesText(replication) ?? '')}</span>`

@@ -16,10 +16,12 @@ import { to } from '../place.js'
 import { freeBytes, totalFreeBytes } from '../space.js'
 import { compareNames, counted, rateText, sentence, sizeText, spanText } from '../words.js'
 import { FirstRun } from './first-run.js'
+import { OffSite } from './off-site.js'
 import { Risk } from './risk.js'
 import { Safety } from './safety.js'
 
 export function Home({ names: [part, machine] }) {
+  if (part === 'zone') return html`<${Risk} key=${machine} zone=${machine} />`
   return part === 'risk' ? html`<${Risk} key=${machine} machine=${machine} />` : html`<${Summary} />`
 }
 
@@ -52,6 +54,7 @@ function Summary() {
       <div class="stack">
         ${folders.length > 0 && html`<${FolderList} folders=${folders} members=${there} choose=${choose} />`}
         ${role !== 'storage' && elsewhere?.length > 0 && html`<${OtherFolders} folders=${elsewhere} />`}
+        ${status.offSite && html`<${OffSite} offSite=${status.offSite} self=${status.peerId} />`}
         <${Moving} folders=${folders} members=${there} />
       </div>
     </div>

@@ -34,12 +34,16 @@ export function InviteDialog({ onClose }) {
         ...(hasTerms && { role, once, expiresMs: expiry || undefined }),
       }),
     )
+  const withRendezvous = async () => {
+    await ask('config', { key: 'rendezvous', value: 'public' })
+    await create()
+  }
   const terms = `It admits ${once ? 'one machine' : 'any number of machines'} as ${role}, and ${expiry ? `expires in ${expiry}` : 'does not expire'}.`
   return html`
     <${Dialog} title="Add a machine" onClose=${onClose}>
       ${
         invite
-          ? html`<${Invite} invite=${invite} terms=${terms} onClose=${onClose} />`
+          ? html`<${Invite} invite=${invite} terms=${terms} onRendezvous=${withRendezvous} onClose=${onClose} />`
           : html`
               <${Choice} legend="Role of the new machine" options=${roleOptions} value=${role} onChange=${setRole} />
               <${Field} label="Where does it stand?" value=${zone} onChange=${setZone}
@@ -68,8 +72,8 @@ function useNewMembers() {
   return present.filter(({ peerId }) => !before.has(peerId)).map(nameOf)
 }
 
-/** @param {{ invite: Invited, terms: string, onClose: () => void }} props */
-function Invite({ invite: { line, note, role, rotated }, terms, onClose }) {
+/** @param {{ invite: Invited, terms: string, onRendezvous: () => Promise<void>, onClose: () => void }} props */
+function Invite({ invite: { line, note, role, rotated, disclosure }, terms, onRendezvous, onClose }) {
   const [isCode, showCode] = useState(false)
   const joined = useNewMembers()
   return html`
@@ -90,6 +94,13 @@ function Invite({ invite: { line, note, role, rotated }, terms, onClose }) {
     <p>${terms} Whoever has it can join, so send it privately. ${role && 'This machine must be running when it is used.'}</p>
     ${Boolean(rotated?.missed.length) && html`<p class="banner care">Start the machines that are offline within 7 days, so that they get the new cluster secret.</p>`}
     ${note && html`<p class="banner"><${Message} text=${note} /></p>`}
+    ${
+      disclosure &&
+      html`<div class="banner">
+        <p>The rendezvous connects two homes without an open port. If you turn it on, ${disclosure}. Your other machines need it too.</p>
+        <${Act} run=${onRendezvous}>Turn it on, invite again<//>
+      </div>`
+    }
     <button aria-expanded=${isCode} onClick=${() => showCode(!isCode)}>${isCode ? 'Hide the QR code' : 'Show it as a QR code'}</button>
     ${isCode && html`<${QrCode} text=${line} label="QR code of the invite line" />`}
   `

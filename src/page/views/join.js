@@ -9,11 +9,16 @@ import { say } from '../parts/notice.js'
 import { ask } from '../peer.js'
 import { counted } from '../words.js'
 
+/** No invite with a rendezvous is shorter. */
+const lineLeast = 200
+
 /** @param {{ onJoined: () => unknown, onTried?: () => void, children?: unknown }} props */
 export function JoinForm({ onJoined, onTried, children }) {
   const [line, setLine] = useState('')
   /** @type {ReturnType<typeof useAnswer<import('../../api/cluster.ts').Visible>>} */
   const { value: visible } = useAnswer('join/preview', {})
+  /** @type {ReturnType<typeof useAnswer<import('../../api/cluster.ts').JoinPreview>>} */
+  const { value: preview, isLoading } = useAnswer('join/preview', line.length > lineLeast ? { line } : {})
   const join = async () => {
     /** @type {import('../../api/cluster.ts').Joined} */
     const { renamed = [] } = await ask('join', { line }).finally(onTried)
@@ -25,7 +30,8 @@ export function JoinForm({ onJoined, onTried, children }) {
     <${Form}>
       <${Field} label="Invite" hint="On your other machine, open Machines and choose “Add a machine”." placeholder="potluck join …" isLong value=${line} onChange=${setLine} />
       ${visible && html`<${BroughtAlong} ...${visible} />`}
-      <${Act} class="main" disabled=${line.trim() === ''} run=${join}>Join<//>
+      ${preview?.disclosure && html`<p class="banner care">Joining turns on the rendezvous, which connects homes without an open port: ${preview.disclosure}.</p>`}
+      <${Act} class="main" disabled=${line.trim() === '' || isLoading} run=${join}>Join<//>
       ${children}
     <//>`
 }

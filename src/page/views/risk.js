@@ -1,4 +1,4 @@
-// "What would I lose if this machine died?", for this machine or another member. It shows the peer's risk report, and calls
+// "What would I lose if this machine died?", for this machine, another member or a zone. It shows the peer's risk report, and calls
 // nothing safe that the report has not proven.
 import { html } from 'htm/preact'
 import { useEffect } from 'preact/hooks'
@@ -18,17 +18,17 @@ const verdicts = {
   nothing: { tone: 'well', icon: 'check', title: 'Nothing', label: '' },
 }
 
-/** @param {{ machine: string | undefined }} props */
-export function Risk({ machine }) {
+/** @param {{ machine?: string, zone?: string }} props */
+export function Risk({ machine, zone }) {
   /** @type {ReturnType<typeof useAnswer<RiskReport>>} */
-  const { value: report, error, isLoading, reload } = useAnswer('risk', { machine })
+  const { value: report, error, isLoading, reload } = useAnswer('risk', { machine, zone })
   useEffect(() => scrollTo(0, 0), [])
   const subject = !machine || report?.self ? 'this machine' : (report?.machine ?? 'that machine')
   return html`
     <div class="risk">
       <nav class="trail" aria-label="Where you are"><a href=${to()}>Home</a></nav>
       <header class="title">
-        <h1>What would I lose if ${subject} died?</h1>
+        <h1>What would I lose if ${zone === undefined ? `${subject} died` : html`<bdi>${zone}</bdi> burned down`}?</h1>
         <button disabled=${isLoading} aria-busy=${isLoading ? 'true' : undefined} onClick=${reload}>Check again</button>
       </header>
       <div role="status">
@@ -43,8 +43,9 @@ export function Risk({ machine }) {
       ${
         report &&
         !isLoading &&
-        html`<div class="stack">${report.findings.map((finding) => html`<${Finding} finding=${finding} itemsMax=${report.itemsMax} />`)}</div>
+        html`<div class="stack">${report.findings.map((finding) => html`<${Finding} finding=${finding} itemsMax=${report.itemsMax} isZone=${report.zone !== undefined} />`)}</div>
           <p class="hint quiet">
+            ${report.machines && `Lost with it: ${report.machines.join(', ')}. `}
             A copy counts if it is on another machine that is online, and its proof is at most ${spanText(report.proofAgeMs)} old. The
             files of lean and partial folders never count. Ignored files, files outside your folders, and the trash are not checked.
           </p>`
@@ -71,10 +72,10 @@ function Verdict({ report: { verdict, at, checked } }) {
   `
 }
 
-/** @param {{ finding: import('../../api/risk.ts').RiskFinding, itemsMax: number }} props */
-function Finding({ finding, itemsMax }) {
+/** @param {{ finding: import('../../api/risk.ts').RiskFinding, itemsMax: number, isZone: boolean }} props */
+function Finding({ finding, itemsMax, isZone }) {
   const { severity, folder, count, items, obstacles, why } = finding
-  const { title, advice, link } = describeFinding(finding)
+  const { title, advice, link } = describeFinding(finding, isZone)
   // A machine that is offline explains both.
   const isOffline = obstacles.some(({ reason }) => reason === 'offline')
   const distinct = obstacles.filter(({ reason }) => !(isOffline && reason === 'untracked'))

@@ -32,6 +32,7 @@ export function Safety(props) {
   const heldBytes = status.replicas?.heldBytes ?? 0
   const named = (/** @type {string} */ text) =>
     members.reduce((text, member) => text.replaceAll(member.peerId, () => member.name ?? member.peerId), text)
+  const zone = members.find(({ self }) => self)?.zone
   const [first, ...more] = status.problems ?? []
   const verdict = isNew
     ? 'Welcome. Nothing is kept here yet'
@@ -63,6 +64,7 @@ export function Safety(props) {
               </a>`
             }
             <a class="button" href=${to('home', 'risk')}>What would I lose if this machine died?</a>
+            ${zone !== undefined && members.length > 1 && html`<a class="button" href=${to('home', 'zone', zone)}>What if this house burned?</a>`}
           </div>`
         }
       </div>

@@ -37,6 +37,7 @@ const groups = [
     title: 'Copies',
     labels: {
       copies: 'Machines that keep each thing',
+      'offsite.except': 'Folders that need no off-site copy',
       'repair.grace': 'Wait for a machine that is away',
       'repair.sleep': 'Wait for a machine that sleeps',
       'repair.rate': 'Speed of fetching copies',
@@ -47,6 +48,7 @@ const groups = [
     title: 'How others reach it',
     labels: {
       upnp: 'Ask the router for a port',
+      rendezvous: 'Connect without an open port',
       mdns: 'Find machines in the same network',
       listen: 'Listens at',
       announce: 'Addresses to tell others',

@@ -1,4 +1,4 @@
-// Whether a group or pin survives the loss of one given machine, and what is in the way. Pure.
+// Whether a group or pin survives the loss of given machines, and what is in the way. Pure.
 // Only a proof from another machine that answers makes something `proven`; missing evidence makes it `unknown`.
 import type { Obstacle } from '../../api/risk.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -14,8 +14,8 @@ export interface Exposure {
 }
 
 export interface Scenario {
-  /** The machine that dies. */
-  target: PeerId
+  /** The machines that die together. */
+  targets: ReadonlySet<PeerId>
   /** Members that did not answer during this check, although they may not have been declared dead yet. */
   silent: ReadonlySet<PeerId>
   /** The cluster has no other member, so no report is needed. */
@@ -46,15 +46,15 @@ const reasons: Record<ReportedHolder['state'], Obstacle['reason']> = {
   full: 'full',
 }
 
-export function exposureOfCopies(evidence: CopyEvidence, { target, silent, isAlone }: Scenario): Exposure {
+export function exposureOfCopies(evidence: CopyEvidence, { targets, silent, isAlone }: Scenario): Exposure {
   const { holders, isBehind, keepers, involved } = evidence
   if (!holders && isAlone) return { level: levels.loss, obstacles: [] }
   if (!holders) return { level: levels.unknown, obstacles: [{ reason: isBehind ? 'copying' : 'untracked' }] }
-  const others = holders.filter(({ peer }) => peer !== target)
+  const others = holders.filter(({ peer }) => !targets.has(peer))
   if (others.some(({ peer, state }) => state === 'held' && !silent.has(peer))) return proven
   const assigned = holders.flatMap(({ peer, state }) => (state === 'full' ? [] : [peer]))
-  if (![...assigned, ...keepers, ...involved].includes(target)) return proven
-  const unaudited = keepers.filter((peer) => peer !== target && !assigned.includes(peer))
+  if (![...assigned, ...keepers, ...involved].some((peer) => targets.has(peer))) return proven
+  const unaudited = keepers.filter((peer) => !targets.has(peer) && !assigned.includes(peer))
   const obstacles = [
     ...others.map(({ peer, state }): Obstacle => {
       return { reason: silent.has(peer) && state !== 'full' ? 'offline' : reasons[state], peerId: peer }

@@ -56,6 +56,14 @@ export function isMoving({ report, isBehind }: Pick<GroupState, 'report' | 'isBe
   return isBehind === true || report?.holders.some(({ state }) => state === 'fetching' || state === 'asked') === true
 }
 
+/** True if all its copies are in one zone, however many they are, and one in another zone is being made. */
+function awaitsZone(state: GroupState, zoneOf: ZoneOf): boolean {
+  const zones = new Set([...holdersOf(state), ...(state.report?.absent ?? [])].map(zoneOf))
+  const adds = ({ peer, state }: ReportedHolder): boolean =>
+    (state === 'fetching' || state === 'asked') && !zones.has(zoneOf(peer))
+  return zones.size < 2 && state.report?.holders.some(adds) === true
+}
+
 /** True if no member that is here has proven it, and that is not merely because it is new. */
 export function isDown(state: GroupState): boolean {
   const { pin, report, isBehind } = state
@@ -74,7 +82,9 @@ export function summarize(all: readonly GroupState[], wanted: number, zoneOf: Zo
   const counts = { wanted, copies, copiesWithAway, holders, groups: all.length, ...toleratedBy(states, zoneOf) }
   if (states.some(isUntracked)) return { ...counts, state: 'unknown', why: untrackedText }
   // One copy is not safe, even where there can be no second one.
-  const short = states.filter((state) => !isReplicated(state) || holdersOf(state).length < Math.min(2, wanted))
+  const short = states.filter(
+    (state) => !isReplicated(state) || holdersOf(state).length < Math.min(2, wanted) || awaitsZone(state, zoneOf),
+  )
   if (short.length === 0 && states.length > 0) return { ...counts, state: 'safe' }
   const [blocked] = short.filter((state) => !isMoving(state)).sort((a, b) => holdersOf(a).length - holdersOf(b).length)
   if (!blocked) return { ...counts, state: 'copying' }

@@ -1,9 +1,11 @@
 // Every check of the simulator, by the moment at which it runs. A check does nothing if its workload is not part of the run.
 // Some workloads also check what they are told while they work: claimed copies, acknowledged objects and revocations.
 import { checkObjects } from '../buckets/linearizable.ts'
+import { checkConverted, checkConverts, searchPlaintext } from '../conversion/ending.ts'
 import { checkDisks, checkReports } from '../folders/ending.ts'
 import { checkRestores, checkVersions } from '../history/checks.ts'
 import type { Judged } from '../judged.ts'
+import { checkFire } from '../kits/fire.ts'
 import { PoolEnding } from '../pool/ending.ts'
 import { RightsEnding } from '../rights/ending.ts'
 import { checkVerdicts } from './verdicts.ts'
@@ -19,6 +21,7 @@ export const checks: Record<'healed' | 'running' | 'atRest' | 'last', Record<str
   },
   /** All members have started again. A finding ends the run. */
   running: {
+    converts: ({ conversion }, judged) => conversion && checkConverts(conversion, judged),
     wait: checkWait,
   },
   /** All members run and have collected their garbage. After a finding the cluster gets more time, up to a limit. */
@@ -27,14 +30,19 @@ export const checks: Record<'healed' | 'running' | 'atRest' | 'last', Record<str
     pool: ({ pool }, judged) => pool && new PoolEnding(pool, judged).judge(),
     rights: ({ rights }, judged) => rights && new RightsEnding(rights, judged).judge(),
     versions: ({ versions }, judged) => versions && checkVersions(versions, judged),
+    converted: ({ conversion }, judged) => conversion && checkConverted(conversion, judged),
     verdicts: checkVerdicts,
   },
   /** Once, afterwards. These may change the stores. */
   last: {
     secrecy: ({ rights }) => rights?.witness.search(),
+    plaintext: ({ conversion }, judged) => conversion && searchPlaintext(conversion, judged),
     reports: ({ disks }, judged) => disks && checkReports(disks, judged),
     content: ({ pool }, judged) => pool?.checkReadable(judged),
     restores: ({ versions }, judged) => versions && checkRestores(versions, judged),
     objects: async ({ bucket }, judged) => bucket && checkObjects(await bucket.readEverywhere(), judged),
+    kits: ({ kits }) => kits?.checkKeys(),
+    // It destroys machines, so it comes last.
+    fire: ({ kits }, judged) => kits && checkFire(kits, judged),
   },
 }

@@ -16,6 +16,7 @@ import type { Store } from '../../store/open.ts'
 import { noDht } from '../assembled.ts'
 import type { MachinePorts } from '../cluster.ts'
 import type { UserDisk } from '../folders/user-disk.ts'
+import type { Doors } from '../kits/doors.ts'
 import { simulatedEnvelopes } from '../proofs.ts'
 import { meetInviters } from '../records/peer.ts'
 
@@ -30,6 +31,8 @@ export interface LocalPeerOptions extends Pick<OnlinePorts, 'assemble'> {
   /** One for each folder that may have a directory. */
   disks: readonly UserDisk[]
   ticket?: Ticket | undefined
+  /** Only runs with kits have them. */
+  doors?: Doors | undefined
   /**
    * Gets every alert of this machine, as its desktop would. Skipped time counts as sleep, except on a machine whose presence is
    * `always`; any other machine sees a member gone only while time runs.
@@ -49,7 +52,7 @@ const nothing = async (): Promise<undefined> => undefined
 
 export async function startLocalPeer(ports: MachinePorts, options: LocalPeerOptions): Promise<Started> {
   const { name, zone, capacity, invitedBy: bootstrap, clock, random, log } = ports
-  const { disks, ticket, assemble } = options
+  const { disks, ticket, doors, assemble } = options
   await using scope = new Scope()
   const userFile = (path: string): Uint8Array | undefined => disks.find((disk) => disk.bytesAt(path))?.bytesAt(path)
   const store = scope.use(await ports.openStore(linksOf, userFile))
@@ -60,6 +63,7 @@ export async function startLocalPeer(ports: MachinePorts, options: LocalPeerOpti
   const host = hostOf(
     ticket ? withoutSecret(ports) : ports,
     kept ? decodeSecrets(kept) : (ticket?.secrets ?? firstSecrets),
+    doors,
   )
   const openDisk: OnlinePorts['openDisk'] = (parts, state, opened) =>
     disks.find(({ root }) => root === opened.path)!.open({ ...parts, state }, opened)
@@ -77,9 +81,7 @@ export async function startLocalPeer(ports: MachinePorts, options: LocalPeerOpti
     futurePath: async (path) => path,
     isDirectory: async () => true,
     makeDirectory: nothing,
-    visitor: () => {
-      throw new Error('doors are not simulated')
-    },
+    visitor: (_, seed) => doors!.visitorOf(seed),
   }
   const pieces = new WrittenPieces({ clock, random, table: store.table('pieces'), references: store.references })
   const thumbnailCache = { get: nothing, put: nothing, keepOnly: nothing, settled: nothing }
@@ -126,7 +128,11 @@ class SimulatedHome extends Home {
   }
 }
 
-function hostOf({ network, signer, admission, broadcast }: MachinePorts, first: Secrets): OnlineHost {
+function hostOf(
+  { network, signer, admission, broadcast }: MachinePorts,
+  first: Secrets,
+  doors: Doors | undefined,
+): OnlineHost {
   let secrets = first
   const relaying = { serving: false, reservations: 0, circuits: 0, relayedBytes: 0 }
   const addresses = { listening: network.addresses(), unreached: [], refusing: [] }
@@ -142,6 +148,7 @@ function hostOf({ network, signer, admission, broadcast }: MachinePorts, first: 
       connections: network.connected().length,
       dhtServers: 0,
       clocksAheadMs: [],
+      rendezvous: { state: 'off' },
     }),
     reach: () => ({
       kind: 'direct',
@@ -150,7 +157,7 @@ function hostOf({ network, signer, admission, broadcast }: MachinePorts, first: 
       mapped: false,
       why: 'it is simulated',
     }),
-    door: { handle: () => () => {} },
+    door: { handle: () => () => {}, receive: nothing, ...doors?.doorOf(signer.self) },
     hubTokens: () => undefined,
     findPeer: nothing,
     change: nothing,

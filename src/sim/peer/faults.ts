@@ -79,6 +79,16 @@ export const faultTable = {
     set(true)
     cluster.time.schedule(2_000 + 18_000 * random.unit(), () => set(false))
   },
+  /** Some machines lose power or run out of space in the seconds in which they do their parts. */
+  convert({ conversion, cluster, faults, random }) {
+    if (!cluster.peers[0]!.run?.clock.asleep) void conversion!.convert()
+    for (const peer of cluster.peers.filter(() => random.unit() < 0.4))
+      cluster.time.schedule(4_000 * random.unit() ** 2, () => {
+        if (!conversion!.stage.users.isWorking) return
+        if (random.unit() < 0.7) faults.cutPowerInWrite(peer)
+        else faults.fill(peer)
+      })
+  },
   addDisks: (world, peer) => void addDisks(world, peer),
   removeDisk: (world, peer) => void removeDisk(world, peer),
   unplugDisk,

@@ -111,12 +111,32 @@ export const presets = {
       faults: [...diskFaults, ...diskFaults, 'rotContent', 'passDays', 'cutPowerInWrite'],
     }),
   },
+  conversion: {
+    ...{ peers: 4, steps: 30, peersMin: 3, bugs: [] },
+    shapeOf: (random) => ({
+      ...{
+        ...paceOf(random),
+        zones: 1,
+        faultEverySteps: 4,
+        trouble: 'still',
+        faults: Array<FaultName>(5).fill('convert'),
+      },
+      conversion: { roles: ['whole', 'whole', 'lean', 'bare', 'holder'], storageMachines: pick(random, [0, 1, 1]) },
+    }),
+  },
   // Two admins and a member, besides the storage machines.
   rights: {
     ...{ peers: 6, steps: 40, peersMin: 5, bugs: rightsBugs },
     shapeOf: (random) => ({
       ...{ ...paceOf(random), trouble: 'still', rights: { storageMachines: 2, expels: true } },
       faults: ['rotSome', 'rotAll', 'wipeStorage', 'cutPowerInWrite'],
+    }),
+  },
+  kits: {
+    ...{ peers: 4, steps: 16, peersMin: 4, bugs: rightsBugs },
+    shapeOf: (random) => ({
+      ...{ ...paceOf(random), trouble: 'still', kits: true, faults: ['rotSome', 'cutPowerInWrite'] },
+      rights: { storageMachines: pick(random, [1, 1, 2]), expels: true },
     }),
   },
 } satisfies Record<string, Preset>

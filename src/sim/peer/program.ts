@@ -35,7 +35,7 @@ export interface FolderSpec {
   isPrivate?: boolean
 }
 
-export interface ProgramOptions extends Pick<LocalPeerOptions, 'disks' | 'ticket' | 'onAlert'> {
+export interface ProgramOptions extends Pick<LocalPeerOptions, 'disks' | 'ticket' | 'doors' | 'onAlert'> {
   copies?: number
   /** In place of the simulator's, whose periods are short. */
   settings?: LocalPeerOptions['settings'] | undefined

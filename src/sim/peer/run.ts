@@ -49,7 +49,7 @@ export function runPeers(
         return model
       },
     },
-    { ...options, peers: peers - (shape.rights?.storageMachines ?? 0) },
+    { ...options, peers: peers - ((shape.rights ?? shape.conversion)?.storageMachines ?? 0) },
   )
 }
 
@@ -86,6 +86,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
     const how = { isStorage: ticket !== undefined }
     return PeerProgram.start(ports, {
       ...{ ticket, bug: bug && bugNamed(bug), settings: household?.settingsOf(peer) },
+      doors: this.#world.kits?.doors,
       onAlert: household && ((alert) => household.alerts.receive(peer, alert)),
       disks: workloads.flatMap(({ machines }) => machines?.start(ports, peer.disk.blocks, how).disk ?? []),
       onComponents(components) {

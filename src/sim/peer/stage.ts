@@ -27,6 +27,10 @@ export interface Shape {
   pool?: { roles: readonly Role[]; keepMs: number; hasLongAbsence: boolean }
   /** Roles and a private folder. `expels`: members are also forgotten, or made storage machines. */
   rights?: { storageMachines: number; expels: boolean }
+  /** Recovery kits for that folder, and a fire at the end. */
+  kits?: true
+  /** A plain folder that machines use in these roles, and that is made private. */
+  conversion?: { roles: readonly Role[]; storageMachines: number }
   /** A folder that is used through S3's commits. */
   bucket?: true
   /** A NAS and machines that sleep, for a year. Each step is a day. */

@@ -1,6 +1,6 @@
 // Compares the verdict of `status` with the disks of a cluster at rest. It may say "safe" only if the current files of its
 // folders and all pins survive the loss of any one machine, or have the one copy that was asked for. It must say so if nothing lacks
-// a copy. The ending of rights does the same for its private folder.
+// a copy, or one in a second zone. The ending of rights does the same for its private folder.
 import type { CID } from 'multiformats/cid'
 import { Breaks } from '../../base/breaks.ts'
 import { keptIn } from '../../folders/map/contents.ts'
@@ -16,6 +16,8 @@ interface Content {
   /** Copies of the least-replicated block: of its current files, and with its history. */
   current: number
   all: number
+  /** Some block is in one zone only, although the cluster has another. */
+  isInOneZone?: boolean
 }
 
 export async function checkVerdicts(world: World, judged: Judged): Promise<void> {
@@ -23,7 +25,7 @@ export async function checkVerdicts(world: World, judged: Judged): Promise<void>
   // The verdict of an expelled member is about its role, and its folders have stopped.
   if (shape.rights?.expels) return
   const contents = await Promise.all(ledger.members().map((peer) => contentsOf(world, peer)))
-  const isReplicated = contents.flat().every(({ all, wanted }) => all >= wanted)
+  const isReplicated = contents.flat().every(({ all, wanted, isInOneZone }) => all >= wanted && !isInOneZone)
   const check = async (peer: Peer, at: number): Promise<void> => {
     const { ok, copying, message } = (await programOf(peer).peer.status()).safety!
     const exposed = contents[at]!.find(({ current, wanted }) => current < Math.min(2, wanted))
@@ -61,6 +63,10 @@ async function contentsOf(world: World, peer: Peer): Promise<Content[]> {
   const dags = pool?.dags ?? Dags.onDisks(cluster.peers)
   const copiesOf = (roots: readonly CID[]): number =>
     Math.min(...roots.flatMap((root) => dags.blocksOf(root)).map((cid) => ledger.holdersOf(cid).length))
+  const zonesOf = (peers: readonly Peer[]): number => new Set(peers.map(({ machine }) => machine.zone)).size
+  const hasZones = zonesOf(ledger.members().filter(({ capacity }) => capacity > 0)) > 1
+  const isInOneZone = (root: CID, wanted: number): boolean =>
+    hasZones && wanted > 1 && dags.blocksOf(root).some((cid) => zonesOf(ledger.holdersOf(cid)) < 2)
   const { online, peer: local } = programOf(peer)
   const folders = online.folders!.plain.all().map(async ({ options: { name }, state }): Promise<Content> => {
     const current = (await dags.filesOf(state.state.top)).flatMap(({ cid, isCurrent }) => (isCurrent ? [cid] : []))
@@ -69,6 +75,7 @@ async function contentsOf(world: World, peer: Peer): Promise<Content[]> {
       wanted: local.settings.copies,
       current: copiesOf(current),
       all: copiesOf(state.cid ? [state.cid] : []),
+      isInOneZone: state.cid !== undefined && isInOneZone(state.cid, local.settings.copies),
     }
   })
   const pins = (pool?.kept ?? []).map(({ dag: { name, root }, wanted }) => ({
@@ -76,6 +83,7 @@ async function contentsOf(world: World, peer: Peer): Promise<Content[]> {
     wanted,
     current: copiesOf([root]),
     all: copiesOf([root]),
+    isInOneZone: isInOneZone(root, wanted),
   }))
   return [...(await Promise.all(folders)), ...pins, ...(await privateContentOf(world, peer))]
 }

@@ -1,9 +1,11 @@
 // The workloads of one run. Its shape says which of them there are.
 import { BucketWorkload } from '../buckets/workload.ts'
+import { ConversionWorkload } from '../conversion/workload.ts'
 import type { Faults } from '../faults.ts'
 import { DisksWorkload } from '../folders/workload.ts'
 import { HistoryWorkload } from '../history/workload.ts'
 import { HouseholdWorkload } from '../household/workload.ts'
+import { KitsWorkload } from '../kits/workload.ts'
 import { PoolWorkload } from '../pool/workload.ts'
 import { fork } from '../random.ts'
 import { RightsWorkload } from '../rights/workload.ts'
@@ -13,23 +15,28 @@ import type { Stage } from './stage.ts'
 export interface World extends Stage {
   faults: Faults<PeerProgram>
   rights: RightsWorkload | undefined
+  kits: KitsWorkload | undefined
   pool: PoolWorkload | undefined
   disks: DisksWorkload | undefined
   bucket: BucketWorkload | undefined
   versions: HistoryWorkload | undefined
   household: HouseholdWorkload | undefined
+  conversion: ConversionWorkload | undefined
 }
 
 export function worldOf(stage: Stage, faults: World['faults']): World {
   const { shape, users } = stage
   const own = (): Stage => ({ ...stage, random: fork(stage.random) })
+  const rights = shape.rights && new RightsWorkload(own(), shape.rights)
   const workloads = {
-    rights: shape.rights && new RightsWorkload(own(), shape.rights),
+    rights,
+    kits: shape.kits && rights && new KitsWorkload(own(), rights),
     pool: shape.pool && new PoolWorkload(own(), shape.pool),
     disks: shape.disks && new DisksWorkload(own()),
     bucket: shape.bucket && new BucketWorkload(own()),
     versions: shape.history && new HistoryWorkload(own(), shape.history),
     household: shape.household && new HouseholdWorkload(own(), shape.household),
+    conversion: shape.conversion && new ConversionWorkload(own(), shape.conversion),
   }
   users.workloads.push(...Object.values(workloads).filter((workload) => workload !== undefined))
   return { ...own(), ...workloads, faults }

@@ -9,6 +9,10 @@ export class Needles<T> {
   readonly #all = new Map<number, { bytes: Buffer; meaning: T }[]>()
   readonly #filter = new Uint8Array(2 ** filterBits)
 
+  get isEmpty(): boolean {
+    return this.#all.size === 0
+  }
+
   /** At least four bytes. */
   add(needle: string | Uint8Array, meaning: T): void {
     const bytes = Buffer.from(needle)

@@ -44,12 +44,15 @@ const checkers = {
   revoked: 'a revoked machine gets nothing newer',
   keys: 'the keys of a revoked machine open nothing newer',
   rejected: 'rejected edits reach nobody',
+  unkept: 'no machine keeps or sends the secret of a kit',
 } as const
 
 export class Witness {
   readonly disks: Disks
   readonly writes: Write[] = []
   readonly plain = new Needles<string>()
+  /** What no machine may store or send. */
+  readonly unkept = new Needles<string>()
   readonly #messages: { to: Peer; bytes: Uint8Array }[] = []
   readonly #cluster: Stage['cluster']
   readonly #storage: Stage['storage']
@@ -63,7 +66,7 @@ export class Witness {
     this.#judged = judged
     this.disks = new Disks(cluster.peers)
     this.plain.add(marks.plain, 'a plain name or content')
-    for (const checker of Object.values(checkers)) judged.add(checker, 0)
+    for (const checker of Object.values(checkers)) if (checker !== checkers.unkept) judged.add(checker, 0)
   }
 
   tap(to: Peer): void {
@@ -132,26 +135,36 @@ export class Witness {
   /** Searches all messages so far, and the stores as they are now. */
   search(): void {
     this.look()
+    const hidden = this.searchSent(this.#messages.map(({ to, bytes }) => [`a message to ${to.name}`, bytes]))
+    for (const { to, bytes } of this.#messages)
+      if (this.#storage.has(to)) this.#search('storage', this.plain, `a message to ${to.name}`, bytes)
+    const readers = this.#formerReaders()
+    for (const peer of this.#cluster.peers.filter((one) => !readers.includes(one) || !this.unkept.isEmpty))
+      for (const [where, bytes] of bytesOn(peer)) {
+        if (!readers.includes(peer)) this.#search('outsiders', hidden, `${peer.name}: ${where}`, bytes)
+        if (this.#storage.has(peer)) this.#search('storage', this.plain, `${peer.name}: ${where}`, bytes)
+        if (!this.unkept.isEmpty) this.#search('unkept', this.unkept, `${peer.name}: ${where}`, bytes)
+      }
+  }
+
+  /** Returns what it has searched for of the private folder. */
+  searchSent(messages: readonly [where: string, bytes: Uint8Array][]): Needles<string> {
     const hidden = new Needles<string>()
     hidden.add(marks.private, 'a private name or content')
     for (const { name, block } of this.writes) hidden.addDigest(block.cid.multihash.digest, `the hash of ${name}`)
     // A plain folder may have an empty directory too.
     for (const { cid, bytes } of this.disks.blocks.values())
       if (!emptyDirectory.equals(bytes)) hidden.addDigest(cid.multihash.digest, `the hash of ${cid}`)
-    const look = (checker: keyof typeof checkers, needles: Needles<string>, where: string, bytes: Uint8Array): void => {
-      const [found] = needles.find(bytes)
-      this.#check(checker, found === undefined, `${found} is in ${where}`)
+    for (const [where, bytes] of messages) {
+      this.#search('wire', hidden, where, bytes)
+      if (!this.unkept.isEmpty) this.#search('unkept', this.unkept, where, bytes)
     }
-    for (const { to, bytes } of this.#messages) {
-      look('wire', hidden, `a message to ${to.name}`, bytes)
-      if (this.#storage.has(to)) look('storage', this.plain, `a message to ${to.name}`, bytes)
-    }
-    const readers = this.#formerReaders()
-    for (const peer of this.#cluster.peers.filter((one) => !readers.includes(one)))
-      for (const [where, bytes] of bytesOn(peer)) {
-        look('outsiders', hidden, `${peer.name}: ${where}`, bytes)
-        if (this.#storage.has(peer)) look('storage', this.plain, `${peer.name}: ${where}`, bytes)
-      }
+    return hidden
+  }
+
+  #search(checker: keyof typeof checkers, needles: Needles<string>, where: string, bytes: Uint8Array): void {
+    const [found] = needles.find(bytes)
+    this.#check(checker, found === undefined, `${found} is in ${where}`)
   }
 
   /** Present readers included. */

@@ -2,11 +2,11 @@
 // and some changes are made against each other on the two sides of a partition.
 import { Block, codecs } from '../../core/block.ts'
 import type { Role } from '../../core/rights.ts'
-import { keysOf, secretsOf } from '../../net/secrets/secrets.ts'
 import type { Components } from '../../node/assemble.ts'
 import { hasDirectory, isLean, Machines } from '../peer/machines.ts'
 import { type FolderSpec, type Level, type Peer, programOf, streamOf } from '../peer/program.ts'
 import { dayMs, type Shape, type Stage } from '../peer/stage.ts'
+import { addStorageMachines } from '../peer/storage-machines.ts'
 import type { Workload } from '../peer/users.ts'
 import { fork, pick } from '../random.ts'
 import { marks, Witness } from './witness.ts'
@@ -35,23 +35,12 @@ export class RightsWorkload implements Workload {
   }
 
   async prepare(first: Peer): Promise<void> {
-    const { cluster, storage, random } = this.stage
+    const { cluster, random } = this.stage
     const [program, others] = [programOf(first), cluster.peers.slice(1)]
-    const { access, host, components } = program.online
     await program.peer.folders.create(plainFolder.name)
     await Promise.all((['file', 'pin', 'name'] as const).map((kind) => this.#addPlain(first, kind)))
     for (const peer of others.slice(1)) await this.#assign(first, peer, 'member')
-    // What redeeming a ticket does, without the door through which that goes.
-    for (let count = 0; count < this.#options.storageMachines; count++) {
-      const peer = cluster.add()
-      await access!.roles.assign(peer.peer, () => 'storage')
-      const { current, generation } = host.secrets()!
-      const secrets = secretsOf({ kind: 'storage', bytes: keysOf(current).networkKey }, generation)
-      storage.set(peer, { secrets, statements: components.ledger.statements() })
-      await cluster.start(peer)
-    }
-    while (new Set(cluster.peers.map((peer) => programOf(peer).epoch)).size > 1)
-      await new Promise<void>((resolve) => cluster.time.schedule(100, resolve))
+    await addStorageMachines(this.stage, first, this.#options.storageMachines)
     await program.share(privateFolder, this.machines.get(first.name).role, 365 * dayMs)
     if (random.unit() < 0.3) this.#outsider = others.pop()
     for (const peer of others) await this.#setAccess(first, peer, random.unit() < 0.75 ? 'write' : 'read')

@@ -32,11 +32,16 @@ export class Cast implements AsyncDisposable {
     return new Cast(await mkdtemp(join(tmpdir(), 'potluck-lab-')))
   }
 
-  /** The first makes the cluster, and the others are members of it, unless they are of the open network. */
-  async start(place: Place, settings: CreatePeerOptions = {}): Promise<Actor> {
+  /** For files of the test, which go with the peers' homes. */
+  at(...path: string[]): string {
+    return join(this.#folder, 'files', ...path)
+  }
+
+  /** The first makes the cluster, and the others are members of it, unless they are alone or of the open network. */
+  async start(place: Place, settings: CreatePeerOptions = {}, { isAlone = false } = {}): Promise<Actor> {
     const home = join(this.#folder, `${this.#homes++}`)
     await mkdir(home, { mode: 0o700 })
-    if (this.#key && settings.network !== 'open') await copyFile(this.#key, join(home, 'cluster.key'))
+    if (this.#key && !isAlone && settings.network !== 'open') await copyFile(this.#key, join(home, 'cluster.key'))
     const options = {
       home,
       listen: ['/ip4/0.0.0.0/tcp/4101'],

@@ -35,6 +35,8 @@ export interface Place {
   renumber(address: string): Promise<void>
   /** Limits what leaves the place, in megabits per second. */
   slow(rateMbit: number): Promise<void>
+  /** Lets no UDP leave the place. */
+  blockUdp(): Promise<void>
   /** Starts Node.js there. It is killed when the laboratory closes. */
   run(args: string[]): ChildProcess
 }
@@ -110,6 +112,14 @@ export class Lab implements AsyncDisposable {
     return place(`192.168.${number}.2`)
   }
 
+  /** Has the router of a home with one gateway pass a TCP port on to the same port there. Returns its public address. */
+  async forward({ address }: Place, port: number): Promise<string> {
+    const number = Number(address.split('.')[2])
+    const chain = `type nat hook prerouting priority dstnat; iifname "wan" tcp dport ${port} dnat to ${address};`
+    await nft(`${prefix}${process.pid}-gate${number}`, `table ip forwarded { chain ports { ${chain} }; }`)
+    return publicAddress(number)
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     for (const child of this.#processes) child.kill('SIGKILL')
     for (const child of this.#processes)
@@ -164,6 +174,7 @@ export class Lab implements AsyncDisposable {
       namespace,
       isolate: (isolated) =>
         nft(this.#internet, `${isolated ? 'add' : 'delete'} element bridge segment isolated { "to${number}" }`),
+      blockUdp: () => nft(namespace, noUdpRules),
       cut: () => ip(namespace, ['link set wan down']),
       renumber: (to) =>
         ip(namespace, [
@@ -225,6 +236,15 @@ table inet wall {
     iifname != "wan" accept
     ct state established,related accept
     ct status dnat accept
+  }
+}
+`
+
+const noUdpRules = `
+table inet strict {
+  chain output {
+    type filter hook output priority filter; policy accept;
+    meta l4proto udp drop
   }
 }
 `

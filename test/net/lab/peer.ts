@@ -18,6 +18,8 @@ export interface LabCalls {
   cat: { asks: [cid: string]; gets: { sizeBytes: number; sha256: string; ms: number } }
   /** Bytes that all fetches have got so far. */
   progress: { asks: []; gets: number }
+  /** Any method of the peer, such as `folders.share`. What it yields comes as a list. */
+  call: { asks: [method: string, ...args: unknown[]]; gets: never }
   /** Peers to which it could not punch a hole, once for each time. */
   gaveUp: { asks: []; gets: string[] }
   status: { asks: []; gets: Pick<Status, 'connections' | 'connectionsRelayed' | 'reachability'> }
@@ -56,6 +58,11 @@ const calls: { [Name in keyof LabCalls]: (...asks: LabCalls[Name]['asks']) => Pr
       gotBytes += piece.byteLength
     }
     return { sizeBytes, sha256: hash.digest('hex'), ms: performance.now() - startMs }
+  },
+  call: async (method, ...args) => {
+    const [name, ...owners] = method.split('.').reverse()
+    const result = await owners.reduceRight((owner, part) => owner[part], peer)[name](...args)
+    return result?.[Symbol.asyncIterator] ? await Array.fromAsync(result) : result
   },
   progress: async () => gotBytes,
   gaveUp: async () => gaveUp,

@@ -17,6 +17,8 @@ interface Context {
   /** Names things, so that the roles do not get in each other's way. */
   own: string
   cid: string
+  /** The ID of the founder's kit. */
+  kit: string
 }
 
 /** Who may call it, its arguments, and the error of a call that is allowed and would otherwise change the cluster. */
@@ -101,10 +103,18 @@ const rows: Record<string, Row> = {
   'folders.list': ['listed'],
   'folders.status': ['listed', () => [undefined]],
   'folders.close': ['members', ({ own }) => [`${own}-bare`]],
+  'folders.set to private': ['admins', ({ own }) => [`${own}-bare`, { private: true }]],
   'folders.purge': ['admins', ({ own }) => [own, 'b']],
   'folders.remove': ['admins', folder],
   'folders.share privately': ['members', (context) => [directory(context, 'secret'), { private: true }]],
   'folders.key': ['members', () => ['secret']],
+  'kits.create': ['members'],
+  'kits.list': ['members'],
+  'kits.check': ['members', () => ['no key'], 'RECOVERY_KEY_INVALID'],
+  'kits.restore': ['members', ({ machine }) => ['no key', machine.at('restored')], 'RECOVERY_KEY_INVALID'],
+  'kits.confirm': ['members', ({ kit }) => [kit]],
+  'kits.revoke': ['admins', ({ kit }) => [kit]],
+  'kits.revoke an unknown one': ['members', () => ['none'], 'KIT_UNKNOWN'],
   'folders.grant': ['members', ({ founder }) => ['secret', founder.id]],
   'folders.revoke': ['members', ({ machine }) => ['secret', machine.id]],
   'folders.recover': [
@@ -197,9 +207,10 @@ for (const role of roles)
     const founder = await machines.start('founder')
     const { cid } = await founder.peer.add(content('for everybody'))
     const machine = await machines.invite(founder, role, { role })
+    const { id: kit } = await founder.peer.kits.create()
     const [found, expected] = [{}, {}]
     for (const [key, row] of Object.entries(rows)) {
-      const outcome = await outcomeOf(machine.peer, key, row[1]?.({ machine, founder, own: role, cid }) ?? [])
+      const outcome = await outcomeOf(machine.peer, key, row[1]?.({ machine, founder, own: role, cid, kit }) ?? [])
       expected[key] = expectedOf(row, role)
       found[key] = outcome === 'empty' && expected[key] === 'done' ? 'done' : outcome
     }

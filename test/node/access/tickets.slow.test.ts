@@ -37,11 +37,12 @@ test('a ticket line survives pasting, and has the network key only for a relay',
   const line = encodeTicket(direct)
   assert.match(line, /^potluck2-[\w-]+$/)
   const mail = `Hello,\n> ${line.match(/.{1,30}/g)!.join('\n> ')}\nBye`
-  assert.deepEqual(decodeInvite(mail), { ...direct, zone: undefined, networkKey: undefined })
+  const absent = { zone: undefined, further: undefined }
+  assert.deepEqual(decodeInvite(mail), { ...direct, ...absent, networkKey: undefined })
   assert.throws(() => decodeInvite(line.slice(0, -2)), /damaged/)
   assert.throws(() => decodeInvite(`${line} ${encodeTicket({ ...direct, role: 'admin' })}`), /several/)
   const relayed = { ...ticket, addresses: ['/ip4/192.0.2.1/tcp/4101/p2p/A/p2p-circuit/p2p/B'] }
-  assert.deepEqual(decodeInvite(encodeTicket(relayed)), { ...relayed, zone: undefined })
+  assert.deepEqual(decodeInvite(encodeTicket(relayed)), { ...relayed, ...absent })
 })
 
 test('the first ticket replaces the secret, and a storage machine never gets one', async () => {

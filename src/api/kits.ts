@@ -1,0 +1,109 @@
+// Operations on recovery kits: one key that brings back all private folders of its maker.
+// All but the list want a token that allows to manage the peer.
+import type { PeerId } from '../core/peer.ts'
+import { recoveredFields } from './folder-access.ts'
+import { operation, positional } from './operation.ts'
+import { count, flag, list, object, optional, path, type TypeOf, text, word } from './schema.ts'
+
+const state = word(
+  ['active', 'unconfirmed', 'revoked'],
+  'unconfirmed: its maker has lost access, and it gets no new keys for those folders until a reader confirms it',
+)
+const fields = {
+  id: text(),
+  state,
+  maker: text<PeerId>(),
+  machine: optional(text("the maker's name")),
+  created: text("ISO 8601, by the maker's clock"),
+  confirmedBy: list(text<PeerId>()),
+  folders: list(text(), 'the folders that it gets new keys for, among those that this machine reads'),
+}
+const kit = object(fields)
+export type KitInfo = TypeOf<typeof kit>
+
+const unreached = list(text<PeerId>(), 'members that have not heard of it yet; they do when they connect')
+const created = object({
+  ...fields,
+  key: text('the secret and the addresses; it is stored nowhere, and cannot be shown again'),
+  holders: list(object({ peerId: text<PeerId>(), address: text() }), 'the addresses in the key'),
+  localOnly: flag('no other machine has an address that is known to work from everywhere'),
+  unreached,
+})
+export type KitCreated = TypeOf<typeof created>
+
+const holder = object({
+  address: text(),
+  peerId: optional(text<PeerId>('who answered there')),
+  why: optional(text('why it could not be used')),
+})
+export type KitHolder = TypeOf<typeof holder>
+
+const visited = {
+  id: text(),
+  others: count('private folders of the cluster that the kit is not meant to open'),
+  holders: list(holder),
+}
+const checked = object({
+  ...visited,
+  state,
+  folders: list(object({ name: text(), holders: list(text<PeerId>(), 'those that have all of it by themselves') })),
+})
+export type KitChecked = TypeOf<typeof checked>
+
+const restored = object({ ...visited, folders: list(object(recoveredFields)) })
+export type KitRestored = TypeOf<typeof restored>
+
+const key = text('the key that `potluck kit create` printed')
+const from = optional(text('host, host:port or multiaddr of a holder, asked besides those in the key'))
+const byId = positional<[id: string]>({ id: text('the ID of a kit') })
+const changed = object({ ...fields, changed: flag('false if it was so already'), unreached })
+
+export const kitOperations = {
+  create: operation({
+    path: 'kit/create',
+    summary: 'Make a recovery kit for all private folders that this machine reads, now and later',
+    allows: 'manage',
+    result: created,
+  }),
+  list: operation({
+    path: 'kit/ls',
+    summary: "List the cluster's recovery kits",
+    allows: 'read',
+    gives: 'many',
+    result: kit,
+  }),
+  check: operation({
+    path: 'kit/check',
+    summary: 'Ask the holders whether a kit would restore everything; fails with RECOVERY_INCOMPLETE if not',
+    allows: 'manage',
+    positional: positional<[key: string]>({ key }),
+    options: { from },
+    result: checked,
+  }),
+  confirm: operation({
+    path: 'kit/confirm',
+    summary: 'Give a kit whose maker has lost access the keys of all private folders that this machine reads',
+    allows: 'manage',
+    positional: byId,
+    result: changed,
+  }),
+  revoke: operation({
+    path: 'kit/revoke',
+    summary: 'End a kit: holders refuse it, and it gets no new keys',
+    allows: 'manage',
+    positional: byId,
+    result: changed,
+  }),
+  restore: operation({
+    path: 'kit/restore',
+    summary:
+      'Bring back every folder of a kit as a new private folder; keeps what it got and fails with RECOVERY_INCOMPLETE if anything is missing',
+    allows: 'manage',
+    positional: positional<[key: string, path: string]>({
+      key,
+      path: path('each folder gets a directory with its name in this one; existing files are merged in'),
+    }),
+    options: { from },
+    result: restored,
+  }),
+}

@@ -1,0 +1,36 @@
+// What `status` says about copies in a second zone: what has none and why, and which zones do not count. It has sentences for
+// people beside the causes, so that the CLI and the page say the same.
+import type { PeerId } from '../core/peer.ts'
+import { count, flag, list, object, optional, type TypeOf, text, word } from './schema.ts'
+
+const missing = object({
+  folder: optional(text('absent for pins, and for folders whose names this machine does not know')),
+  kind: word(['folder', 'pin']),
+  count: count('number of folders or pins'),
+  cause: word(
+    ['plain', 'excluded', 'single', 'room', 'failing', 'zones', 'away', 'copying'],
+    'plain: the other zones have only storage machines; excluded: their machines keep no copies of it; single: one copy is wanted; room: they are full; failing: they cannot prove a copy; zones: unnamed or misspelled zones take the copies; away: they do not answer; copying: the copy is being made',
+  ),
+  accepted: flag('it does not count against `safety`, because the user has chosen so or could not change it'),
+  message: text(),
+  mend: optional(text('suggested fix')),
+})
+export type OffSiteLack = TypeOf<typeof missing>
+
+const warning = object({
+  kind: word(['unnamed', 'case', 'unreported']),
+  peers: list(text<PeerId>(), 'the machines that it concerns'),
+  message: text(),
+  mend: text('suggested fix'),
+})
+export type ZoneWarning = TypeOf<typeof warning>
+
+export const offSite = object(
+  {
+    zones: list(text(), 'the zones that can keep copies; those that differ only in case are one'),
+    missing: list(missing, 'what has no proven copy in a second zone; empty while there is only one'),
+    warnings: list(warning),
+  },
+  'present if the cluster has a second zone or a storage machine',
+)
+export type OffSite = TypeOf<typeof offSite>

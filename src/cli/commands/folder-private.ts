@@ -1,0 +1,82 @@
+// `potluck folder set NAME --private`: asking before keys or links are affected, and the sentences about a conversion.
+// folder-set.ts has the command.
+import { createInterface } from 'node:readline'
+import type { Affected, Converted } from '../../api/folder-conversion.ts'
+import type { FolderInfo } from '../../api/folders.ts'
+import type { PeerFolders } from '../../api/operations.ts'
+import { shellWord } from '../../base/shell-word.ts'
+import { NodeError } from '../../home/errors.ts'
+import type { Output } from '../output.ts'
+import { keyAdvice } from './folder-access.ts'
+
+function affectedLine({ kind, name, peerId }: Affected): string {
+  if (kind === 'link')
+    return `  the link to ${JSON.stringify(name)} on ${peerId} goes on showing it to anybody who has the URL`
+  return `  the ${kind} ${JSON.stringify(name)}${peerId ? ` on ${peerId}` : ''} stops working for it`
+}
+
+/** True if the user has agreed to what is affected, false if nothing is. Throws CONFIRMATION_NEEDED. */
+export async function confirmPrivate(
+  { folders, output, signal }: { folders: PeerFolders; output: Output; signal: AbortSignal },
+  name: string,
+): Promise<boolean> {
+  const { conversion } = await folders.set(name, { private: true, dryRun: true, signal })
+  if (!conversion?.affected.length) return false
+  const listed = [`if ${name} is made private:`, ...conversion.affected.map(affectedLine)].join('\n')
+  if (!process.stdin.isTTY || !process.stderr.isTTY)
+    throw new NodeError('CONFIRMATION_NEEDED', `${listed}\nthere is no terminal to ask on; add --yes to go on`)
+  output.warn(listed)
+  if (/^y(es)?$/i.test((await askLine('Make it private? [y/N] ', signal)).trim())) return true
+  throw new NodeError('CONFIRMATION_NEEDED', 'not confirmed; the folder is unchanged')
+}
+
+function askLine(question: string, signal: AbortSignal): Promise<string> {
+  process.stderr.write(question)
+  const lines = createInterface({ input: process.stdin, terminal: false })
+  return new Promise<string>((resolve, reject) => {
+    signal.addEventListener('abort', () => reject(signal.reason), { once: true })
+    lines.once('line', resolve)
+    lines.once('close', () => resolve(''))
+  }).finally(() => lines.close())
+}
+
+export function privateText({ changed, readers }: Converted): string {
+  return `is ${changed ? 'now' : 'already'} private, read by ${readers.join(', ')}`
+}
+
+/** `isListed`: the user has just seen what is affected. */
+export function sayConverted(
+  output: Output,
+  name: string,
+  conversion: Converted,
+  { isListed }: { isListed: boolean },
+): void {
+  if (!conversion.changed) return
+  const { affected, unasked } = conversion
+  output.say(
+    'the members have already seen its plaintext: making it private cannot take back what they have read or saved',
+  )
+  output.say(
+    `its unencrypted copies are deleted once the encrypted ones are proven; see 'potluck folder status ${shellWord(name)}'`,
+  )
+  if (!isListed) for (const one of affected) output.say(affectedLine(one).trim())
+  if (affected.some(({ kind }) => kind === 'key' || kind === 'device'))
+    output.say(`a key or device needs the folder by name: potluck key create KEY --folder ${shellWord(name)}`)
+  if (unasked.length > 0)
+    output.say(`links on ${unasked.join(', ')} could not be checked; 'potluck link ls' there shows them`)
+  output.say(keyAdvice(name))
+}
+
+export function convertingLines({ converting }: Pick<FolderInfo, 'converting'>): string[] {
+  if (!converting) return []
+  const { waitingFor, peers = [], why } = converting
+  const texts: Record<typeof waitingFor, string> = {
+    access:
+      "it was made private, and waits for its keys; if they do not come, a reader must run 'potluck folder grant'",
+    move: 'it is being made private',
+    copies: 'its unencrypted copies stay until the encrypted ones are proven',
+    lost: 'its unencrypted copies stay until the files and versions that cannot be read are found, purged or expired',
+    machines: `its unencrypted copies stay for ${peers.join(', ')}`,
+  }
+  return [`  ${texts[waitingFor]}${why === undefined ? '' : `: ${why}`}`]
+}

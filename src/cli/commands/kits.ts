@@ -1,0 +1,181 @@
+// `potluck kit`: one printed page that brings back all private folders, and the commands that test and manage such pages.
+// All need a running peer; for a restore that is the peer of the new machine.
+import { resolve } from 'node:path'
+import { renderUnicodeCompact } from 'uqr'
+import type { KitChecked, KitCreated, KitInfo } from '../../api/kits.ts'
+import { disclosureOf, isRendezvous, nodesIn } from '../../core/rendezvous.ts'
+import { formatSize } from '../../core/units.ts'
+import { NodeError } from '../../home/errors.ts'
+import { expandPath } from '../../home/local-path.ts'
+import { recoveredText } from '../../operations/folders/recovered-text.ts'
+import { agrees } from '../agree.ts'
+import { define, type OnPeer, onPeer, type Register } from '../define.ts'
+import { count } from './folder-versions.ts'
+
+const fromFlag: [string, string] = [
+  '--from <address>',
+  'host, host:port or multiaddr of a holder, asked besides those in the key',
+]
+
+export const registerKits: Register = (parent) => {
+  const kit = parent.command('kit').description('print, test and use a recovery kit for all private folders')
+  define(kit, {
+    name: 'create',
+    summary: 'print a page with one key for all private folders that this machine reads, now and later',
+    examples: ['potluck kit create', 'potluck kit create | lpr'],
+    action: onPeer(async ({ peer, output, signal }) => {
+      const made = await peer.kits.create({ signal })
+      await output.result(made, pageOf(made, { isForPaper: !process.stdout.isTTY }))
+      output.say(
+        "no machine keeps this key: print it now, store it outside your home, and try it with 'potluck kit check'",
+      )
+      if (made.folders.length === 0) output.say('this machine reads no private folder yet; plain folders are in no kit')
+      if (made.localOnly)
+        output.say(
+          "warning: no other machine has an address that is known to work from everywhere, so a restore may need --from and the holder's address; see 'potluck config rendezvous'",
+        )
+      sayUnreached(output, made.unreached, 'cannot serve it')
+    }),
+  })
+  define(kit, {
+    name: 'ls',
+    summary: 'list the kits, who made them, and whether they still get new keys',
+    examples: ['potluck kit ls', 'potluck --json kit ls'],
+    action: onPeer(async ({ peer, output, signal }) => {
+      for await (const one of peer.kits.list({ signal })) await output.result(one, lineOf(one))
+    }),
+  })
+  registerCheck(kit)
+  define(kit, {
+    name: 'confirm',
+    args: '<id>',
+    summary: 'let a kit whose maker has lost access open all private folders that this machine reads',
+    examples: ['potluck kit confirm mzxw6ytboi2dsnrx'],
+    action: onPeer(async ({ peer, output, signal }, [id = '']) => {
+      const confirmed = await peer.kits.confirm(id, { signal })
+      await output.result(confirmed, lineOf(confirmed))
+      if (!confirmed.changed) output.say('it needed no confirmation')
+      sayUnreached(output, confirmed.unreached, 'lack its new keys')
+    }),
+  })
+  define(kit, {
+    name: 'revoke',
+    args: '<id>',
+    summary: 'end a kit for good: holders refuse it, and it gets no new keys',
+    examples: ['potluck kit revoke mzxw6ytboi2dsnrx'],
+    action: onPeer(async ({ peer, output, signal }, [id = '']) => {
+      const revoked = await peer.kits.revoke(id, { signal })
+      await output.result(revoked, lineOf(revoked))
+      sayUnreached(output, revoked.unreached, 'still accept it')
+    }),
+  })
+  registerRestore(kit)
+}
+
+const registerCheck: Register = (kit) =>
+  define(kit, {
+    name: 'check',
+    args: '<key>',
+    summary: 'ask the holders whether a kit would restore everything; it changes nothing',
+    flags: [fromFlag],
+    examples: ['potluck kit check potluckkit1-…', 'potluck kit check potluckkit1-… --from nas.example.org'],
+    action: onPeer(async ({ peer, output, signal }, [key = ''], { from }) => {
+      const checked = await peer.kits.check(await agreedKey({ peer, output, signal }, key), {
+        from: from as string | undefined,
+        signal,
+      })
+      const { id, folders, state } = checked
+      const lines = folders.map(({ name, holders }) =>
+        holders.length > 0
+          ? `  ${name}  complete on ${holders.join(', ')}`
+          : `  ${name}  needs several holders at once`,
+      )
+      await output.result(checked, [`the kit ${id} restores ${count(folders.length, 'folder')}`, ...lines].join('\n'))
+      if (state === 'unconfirmed')
+        output.say(`warning: it gets no new keys until a remaining reader runs 'potluck kit confirm ${id}'`)
+      sayRest(output, checked)
+    }),
+  })
+
+const registerRestore: Register = (kit) =>
+  define(kit, {
+    name: 'restore',
+    args: '<key> <dir>',
+    summary: 'bring back each folder of a kit as DIR/NAME, with its versions and settings',
+    flags: [fromFlag],
+    examples: ['potluck kit restore potluckkit1-… ~/restored', 'potluck kit restore potluckkit1-… ~ --from 192.0.2.7'],
+    action: onPeer(async ({ peer, output, signal }, [key = '', directory = ''], { from }) => {
+      // An empty argument, as an unset variable gives, must not name the working directory.
+      if (directory === '') throw new NodeError('REQUEST_INVALID', 'the directory cannot be empty')
+      const options = { from: from as string | undefined, signal, onProgress: output.progress }
+      const got = await peer.kits.restore(
+        await agreedKey({ peer, output, signal }, key),
+        resolve(expandPath(directory)),
+        options,
+      )
+      const lines = got.folders.map((one) => `${one.name}  ${formatSize(one.size)}, ${recoveredText(one)}`)
+      await output.result(got, lines.join('\n') || 'the kit has no folders')
+      sayRest(output, got)
+      if (got.folders.length > 0)
+        output.say(
+          "they are new private folders of this machine's cluster; give them copies elsewhere, and run 'potluck kit create' for a new kit",
+        )
+    }),
+  })
+
+/** Says what third parties learn if the key leads to a rendezvous. Returns the key without those addresses if the user declines. */
+async function agreedKey({ peer, output, signal }: OnPeer, typed: string): Promise<string> {
+  const { formatKitKey, parseKitKey } = await import('../../folders/private/kit-key.ts')
+  const { unpackAddress } = await import('../../net/packed-address.ts')
+  const key = parseKitKey(typed)
+  const nodes = nodesIn(key.addresses.flatMap((bytes) => unpackAddress(bytes) ?? []))
+  if (!nodes || (await peer.config('rendezvous')).rendezvous !== 'off') return typed
+  output.say(`unless you have set 'rendezvous' to off, this kit uses it while the command runs: ${disclosureOf(nodes)}`)
+  if ((await agrees('use the rendezvous?', signal)) !== false) return typed
+  return formatKitKey({ ...key, addresses: key.addresses.filter((bytes) => !isRendezvous(unpackAddress(bytes) ?? '')) })
+}
+
+function sayUnreached(output: OnPeer['output'], unreached: readonly string[], effect: string): void {
+  if (unreached.length > 0)
+    output.say(`warning: these machines ${effect} until they have connected: ${unreached.join(', ')}`)
+}
+
+function sayRest(output: OnPeer['output'], { holders, others }: Pick<KitChecked, 'holders' | 'others'>): void {
+  const silent = holders.flatMap(({ why, address }) =>
+    why === undefined ? [] : [isRendezvous(address) ? 'a rendezvous address' : address],
+  )
+  if (silent.length > 0)
+    output.say(
+      `no answer for this kit at ${[...new Set(silent)].join(', ')}; what only those machines have is not included`,
+    )
+  if (others > 0) output.say(`the cluster has ${count(others, 'private folder')} that this kit was not made for`)
+}
+
+function lineOf({ id, state, maker, machine, created, confirmedBy, folders }: KitInfo): string {
+  const parts = [
+    `made on ${machine ?? maker}, ${created.slice(0, 10)}`,
+    confirmedBy.length > 0 && `confirmed on ${confirmedBy.join(', ')}`,
+    folders.length > 0 && `opens ${folders.join(', ')}`,
+    state === 'unconfirmed' && `needs 'potluck kit confirm ${id}' on a remaining reader`,
+  ]
+  return `${id}  ${state}  ${parts.filter(Boolean).join('; ')}`
+}
+
+/** A terminal draws light on dark, and a printer dark on light. Capitals make the QR code smaller. */
+export function pageOf({ id, key, machine, maker, created, holders }: KitCreated, { isForPaper = false } = {}): string {
+  const [secret = '', addresses] = key.split('.')
+  const rows = addresses?.match(/.{1,72}/g) ?? []
+  return [
+    `POTLUCK RECOVERY KIT ${id}`,
+    `Made on ${machine ?? maker}, ${created.slice(0, 10)}. Whoever has it can read the private folders.`,
+    renderUnicodeCompact(key.toUpperCase(), { border: 2, invert: isForPaper }),
+    addresses === undefined ? secret : `${secret}.`,
+    ...rows,
+    '',
+    "To restore, install potluck on any machine, run 'potluck start', and then:",
+    "  potluck kit restore 'KEY' DIRECTORY",
+    'KEY is the text above, or that of the QR code. Its first line is enough if you',
+    "add --from and the address of a holder. The holders' addresses were:",
+    ...holders.map(({ peerId, address }) => `  ${isRendezvous(address) ? 'the rendezvous' : address}  ${peerId}`),
+  ].join('\n')
+}

@@ -1,0 +1,69 @@
+// The rendezvous as text: its setting, and the address at which a machine is found there. Pure. An address names the machine's
+// key and the bootstrap nodes, so an invite or a recovery kit needs nothing else.
+
+/** `public`, or `HOST:PORT,...`: the bootstrap nodes of a DHT. */
+export type RendezvousNodes = string
+
+const nodesMax = 16
+/** An address must fit into a member's record and a recovery kit. The longest node fits. */
+const charactersMax = 200
+// Earlier releases cannot read a multiaddr with a new protocol. They pass on a memory address, and never dial it.
+const prefix = '/memory/rendezvous:'
+const form = /^\/memory\/rendezvous:([\w-]{43})@([^/]+)(\/p2p\/[^/]+)?$/
+
+export const rendezvousForms = `off, public, or up to ${nodesMax} bootstrap nodes as HOST:PORT,HOST:PORT (IPv4 or names)`
+
+/** Undefined unless the text is `public` or a list of nodes. */
+export function parseNodes(text: string): RendezvousNodes | undefined {
+  if (text.toLowerCase() === 'public') return 'public'
+  const nodes = [...new Set(text.toLowerCase().split(/[\s,]+/))].filter((node) => node !== '')
+  return nodes.length > 0 && nodes.length <= nodesMax && nodes.every(isNode) ? nodes.join(',') : undefined
+}
+
+function isNode(text: string): boolean {
+  const [, host = '', port] = /^([a-z\d.-]{1,128}):([1-9]\d{0,4})$/.exec(text) ?? []
+  if (!(Number(port) <= 65_535)) return false
+  const labels = host.split('.')
+  if (!/^[\d.]+$/.test(host)) return labels.every((label) => /^[a-z\d]([a-z\d-]*[a-z\d])?$/.test(label))
+  return labels.length === 4 && labels.every((label) => /^(0|[1-9]\d*)$/.test(label) && Number(label) < 256)
+}
+
+/** `key` is base64url. Nodes that do not fit are left out: one that answers leads to the others. */
+export function rendezvousAddress(key: string, nodes: RendezvousNodes): string {
+  const whole = `${prefix}${key}@${nodes.replaceAll(',', '+')}`
+  return whole.length <= charactersMax ? whole : whole.slice(0, whole.lastIndexOf('+', charactersMax))
+}
+
+/** Undefined for any other address. `tail` is `/p2p/…` or empty. */
+export function parseRendezvous(address: string): { key: string; nodes: RendezvousNodes; tail: string } | undefined {
+  const [, key, listed = '', tail = ''] = form.exec(address) ?? []
+  const nodes = key && parseNodes(listed.replaceAll('+', ','))
+  return key && nodes ? { key, nodes, tail } : undefined
+}
+
+export function isRendezvous(address: string): boolean {
+  return parseRendezvous(address) !== undefined
+}
+
+/** The nodes of the first rendezvous address in the list. */
+export function nodesIn(addresses: readonly string[]): RendezvousNodes | undefined {
+  return addresses.map(parseRendezvous).find((parsed) => parsed !== undefined)?.nodes
+}
+
+/** The addresses as a machine with this setting dials them: `off` allows no rendezvous, and its own nodes replace others. */
+export function underSetting(addresses: readonly string[], setting: string | undefined): string[] {
+  return addresses.flatMap((address) => {
+    const parsed = parseRendezvous(address)
+    if (!parsed || setting === undefined) return [address]
+    return setting === 'off' ? [] : [rendezvousAddress(parsed.key, setting) + parsed.tail]
+  })
+}
+
+/** What the user agrees to. */
+export function disclosureOf(nodes: RendezvousNodes): string {
+  const who =
+    nodes === 'public'
+      ? 'the nodes of the public HyperDHT, which strangers run,'
+      : `the nodes of the DHT at ${nodes.replaceAll(',', ', ')}`
+  return `${who} learn this machine's IP address, when it is online and which machines it connects to; they get no files, names or keys, and cannot join the cluster`
+}

@@ -1,0 +1,287 @@
+// Makes plain folders private. An admin starts and announces a conversion; every machine that has a state of the folder then does
+// its own part when it hears of it, however late. jobs.ts names the stages, and docs/ARCHITECTURE.md argues their safety.
+import type { Abortable } from '../../base/abort.ts'
+import { backOffMs } from '../../base/backoff.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import { Scope } from '../../base/scope.ts'
+import { Turns } from '../../base/turns.ts'
+import { runWorkers, type StepResult, type Worker } from '../../base/worker.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Reporting } from '../../core/progress.ts'
+import { levelIn } from '../../rights/state.ts'
+import type { Definition } from '../definitions.ts'
+import { FoldersError, unknownFolder } from '../errors.ts'
+import { leftFolders, nowLeft } from '../left.ts'
+import { keptState } from '../state-roots.ts'
+import { type ConversionDeps, deleteJob, type Job, type Obstacle, storedJobs, storeJob } from './jobs.ts'
+import { conversionLimits } from './limits.ts'
+import { moveOver, openPlain } from './move.ts'
+import { PlainCopies } from './plain-copies.ts'
+import { announce, copyFirst, futureReaders } from './prepare.ts'
+import { Successor } from './successor.ts'
+
+interface Running {
+  job: Job
+  isStored: boolean
+  obstacle: Obstacle
+  readonly copies: PlainCopies
+  readonly turns: Turns
+  /** Stop listening to the plain folder's heads. */
+  readonly stops: (() => void)[]
+}
+
+const isMoved = ({ stage }: Job): boolean => stage !== 'preparing' && stage !== 'moving'
+
+export class Conversions implements Worker, AsyncDisposable {
+  readonly name = 'conversions of folders'
+  readonly #deps: ConversionDeps
+  /** By the ID of the private folder; also those that are done. */
+  readonly #all = new Map<string, Running>()
+  readonly #starting = new Turns()
+  readonly #scope = new Scope()
+  #hasLooked = false
+  #attempts = 0
+  #wake = (): void => {}
+
+  constructor(deps: ConversionDeps) {
+    this.#deps = deps
+    for (const job of storedJobs(deps.table)) this.#add(job, { isStored: true })
+    deps.plain.names.onConverted = (known) => this.#heard(known)
+    this.#scope.defer(() => {
+      for (const stop of [...this.#all.values()].flatMap(({ stops }) => stops)) stop()
+    })
+    this.#scope.defer(deps.private.deps.ledger.onChange(() => this.#hurry()))
+    runWorkers(this.#scope, deps, [this])
+  }
+
+  get #pending(): Running[] {
+    return [...this.#all.values()].filter(({ job }) => job.stage !== 'done')
+  }
+
+  /** The machines that a conversion would grant the folder to. */
+  get readers(): PeerId[] {
+    return futureReaders(this.#deps)
+  }
+
+  /** Takes the ID of the plain folder or of the private one. Undefined if nothing is left to do here. */
+  obstacleOf(id: string): Obstacle | undefined {
+    const running = this.#of(id)
+    return running?.job.stage === 'done' ? undefined : running?.obstacle
+  }
+
+  /** The ID of the private folder that has taken the place of a plain one on this machine. */
+  successorOf(id: string): string | undefined {
+    const { job } = this.#of(id) ?? {}
+    return job && isMoved(job) ? job.to : undefined
+  }
+
+  /** True for a private folder whose plain folder is still open here, and stands for both. */
+  isHidden(id: string): boolean {
+    const job = this.#all.get(id)?.job
+    return job !== undefined && !isMoved(job) && openPlain(this.#deps, job) !== undefined
+  }
+
+  /**
+   * Returns the ID of the private folder, from when on the conversion goes on by itself. Until then a failure changes nothing.
+   * Throws ROLE_REFUSED, FOLDER_UNKNOWN, FOLDER_PAUSED and DISK_FULL.
+   */
+  start(name: string, options: Reporting & { signal: AbortSignal }): Promise<string> {
+    const { plain, records, table } = this.#deps
+    return this.#starting.run(async () => {
+      plain.guard.requireRight('makePrivate')
+      const known = await records.get(name, options)
+      if (known) this.#heard(known)
+      const running = this.#of(plain.get(name)?.options.id ?? known?.ids[0] ?? '')
+      if (running && running.job.stage !== 'done') return running.job.to
+      if (!known || known.isEnded) throw unknownFolder(name)
+      const folder = await plain.attach(name, options.signal)
+      folder.requireRunning()
+      if (known.rivals.length > 0 || !known.ids.includes(folder.options.id))
+        throw new FoldersError('FOLDER_PAUSED', 'a folder of this name is being renamed; try again', {
+          retryable: true,
+        })
+      await folder.mergeHeads(options.signal)
+      let to = ''
+      await copyFirst(this.#deps, folder, {
+        ...options,
+        commit: async ({ id }) => {
+          const job = { name: known.name, ids: known.ids, to: id, stage: 'preparing', wasClosed: false } as const
+          await storeJob(table, job)
+          to = this.#add(job, { isStored: true }).job.to
+        },
+      })
+      return to
+    })
+  }
+
+  /** Takes up the rest of a conversion that this machine had no part in, such as after the loss of the admin's machine. */
+  async resume({ id, name }: { id: string; name: string }, options: Abortable): Promise<void> {
+    const known = await this.#deps.records.get(name, options)
+    if (known) this.#heard(known, id)
+  }
+
+  /** Undefined unless the folder has been converted. True while commits that are staged for it may be nowhere else. */
+  async needsStaged(id: string, name: string, options: Abortable): Promise<boolean | undefined> {
+    const known = this.#of(id) ? undefined : await this.#deps.records.get(name, options)
+    if (known) this.#heard(known, id)
+    const stage = this.#of(id)?.job.stage
+    return stage === undefined || stage === 'preparing' ? undefined : stage !== 'done'
+  }
+
+  /** Works until this machine uses the private folder, and returns what hinders that. Throws what a stage throws. */
+  async move(id: string, signal: AbortSignal): Promise<Obstacle | undefined> {
+    const running = this.#of(id)
+    if (!running || isMoved(running.job)) return undefined
+    await this.#advance(running, signal, isMoved)
+    return this.#of(id) !== running || isMoved(running.job) ? undefined : running.obstacle
+  }
+
+  /** Does all that can be done now. A failure becomes the obstacle. */
+  async finish(id: string, signal: AbortSignal): Promise<void> {
+    const running = this.#of(id)
+    if (!running) return
+    await this.#advance(running, signal, ({ stage }) => stage === 'done').catch((error: unknown) => {
+      signal.throwIfAborted()
+      this.#deps.log.debug(`making '${running.job.name}' private has to wait: ${sentenceOf(error)}`)
+    })
+  }
+
+  onWork(wake: () => void): void {
+    this.#wake = wake
+  }
+
+  status(): string {
+    return `${this.#pending.length} folders are being made private`
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { plain, records, table } = this.#deps
+    // The news may have come before this worker listened. Nothing else reads the record of a closed folder.
+    for (const { name } of this.#hasLooked
+      ? []
+      : [...plain.all().map(({ options }) => options), ...leftFolders(table)]) {
+      const known = await records.get(name, { signal })
+      if (known) this.#heard(known)
+    }
+    this.#hasLooked = true
+    for (const { job } of this.#pending) await this.finish(job.to, signal)
+    const { retry, search } = conversionLimits
+    return { next: 'later', delayMs: this.#pending.length > 0 ? backOffMs(++this.#attempts, retry) : search.mostMs }
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#scope.close()
+  }
+
+  #of(id: string): Running | undefined {
+    const all = [...this.#all.values()]
+    return this.#all.get(id) ?? [...this.#pending, ...all].find(({ job }) => job.ids.includes(id))
+  }
+
+  #hurry(): void {
+    this.#attempts = 0
+    if (this.#pending.length > 0) this.#wake()
+  }
+
+  #add(job: Job, { isStored }: { isStored: boolean }): Running {
+    const stops = job.stage === 'done' ? [] : job.ids.map((id) => this.#deps.records.onHead(id, () => this.#hurry()))
+    const obstacle: Obstacle = { waitingFor: isMoved(job) ? 'copies' : 'move' }
+    const running = { job, isStored, obstacle, copies: new PlainCopies(this.#deps, job), turns: new Turns(), stops }
+    this.#all.set(job.to, running)
+    this.#hurry()
+    return running
+  }
+
+  /** `asked`: the plain or private ID of one that is taken up even if this machine has nothing of the folder. */
+  #heard({ name, converted }: Definition, asked = ''): void {
+    for (const { ids, to } of converted) {
+      const isOpen = openPlain(this.#deps, { ids }) !== undefined
+      const isKept = !isOpen && ids.some((id) => keptState(this.#deps.store.pins, id))
+      const wasClosed = isKept && !this.#deps.private.all().some(({ id, folders }) => id === to && folders.get(name))
+      if (([to, ...ids].includes(asked) || isOpen || isKept) && !ids.some((id) => this.#of(id)))
+        this.#add({ name, ids, to, stage: 'moving', wasClosed }, { isStored: false })
+    }
+  }
+
+  #advance(running: Running, signal: AbortSignal, isEnough: (job: Job) => boolean): Promise<void> {
+    return running.turns.run(async () => {
+      try {
+        if (!running.isStored) await this.#store(running, running.job.stage)
+        while (!isEnough(running.job) && this.#all.get(running.job.to) === running) {
+          signal.throwIfAborted()
+          const next = await this.#attempt(running, signal)
+          running.obstacle = typeof next === 'object' ? next : { waitingFor: next === 'moving' ? 'move' : 'copies' }
+          if (typeof next === 'object') return
+          await this.#store(running, next)
+        }
+      } catch (error) {
+        if (!signal.aborted) running.obstacle = { waitingFor: running.obstacle.waitingFor, why: sentenceOf(error) }
+        throw error
+      }
+    })
+  }
+
+  async #store(running: Running, stage: Job['stage']): Promise<void> {
+    await storeJob(this.#deps.table, { ...running.job, stage })
+    Object.assign(running, { job: { ...running.job, stage }, isStored: true })
+    if (stage === 'done') for (const stop of running.stops.splice(0)) stop()
+  }
+
+  /** Returns the next stage, if the present one is over. */
+  async #attempt(running: Running, signal: AbortSignal): Promise<Job['stage'] | Obstacle> {
+    const { job, copies } = running
+    const { plain, membership, private: folders } = this.#deps
+    const target = (await folders.current()).find(({ id }) => id === job.to)
+    const { state } = folders.deps.ledger
+    if (levelIn(state, job.to, membership.self) === 'none' && state.folders.get(job.to)?.readers.has(membership.self)) {
+      // It was revoked while it was away. Its files and its plain state stay.
+      const open = job.stage === 'preparing' ? undefined : openPlain(this.#deps, job)
+      if (open) await plain.close(open.options.name)
+      return 'done'
+    }
+    if (!target || target.access === 'none') return { waitingFor: 'access' }
+    const successor = new Successor(this.#deps, target, signal)
+    if (job.stage === 'preparing') return await this.#prepare(running, successor, signal)
+    if ((await target.records.get(target.name, { signal }))?.isEnded) return await this.#end(job, successor)
+    if (job.stage === 'moving') return await moveOver(this.#deps, job, successor).then(() => 'proving' as const)
+    if (job.stage === 'proving') return (await copies.releaseOwn(successor, signal)) ?? 'releasing'
+    const obstacle = await copies.releaseGroups(successor, signal)
+    if (obstacle) return obstacle
+    const open = target.folders.get(target.name)
+    // Without a directory, closing would take away writes that are in no proven group.
+    if (job.wasClosed && open && open.options.path === undefined && !(await successor.unproven()))
+      await target.folders.close(target.name)
+    this.#deps.headroom?.collect()
+    return 'done'
+  }
+
+  async #prepare(running: Running, successor: Successor, signal: AbortSignal): Promise<'moving' | Obstacle> {
+    const [{ job }, { target }, { records, plain, table }] = [running, successor, this.#deps]
+    const known = await records.find(job.name, { signal })
+    if (known === 'unreached') return { waitingFor: 'move' }
+    if (known?.converted.some(({ to }) => to === job.to)) return 'moving'
+    if (known?.ids.join() === job.ids.join() && plain.guard.may('makePrivate'))
+      return (await announce(this.#deps, successor, { job, known, signal })) ?? 'moving'
+    // The plain folder was removed, merged or converted by somebody else, or this machine is no admin any more.
+    if (target.folders.get(target.name))
+      await (plain.guard.may('removeFolder')
+        ? target.folders.end(target.name, { signal })
+        : target.folders.close(target.name))
+    await successor.dropRoots()
+    await deleteJob(table, job)
+    for (const stop of running.stops.splice(0)) stop()
+    this.#all.delete(job.to)
+    if (known) this.#heard(known)
+    return { waitingFor: 'move' }
+  }
+
+  /** The private folder has been removed, so the plain one goes to the trash as any removed folder does. */
+  async #end(job: Job, successor: Successor): Promise<'done'> {
+    const { plain, table, clock } = this.#deps
+    const open = openPlain(this.#deps, job)
+    if (open) await plain.close(open.options.name, { hasEnded: true })
+    await table.write(job.ids.map((id) => nowLeft(clock, { id, name: job.name }, true)))
+    await successor.dropRoots()
+    return 'done'
+  }
+}

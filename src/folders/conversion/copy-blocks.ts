@@ -1,0 +1,139 @@
+// Copies the blocks of a plain state into the store of a private folder. Both use the same CIDs, so the state, its versions and
+// its snapshots stay what they are. Only CIDs of the plain folder are ever asked for, which every member knows.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { codeOf } from '../../base/errors.ts'
+import { eachOf } from '../../base/parallel.ts'
+import type { Block } from '../../core/block.ts'
+import type { BlockWriter, FetchSession, Lease } from '../../core/ports.ts'
+import type { Reporting } from '../../core/progress.ts'
+import { walkBlocks } from '../../core/walk.ts'
+import type { PrivateFolder } from '../private/private-folder.ts'
+import type { ConversionDeps } from './jobs.ts'
+import { conversionLimits } from './limits.ts'
+
+interface CopyOptions extends Abortable, Reporting {
+  lease: Lease
+}
+
+/** Copies every node, and the content that no machine has encrypted. What nobody has is left out. Throws DISK_FULL. */
+export async function copyNeeded(
+  deps: ConversionDeps,
+  target: PrivateFolder,
+  root: CID,
+  { lease, signal, onProgress }: CopyOptions,
+): Promise<void> {
+  const { groups } = (await deps.private.deps.openVault()).pins.pool.sealed(target.sealing)
+  await using writer = target.store.writer(lease)
+  await using session = deps.fetcher.session(root, undefined, { signal, hints: deps.pins.pool.groups.reachable() })
+  const copier = new Copier(deps, target, { writer, session, signal, onProgress })
+  await copier.walk(root, async (nodes, leaves) => {
+    const { absent } = await groups.probe(copier.lacking(leaves), { signal })
+    await copier.copy([...copier.lacking(nodes), ...absent])
+  })
+}
+
+/**
+ * For a machine that keeps the whole folder: copies the content that it stores, as far as there is room. With an alias for each
+ * block it need not fetch the ciphertext, and garbage collection frees what it has fetched already.
+ */
+export async function copyStored(
+  deps: ConversionDeps,
+  target: PrivateFolder,
+  root: CID,
+  { lease, signal }: CopyOptions,
+): Promise<void> {
+  await using writer = target.store.writer(lease)
+  const copier = new Copier(deps, target, { writer, signal })
+  try {
+    using _spare = await claimRoom(deps, conversionLimits.spareBytes)
+    await copier.walk(root, async (nodes, leaves) => {
+      await copier.copy(copier.lacking(leaves))
+      const entries = [...nodes, ...leaves].map((cid) => ({ cid, sizeBytes: 0 }))
+      await target.sealing.seal(entries, { signal })
+    })
+  } catch (error) {
+    if (codeOf(error) !== 'DISK_FULL') throw error
+  }
+}
+
+/** Throws DISK_FULL unless the store has room for so many bytes besides its reserve. */
+export async function claimRoom({ headroom }: ConversionDeps, bytes: number): Promise<Disposable | undefined> {
+  // A refusal that stayed on record would count as the shortage of a folder.
+  const id = 'conversion'
+  return await headroom
+    ?.roomOf(id)
+    .claim(bytes)
+    .finally(() => headroom.refused.delete(id))
+}
+
+interface CopierParts extends Abortable, Reporting {
+  writer: BlockWriter
+  /** Without it only what is here is copied. */
+  session?: FetchSession
+}
+
+class Copier {
+  readonly #deps: ConversionDeps
+  readonly #target: PrivateFolder
+  readonly #parts: CopierParts
+  #doneBytes = 0
+
+  constructor(deps: ConversionDeps, target: PrivateFolder, parts: CopierParts) {
+    this.#deps = deps
+    this.#target = target
+    this.#parts = parts
+  }
+
+  async walk(root: CID, take: (nodes: CID[], leaves: CID[]) => Promise<void>): Promise<void> {
+    const [hidden, plain, { signal }] = [this.#target.store, this.#deps.store.readable, this.#parts]
+    const fetch = (nodes: CID[]): Promise<void> => this.copy(nodes)
+    const get = async (cid: CID): Promise<Block> => {
+      const here = await (hidden.has(cid) ? hidden : plain).get(cid, { signal }).catch(() => undefined)
+      return here ?? (await fetch([cid]).then(() => hidden.get(cid, { signal })))
+    }
+    const readable = { has: (cid: CID) => hidden.has(cid) || plain.has(cid), get }
+    const [nodes, leaves]: [CID[], CID[]] = [[], []]
+    const flush = (): Promise<void> => take(nodes.splice(0), leaves.splice(0))
+    const visit = (cid: CID, kind: string): Promise<void> | undefined => {
+      ;(kind === 'data' ? leaves : nodes).push(cid)
+      return nodes.length + leaves.length >= conversionLimits.blocksProbed ? flush() : undefined
+    }
+    const { linksOf } = this.#deps.private.deps
+    await walkBlocks({ ...this.#deps, readable, linksOf }, root, visit, { fetch, signal })
+    await flush()
+  }
+
+  /** The others are leased. */
+  lacking(blocks: readonly CID[]): CID[] {
+    return blocks.filter((cid) => !this.#parts.writer.touch(cid))
+  }
+
+  /** Durable when it resolves. */
+  async copy(blocks: readonly CID[]): Promise<void> {
+    const { store, pins } = this.#deps
+    const { session, writer, signal } = this.#parts
+    const elsewhere: CID[] = []
+    await eachOf(blocks, conversionLimits.blocksAtOnce, async (cid) => {
+      const block = store.readable.has(cid) && (await store.readable.get(cid, { signal }).catch(() => undefined))
+      signal?.throwIfAborted()
+      if (block) await this.#put(block)
+      else elsewhere.push(cid)
+    })
+    if (session && elsewhere.length > 0) {
+      // A fetch would search for half a minute.
+      const absent = new Set((await pins.pool.groups.probe(elsewhere, { signal })).absent)
+      const present = elsewhere.filter((cid) => !absent.has(cid))
+      await eachOf(present, conversionLimits.blocksAtOnce, async (cid) => this.#put(await session.get(cid, { signal })))
+    }
+    await writer.flush({ signal })
+  }
+
+  async #put(block: Block): Promise<void> {
+    const { writer, signal, onProgress } = this.#parts
+    using _room = await claimRoom(this.#deps, block.bytes.byteLength)
+    await writer.put(block, { signal })
+    this.#doneBytes += block.bytes.byteLength
+    onProgress?.({ phase: 'copying', done: this.#doneBytes, unit: 'bytes' })
+  }
+}

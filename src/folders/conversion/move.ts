@@ -1,0 +1,120 @@
+// Moves this machine from the plain folder to the private one. The directory keeps its index, so no file is read, written or
+// compared, and edits that were never scanned are found as usual. It is attached only to a state that includes the plain one.
+import { join } from 'node:path'
+import { limits } from '../../core/limits.ts'
+import type { Table } from '../../core/ports.ts'
+import { prefixed } from '../../core/prefixed.ts'
+import { pendingKey, relocationOf, setRelocation } from '../disk/closed-index.ts'
+import { Memory } from '../disk/known.ts'
+import { groupsOf } from '../disk/walk.ts'
+import type { OpenFolder } from '../open-folder.ts'
+import { keepsOf, type OpenFolderOptions, requireApart } from '../open-options.ts'
+import { newWriter, openRows, putOpenRow } from '../open-rows.ts'
+import { privateTable } from '../private/tables.ts'
+import { keptState, StateRoots } from '../state-roots.ts'
+import type { ConversionDeps, Job } from './jobs.ts'
+import type { Successor } from './successor.ts'
+
+/** Where the options of a directory are while it belongs to neither folder. */
+const movingPrefix = ({ to }: Job): string => `moving/${to}/`
+
+export function openPlain({ plain }: Pick<ConversionDeps, 'plain'>, { ids }: Pick<Job, 'ids'>): OpenFolder | undefined {
+  return plain.all().find(({ options }) => ids.includes(options.id))
+}
+
+/** Can be repeated. Throws DISK_FULL, and what opening a folder throws. */
+export async function moveOver(deps: ConversionDeps, job: Job, successor: Successor): Promise<void> {
+  const { table, store } = deps
+  const folder = openPlain(deps, job)
+  if (folder) {
+    // The long part comes first, while the plain folder still serves its users.
+    await folder.state.storeRoot()
+    const isWhole = folder.state.roots.keeps === 'all'
+    if (folder.state.cid) await successor.takeIn(folder.state.cid, { isWhole })
+    await successor.open()
+    await deps.plain.handOver(folder.options.name, (options) => {
+      const { put, value } = putOpenRow(options)
+      return options.path === undefined ? [] : [{ put: movingPrefix(job) + put, value }]
+    })
+  }
+  if (openRows(table).some(({ id }) => job.ids.includes(id)))
+    throw new Error('the folder could not be opened when this peer started; see its log')
+  for (const id of job.ids) {
+    const root = keptState(store.pins, id)
+    if (root) await successor.takeIn(root)
+    await successor.takeLocalSnapshots(id)
+    const closed = prefixed(table, `disk/closed.${id}/`)
+    await copyRows(closed, prefixed(privateTable(table, job.to), `disk/closed.${job.to}/`))
+    await deleteRows(closed)
+  }
+  const moving = prefixed(table, movingPrefix(job))
+  for (const options of openRows(moving)) {
+    // The user may have opened the private folder in a directory meanwhile.
+    if ((await successor.open()).options.path === undefined) await attachDirectory(deps, successor, options)
+    await deleteRows(moving)
+    await deleteRows(indexOf(table, options))
+    await table.write([{ delete: pendingKey(options.writer) }, setRelocation(options.writer, undefined)])
+  }
+}
+
+async function attachDirectory(deps: ConversionDeps, successor: Successor, options: OpenFolderOptions): Promise<void> {
+  const [{ table, store }, { target }, { writer }] = [deps, successor, options]
+  const open = await successor.open()
+  const others = [deps.plain, ...deps.private.all().map(({ folders }) => folders)].flatMap((one) => one.all())
+  for (const other of others) if (other !== open) requireApart(options, other.options)
+  const into = privateTable(table, target.id)
+  await copyRows(indexOf(table, options), indexOf(into, options))
+  const pending = table.get(pendingKey(writer))
+  await into.write([
+    ...(pending ? [{ put: pendingKey(writer), value: pending }] : []),
+    setRelocation(writer, relocationOf(table, writer)),
+  ])
+  // The disk records the locations of its blocks again, under their hidden names.
+  for (const some of groupsOf(new Memory(table, writer).all(), limits.folderEditsAtOnce))
+    await store.references.forget(some.map(({ path }) => join(options.path!, path)))
+  await moveProgress(deps, successor, options)
+  // A home that is rolled back to before the conversion goes on counting under the old name.
+  const author = newWriter(deps.machine(), deps.random)
+  await target.folders.adopt({ ...options, name: target.name, id: target.id, author })
+}
+
+/** A partial directory follows the renames since the last state that it had completely. */
+async function moveProgress(
+  { store }: ConversionDeps,
+  { target }: Successor,
+  options: OpenFolderOptions,
+): Promise<void> {
+  const roots = new StateRoots(target.store.pins, { id: target.id, writer: options.writer, keeps: keepsOf(options) })
+  const { done } = roots
+  const block = done && (await (target.store.has(done) ? target.store : store).get(done).catch(() => undefined))
+  if (!block) return await roots.leaveDisk()
+  using lease = target.store.lease('making a folder private')
+  await using writer = target.store.writer(lease)
+  await writer.put(block)
+  await writer.flush()
+  await roots.keepDone(block.cid)
+}
+
+function indexOf(table: Table, { writer }: OpenFolderOptions): Table {
+  return prefixed(table, `disk/${writer}/`)
+}
+
+async function copyRows(from: Table, to: Table): Promise<void> {
+  for (let after = ''; ; ) {
+    const rows = Array.from(from.range({ from: after, limit: limits.tableBatchMax }), ([put, value]) => ({
+      put,
+      value: new Uint8Array(value),
+    }))
+    if (rows.length === 0) return
+    await to.write(rows)
+    after = `${rows.at(-1)!.put}\u0001`
+  }
+}
+
+async function deleteRows(table: Table): Promise<void> {
+  for (;;) {
+    const rows = Array.from(table.range({ limit: limits.tableBatchMax }), ([key]) => ({ delete: key }))
+    if (rows.length === 0) return
+    await table.write(rows)
+  }
+}

@@ -1,0 +1,136 @@
+// The only part of a conversion that deletes anything: first this machine's plain state, then the plain groups on all machines.
+// Each goes only when the private folder includes it, and the safety model has found the encrypted copies proven.
+import { CID } from 'multiformats/cid'
+import { backOffMs } from '../../base/backoff.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { registerPrefix } from '../commits/register.ts'
+import { registerIn } from '../commits/register-record.ts'
+import { forgetFolder } from '../left.ts'
+import { hasSeen } from '../map/entries.ts'
+import { includes } from '../map/join.ts'
+import type { State } from '../map/types.ts'
+import { readState } from '../state.ts'
+import { keptState } from '../state-roots.ts'
+import { awaitedMachines } from './awaited.ts'
+import type { ConversionDeps, Job, Obstacle } from './jobs.ts'
+import { conversionLimits } from './limits.ts'
+import type { Successor } from './successor.ts'
+
+export class PlainCopies {
+  readonly #deps: ConversionDeps
+  readonly #job: Pick<Job, 'ids' | 'to'>
+  #search = { attempts: 0, dueMs: 0 }
+
+  constructor(deps: ConversionDeps, job: Pick<Job, 'ids' | 'to'>) {
+    this.#deps = deps
+    this.#job = job
+  }
+
+  async releaseOwn(successor: Successor, signal: AbortSignal): Promise<Obstacle | undefined> {
+    const { store, records, membership } = this.#deps
+    const { ids } = this.#job
+    const own = ids.flatMap((id) => keptState(store.pins, id) ?? [])
+    const obstacle = own.length > 0 ? await this.#secure(successor, own, signal) : undefined
+    if (obstacle) return obstacle
+    for (const id of ids) {
+      await records.untell(id, membership.self, { signal })
+      await forgetFolder(this.#deps, id, { hasEnded: true })
+    }
+    await successor.dropRoots()
+    return undefined
+  }
+
+  async releaseGroups(successor: Successor, signal: AbortSignal): Promise<Obstacle | undefined> {
+    const { records, pins } = this.#deps
+    const { ids } = this.#job
+    const peers = await this.#awaited(signal)
+    if (peers.length > 0) return { waitingFor: 'machines', peers }
+    const roots = await this.#roots(successor, signal)
+    const obstacle = roots.length > 0 ? await this.#secure(successor, roots, signal) : undefined
+    if (obstacle) return obstacle
+    // A machine that had not heard of the conversion may have written meanwhile.
+    const secured = new Set(roots.map(String))
+    const isSame = (await this.#roots(successor, signal)).every((root) => secured.has(`${root}`))
+    if (!isSame || (await this.#awaited(signal)).length > 0) return { waitingFor: 'copies' }
+    const unproven = roots.length === 0 && (await this.#hasGroups(signal)) && (await successor.unproven())
+    if (unproven) return unproven
+    for (const id of ids) {
+      const pinned = await records.pinned(id, { signal })
+      for (const cid of pinned) await pins.unpin(CID.parse(cid), { signal, isAutomatic: true })
+      if (pinned.length > 0) await records.setPinned(id, [], { signal })
+      await pins.pool.remove(id, { signal, skipsTrash: true })
+      await pins.history.releaseEarlier(id, new Map(), { signal })
+    }
+    await successor.dropRoots()
+    return undefined
+  }
+
+  /** Undefined once these states are part of the private folder, and that is proven. */
+  async #secure(successor: Successor, roots: readonly CID[], signal: AbortSignal): Promise<Obstacle | undefined> {
+    const { clock } = this.#deps
+    for (const root of roots) {
+      const state = await this.#read(root, signal)
+      if (Array.isArray(state)) {
+        // With every member here, a state that none of them has is lost, and waiting does not help.
+        if (state.length > 0) return { waitingFor: 'machines', peers: state }
+      } else if (!includes((await successor.open()).state.state, state)) await successor.takeIn(root)
+    }
+    const obstacle = await successor.unproven()
+    if (obstacle?.waitingFor === 'lost' && clock.monotonicMs() >= this.#search.dueMs) {
+      const attempts = this.#search.attempts + 1
+      this.#search = { attempts, dueMs: clock.monotonicMs() + backOffMs(attempts, conversionLimits.search) }
+      for (const root of roots) await successor.copy(root)
+    }
+    return obstacle
+  }
+
+  /** If no member that is here has it: the members that may. */
+  async #read(root: CID, signal: AbortSignal): Promise<State | PeerId[]> {
+    const { store, fetcher, membership, pins } = this.#deps
+    const { groups } = pins.pool
+    const here = await readState(store, root, { signal }).catch(() => undefined)
+    if (here) return here
+    const { absent, silent } = await groups.probe([root], { signal })
+    const others = membership.members().flatMap(({ peer }) => (peer === membership.self ? [] : [peer]))
+    if (absent.length > 0) return others.filter((peer) => silent.includes(peer) || groups.isAway(peer))
+    await using session = fetcher.session(root, undefined, { signal, hints: groups.reachable() })
+    return await readState(session, root, { signal })
+  }
+
+  /** The states that the plain groups were made for, and those of acknowledged commits that the private folder lacks. */
+  async #roots(successor: Successor, signal: AbortSignal): Promise<CID[]> {
+    const { records } = this.#deps
+    const roots = await records.kept(this.#job.ids, { signal })
+    for (const id of this.#job.ids) {
+      const found = await records.access.get(registerPrefix + id, { signal })
+      for (const position of registerIn({ isAuthor: () => true }, found).writers)
+        if (position.staged.length > 0 && !hasSeen((await successor.open()).state.state.vector, position))
+          roots.push(position.state)
+    }
+    return roots
+  }
+
+  /** Also those without a state, whose index is on members that are away. */
+  async #hasGroups(signal: AbortSignal): Promise<boolean> {
+    for (const id of this.#job.ids) if (await this.#deps.pins.pool.hasGroups(id, { signal })) return true
+    return false
+  }
+
+  async #awaited(signal: AbortSignal): Promise<PeerId[]> {
+    const { records, membership, pins } = this.#deps
+    const readers = this.#deps.private.deps.ledger.state.folders.get(this.#job.to)?.readers
+    const unreached = new Set<PeerId>()
+    const heads = (await Promise.all(this.#job.ids.map((id) => records.heads(id, { signal, unreached })))).flat()
+    const members = membership.members().flatMap(({ peer, state }) => (state === 'left' ? [] : [peer]))
+    const others = heads
+      .filter(({ peer }) => peer !== membership.self)
+      .map(({ peer, keeps }) => ({
+        ...{ peer, keeps, isAway: pins.pool.groups.isAway(peer) },
+        isExcluded: !members.includes(peer) || (readers?.get(peer)?.level ?? 'write') !== 'write',
+      }))
+    const silent = members.filter(
+      (peer) => unreached.has(peer) || (peer !== membership.self && pins.pool.groups.isAway(peer)),
+    )
+    return awaitedMachines(others, silent, members.length)
+  }
+}

@@ -1,0 +1,105 @@
+// The admin's part: it makes the private folder, fills it, grants it to the members and announces it in the plain folder's record.
+// Until that record is written, the plain folder works as before on every machine.
+import type { Abortable } from '../../base/abort.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Reporting } from '../../core/progress.ts'
+import { may } from '../../core/rights.ts'
+import { readersIn } from '../../rights/state.ts'
+import type { Definition } from '../definitions.ts'
+import { FoldersError } from '../errors.ts'
+import { readPolicyOf, setReadPolicy } from '../objects/read-policy.ts'
+import type { OpenFolder } from '../open-folder.ts'
+import { setAccess } from '../private/access.ts'
+import type { PrivateFolder } from '../private/private-folder.ts'
+import { keptState } from '../state-roots.ts'
+import { claimRoom, copyNeeded } from './copy-blocks.ts'
+import type { ConversionDeps, Job, Obstacle } from './jobs.ts'
+import type { Successor } from './successor.ts'
+
+/** The machines that may read plain folders now. */
+export function futureReaders({ membership, private: { deps } }: ConversionDeps): PeerId[] {
+  return membership
+    .members()
+    .flatMap(({ peer, state }) => (state !== 'left' && may(deps.ledger, peer, 'writeRecords') ? [peer] : []))
+}
+
+/** The long step, which leaves only garbage if it fails. `commit` runs while the copied blocks are leased. Throws DISK_FULL. */
+export async function copyFirst(
+  deps: ConversionDeps,
+  folder: OpenFolder,
+  { commit, ...options }: Abortable & Reporting & { commit: (target: PrivateFolder) => Promise<void> },
+): Promise<void> {
+  const { name } = folder.options
+  let target = await unusedFolder(deps, name, options)
+  if (!target) {
+    // The ledger keeps a folder for ever, so none is made for an attempt that cannot succeed.
+    ;(await claimRoom(deps, folder.state.state.top?.bytes ?? 0))?.[Symbol.dispose]()
+    const id = await deps.private.deps.keys.create(name)
+    target = (await deps.private.current()).find((one) => one.id === id)!
+  }
+  using lease = target.store.lease('making a folder private')
+  if (folder.state.cid) await copyNeeded(deps, target, folder.state.cid, { ...options, lease })
+  await commit(target)
+}
+
+/** One that an interrupted attempt has left. */
+async function unusedFolder(
+  deps: ConversionDeps,
+  name: string,
+  options: Abortable,
+): Promise<PrivateFolder | undefined> {
+  const { state } = deps.private.deps.ledger
+  for (const one of await deps.private.current()) {
+    const isOwn = one.name === name && one.access === 'write' && readersIn(state, one.id).length === 1
+    if (isOwn && !keptState(one.store.pins, one.id) && !(await one.records.get(name, options))) return one
+  }
+  return undefined
+}
+
+/** Throws ROLE_REFUSED, DISK_FULL, and what writing a record throws. */
+export async function announce(
+  deps: ConversionDeps,
+  successor: Successor,
+  { job, known, signal }: { job: Job; known: Definition; signal: AbortSignal },
+): Promise<Obstacle | undefined> {
+  const [{ name }, { target }] = [job, successor]
+  const plain = await deps.plain.attach(name, signal)
+  if (!(await target.records.get(name, { signal })))
+    await target.folders.share({ name, id: target.id, path: undefined, mode: 'both', keepMs: known.keepMs, signal })
+  await copySettings(plain, await successor.open(), target, signal)
+  // Later edits follow when the directory moves. Taking each in now might never end.
+  if (plain.state.cid && !(await successor.open()).state.cid) await successor.takeIn(plain.state.cid)
+  const open = await successor.open()
+  if (!(await open.takeOver(signal))) {
+    const { cause, why } = await open.replication.status({ signal })
+    if (cause === 'failing') throw new FoldersError('FOLDER_PAUSED', `its blocks cannot be encrypted: ${why}`)
+    return { waitingFor: 'move' }
+  }
+  deps.plain.guard.requireRight('makePrivate')
+  const rights = deps.private.deps
+  for (const peer of futureReaders(deps))
+    if (!rights.ledger.state.folders.get(target.id)?.readers.has(peer))
+      await setAccess(rights, target, { peer, level: 'write', signal })
+  const converted = { ids: job.ids, to: target.id }
+  await deps.records.set(name, { id: job.ids[0]!, keepMs: known.keepMs, converted }, known.version, { signal })
+  return undefined
+}
+
+async function copySettings(
+  plain: OpenFolder,
+  open: OpenFolder,
+  { folders, name }: PrivateFolder,
+  signal: AbortSignal,
+): Promise<void> {
+  await plain.retention.refresh(plain.ids, { signal })
+  const { keepMs, historyMaxBytes } = plain.retention
+  if (keepMs !== open.retention.keepMs || historyMaxBytes !== open.retention.historyMaxBytes)
+    await folders.setRetention(name, { keepMs, historyMaxBytes: historyMaxBytes ?? 0 }, { signal })
+  const reads = await readPolicyOf(plain, { signal })
+  if (reads !== (await readPolicyOf(open, { signal }))) await setReadPolicy(open, reads, { signal })
+  // The state of an absent machine would bring these snapshots back.
+  await plain.kept.snapshots.removals.refresh({ signal })
+  const { removed, dismissedMs } = plain.kept.snapshots.removals
+  const { removals } = open.kept.snapshots
+  if (!removed.isSubsetOf(removals.removed)) await removals.add([...removed], { dismissedMs, signal })
+}

@@ -1,0 +1,79 @@
+// The private folder that takes the place of a plain one. It takes in plain states as it would those of another machine, and says
+// whether its encrypted copies are proven.
+import type { CID } from 'multiformats/cid'
+import { idOf } from '../map/snapshots.ts'
+import type { OpenFolder } from '../open-folder.ts'
+import type { PrivateFolder } from '../private/private-folder.ts'
+import { LocalRoots } from '../snapshots/local.ts'
+import { copyNeeded, copyStored } from './copy-blocks.ts'
+import type { ConversionDeps, Obstacle } from './jobs.ts'
+
+export class Successor {
+  readonly target: PrivateFolder
+  readonly #deps: ConversionDeps
+  readonly #signal: AbortSignal
+  /** Of the roots that keep copied blocks until they are proven. */
+  readonly #prefix: string
+
+  constructor(deps: ConversionDeps, target: PrivateFolder, signal: AbortSignal) {
+    this.target = target
+    this.#deps = deps
+    this.#signal = signal
+    this.#prefix = `folder-converted/${target.id}/`
+  }
+
+  /** Without a directory, unless it has one. Throws FOLDER_UNKNOWN. */
+  open(): Promise<OpenFolder> {
+    return this.target.folders.attach(this.target.name, this.#signal)
+  }
+
+  /** `isWhole`: this machine keeps all of the folder. Throws DISK_FULL. */
+  async copy(root: CID, { isWhole = false } = {}): Promise<void> {
+    const { store } = this.target
+    using lease = store.lease('making a folder private')
+    const options = { lease, signal: this.#signal }
+    await copyNeeded(this.#deps, this.target, root, options)
+    if (isWhole) await copyStored(this.#deps, this.target, root, options)
+    await store.pins.keep(this.#prefix + root, root)
+  }
+
+  /** Throws DISK_FULL, and what merging a state throws. */
+  async takeIn(root: CID, options?: { isWhole: boolean }): Promise<void> {
+    if (!this.target.store.pins.kept(this.#prefix + root)) await this.copy(root, options)
+    const folder = await this.open()
+    await folder.state.join(root, { signal: this.#signal }).catch(async (error: unknown) => {
+      // Nodes of the map were on a machine that was away.
+      await this.copy(root)
+      throw error
+    })
+  }
+
+  /** The snapshots that only this machine keeps. */
+  async takeLocalSnapshots(plainId: string): Promise<void> {
+    const plain = new LocalRoots(this.#deps.store, plainId)
+    if (!plain.root) return
+    await this.copy(plain.root)
+    const { state, kept } = await this.open()
+    const { local } = kept.snapshots
+    await state.update(async ({ writer }, unchanged) => {
+      const all = new Map([...(await plain.snapshots()), ...(await local.snapshots())].map((one) => [idOf(one), one]))
+      await local.keepSnapshots([...all.values()], writer, { metadataOnly: false })
+      return unchanged
+    })
+  }
+
+  /** Undefined if groups list every block of the state, and machines that answer now have proven all their copies. */
+  async unproven(): Promise<Obstacle | undefined> {
+    const { state, replication } = await this.open()
+    if (!state.cid) return undefined
+    const options = { signal: this.#signal }
+    const { states, isComplete } = await replication.set.survey(options)
+    if (states.some(({ pin }) => pin?.group.missing)) return { waitingFor: 'lost' }
+    return isComplete && (await replication.set.makesRedundant(options)) ? undefined : { waitingFor: 'copies' }
+  }
+
+  async dropRoots(): Promise<void> {
+    const { pins } = this.target.store
+    for (const name of pins.names(this.#prefix)) await pins.keep(name, undefined)
+  }
+}

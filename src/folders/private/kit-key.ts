@@ -1,0 +1,66 @@
+// The key of a recovery kit as people keep it: `potluckkit1-` and the secret with the kit's ID, then a dot and the addresses of
+// holders. Each part has a checksum, so the first can be typed alone. Pure.
+import { base32 } from 'multiformats/bases/base32'
+import { sameBytes } from '../../base/bytes.ts'
+import { kitIdBytes } from '../../rights/kits.ts'
+import { FoldersError } from '../errors.ts'
+import { compactOf, groupsOf, hashOf, lettersOf, secretBytes } from './recovery-key.ts'
+
+export interface KitKey {
+  secret: Uint8Array
+  /** Names the statement that made the kit, so that a holder cannot pass off another cluster's ledger. */
+  id: string
+  /** Each as `packAddress` gives it. */
+  addresses: Uint8Array[]
+}
+
+const prefix = 'potluckkit1-'
+/** Base32 has no spare bits if a part is a multiple of this long, so every typing mistake changes a byte. */
+const groupBytes = 5
+export const addressBytesMax = 255
+const charactersMax = 4_000
+
+const checksumOf = (body: Uint8Array): Uint8Array => hashOf('kit checksum', body).subarray(0, groupBytes)
+
+function partOf(pieces: readonly Uint8Array[]): string {
+  const length = pieces.reduce((sum, { byteLength }) => sum + byteLength, 0)
+  const body = Buffer.concat(pieces, Math.ceil(length / groupBytes) * groupBytes)
+  return groupsOf(Buffer.concat([body, checksumOf(body)]))
+}
+
+function bodyOf(part: string): Uint8Array | undefined {
+  const letters = lettersOf(part)
+  if (!/^(?:[a-z2-7]{8})+$/.test(letters)) return undefined
+  const bytes = base32.baseDecode(letters)
+  const body = bytes.subarray(0, -groupBytes)
+  return sameBytes(checksumOf(body), bytes.subarray(-groupBytes)) ? body : undefined
+}
+
+export function formatKitKey({ secret, id, addresses }: KitKey): string {
+  const first = prefix + partOf([secret, base32.baseDecode(id)])
+  const pieces = addresses.flatMap((address) => [Uint8Array.of(address.byteLength), address])
+  return addresses.length > 0 ? `${first}.${partOf(pieces)}` : first
+}
+
+/** As lenient as `parseRecoveryKey`. Throws RECOVERY_KEY_INVALID. */
+export function parseKitKey(typed: string): KitKey {
+  const invalid = (why: string): FoldersError => new FoldersError('RECOVERY_KEY_INVALID', why)
+  const compact = compactOf(typed, charactersMax)
+  const [, first, second = ''] = /potluckkit[1l]([^.]*)(?:\.(.*))?/.exec(compact) ?? []
+  if (compact.includes('potluckkey') && first === undefined)
+    throw invalid("this is the recovery key of one folder, which 'potluck folder recover' takes")
+  if (first === undefined)
+    throw invalid(`this is not the key of a kit: one starts with '${prefix}', and 'potluck kit create' prints it`)
+  const [body, rest] = [bodyOf(first), second === '' ? new Uint8Array(0) : bodyOf(second)]
+  if (body?.byteLength !== secretBytes + kitIdBytes)
+    throw invalid(
+      'this key is mistyped or incomplete before its dot; that part has seven groups of eight characters after its prefix',
+    )
+  if (!rest)
+    throw invalid(
+      'this key is mistyped or incomplete after its dot, where the addresses are; correct that part, or leave it out and give --from',
+    )
+  const addresses: Uint8Array[] = []
+  for (let at = 0; rest[at]; at += 1 + rest[at]!) addresses.push(rest.slice(at + 1, at + 1 + rest[at]!))
+  return { secret: body.slice(0, secretBytes), id: base32.baseEncode(body.subarray(secretBytes)), addresses }
+}

@@ -1,0 +1,19 @@
+// Multiaddrs as few bytes, for keys that people may have to type. An IP or DNS address with a TCP port is in binary form. Any other
+// is a zero and its text, so that no table of protocols is needed to carry it.
+import { multiaddr } from '@multiformats/multiaddr'
+
+const common = /^\/(?:ip4|ip6|dns|dns4|dns6)\/[^/]+\/tcp\/\d+$/
+
+export function packAddress(address: string): Uint8Array {
+  return common.test(address) ? multiaddr(address).bytes : Buffer.from(`\0${address}`)
+}
+
+/** Undefined if it is neither form. */
+export function unpackAddress(bytes: Uint8Array): string | undefined {
+  if (bytes[0] === 0) return Buffer.from(bytes.subarray(1)).toString()
+  try {
+    return multiaddr(bytes).toString()
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,141 @@
+// Using a kit: the drill, which only asks the holders, and the restore, which recovers each folder as a recovery key does.
+import { join } from 'node:path'
+import type { KitChecked, KitRestored } from '../../api/kits.ts'
+import type { LongOptions } from '../../api/operation.ts'
+import { CodedError, sentenceOf } from '../../base/errors.ts'
+import { isRendezvous, underSetting } from '../../core/rendezvous.ts'
+import { FoldersError } from '../../folders/errors.ts'
+import { parseKitKey } from '../../folders/private/kit-key.ts'
+import { recoveredAt, recoverFolder, type Source } from '../../folders/private/recovery.ts'
+import { seedOf } from '../../folders/private/recovery-key.ts'
+import { type Config, readSettings } from '../../home/config.ts'
+import { NodeError } from '../../home/errors.ts'
+import { unpackAddress } from '../../net/packed-address.ts'
+import { typedAddress } from '../../net/typed-address.ts'
+import type { OnlineDeps } from '../../node/online.ts'
+import { foldersAwaiting, isOrphaned } from '../../rights/kits.ts'
+import { type AccessDeps, ownRecoveryKey } from '../folders/access.ts'
+import { outdatedReasons, writtenOut } from '../folders/recovered.ts'
+import { lossReasons, recoveredText } from '../folders/recovered-text.ts'
+import { type Contents, contentsOf, type KitFolder } from './contents.ts'
+import { ask, type Survey, surveyHolders, type Visiting } from './survey.ts'
+
+export interface KitsDeps extends AccessDeps, Pick<OnlineDeps, 'home' | 'flags'> {
+  config: () => Config
+}
+
+type Options = LongOptions & { from?: string | undefined }
+
+/** More than `kit create` writes. */
+const addressesMax = 64
+
+async function visit(
+  deps: KitsDeps,
+  typed: string,
+  { from, signal, onProgress }: Options,
+): Promise<{ id: string; visiting: Visiting; survey: Survey; contents: Contents }> {
+  const { environment, needOnline, clock } = deps
+  const key = parseKitKey(String(typed))
+  const given = from === undefined ? [] : [typedAddress(String(from))]
+  const all = [...given, ...key.addresses.flatMap((bytes) => unpackAddress(bytes) ?? [])]
+  const addresses = [...new Set(underSetting(all, await chosenRendezvous(deps)))]
+  const visiting = {
+    kit: key.id,
+    visitor: environment.visitor(deps, seedOf(key)),
+    signer: needOnline().host.signer,
+    clock,
+    signal,
+  }
+  onProgress?.({ phase: 'dialing', done: 0, unit: 'peers', note: 'asking the holders' })
+  const survey = await surveyHolders(visiting, key, addresses.slice(0, addressesMax)).catch((error: unknown) => {
+    if (error instanceof CodedError && all.some(isRendezvous) && !addresses.some(isRendezvous))
+      error.message +=
+        ". The kit also has addresses at the rendezvous, which is off here: see 'potluck config rendezvous'"
+    throw error
+  })
+  return { id: key.id, visiting, survey, contents: contentsOf(survey, clock.nowMs()) }
+}
+
+/** Undefined unless the user has set it. */
+async function chosenRendezvous({ config, flags, home }: KitsDeps): Promise<string | undefined> {
+  const { rendezvous } = config()
+  return rendezvous !== 'off' || flags?.rendezvous !== undefined ? rendezvous : (await readSettings(home)).rendezvous
+}
+
+/** Throws RECOVERY_INCOMPLETE unless a restore from the holders that answer would be complete. */
+export async function checkKit(deps: KitsDeps, key: string, options: Options): Promise<KitChecked> {
+  const { id, survey, contents } = await visit(deps, key, options)
+  const { folders, others } = contents
+  const problems = [
+    ...folders.flatMap(({ name, problem }) => (problem ? `${name}: ${problem}` : [])),
+    ...contents.problems,
+  ]
+  const isWaiting = isOrphaned(survey.state, survey.kit) || foldersAwaiting(survey, survey.kit).length > 0
+  const advice = `it gets no new keys until a remaining reader runs 'potluck kit confirm ${id}'`
+  if (problems.length > 0)
+    throw new FoldersError(
+      'RECOVERY_INCOMPLETE',
+      `the kit would not restore everything: ${[...problems, ...(isWaiting ? [advice] : [])].join('; ')}`,
+    )
+  const shown = folders.map(({ name, holders }) => ({ name, holders }))
+  return { id, state: isWaiting ? 'unconfirmed' : 'active', folders: shown, others, holders: survey.holders }
+}
+
+/** Restores as much as it can. Then throws RECOVERY_INCOMPLETE if anything is missing. */
+export async function restoreKit(deps: KitsDeps, key: string, path: string, options: Options): Promise<KitRestored> {
+  const { needOnline, placeOf, clock } = deps
+  if (typeof path !== 'string' || path === '') throw new NodeError('REQUEST_INVALID', 'say into which directory')
+  const parent = await placeOf(path)
+  await needOnline().components.pins.pool.upgrades.requireRoles('a private folder', options)
+  const { id, visiting, survey, contents } = await visit(deps, key, options)
+  const restored: KitRestored['folders'] = []
+  const problems = [...contents.problems]
+  let [earlierBytes, doneBytes] = [0, 0]
+  const onProgress: LongOptions['onProgress'] = (progress) => {
+    doneBytes = earlierBytes + progress.done
+    options.onProgress?.({ ...progress, done: doneBytes })
+  }
+  for (const folder of contents.folders) {
+    earlierBytes = doneBytes
+    const holders = folder.answers.map(
+      ({ address }): Source['holders'][number] =>
+        (receive) =>
+          ask(visiting, { address, folder: folder.id }, receive),
+    )
+    try {
+      const source = { ...folder, ring: survey.ring, holders, signal: options.signal, onProgress }
+      const recovered = await recoverFolder(deps.needFolders(), source, await placeFor(deps, folder, parent, options))
+      await ownRecoveryKey(needOnline(), recovered.folder.options.id)
+      const got = await writtenOut(recovered, { ...options, clock })
+      restored.push(got)
+      problems.push(...[...outdatedReasons(recovered), ...lossReasons(got)].map((why) => `${folder.name}: ${why}`))
+    } catch (error) {
+      options.signal?.throwIfAborted()
+      problems.push(`${folder.name}: ${sentenceOf(error)}`)
+    }
+  }
+  if (problems.length === 0) return { id, folders: restored, others: contents.others, holders: survey.holders }
+  const came = restored.length > 0 ? restored.map(recoveredText).join('; ') : 'nothing'
+  throw new FoldersError(
+    'RECOVERY_INCOMPLETE',
+    `the restore is incomplete: ${problems.join('; ')}. Restored: ${came}. Run it again once that is fixed, or with another holder in --from; it adds what is missing`,
+  )
+}
+
+/** The folder keeps its name unless this machine knows another of that name. */
+async function placeFor(
+  { needFolders, placeOf, environment }: KitsDeps,
+  folder: KitFolder,
+  parent: string,
+  options: Options,
+): Promise<{ name: string; path: string }> {
+  const [folders, path] = [needFolders(), await placeOf(join(parent, folder.directory))]
+  // Failing here costs no download, and leaves no folder that takes the name.
+  await environment.makeDirectory(path)
+  const earlier = recoveredAt(folders, folder.id, path)
+  if (earlier) return { name: earlier.name, path }
+  const taken = new Set(await Array.fromAsync(folders.known(options), ({ name }) => name))
+  let { name } = folder
+  for (let number = 2; taken.has(name); number++) name = `${folder.name}-${number}`
+  return { name, path }
+}

@@ -1,0 +1,90 @@
+// Judges a conversion: every machine goes on in the private folder with all that any of them wrote, the plain copies are gone,
+// and no plaintext has gone where it may not.
+import { sentenceOf } from '../../base/errors.ts'
+import { differencesOf } from '../folders/ending.ts'
+import type { Judged } from '../judged.ts'
+import { Dags } from '../peer/dags.ts'
+import { hasDirectory } from '../peer/machines.ts'
+import { type Peer, programOf } from '../peer/program.ts'
+import { bytesOn } from '../rights/disks.ts'
+import { Needles } from '../rights/needles.ts'
+import { type ConversionWorkload, converted, mark } from './workload.ts'
+
+/** Faults may have interrupted every attempt. */
+export async function checkConverts(workload: ConversionWorkload, judged: Judged): Promise<void> {
+  let isDone = false
+  for (let attempt = 0; attempt < 3 && !isDone; attempt++) isDone = await workload.convert()
+  judged.check('a healthy cluster converts', isDone, 'three attempts have failed')
+}
+
+export async function checkConverted(workload: ConversionWorkload, judged: Judged): Promise<void> {
+  const { stage, machines, disks, writes } = workload
+  const members = stage.ledger.members()
+  workload.look(members)
+  for (const peer of members) {
+    const { conversions, plain, private: folders } = programOf(peer).online.folders!
+    const left = [
+      ...folders.all().flatMap(({ id }) => conversions.obstacleOf(id) ?? []),
+      ...plain.all().map(() => 'open'),
+    ]
+    judged.check('the conversion ends', left.length === 0, () => `${peer.name}: ${JSON.stringify(left)}`)
+    // Custody disregards a release that is more than an hour older than a copy, by the holder's clock.
+    const isInCustody = programOf(peer)
+      .store.pins.names('custody/group/')
+      .some((name) => !name.includes('/private-'))
+    for (const { name, block } of isInCustody ? [] : writes)
+      judged.check('plain copies go', !peer.disk.blocks.holds(block.cid), `${peer.name} has ${name} unencrypted`)
+  }
+  const users = members.filter(({ name }) => machines.get(name).role !== 'holder')
+  const open = users.map((peer) => programOf(peer).folderOf(converted))
+  const isSame = open.every((one) => one?.isPrivate && one.state.root === open[0]!.state.root)
+  if (!judged.check('all go on in one private folder', isSame, `states: ${open.map((one) => one?.state.root)}`)) return
+  const files = await new Dags((cid) => disks.get(cid)?.bytes).filesOf(open[0]!.state.state.top)
+  for (const { name, text, block, author, isOnDisk, isAcknowledged } of writes) {
+    if (!isAcknowledged || (isOnDisk && !machines.get(author.name).disk.owed.has(text))) continue
+    const isKept = files.some(({ cid }) => cid.equals(block.cid))
+    judged.check('conversion loses no write', isKept, `${name} of ${author.name} is not in the folder`)
+  }
+  const labels = (await open[0]!.kept.snapshots.list()).map(({ snapshot }) => snapshot.label)
+  for (const label of workload.snapshots)
+    judged.check('conversion loses no snapshot', labels.includes(label), `${label} is gone`)
+  for (const [at, peer] of users.entries()) {
+    const { role, disk } = machines.get(peer.name)
+    const wrong = hasDirectory(role) ? [...(await differencesOf(open[at]!, disk)), ...disk.inventions] : []
+    judged.check('directories go on as they were', wrong.length === 0, `${peer.name}: ${wrong.join('; ')}`)
+    const failure = await readAll(peer, files)
+    judged.check('converted versions can be read', failure === undefined, `${peer.name}: ${failure}`)
+  }
+}
+
+function readAll(peer: Peer, files: Awaited<ReturnType<Dags['filesOf']>>): Promise<string | undefined> {
+  return programOf(peer)
+    .call(({ folders }, { signal }) =>
+      Promise.all(
+        files.map(({ path, cid }) => Array.fromAsync(folders.read(converted.name, path, { cid: `${cid}`, signal }))),
+      ),
+    )
+    .then(() => undefined, sentenceOf)
+}
+
+/** Members have seen what was written before. Storage machines have seen nothing, and no message shows a later write. */
+export function searchPlaintext({ stage, writes, messages }: ConversionWorkload, judged: Judged): void {
+  const [all, later] = [new Needles<string>(), new Needles<string>()]
+  all.add(mark, 'a name or content')
+  for (const { name, text, block, isPrivate } of writes)
+    for (const needles of isPrivate ? [all, later] : [all]) {
+      needles.add(text.slice(0, 40), name)
+      needles.addDigest(block.cid.multihash.digest, `the hash of ${name}`)
+    }
+  const look = (checker: string, needles: Needles<string>, where: string, bytes: Uint8Array): void => {
+    const [found] = needles.find(bytes)
+    judged.check(checker, found === undefined, () => `${found} is in ${where}`)
+  }
+  const onStorage = 'storage machines see nothing of a converted folder'
+  for (const { to, bytes } of messages) {
+    look('no message shows a write after the conversion', later, `a message to ${to.name}`, bytes)
+    if (stage.storage.has(to)) look(onStorage, all, `a message to ${to.name}`, bytes)
+  }
+  for (const peer of stage.storage.keys())
+    for (const [where, bytes] of bytesOn(peer)) look(onStorage, all, `${peer.name}: ${where}`, bytes)
+}

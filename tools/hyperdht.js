@@ -1,0 +1,52 @@
+// Builds `dist/hyperdht`: hyperdht in one file, with its native code for desktop and server systems and the licenses of its
+// packages. As a dependency it would add 40 MB to every installation, mostly binaries for phones and for another runtime.
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import { root } from './npm.js'
+
+const systems = ['linux', 'darwin', 'win32'].flatMap((system) => [`${system}-x64`, `${system}-arm64`])
+const outdir = join(root, 'dist/hyperdht')
+
+/** @type {import('esbuild').Plugin} */
+const addons = {
+  name: 'addons',
+  setup(build) {
+    build.onLoad({ filter: /[\\/](sodium|udx)-native[\\/]binding\.js$/ }, ({ path }) => {
+      const file = `${basename(dirname(path))}.node`
+      for (const system of systems) {
+        mkdirSync(join(outdir, system), { recursive: true })
+        copyFileSync(join(dirname(path), 'prebuilds', system, file), join(outdir, system, file))
+      }
+      return {
+        contents: `module.exports = require([__dirname, process.platform + '-' + process.arch, '${file}'].join('/'))`,
+      }
+    })
+  },
+}
+
+/** @param {typeof import('esbuild')} esbuild */
+export async function buildHyperDht(esbuild) {
+  rmSync(outdir, { recursive: true, force: true })
+  const { metafile } = await esbuild.build({
+    absWorkingDir: root,
+    entryPoints: ['hyperdht'],
+    outfile: join(outdir, 'index.cjs'),
+    bundle: true,
+    platform: 'node',
+    plugins: [addons],
+    metafile: true,
+    logLevel: 'error',
+  })
+  const inputs = Object.keys(metafile.inputs)
+  const packages = new Set(inputs.flatMap((path) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []))
+  writeFileSync(join(outdir, 'LICENSES'), [...packages].sort().map(licenseOf).join('\n\n'))
+}
+
+/** @param {string} path of a package, relative to the root */
+function licenseOf(path) {
+  const directory = join(root, path)
+  const { name, version, license } = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8'))
+  const files = readdirSync(directory).filter((file) => /^(LICENSE|NOTICE)/i.test(file))
+  const texts = files.map((file) => readFileSync(join(directory, file), 'utf8'))
+  return [`${name} ${version} (${license})`, ...texts].join('\n\n')
+}
