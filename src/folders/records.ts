@@ -229,6 +229,12 @@ export class FolderRecords {
     }
   }
 
+  /** The IDs of the plain folders that have been made private. */
+  async converted({ signal }: Abortable = {}): Promise<string[]> {
+    const all = await Array.fromAsync(this.#all(folderPrefix, signal), (found) => definitionOf(found, this.#mayConvert))
+    return all.flatMap((folder) => folder?.converted.flatMap(({ ids }) => ids) ?? [])
+  }
+
   async ended({ signal }: Abortable = {}): Promise<Ended[]> {
     const found = await Array.fromAsync(this.#all(endedPrefix, signal))
     const all = found.flatMap(({ siblings }) =>

@@ -57,9 +57,10 @@ export async function safetyFacts(
   const placed = everybody.membership.view().members.map((one) => ({ ...one, name: names.get(one.peer) ?? one.peer }))
   const asked = { ...options, except: open.flatMap(({ ids }) => ids), hasSites: hasSites(placed) }
   const vault = components.vault()?.pins
-  const shortages = await Promise.all(
-    [...(isStorage ? [] : [pins]), ...(vault ? [vault] : [])].map((one) => one.waiting(asked)),
-  )
+  const shortages = await Promise.all([
+    ...(isStorage ? [] : [plainShortage({ components, folders }, asked)]),
+    ...(vault ? [vault.waiting(asked)] : []),
+  ])
   const waiting = jointShortage(shortages)
   // The groups of private folders do not say which folder they belong to.
   const down = isStorage ? undefined : shortages[0]?.down
@@ -73,6 +74,20 @@ export async function safetyFacts(
   const machine = { isStorage, hasMetNobody: hasMetNobody(components), hasLostCatalog }
   const offSite = offSiteOf({ members: placed, except, ...siteFacts(shortages, open) })
   return { ...machine, replicas, waiting, offSite, lost, revoked, folders: copies, machines: ableIn(everybody) }
+}
+
+/** Without the folders that have been made private. Those are looked up only if something lacks a copy. */
+async function plainShortage(
+  { components: { pins }, folders }: Pick<Online, 'components' | 'folders'>,
+  asked: Abortable & { except: readonly string[]; hasSites: boolean },
+): Promise<Shortage> {
+  const all = await pins.waiting(asked)
+  const isShort = all.pins > 0 || all.isCopying || all.sites?.onOne.some(({ isFolder }) => isFolder)
+  const replaced = (isShort && (await folders?.conversions.replaced(asked))) || []
+  if (replaced.length === 0) return all
+  const { sites, ...rest } = await pins.waiting({ ...asked, except: [...asked.except, ...replaced] })
+  const onOne = sites?.onOne.filter(({ set = '' }) => !replaced.includes(set)) ?? []
+  return { ...rest, ...(sites && { sites: { ...sites, onOne } }) }
 }
 
 /** Folders that were merged have several sets, and count once. */

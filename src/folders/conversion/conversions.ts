@@ -75,6 +75,17 @@ export class Conversions implements Worker, AsyncDisposable {
     return job && isMoved(job) ? job.to : undefined
   }
 
+  /**
+   * The plain folders whose groups only wait to be released, so that the copies of their successors are what counts. It leaves out
+   * one that is still open here, and those that it cannot find out about.
+   */
+  async replaced({ signal }: Abortable): Promise<string[]> {
+    if (this.#deps.private.deps.ledger.state.folders.size === 0) return []
+    const listed = await this.#deps.records.converted({ signal }).catch(() => void signal?.throwIfAborted())
+    const own = this.#pending.flatMap(({ job }) => (isMoved(job) ? job.ids : []))
+    return [...new Set([...own, ...(listed ?? [])])].filter((id) => !openPlain(this.#deps, { ids: [id] }))
+  }
+
   /** True for a private folder whose plain folder is still open here, and stands for both. */
   isHidden(id: string): boolean {
     const job = this.#all.get(id)?.job
