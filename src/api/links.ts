@@ -18,7 +18,12 @@ const link = object({
   made: text('ISO 8601'),
   upload: optional(
     object(
-      { maxSize: count('bytes that it takes in all'), size: count('bytes received'), files: count('files received') },
+      {
+        maxSize: count('bytes that it takes in all'),
+        size: count('bytes received'),
+        files: count('files received'),
+        closed: optional(flag('its folder has been removed or made private, so it takes no files')),
+      },
       'present if the link receives files',
     ),
   ),

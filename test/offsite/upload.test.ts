@@ -163,6 +163,11 @@ test('it needs its password, and ends with `link rm` or with its folder', async 
   await nas.peer.folders.remove('drop')
   await nas.peer.folders.create('drop')
   assert.equal((await put(open, 'b', 'b'))[0], 410)
+  const closed = (await Array.fromAsync(nas.peer.links.list())).filter(({ upload }) => upload?.closed)
+  assert.deepEqual(
+    closed.map(({ url }) => url),
+    [open],
+  )
 })
 
 test('a link is refused where it could receive nothing', async () => {

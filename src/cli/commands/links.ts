@@ -137,6 +137,7 @@ function timeOf(iso: string): string {
 }
 
 function shows({ ref, follows, upload }: LinkInfo): string {
+  if (upload?.closed) return `receives nothing: the folder of '${ref}' has been removed or made private`
   if (upload) return `receives files into '${ref}' (${formatSize(upload.size)} of ${givenSize(upload.maxSize)} so far)`
   return follows ? `'${ref}' as it is at any time` : `'${ref}'`
 }

@@ -127,11 +127,17 @@ export class Links implements PeerLinks, Worker {
   list: PeerLinks['list'] = (options = {}) => {
     const { operations, opening } = this.#deps
     const links = () => this.#kept.all().filter((link) => !this.#hasEnded(link))
+    const receiving = this.#receiving
     return operations.stream(options, async function* (signal) {
       const all = links()
       if (all.length === 0) return
       const base = await opening.base({ signal })
-      for (const link of all) yield infoOf(link, base)
+      const served = all.some(({ inbox }) => inbox) ? await receiving.folderIds(signal) : undefined
+      for (const link of all) {
+        const { upload, ...info } = infoOf(link, base)
+        const isClosed = link.inbox && served?.has(link.inbox.folderId) === false
+        yield { ...info, ...(upload && { upload: isClosed ? { ...upload, closed: true } : upload }) }
+      }
     })
   }
 

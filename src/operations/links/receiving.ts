@@ -3,6 +3,7 @@
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { Turns } from '../../base/turns.ts'
+import { limits } from '../../core/limits.ts'
 import { givenSize } from '../../core/units.ts'
 import { addStream } from '../../files/add/add.ts'
 import { FilesError } from '../../files/errors.ts'
@@ -80,11 +81,23 @@ export class Receiving {
       const folder = isName(name) ? await this.#folderNamed(name, signal) : undefined
       if (!folder) continue
       requireOutsideRules(path)
-      if (path.length > 0) newPath([...path, 'file'].join('/'))
+      if (path.length > 0) newPath(path.join('/'), limits.pathDepthMax - 1)
       const { above } = await new Targets(writable(folder), this.#listings).directory(path)
       return { folder: name, folderId: folder.options.id, directory: above.join('/'), maxBytes, bytes: 0, files: 0 }
     }
     throw new NodeError('REF_NOT_FOUND', `'${ref}' is not in a shared folder; 'potluck folder ls' shows them`)
+  }
+
+  /** Of all folders that could take files. Undefined if the members cannot be asked. */
+  async folderIds(signal: AbortSignal): Promise<Set<string> | undefined> {
+    try {
+      const folders = this.#deps.needFolders()
+      const known = await Array.fromAsync(folders.known({ signal }))
+      return new Set([...folders.all(), ...known].flatMap(({ ids }) => ids))
+    } catch {
+      signal.throwIfAborted()
+      return undefined
+    }
   }
 
   /** Resolves with its size once the file is durable in the folder. Throws LINK_FULL, LINK_ENDED, NAME_INVALID and UPLOADS_FULL. */

@@ -59,6 +59,7 @@ const endText = ({ expires, password, upload }) =>
   [
     expires ? `Until ${dateText(expires)}` : 'Until you end it',
     ...(password ? ['with a password'] : []),
+    ...(upload?.closed ? ['takes no more files: its folder was removed or made private'] : []),
     ...(upload
       ? [`has received ${counted(upload.files, 'file')}, ${sizeText(upload.size)} of ${sizeText(upload.maxSize)}`]
       : []),
