@@ -47,6 +47,10 @@ const checked = object({
   ...visited,
   state,
   folders: list(object({ name: text(), holders: list(text<PeerId>(), 'those that have all of it by themselves') })),
+  uncovered: list(
+    object({ name: text(), private: flag() }),
+    'folders that this machine knows and the kit does not open',
+  ),
 })
 export type KitChecked = TypeOf<typeof checked>
 

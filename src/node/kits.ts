@@ -8,7 +8,7 @@ import type { Components } from './assemble.ts'
 
 type Parts = Pick<Components, 'ledger' | 'members'>
 
-function goneFrom({ members }: Parts): (peer: PeerId) => boolean {
+export function goneFrom({ members }: Parts): (peer: PeerId) => boolean {
   return (peer) => members.isForgotten(peer) || members.member(peer)?.state === 'left'
 }
 

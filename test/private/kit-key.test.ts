@@ -32,9 +32,10 @@ test('every wrong, missing or extra character is noticed', () => {
   for (let at = 'potluckkit1-'.length; at < key.length; at++) {
     if (key[at] === '-') continue
     const [before, after] = [key.slice(0, at), key.slice(at + 1)]
-    for (const middle of [key[at] === 'a' ? 'c' : 'a', '', `a${key[at]}`])
+    for (const middle of [key[at] === 'a' ? 'c' : 'a', '', `a${key[at]}`].filter((typed) => typed || key[at] !== '.'))
       assert.throws(() => parseKitKey(before + middle + after), { code: 'RECOVERY_KEY_INVALID', message: /mistyped/ })
   }
+  assert.deepEqual(parseKitKey(key.replace('.', ' ')), parseKitKey(key))
   assert.throws(() => parseKitKey('potluckkey1-abcd'), /folder recover/)
   assert.throws(() => parseRecoveryKey(key), /kit restore/)
 })

@@ -65,6 +65,11 @@ describe('a kit', () => {
     assert.deepEqual([folders.map(({ name }) => name), others], [['diary', 'later', 'empty'], 1])
     assert.ok(folders[0].holders.includes(friend.id))
     assert.deepEqual(await Array.fromAsync(fresh.peer.folders.list()), [])
+    await nas.peer.folders.create('plain')
+    assert.deepEqual((await nas.peer.kits.check(kit.key.replace('.', ' '))).uncovered, [
+      { name: 'plain', private: false },
+      { name: 'own', private: true },
+    ])
   })
 
   test('gets no new keys once its maker is excluded, and a restore then fails', async () => {
@@ -89,6 +94,12 @@ describe('a kit', () => {
     await nas.peer.kits.revoke(thief.id)
     assert.deepEqual(await kitsOn(nas), { [kit.id]: 'active', [thief.id]: 'revoked' })
     assert.deepEqual(await kitProblems(nas), [])
+    const { notices } = await nas.peer.status()
+    assert.deepEqual(
+      notices.map((text) => /was (\w+)/.exec(text)[1]),
+      ['confirmed', 'revoked'],
+    )
+    assert.doesNotMatch(notices.join(), new RegExp(`exclude|revoke ${thief.id}`))
     await assert.rejects(nas.peer.kits.confirm(thief.id), refusal('ROLE_REFUSED', /revoked/))
     const [path, from] = [fresh.at('nothing'), `localhost:${await portOf(friend)}`]
     await assert.rejects(fresh.peer.kits.restore(thief.key, path), refusal('RECOVERY_REFUSED', /revoked/))
@@ -138,6 +149,17 @@ test('without roles, a kit also waits for a confirmation once its maker is exclu
   await assert.rejects(other.peer.kits.check(key), refusal('RECOVERY_INCOMPLETE'))
   await other.peer.kits.confirm(id)
   assert.equal((await other.peer.kits.check(key)).state, 'active')
+})
+
+test('the drill fails for a kit that opens none of the private folders', async () => {
+  await using machines = await clusterOf([{}, {}])
+  const [maker, other] = machines
+  const { key } = await maker.peer.kits.create()
+  assert.deepEqual((await maker.peer.kits.check(key)).folders, [])
+  other.write('diary/note.txt', 'a note')
+  await other.peer.folders.share(other.at('diary'), { private: true })
+  await proven(other, 'diary', 2, 1)
+  await assert.rejects(maker.peer.kits.check(key), refusal('RECOVERY_INCOMPLETE', /opens none/))
 })
 
 test('a kit reaches a holder that listens nowhere through the rendezvous, unless that is set to off', async () => {

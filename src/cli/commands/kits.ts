@@ -10,6 +10,7 @@ import { expandPath } from '../../home/local-path.ts'
 import { recoveredText } from '../../operations/folders/recovered-text.ts'
 import { agrees } from '../agree.ts'
 import { define, type OnPeer, onPeer, type Register } from '../define.ts'
+import { oneLine } from '../output.ts'
 import { count } from './folder-versions.ts'
 
 const fromFlag: [string, string] = [
@@ -93,6 +94,11 @@ const registerCheck: Register = (kit) =>
       await output.result(checked, [`the kit ${id} restores ${count(folders.length, 'folder')}`, ...lines].join('\n'))
       if (state === 'unconfirmed')
         output.say(`warning: it gets no new keys until a remaining reader runs 'potluck kit confirm ${id}'`)
+      if (folders.length === 0) output.say('warning: the holders have no private folder yet')
+      for (const { name, private: isPrivate } of checked.uncovered)
+        output.say(
+          `warning: ${oneLine(name)} is not in the kit: ${isPrivate ? "the kit's maker does not read it" : "it is plain; see 'potluck folder set NAME --private'"}`,
+        )
       sayRest(output, checked)
     }),
   })

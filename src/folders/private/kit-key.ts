@@ -19,6 +19,7 @@ const prefix = 'potluckkit1-'
 const groupBytes = 5
 export const addressBytesMax = 255
 const charactersMax = 4_000
+const firstCharacters = 7 * 8
 
 const checksumOf = (body: Uint8Array): Uint8Array => hashOf('kit checksum', body).subarray(0, groupBytes)
 
@@ -51,7 +52,10 @@ export function parseKitKey(typed: string): KitKey {
     throw invalid("this is the recovery key of one folder, which 'potluck folder recover' takes")
   if (first === undefined)
     throw invalid(`this is not the key of a kit: one starts with '${prefix}', and 'potluck kit create' prints it`)
-  const [body, rest] = [bodyOf(first), second === '' ? new Uint8Array(0) : bodyOf(second)]
+  // The first part has a fixed length, so the dot may be left out.
+  const [own, others] =
+    second === '' ? [first.slice(0, firstCharacters), first.slice(firstCharacters)] : [first, second]
+  const [body, rest] = [bodyOf(own), others === '' ? new Uint8Array(0) : bodyOf(others)]
   if (body?.byteLength !== secretBytes + kitIdBytes)
     throw invalid(
       'this key is mistyped or incomplete before its dot; that part has seven groups of eight characters after its prefix',

@@ -59,6 +59,11 @@ export function contentsOf(survey: Survey, nowMs: number): Contents {
       ...(owed > 0
         ? [`the kit has no key for ${owed === 1 ? 'a newer private folder' : `${owed} newer private folders`}`]
         : []),
+      ...(found.length + absent.length + owed === 0 && locked.length > 0
+        ? [
+            'it opens none of the private folders that the holders have; a kit that is made on one of their readers does',
+          ]
+        : []),
     ],
     others: locked.length - owed,
   }

@@ -14,6 +14,7 @@ import { unpackAddress } from '../../net/packed-address.ts'
 import { typedAddress } from '../../net/typed-address.ts'
 import type { OnlineDeps } from '../../node/online.ts'
 import { foldersAwaiting, isOrphaned } from '../../rights/kits.ts'
+import { isPrivateId } from '../../rights/statement.ts'
 import { type AccessDeps, ownRecoveryKey } from '../folders/access.ts'
 import { outdatedReasons, writtenOut } from '../folders/recovered.ts'
 import { lossReasons, recoveredText } from '../folders/recovered-text.ts'
@@ -78,7 +79,20 @@ export async function checkKit(deps: KitsDeps, key: string, options: Options): P
       `the kit would not restore everything: ${[...problems, ...(isWaiting ? [advice] : [])].join('; ')}`,
     )
   const shown = folders.map(({ name, holders }) => ({ name, holders }))
-  return { id, state: isWaiting ? 'unconfirmed' : 'active', folders: shown, others, holders: survey.holders }
+  const uncovered = await uncoveredBy(deps, contents, options)
+  return { id, state: isWaiting ? 'unconfirmed' : 'active', folders: shown, uncovered, others, holders: survey.holders }
+}
+
+/** The folders that this machine knows, and that the kit does not bring back. */
+async function uncoveredBy(
+  { needFolders }: KitsDeps,
+  { folders }: Contents,
+  options: Options,
+): Promise<KitChecked['uncovered']> {
+  const known = await Array.fromAsync(needFolders().known(options))
+  return known
+    .filter(({ ids }) => !folders.some(({ id }) => ids.includes(id)))
+    .map(({ name, ids }) => ({ name, private: ids.some(isPrivateId) }))
 }
 
 /** Restores as much as it can. Then throws RECOVERY_INCOMPLETE if anything is missing. */

@@ -1,6 +1,6 @@
 // What status and alerts say about recovery kits. A kit that waits for a confirmation is a problem; making, confirming or revoking
 // one is an event, since a thief may have done it. Neither names a folder.
-import { awaitedHere } from '../../node/kits.ts'
+import { awaitedHere, goneFrom } from '../../node/kits.ts'
 import type { Online } from '../../node/online.ts'
 import { kitIdOf } from '../../rights/kits.ts'
 import type { Problem } from './problem.ts'
@@ -18,20 +18,23 @@ export function kitProblems({ components, machines }: Online): Problem[] {
   })
 }
 
-/** One for each time that a kit was made, confirmed or revoked, the oldest first. */
-export function kitEvents({ components: { ledger }, machines }: Online): Problem[] {
+/** One for each time that a kit was made, confirmed or revoked, the oldest first. `isLast`: nothing has happened to it since. */
+export function kitEvents({ components, machines }: Online): (Problem & { isLast: boolean })[] {
+  const { ledger, members } = components
   if (ledger.state.kits.size === 0) return []
-  return ledger.all().flatMap(({ id: statement, author, content }): Problem[] => {
+  const events = ledger.all().flatMap(({ id, author, content }) => {
     if (content.kind !== 'kit' && content.kind !== 'confirm' && content.kind !== 'revoke') return []
-    const id = kitIdOf(content.kind === 'kit' ? statement : content.kit)
-    const verb = { kit: 'made', confirm: 'confirmed', revoke: 'revoked' }[content.kind]
-    const steps = content.kind === 'revoke' ? "'potluck kit create'" : `'potluck kit revoke ${id}'`
-    return [
-      {
-        ...{ id: `kit/${statement}`, kind: 'kit', peer: author },
-        what: `the recovery kit ${id} was ${verb} on ${machines.names.get(author) ?? author}`,
-        mend: `if you do not know why, exclude that machine with 'potluck rotate --exclude' and run ${steps}`,
-      },
-    ]
+    return [{ id, author, kind: content.kind, kit: content.kind === 'kit' ? id : content.kit }]
+  })
+  return events.map(({ id, author, kind, kit }, at) => {
+    const verb = { kit: 'made', confirm: 'confirmed', revoke: 'revoked' }[kind]
+    const isOther = author !== members.self && ledger.roleOf(author) !== undefined && !goneFrom(components)(author)
+    const run = ledger.state.kits.get(kit)?.isRevoked ? 'create' : `revoke ${kitIdOf(kit)}`
+    return {
+      ...{ id: `kit/${id}`, kind: 'kit', peer: author },
+      what: `the recovery kit ${kitIdOf(kit)} was ${verb} on ${machines.names.get(author) ?? author}`,
+      mend: `if you do not know why, ${isOther ? "exclude that machine with 'potluck rotate --exclude' and " : ''}run 'potluck kit ${run}'`,
+      isLast: events.findLastIndex((other) => other.kit === kit) === at,
+    }
   })
 }

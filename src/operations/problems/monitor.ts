@@ -176,7 +176,8 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
 
   notices(): Problem[] {
     const online = this.#deps.online()
-    return online ? this.#notices.recent(kitEvents(online), this.#deps.clock.nowMs()) : []
+    const latest = online ? kitEvents(online).filter(({ isLast }) => isLast) : []
+    return this.#notices.recent(latest, this.#deps.clock.nowMs())
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
