@@ -5,8 +5,8 @@ import { count, flag, list, object, optional, type TypeOf, text, word } from './
 
 const obstacle = object({
   reason: word(
-    ['offline', 'copying', 'unproven', 'full', 'lean', 'untracked'],
-    "offline: the machine does not answer; copying: its copy or its first proof is not complete; unproven: it may have a copy, without a current proof; full: it has no room; lean: it has only the user's files, which never count; untracked: no machine that answers tracks the copies",
+    ['offline', 'copying', 'unproven', 'full', 'lean', 'untracked', 'plain', 'exposed', 'silent'],
+    "offline: the machine does not answer; copying: its copy or its first proof is not complete; unproven: it may have a copy, without a current proof; full: it has no room; lean: it has only the user's files, which never count; untracked: no machine that answers tracks the copies. Only for a zone: plain: it is a storage machine, and the folder is not private; exposed: its own report lacks proof for something; silent: it gave no report",
   ),
   peerId: optional(text<PeerId>()),
   machine: optional(text('machine name')),
@@ -31,6 +31,7 @@ const finding = object({
   items: list(text(), 'paths, labels or names; at most `itemsMax`'),
   obstacles: list(obstacle, 'why there is no proven copy elsewhere; empty if no other machine is assigned'),
   why: optional(text('an error message')),
+  kits: optional(list(text(), 'the IDs of the recovery kits that open the folder')),
 })
 export type RiskFinding = TypeOf<typeof finding>
 

@@ -42,6 +42,7 @@ import { offerRecovery, type visitorOf } from './recovery.ts'
 import { announceKept, rootsOf } from './roots.ts'
 import { type Access, openClusterSecrets } from './rotate.ts'
 import { uptimeTable, uptimeWorker } from './uptime.ts'
+import { answerZoneRisk, type IsExposed, zoneRiskProtocol } from './zone-risk.ts'
 
 export interface OnlineDeps {
   home: Home
@@ -58,6 +59,7 @@ export interface OnlineDeps {
   environment: Environment
   beforeFolderRename?: BeforeFolderRename
   plainLinks?: () => PlainLink[]
+  isExposed?: IsExposed
   observer?: Observer
   /** The settings that were given when the peer was opened, which config.json may not have. */
   flags?: Partial<Config>
@@ -112,6 +114,8 @@ export interface Online extends AsyncDisposable {
   readonly linkTries: Calls
   /** Asks members what their links show. */
   readonly linkLists: Calls
+  /** Asks members what they would lose with a zone. */
+  readonly zoneRisks: Calls
   /** Exchanges problems with members. */
   readonly problemCalls: Calls
   /** The hubs that this peer asks. */
@@ -167,7 +171,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   const disks = scope.use(new DiskMonitor(store, space.onLetGo))
   const machines = scope.use(new Machines({ ...components, table }, config))
   components.records.votes.useNames(machines.names)
-  const linkCalls = await openLinkCalls(deps, components, scope)
+  const questions = await openQuestions(deps, components, scope)
   const problemCalls = await observe(deps.observer, components, scope)
   const kept = announceKept(store.pins, components.announcer)
   const uptime = uptimeWorker({ table: store.table(uptimeTable), clock }, () => inForce.presence === '')
@@ -175,7 +179,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   const loops = [...host.loops, ...components.loops, ...objectLoops, ...runWorkers(scope, deps, housekeeping)]
   const closing = scope.move()
   return {
-    ...{ host, components, folders, objects, machines, ...linkCalls, problemCalls, hubs, loops },
+    ...{ host, components, folders, objects, machines, ...questions, problemCalls, hubs, loops },
     ...secrets,
     async change(config) {
       const isPresenceNew = config.presence !== inForce.presence
@@ -189,14 +193,15 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   }
 }
 
-async function openLinkCalls(
-  { clock, plainLinks }: OnlineDeps,
+async function openQuestions(
+  { clock, plainLinks, isExposed }: OnlineDeps,
   { openCalls, ledger }: Components,
   scope: Scope,
-): Promise<Pick<Online, 'linkTries' | 'linkLists'>> {
+): Promise<Pick<Online, 'linkTries' | 'linkLists' | 'zoneRisks'>> {
   return {
     linkTries: scope.use(await openCalls({ protocol: tryProtocol, answer: answerTries({ fetch: fetchLate, clock }) })),
     linkLists: scope.use(await openCalls({ protocol: linkListProtocol, answer: answerLinkLists(ledger, plainLinks) })),
+    zoneRisks: scope.use(await openCalls({ protocol: zoneRiskProtocol, answer: answerZoneRisk(ledger, isExposed) })),
   }
 }
 

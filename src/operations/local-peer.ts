@@ -132,7 +132,8 @@ export class LocalPeer implements Peer {
     const settings = { config: () => this.#config, online: () => this.#online }
     this.#monitor = new Monitor({ ...parts, ...settings, spaceSamples: () => this.overview.spaceSamples })
     this.alerts = { test: this.#monitor.alerts.test }
-    this.#belonging = new Belonging({ ...deps, observer: this.#monitor }, config)
+    const isExposed = (zone: string, options: Abortable): Promise<boolean> => this.overview.isExposed(zone, options)
+    this.#belonging = new Belonging({ ...deps, observer: this.#monitor, isExposed }, config)
     this.opening = openingOf(deps, this.#belonging)
     const linked = { reading: this.reading, opening: this.opening, peer: this.#belonging }
     this.links = new Links({ ...parts, ...linked, requireRoom: (sizeBytes) => this.uploads.requireRoom(sizeBytes) })

@@ -29,7 +29,7 @@ const addZone = {
  * @param {boolean} [isZone]
  * @returns {Description}
  */
-export function describeFinding({ kind, severity, folder, count, bytes, obstacles }, isZone = false) {
+export function describeFinding({ kind, severity, folder, count, bytes, obstacles, kits }, isZone = false) {
   const [elsewhere, addOne] = isZone ? ['in another zone', addZone] : ['on another machine', addMachine]
   const amount = (/** @type {string} */ word) => `${counted(count, word)}${bytes > 0 ? ` (${sizeText(bytes)})` : ''}`
   const lack = `with no ${severity === 'loss' ? '' : 'proven '}copy ${elsewhere}`
@@ -69,7 +69,9 @@ export function describeFinding({ kind, severity, folder, count, bytes, obstacle
         severity === 'unknown'
           ? 'No other reader of this private folder is online'
           : 'No other machine can read this private folder',
-      advice: `${withoutReaders[severity]} Store the key away from the machine, or grant another machine access.`,
+      advice: kits
+        ? `The recovery kit ${kits.join(' or ')} brings it back. Store its page in another place.`
+        : `${withoutReaders[severity]} Store the key away from the machine, or grant another machine access.`,
       ...open,
     },
     soleAdmin: {
@@ -80,8 +82,10 @@ export function describeFinding({ kind, severity, folder, count, bytes, obstacle
     },
     unchecked: { title: 'Not everything could be checked' },
     remote: {
-      title: `${isZone ? 'The disks and private folders of the other machines' : 'Its disks and its private folders'} cannot be checked from here`,
-      advice: `Open this view on ${isZone ? 'each of them' : 'that machine'}.`,
+      title: isZone
+        ? 'The disks and private folders of other machines there are not known to be safe'
+        : 'Its disks and its private folders cannot be checked from here',
+      ...(obstacles.length === 0 && { advice: `Open this view on ${isZone ? 'one of them' : 'that machine'}.` }),
     },
   }
   return /** @type {Description} */ (descriptions[kind])
@@ -97,5 +101,8 @@ export function obstacleText({ reason, machine, peerId }) {
     full: `${name} has no room. Raise “Space for others” in its settings.`,
     lean: `The files on ${name} do not count, because the folder is lean or partial there.`,
     untracked: 'No machine that is online tracks these copies. Start the others.',
+    plain: `${name} is a storage machine, and keeps only private folders. Make the folder private.`,
+    exposed: `${name} has no proof for something either. Open this view there.`,
+    silent: `${name} gave no answer. Open this view there, and update it if it runs an earlier release.`,
   }[reason]
 }

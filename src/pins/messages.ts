@@ -144,7 +144,7 @@ const request = rows('request', 'kind', {
     /** Members that the sender knows to be away. */
     away: maybe(list('list of members', peerId, limits.membersMax)),
     /** The cluster has two sites: the sender also asks what is at one only. */
-    hasSites: flag,
+    hasSites: maybe(flag),
   },
   /** Answered with which of them the other can serve, without reading them. Refused by older members. */
   has: { blocks: list('list of blocks', cid, groupLimits.blocksProbed) },

@@ -16,6 +16,11 @@ export function getsKeys(state: State, { isRevoked, sponsors }: Kit, folder: str
   return !isRevoked && sponsors.some((peer) => levelIn(state, folder, peer) !== 'none')
 }
 
+/** The IDs of the kits that get a folder's keys. */
+export function kitsOpening(state: State, folder: string): string[] {
+  return [...state.kits].flatMap(([statement, kit]) => (getsKeys(state, kit, folder) ? [kitIdOf(statement)] : []))
+}
+
 /** True if no sponsor can read anything any more. `isGone` adds what a cluster without roles knows outside the ledger. */
 export function isOrphaned(state: State, kit: Kit, isGone: (peer: PeerId) => boolean = () => false): boolean {
   const isLost = (peer: PeerId): boolean => state.folders.values().some(({ readers }) => readers.get(peer)?.isLost)

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import { open } from '../private/readers.ts'
-import { bytesOf, Cluster, eventually, MiB, proven, says, settle } from '../twins/cluster.ts'
+import { bytesOf, Cluster, eventually, MiB, proven, says, settle, synced } from '../twins/cluster.ts'
 
 const offSite = async (machine) => (await machine.peer.status()).offSite
 const findings = ({ findings }) =>
@@ -41,10 +41,23 @@ test("the friend's copy stays, counts once its zone is named, and what is not th
     const report = await nas.peer.overview.risk('Home')
     assert.deepEqual([report.zone, report.machines.toSorted()], ['home', ['desktop', 'laptop', 'nas']])
     // Only the recovery key could decrypt them.
-    assert.deepEqual(findings(report), ['unknown remote', 'access soleReader diary', 'access soleAdmin'])
+    assert.deepEqual(findings(report), ['access soleReader diary', 'access soleAdmin'])
+    const { id } = await nas.peer.kits.create()
+    assert.deepEqual((await nas.peer.overview.risk('home')).findings[0].kits, [id])
     assert.equal((await nas.peer.overview.risk(undefined, { zone: 'cabin' })).verdict, 'nothing')
     await assert.rejects(nas.peer.overview.risk(undefined, { zone: 'moon' }), { code: 'REF_NOT_FOUND' })
     await assert.rejects(nas.peer.overview.risk('nas', { zone: 'home' }), { code: 'REQUEST_INVALID' })
+  })
+
+  await t.test('what only another machine of the house knows of keeps the answer open', async () => {
+    const [desktop] = others
+    await desktop.peer.folders.close('diary')
+    await desktop.peer.folders.open('diary', desktop.at('diary'), { mode: 'receive' })
+    await synced([nas, ...others], 'diary')
+    desktop.write('diary/unsent', 'only on this disk')
+    const [{ kind, obstacles }] = (await nas.peer.overview.risk('home')).findings
+    assert.deepEqual([kind, obstacles], ['remote', [{ reason: 'exposed', peerId: desktop.id, machine: 'desktop' }]])
+    desktop.writeAll('diary', { unsent: null })
   })
 
   await t.test('wait returns only when a change is in the other house too', async () => {
@@ -61,7 +74,9 @@ test("the friend's copy stays, counts once its zone is named, and what is not th
       await says(machine, /^the folder films has no off-site copy: storage machines keep only private folders$/)
       assert.equal((await machine.peer.status()).safety.ok, false)
     }
-    assert.ok(findings(await nas.peer.overview.risk('home')).includes('loss files films'))
+    const report = await nas.peer.overview.risk('home')
+    assert.equal(findings(report)[0], 'loss files films')
+    assert.deepEqual(report.findings[0].obstacles, [{ reason: 'plain', peerId: friend.id, machine: 'friend' }])
     await nas.peer.config('offsite.except', 'other, films')
     await says(nas, /both folders are safe/)
     assert.equal((await offSite(nas)).missing[0].accepted, true)
@@ -72,4 +87,30 @@ test("the friend's copy stays, counts once its zone is named, and what is not th
     nas.write('diary/large', bytesOf(8 * MiB, 3))
     await says(nas, /diary has no off-site copy: the machines in the other zones have no room/)
   })
+})
+
+test('a folder that was made private is off-site, also while its plain copies wait for a machine', async () => {
+  await using cluster = new Cluster()
+  const nas = await cluster.start('nas')
+  const [laptop, desktop] = [await cluster.invite(nas, 'laptop'), await cluster.invite(nas, 'desktop')]
+  await cluster.invite(nas, 'friend', { role: 'storage', zone: 'cabin' })
+  nas.write('photos/one', 'a photo')
+  await nas.peer.folders.share(nas.at('photos'))
+  await laptop.peer.folders.open('photos', laptop.at('photos'), { lean: true })
+  await synced([nas, laptop], 'photos')
+  await proven(nas, 'photos', 2)
+  await laptop.stop()
+  await nas.peer.folders.set('photos', { private: true })
+  await nas.peer.wait({ folder: 'photos' })
+  await eventually(
+    'the plain copies wait',
+    async () => (await nas.folder('photos')).converting.waitingFor === 'machines',
+  )
+  for (const machine of [nas, desktop]) {
+    await eventually('nothing is missing off-site', async () => (await offSite(machine)).missing.length === 0)
+    assert.doesNotMatch((await machine.peer.status()).safety.message, /\bpins? /)
+  }
+  const report = await nas.peer.overview.risk('home')
+  assert.deepEqual(findings(report), ['unknown remote', 'access soleReader photos', 'access soleAdmin'])
+  assert.deepEqual(report.findings[0].obstacles, [{ reason: 'offline', peerId: laptop.id, machine: 'laptop' }])
 })

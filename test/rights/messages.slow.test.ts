@@ -17,6 +17,7 @@ import { Home } from '../../src/home/home.ts'
 import { signNotice } from '../../src/members/claim.ts'
 import * as membership from '../../src/members/messages.ts'
 import { realEnvironment } from '../../src/node/environment.ts'
+import { isExposedAt } from '../../src/node/zone-risk.ts'
 import { realAlertPorts } from '../../src/operations/alerts/delivery.ts'
 import * as pins from '../../src/pins/messages.ts'
 import { encodeSet, signWrites } from '../../src/records/encoding.ts'
@@ -87,6 +88,11 @@ const protocols = {
   'links/1.0.0': 'below',
   'staging/1': 'below',
   'problems/1.0.0': 'below',
+  'link-list/1.0.0': 'below',
+  'zone-risk/1': 'below',
+  'kit/1': 'test/private/kits.slow.test.ts: needs the key of a kit and no role',
+  'forward/1': 'test/node/access/rendezvous.slow.test.ts: needs no role, and leads only to the door of an issuer',
+  'forwarded/1': 'open to every role: a visitor to the door, which asks for a ticket',
   'ledger/1': 'ledger.test.ts: each statement is checked, whoever delivers it',
   'members/1': 'below',
   'secret/1': 'test/net/secrets/rotation-roles.test.ts',
@@ -106,6 +112,12 @@ test('every protocol has a row', () => {
 
 test('problems, which name folders, are exchanged with no storage machine', async () => {
   assert.deepEqual(await allowed((role) => call(role, '/potluck/problems/1.0.0', new Uint8Array(1))), members)
+})
+
+test('only an admin learns what links show, and no storage machine makes a member check its disks', async () => {
+  assert.deepEqual(await allowed((role) => call(role, '/potluck/link-list/1.0.0', new Uint8Array(0))), admins)
+  const ask = (role) => isExposedAt(online[role].zoneRisks, idOf('target'), 'home', { timeoutMs: 60_000 })
+  assert.deepEqual(await allowed(async (role) => (await ask(role)) !== undefined), members)
 })
 
 const askRecords = async (role, prefix, request) => {

@@ -75,7 +75,7 @@ function linesOf(finding: RiskFinding, most: number, isZone: boolean): string[] 
 }
 
 function describe(
-  { kind, severity, count, bytes, obstacles }: RiskFinding,
+  { kind, severity, count, bytes, obstacles, kits }: RiskFinding,
   isZone: boolean,
 ): [what: string, advice?: string] {
   const elsewhere = isZone ? 'in another zone' : 'on another machine'
@@ -105,12 +105,14 @@ function describe(
     ],
     unshareable: [`${counted(count, 'file')} cannot be shared`, "'potluck folder status' gives the reasons"],
     localChanges: [`${counted(count, 'local change')} in a receive-only folder`, 'copy them into a folder that sends'],
-    records: [`${counted(count, 'record')} that locate folders and pins have no current copy ${elsewhere}`, addOne],
+    records: [`${counted(count, 'record')} of folders and pins without a current copy ${elsewhere}`, addOne],
     soleReader: [
       severity === 'unknown'
         ? 'no other reader of this private folder is online'
-        : `no other machine can read this private folder, ${severity === 'loss' ? 'and it has no recovery key' : 'so its recovery key is the only way back'}`,
-      "keep the output of 'potluck folder key' elsewhere, or add a reader with 'potluck folder grant'",
+        : `no other machine can read this private folder, ${severity === 'loss' ? 'and it has no recovery key' : `so its recovery key ${kits ? 'or a kit ' : ''}is the only way back`}`,
+      kits
+        ? `keep the page of the kit ${kits.join(' or ')} elsewhere, and try it with 'potluck kit check'`
+        : "keep the page of 'potluck kit create' or the output of 'potluck folder key' elsewhere, or add a reader with 'potluck folder grant'",
     ],
     soleAdmin: [
       severity === 'unknown'
@@ -121,8 +123,8 @@ function describe(
     unchecked: ['not everything could be checked'],
     remote: isZone
       ? [
-          'the disks and private folders of the other machines there cannot be checked from here',
-          "run 'potluck risk' on each",
+          'the disks and private folders of other machines there are not known to be safe',
+          obstacles.length > 0 ? '' : 'run this command on one of them',
         ]
       : ['its disks and its private folders cannot be checked from here', "run 'potluck risk' there"],
   }
@@ -138,5 +140,8 @@ function obstacleText({ reason, machine, peerId }: Obstacle): string {
     full: `${name} has no room: raise 'capacity' there`,
     lean: `the files on ${name} do not count, because the folder is lean or partial there`,
     untracked: 'no machine that is online tracks these copies: start the others',
+    plain: `${name} is a storage machine, and keeps only private folders: run 'potluck folder set NAME --private'`,
+    exposed: `${name} has no proof for something either: run this command there`,
+    silent: `${name} gave no answer: run this command there, and update it if it runs an earlier release`,
   }[reason]
 }

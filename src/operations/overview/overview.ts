@@ -4,6 +4,7 @@
 import type { PeerOverview } from '../../api/operations.ts'
 import type { Happening, Match, SpaceSample } from '../../api/overview.ts'
 import type { PinInfo } from '../../api/pins.ts'
+import type { RiskReport } from '../../api/risk.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -20,7 +21,7 @@ import type { Online } from '../../node/online.ts'
 import { blockSpace } from '../../store/disk-space.ts'
 import type { Store } from '../../store/open.ts'
 import type { Operations } from '../operations.ts'
-import { riskReport } from '../risk/risk.ts'
+import { type RiskQuestion, riskReport } from '../risk/risk.ts'
 import { zoneNamed } from '../risk/subject.ts'
 import { FirstRun } from './first-run.ts'
 import { inFolder, type Kept, keptOf, ofMachine, whenKept, whenRemoved } from './happenings.ts'
@@ -59,18 +60,30 @@ export class Overview implements PeerOverview, Worker {
   }
 
   risk: PeerOverview['risk'] = (machine, options = {}) => {
-    const { operations, clock, config, needOnline, store } = this.#deps
+    const { operations, clock, needOnline } = this.#deps
     return operations.run(options, async (signal) => {
       if (machine !== undefined && !zoneNamed(needOnline(), machine))
         await learnMachines(needOnline(), [machine], { clock, signal })
-      return await riskReport(needOnline(), {
-        machine,
-        zone: options.zone,
-        copies: config().copies,
-        hasLostCatalog: store.hasLostCatalog,
-        clock,
-        signal,
-      })
+      return await this.#risk({ machine, zone: options.zone, signal })
+    })
+  }
+
+  /** For another machine that checks a zone. */
+  isExposed(zone: string, options: Abortable): Promise<boolean> {
+    return this.#deps.operations.run(options, async (signal) => {
+      const { verdict, self } = await this.#risk({ machine: undefined, zone, isOwnPart: true, signal })
+      // If it takes itself to be elsewhere, it has not looked at its disks.
+      return !self || verdict === 'loss' || verdict === 'unknown'
+    })
+  }
+
+  #risk(question: Omit<RiskQuestion, 'copies' | 'hasLostCatalog' | 'clock'>): Promise<RiskReport> {
+    const { clock, config, needOnline, store } = this.#deps
+    return riskReport(needOnline(), {
+      ...question,
+      copies: config().copies,
+      hasLostCatalog: store.hasLostCatalog,
+      clock,
     })
   }
 

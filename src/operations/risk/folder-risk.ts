@@ -20,6 +20,7 @@ import { riskLimits } from './limits.ts'
 
 export interface FolderCheck extends Check {
   clock: Clock
+  isZone: boolean
   /** 0 for a member that is online. */
   awayMs(peer: PeerId): number
   /** Folders are held whole while a member runs a release without groups. */

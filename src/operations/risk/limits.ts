@@ -6,4 +6,6 @@ export const riskLimits = {
   scanMs: 20_000,
   /** For the walk over one folder, which may have to fetch its file list. */
   folderMs: 120_000,
+  /** For the report of another machine of the zone. */
+  remoteMs: 150_000,
 } as const

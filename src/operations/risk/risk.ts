@@ -1,11 +1,12 @@
 // The risk report: what would be lost if a machine or a zone were lost now. It goes through the cluster's pins, names, folders and rights, and
 // reports as unknown whatever it cannot check. It changes nothing, apart from scanning this machine's folders.
-import type { RiskFinding, RiskReport } from '../../api/risk.ts'
+import type { Obstacle, RiskFinding, RiskReport } from '../../api/risk.ts'
 import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
+import { definitionOf, folderPrefix } from '../../folders/definitions.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { readersOf } from '../../folders/private/access.ts'
 import type { Components } from '../../node/assemble.ts'
@@ -14,11 +15,13 @@ import type { Online } from '../../node/online.ts'
 import { groupPrefix, isOfPin, keysOfSet, setOfKey } from '../../pins/group-keys.ts'
 import { type Pin, pinKey, pinPrefix } from '../../pins/pin.ts'
 import { type Exposure, levels, worstOf } from '../../pins/safety/exposure.ts'
+import { kitsOpening } from '../../rights/kits.ts'
 import { lostCatalog, unmetText } from '../safety.ts'
 import { absentHeirs, conclude, exposureOfRecord, findingOf, repeats, Tally, untracked } from './decide.ts'
 import { type Check, exposureOfState, recordsBelow, statesOf, wantedPin } from './evidence.ts'
 import { contentRisk, diskRisk, type FolderCheck } from './folder-risk.ts'
 import { riskLimits } from './limits.ts'
+import { remoteRisk } from './remote.ts'
 import { subjectOf } from './subject.ts'
 
 type Circle = Pick<Components, 'records' | 'pins'>
@@ -35,24 +38,22 @@ interface Section {
 
 const none: Section = { checked: 0, findings: [] }
 
-/** `copies`: how many members store each record. Throws NO_MEMBER, and REF_NOT_FOUND for an unknown machine. */
+export interface RiskQuestion {
+  machine: string | undefined
+  zone: string | undefined
+  /** How many members store each record. */
+  copies: number
+  hasLostCatalog: boolean
+  /** Another machine of the zone asks, and sees to the others itself. */
+  isOwnPart?: boolean
+  clock: Clock
+  signal: AbortSignal
+}
+
+/** Throws NO_MEMBER, and REF_NOT_FOUND for an unknown machine. */
 export async function riskReport(
   online: Online,
-  {
-    machine,
-    zone: asked,
-    copies,
-    hasLostCatalog,
-    clock,
-    signal,
-  }: {
-    machine: string | undefined
-    zone: string | undefined
-    copies: number
-    hasLostCatalog: boolean
-    clock: Clock
-    signal: AbortSignal
-  },
+  { machine, zone: asked, copies, hasLostCatalog, isOwnPart = false, clock, signal }: RiskQuestion,
 ): Promise<RiskReport> {
   const components = requireMember(online.components)
   const { members, ledger, pins } = components
@@ -62,7 +63,7 @@ export async function riskReport(
   const [target, targets] = [peers[0]!, new Set(peers)]
   const at = new Date(clock.nowMs()).toISOString()
   const check: FolderCheck = {
-    ...{ targets, self, clock, signal, silent: new Set<PeerId>() },
+    ...{ targets, self, clock, signal, silent: new Set<PeerId>(), isZone: zone !== undefined },
     isAlone:
       !hasMetNobody(components) && members.members().every(({ peer, state }) => targets.has(peer) || state === 'left'),
     isMember: (peer) => (members.member(peer)?.state ?? 'left') !== 'left',
@@ -71,24 +72,25 @@ export async function riskReport(
   }
   const isStorage = ledger.roleOf(self) === 'storage'
   const records = new Tally('records')
-  const named = isStorage ? none : await nameRisk(components, records, check)
+  const replaced = (!isStorage && (await online.folders?.conversions.replaced(check))) || []
+  const named = isStorage ? none : await nameRisk(components, records, check, replaced)
   const pinned = isStorage ? none : await pinRisk(components, records, check)
   // Each record is on `copies` members, so fewer silent ones hide none.
   const hidden = check.silent.size >= copies ? [...check.silent] : []
   const vault = components.vault()
-  const plain = isStorage ? [] : await folderSets(components, check, records)
+  const plain = isStorage ? [] : await folderSets(components, check, { records, replaced })
   const sets = new Map([...plain, ...(vault ? await folderSets(vault, check) : [])])
   const folders = await folderRisk(online, sets, check)
   const obstacles = hidden.map((peerId) => ({ reason: 'offline', peerId }) as const)
   const ignorance = hasLostCatalog ? [lostCatalog.what] : hasMetNobody(components) ? [unmetText] : []
-  const isRemote = peers.some((peer) => peer !== self && ledger.roleOf(peer) !== 'storage')
+  const remote = isOwnPart ? [] : peers.filter((peer) => peer !== self && ledger.roleOf(peer) !== 'storage')
   const content = [...folders.findings, ...pinned.findings, ...named.findings]
   const { verdict, findings } = conclude([
     ...content,
     ...records.findings.filter((finding) => !repeats(finding, content)),
     ...(hidden.length > 0 ? [findingOf('unchecked', 'unknown', { obstacles })] : []),
     ...ignorance.map((why) => findingOf('unchecked', 'unknown', { why })),
-    ...(isRemote ? [findingOf('remote', 'unknown')] : []),
+    ...(await remoteRisk(online, { remote, zone, signal })),
     ...adminRisk(components, check),
   ])
   for (const finding of findings)
@@ -104,18 +106,19 @@ export async function riskReport(
   }
 }
 
-/** Also adds the definitions and heads of folders to `records`. */
-async function nameRisk(circle: Circle, records: Tally, check: Check): Promise<Section> {
+/** Also adds the definitions and heads of plain folders to `records`, except of those that have ended or are `replaced`. */
+async function nameRisk(circle: Circle, records: Tally, check: Check, replaced: readonly string[]): Promise<Section> {
   const names = new Tally('names')
   let checked = 0
   for await (const { key, copies } of recordsBelow(circle.records, 'name/', check)) {
     checked++
     names.add(exposureOfRecord(copies, check), key.slice('name/'.length))
   }
-  for await (const { key, copies } of recordsBelow(circle.records, 'folder/', check))
-    records.add(untracked(exposureOfRecord(copies, check)), key.slice('folder/'.length))
-  for await (const { copies } of recordsBelow(circle.records, 'folder-head/', check))
-    records.add(untracked(exposureOfRecord(copies, check)), undefined)
+  for await (const found of recordsBelow(circle.records, folderPrefix, check))
+    if (!definitionOf(found)?.isEnded)
+      records.add(untracked(exposureOfRecord(found.copies, check)), found.key.slice(folderPrefix.length))
+  for await (const { key, copies } of recordsBelow(circle.records, 'folder-head/', check))
+    if (!replaced.includes(key.split('/')[1]!)) records.add(untracked(exposureOfRecord(copies, check)), undefined)
   return { checked, findings: names.findings }
 }
 
@@ -148,10 +151,14 @@ async function pinRisk(components: Components, records: Tally, check: Check): Pr
 }
 
 /** By folder ID. `records` gets the groups whose record is on the target alone. */
-async function folderSets(circle: Circle, check: Check, records?: Tally): Promise<Map<string, GroupSet>> {
+async function folderSets(
+  circle: Circle,
+  check: Check,
+  { records, replaced = [] }: { records?: Tally; replaced?: readonly string[] } = {},
+): Promise<Map<string, GroupSet>> {
   const known = new Map<string, Pin>()
   for await (const found of recordsBelow(circle.records, groupPrefix, check)) {
-    const pin = wantedPin(found)
+    const pin = replaced.includes(setOfKey(found.key)) ? undefined : wantedPin(found)
     if (pin) records?.add(untracked(exposureOfRecord(found.copies, check)), pin.label?.name)
     if (pin && !isOfPin(found.key)) known.set(found.key, pin)
   }
@@ -172,8 +179,11 @@ async function folderRisk(online: Online, sets: Map<string, GroupSet>, check: Fo
   const soleReads = ledger.soleReaderOf(...check.targets)
   const readerRisk = (id: string): RiskFinding[] => {
     const readers = readersOf(components, id)
-    if (soleReads.includes(id))
-      return [findingOf('soleReader', readers.some(({ hasRecoveryKey }) => hasRecoveryKey) ? 'access' : 'loss')]
+    if (soleReads.includes(id)) {
+      const kits = kitsOpening(ledger.state, id)
+      const hasKey = readers.some(({ hasRecoveryKey }) => hasRecoveryKey)
+      return [findingOf('soleReader', hasKey ? 'access' : 'loss', kits.length > 0 ? { kits } : {})]
+    }
     const heirs = readers.flatMap(({ peer }) => (check.targets.has(peer) ? [] : [peer]))
     return heirs.length < readers.length ? absentHeirs('soleReader', heirs, isAbsent(components.members, check)) : []
   }
@@ -191,6 +201,10 @@ async function folderRisk(online: Online, sets: Map<string, GroupSet>, check: Fo
       check.signal.throwIfAborted()
       return [findingOf('unchecked', 'unknown', { why: sentenceOf(error) })]
     })
+    const isPlain = !ids.some((id) => ledger.state.folders.has(id))
+    for (const one of isPlain && check.isZone ? content : [])
+      if (one.kind === 'files' || one.kind === 'versions')
+        one.obstacles = [...one.obstacles, ...onlyStorage(components, check)]
     findings.push(...[...content, ...onDisk, ...ids.flatMap(readerRisk)].map((one) => ({ ...one, folder: name })))
   }
   const readable = new Set(all.flatMap(({ ids, open }) => (open?.access === 'none' ? [] : ids)))
@@ -201,6 +215,14 @@ async function folderRisk(online: Online, sets: Map<string, GroupSet>, check: Fo
     findings.push(...readerRisk(id))
   }
   return { checked: all.length + sealed.length, findings: [...findings, ...encrypted.findings] }
+}
+
+/** The machines that would survive, if all of them are storage machines. */
+function onlyStorage({ members, ledger }: Components, { targets }: Check): Obstacle[] {
+  const others = members.members().filter(({ peer, state }) => !targets.has(peer) && state === 'joined')
+  return others.every(({ peer }) => ledger.roleOf(peer) === 'storage')
+    ? others.map(({ peer }) => ({ reason: 'plain', peerId: peer }))
+    : []
 }
 
 /** Those that are open here, and the others that this machine can read. */

@@ -32,6 +32,7 @@ export function subjectOf(
   } catch (error) {
     const found = codeOf(error) === 'REF_NOT_FOUND' && zoneNamed(online, machine)
     if (found) return found
+    if (error instanceof NodeError && error.code === 'REF_NOT_FOUND') error.message += ', and their zones'
     throw error
   }
 }
