@@ -40,6 +40,10 @@ export const diskLimits = {
   databaseMovesKept: 10_000,
   /** Levels that are searched for something to share in a directory that has only directories and ignored files. */
   leftoverLevelsMax: 16,
+  /** Down to this level, every directory above a path is checked each time. */
+  levelsAlwaysChecked: 16,
+  /** Below it, a check is used again for this long, if the path still leads to the same directory. */
+  deepCheckedMs: 1_000,
   /** Files that this machine deleted so recently, and that are at the folder's new path, were moved there. */
   movedOutMs: 24 * 3_600_000,
   /** Passes over a folder that is being copied to another disk. One that changes during each of them is in use. */

@@ -1,10 +1,12 @@
 // Looking at paths of a folder without being led astray: a link above a path leads out of the folder, and where a disk was mounted that
 // is not mounted now, nothing can be said of what is below.
+import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { FilesError } from '../../files/errors.ts'
 import type { Capabilities } from '../../files/system/capabilities.ts'
 import { type Databases, databaseOf, hasDatabaseSize, type Journals, noJournals, withJournal } from './databases.ts'
 import { folderOf, type Known, type Memory, nameOf } from './known.ts'
+import { diskLimits } from './limits.ts'
 import type { ReadOnlyDirectories } from './read-only.ts'
 import type { Root } from './root.ts'
 import type { Seen, UserFiles } from './user-files.ts'
@@ -42,6 +44,8 @@ interface Call {
   /** Of what is in a folder. */
   names: Map<string, Promise<ReadonlySet<string> | undefined>>
   mounts: { has(path: string): boolean }
+  /** Shared with the calls of the last moment. */
+  deep: Map<string, { parent: Seen; volume: Capabilities }>
 }
 
 /** Paths that are looked at together. */
@@ -54,10 +58,13 @@ interface LookingDeps {
   volumes: Volumes
   databases: Databases
   readOnly: ReadOnlyDirectories
+  clock: Clock
 }
 
 export class Looking {
   readonly #deps: LookingDeps
+  /** Deep directories whose whole path was checked since `sinceMs`. */
+  #deep: { sinceMs: number; checked: Call['deep'] } = { sinceMs: Number.NEGATIVE_INFINITY, checked: new Map() }
 
   constructor(deps: LookingDeps) {
     this.#deps = deps
@@ -66,7 +73,7 @@ export class Looking {
   /** In the order of the paths. Throws FOLDER_PAUSED. */
   async at(paths: readonly string[]): Promise<(Looked | Hidden)[]> {
     const { files, root, databases } = this.#deps
-    const call: Call = { aboves: new Map(), names: new Map(), mounts: await files.mountPoints() }
+    const call = await this.#call()
     const found: (Looked | Hidden)[] = []
     for (let at = 0; at < paths.length; at += looksAtOnce) {
       const some = paths.slice(at, at + looksAtOnce)
@@ -86,12 +93,19 @@ export class Looking {
     return found
   }
 
+  async #call(): Promise<Call> {
+    const { files, clock } = this.#deps
+    if (clock.monotonicMs() - this.#deep.sinceMs > diskLimits.deepCheckedMs)
+      this.#deep = { sinceMs: clock.monotonicMs(), checked: new Map() }
+    return { aboves: new Map(), names: new Map(), deep: this.#deep.checked, mounts: await files.mountPoints() }
+  }
+
   /** A disk may have been unmounted after the directories above a path were checked, and before the path itself was. */
   async #confirmMissing(found: (Looked | Hidden)[]): Promise<void> {
     let call: Call | undefined
     for (const [at, each] of found.entries()) {
       if (isHidden(each) || !each.known || each.now) continue
-      call ??= { aboves: new Map(), names: new Map(), mounts: await this.#deps.files.mountPoints() }
+      call ??= await this.#call()
       const above = await this.#above(folderOf(each.path), call)
       if (isHidden(above)) found[at] = above
     }
@@ -134,15 +148,39 @@ export class Looking {
         const parent = await root.require()
         return { parent, volume: await volumes.at('', parent) }
       }
+      const recalled = call.deep.has(folder) && (await this.#recall(folder, call))
+      if (recalled) return recalled
       const above = await this.#above(folderOf(folder), call)
+      if (isHidden(above) || !above.parent) return await this.#aboveOf(folder, above, undefined, call)
       const [seen] = await files.lookAll([root.at(folder)])
-      const looked = await this.#looked(folder, above, seen, call)
-      if (isHidden(looked)) return looked
-      return { parent: looked.now?.kind === 'folder' ? looked.now : undefined, volume: looked.volume }
+      return await this.#aboveOf(folder, above, seen, call)
     }
     const looking = look()
     call.aboves.set(folder, looking)
     return looking
+  }
+
+  async #aboveOf(folder: string, above: Above, seen: Seen | undefined | Error, call: Call): Promise<Above> {
+    const looked = await this.#looked(folder, above, seen, call)
+    if (isHidden(looked)) return looked
+    const { now, volume } = looked
+    if (now?.kind !== 'folder') return { parent: undefined, volume }
+    if (now.mark !== '' && folder.split('/').length > diskLimits.levelsAlwaysChecked)
+      call.deep.set(folder, { parent: now, volume })
+    return { parent: now, volume }
+  }
+
+  /**
+   * Checking every level for every path would cost the square of the depth. If the path still leads to the very directory that
+   * was checked a moment ago, no link or mount above it leads anywhere else.
+   */
+  async #recall(folder: string, call: Call): Promise<Above | undefined> {
+    const { files, root, readOnly } = this.#deps
+    const { parent, volume } = call.deep.get(folder)!
+    const [seen] = await files.lookAll([root.at(folder)])
+    if (seen instanceof Error || seen?.kind !== 'folder') return undefined
+    const isSame = seen.mark === parent.mark && seen.device === parent.device
+    return isSame ? { parent: readOnly.shown(folder, seen), volume } : undefined
   }
 
   async #looked(path: string, above: Above, seen: Seen | undefined | Error, call: Call): Promise<Looked | Hidden> {

@@ -28,6 +28,8 @@ export class Parents {
   readonly #deps: ParentsDeps
   /** Directories that were ready a moment ago. */
   readonly #ready = new Map<string, Promise<void>>()
+  /** Directories that are being looked at or made. */
+  readonly #making = new Map<string, Promise<void>>()
   #readySinceMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: ParentsDeps) {
@@ -41,8 +43,13 @@ export class Parents {
       this.#ready.clear()
       this.#readySinceMs = clock.monotonicMs()
     }
-    const made = this.#ready.get(folder) ?? this.#make(folder)
-    this.#ready.set(folder, made)
+    const known = this.#ready.get(folder) ?? this.#making.get(folder)
+    if (known) return known
+    // Each of a chain of new directories would otherwise look at all the missing ones above it.
+    const above = this.#making.get(folderOf(folder))
+    const make = (): Promise<void> => this.#make(folder)
+    const made = (above ? above.then(make, make) : make()).finally(() => this.#making.delete(folder))
+    for (const all of [this.#ready, this.#making]) all.set(folder, made)
     return made
   }
 
