@@ -30,6 +30,7 @@ import { Session } from './fetch-session.ts'
 import { newHeld } from './held.ts'
 import { MovingSupplier } from './moving-supplier.ts'
 import { Pacing } from './pacing.ts'
+import { Siblings } from './siblings.ts'
 import type { Supplier, SupplierEvents } from './supplier.ts'
 import { Throttle } from './throttle.ts'
 import { type Throttles, throttledNetwork } from './throttled-network.ts'
@@ -108,6 +109,7 @@ export class Exchange implements Fetcher, AsyncDisposable {
   readonly #bitswap: Bitswap
   readonly #status: ExchangeStatus
   readonly #scope: Scope
+  readonly #siblings = new Siblings()
 
   constructor(deps: Parts, bitswap: Bitswap, status: ExchangeStatus, scope: Scope) {
     this.#deps = deps
@@ -144,6 +146,7 @@ export class Exchange implements Fetcher, AsyncDisposable {
         return await this.#connect(provider, events, more)
       },
       pacing,
+      siblings: this.#siblings,
       clock,
       log,
     }

@@ -8,6 +8,7 @@ import { type Abortable, abortable, linkedController } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
+import { Turns } from '../base/turns.ts'
 import { Block, codecs, type LentMemory, requireKnownHash } from '../core/block.ts'
 import type { PeerId, PeerInfo } from '../core/peer.ts'
 import type {
@@ -27,6 +28,7 @@ import { ExchangeError } from './errors.ts'
 import { fetchDags } from './fetch-dags.ts'
 import { blockFromHere } from './local.ts'
 import type { Pace, Pacing } from './pacing.ts'
+import { type Kept, type Sibling, type Siblings, Unflushed } from './siblings.ts'
 import { Silence } from './silence.ts'
 import type { Presence, Supplier, SupplierEvents } from './supplier.ts'
 import { SupplierLine } from './supplier-line.ts'
@@ -44,6 +46,7 @@ export interface SessionDeps {
   /** Dials a provider and gives a supplier in whichever protocol it speaks. */
   connect: (provider: PeerInfo, events: SupplierEvents, options: Abortable) => Promise<Supplier>
   pacing: Pacing
+  siblings: Siblings
   clock: Clock
   log: Log
 }
@@ -70,6 +73,18 @@ export class Session implements FetchSession {
   readonly #silence: Silence
   readonly #pace: Pace
   readonly #tally = new Tally()
+  /** One block at a time is in memory. */
+  readonly #takingOver = new Turns()
+  readonly #sibling: Sibling = {
+    wants: this.#wants,
+    unflushed: new Unflushed({ flush: () => this.#deps.writer.flush() }),
+    isMoving: () => this.#silence.withoutProgressMs <= quietMs,
+    take: async (block, from) => {
+      if (this.#wants.received(block.cid)) await this.#take(block, from)
+      this.#dispatch()
+    },
+    wake: () => this.#dispatch(),
+  }
 
   constructor(deps: SessionDeps, root: CID, options: FetchOptions) {
     this.#deps = deps
@@ -166,9 +181,26 @@ export class Session implements FetchSession {
   /** Asks for a block that is not here. */
   want(cid: CID, onArrival: Listener, how: Awaiting & { urgent?: boolean }): void {
     this.#arrivals.add(cid, onArrival, how)
+    const kept = this.#deps.siblings.keeperOf(cid, this.#sibling)
+    if (kept) void this.#takingOver.run(() => this.#takeOver(cid, kept, how))
+    else this.#ask(cid, how)
+  }
+
+  async #takeOver(cid: CID, { keeper, from }: Kept, how: { urgent?: boolean }): Promise<void> {
+    const [{ store }, { signal }] = [this.#deps, this.#stop]
+    const read = async (): Promise<Block> => {
+      if (!signal.aborted && !store.has(cid)) await keeper.flush()
+      return await store.get(cid, { signal })
+    }
+    const block = await read().catch(() => undefined)
+    if (!signal.aborted) await (block ? this.#take(block, from) : this.#ask(cid, how))
+  }
+
+  #ask(cid: CID, how: { urgent?: boolean }): void {
     this.#wants.add(cid, how)
     if (!this.#searching) {
       this.#silence.end()
+      if (!this.#stop.signal.aborted) this.#deps.siblings.join(this.#sibling)
       this.#searching = this.#suppliers.search()
       this.#watch()
     }
@@ -206,11 +238,16 @@ export class Session implements FetchSession {
     const room = line.room(out, this.#wants.busySuppliers + (out === 0 ? 1 : 0))
     const most = room === 0 ? 0 : this.#pace.most(room, line.guessBytes)
     if (most === 0) return
-    let cids =
+    const assigned =
       isDownloadLimited && line.supplier.query
         ? this.#wants.assign(peer, room, most * line.guessBytes)
         : this.#wants.assign(peer, most)
-    if (cids.length === 0 && out === 0 && !line.isDoubtful) cids = this.#steal(peer, most)
+    const { coming = [], own = [] } = Object.groupBy(assigned, (cid) =>
+      this.#deps.siblings.isComing(cid, this.#sibling) ? 'coming' : 'own',
+    )
+    for (const cid of coming) this.#wants.await(peer, cid)
+    if (coming.length > 0) this.#dispatch()
+    const cids = assigned.length === 0 && out === 0 && !line.isDoubtful ? this.#steal(peer, most) : own
     const sizeOf = isDownloadLimited ? (cid: CID) => this.#wants.get(cid)?.sizeBytes : undefined
     if (cids.length > 0) this.#pace.spend(line.ask(cids, sizeOf))
   }
@@ -247,6 +284,7 @@ export class Session implements FetchSession {
       this.#silence.wasNoise(peer)
       this.#wants.missing(peer, cid)
       this.#suppliers.missed(line, cid)
+      this.#deps.siblings.missed(cid)
       this.#dispatch()
       return
     }
@@ -261,7 +299,8 @@ export class Session implements FetchSession {
       return
     }
     line.received(bytes.byteLength)
-    if (this.#wants.received(cid)) await this.#take(block, peer)
+    if (this.#wants.received(cid))
+      await Promise.all([...this.#deps.siblings.share(block, peer), this.#take(block, peer)])
     this.#feed(line)
   }
 
@@ -280,7 +319,10 @@ export class Session implements FetchSession {
     this.#silence.end()
     this.#tally.came(block.bytes.byteLength, from)
     try {
-      if (this.#arrivals.isKept(block.cid)) await this.#deps.writer.put(block, { signal: this.#stop.signal })
+      if (this.#arrivals.isKept(block.cid)) {
+        this.#sibling.unflushed.add(block.cid, from)
+        await this.#deps.writer.put(block, { signal: this.#stop.signal })
+      }
       this.#arrivals.tell(block)
     } catch (error) {
       this.#fail(error)
@@ -311,19 +353,20 @@ export class Session implements FetchSession {
   #watch(): void {
     this.#cancelCheck = this.#deps.clock.timer(checkEveryMs, () => {
       this.#suppliers.tick()
+      this.#deps.siblings.review(this.#sibling)
       if (this.#wants.size === 0 || this.#isHeld() || this.#suppliers.hasUntriedMembers) this.#silence.end()
       const silentMs = this.#silence.withoutProgressMs
       if (silentMs > this.#options.patienceMs) this.#fail(this.#suppliers.failure(this.#tally.report()))
       else if (silentMs > quietMs) this.#tellWaiting(silentMs)
-      // However slow the line, a crash costs a second's worth. What went wrong is told by the next put.
-      void this.#deps.writer.flush().catch(() => {})
+      // However slow the line, a crash costs a second's worth.
+      void this.#sibling.unflushed.advance()
       if (!this.#stop.signal.aborted) this.#watch()
     })
   }
 
   /** True while nothing comes because we ask for nothing. */
   #isHeld(): boolean {
-    return this.#pace.isHeld && this.#wants.busySuppliers === 0
+    return (this.#pace.isHeld || this.#wants.awaited().length > 0) && this.#wants.busySuppliers === 0
   }
 
   #tellWaiting(silentMs: number): void {
@@ -334,6 +377,7 @@ export class Session implements FetchSession {
   #fail(reason: unknown): void {
     this.#failure ??= { reason }
     for (const reject of this.#waiting) reject(reason)
+    this.#deps.siblings.leave(this.#sibling)
     this.#pace.close()
     this.#detach()
     this.#cancelCheck?.()

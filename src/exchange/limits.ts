@@ -4,6 +4,8 @@
 export const exchangeLimits = {
   /** Suppliers of one fetch, including those that have only part of the content. Beyond this, idle ones are replaced. */
   suppliersMax: 64,
+  /** Fetches that share their blocks. Each block costs a lookup in each of them. */
+  siblingsMax: 64,
   /** Consecutive wants that are assumed to have the same holders. One sample per run costs each supplier a byte per block. */
   runBlocks: 32,
   /** Unanswered presence queries with one supplier: 36 KiB, enough to sample half of the largest frontier. */

@@ -34,6 +34,8 @@ export class Wants {
   readonly #queue = new Set<Want>()
   readonly #urgent = new Set<Want>()
   readonly #out = new Map<PeerId, Set<Want>>()
+  /** Wants that another fetch of this machine has asked for. */
+  readonly #awaited = new Set<Want>()
   readonly #locations = new Locations<Want>()
   readonly #bits = new Map<PeerId, PeerSet>()
   #suppliers: PeerSet = 0n
@@ -58,6 +60,36 @@ export class Wants {
 
   get(cid: CID): Want | undefined {
     return this.#wants.get(keyOfBlock(cid))
+  }
+
+  /** Takes a `keyOfBlock`. */
+  has(key: string): boolean {
+    return this.#wants.has(key)
+  }
+
+  /** True if a supplier has been asked for the block with this `keyOfBlock`. */
+  isOut(key: string): boolean {
+    const want = this.#wants.get(key)
+    return want !== undefined && want.askedOf.length > 0 && !this.#awaited.has(want)
+  }
+
+  /** Takes back a want that has just been assigned. Nobody is asked for it until `resume`. */
+  await(peer: PeerId, cid: CID): void {
+    const want = this.get(cid)!
+    this.#out.get(peer)?.delete(want)
+    this.#awaited.add(want)
+  }
+
+  awaited(): CID[] {
+    return Array.from(this.#awaited, ({ cid }) => cid)
+  }
+
+  /** False if it was not awaited. */
+  resume(cid: CID): boolean {
+    const want = this.#awaited.size > 0 ? this.get(cid) : undefined
+    if (!want || !this.#awaited.delete(want)) return false
+    this.#requeue(want, want.askedOf[0]!)
+    return true
   }
 
   /** How many a supplier has been asked for and not answered. */
@@ -156,6 +188,7 @@ export class Wants {
     if (!want) return false
     this.#wants.delete(name)
     this.#dequeue(want)
+    this.#awaited.delete(want)
     this.#locations.remove(want)
     for (const peer of want.askedOf) this.#out.get(peer)?.delete(want)
     return true
@@ -165,6 +198,7 @@ export class Wants {
   missing(peer: PeerId, cid: CID): void {
     const want = this.get(cid)
     if (!want) return
+    this.resume(cid)
     this.#out.get(peer)?.delete(want)
     this.#lackers |= this.#bit(peer)
     this.#locations.missing(this.#bit(peer), want, this.#suppliers)
