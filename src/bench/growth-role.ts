@@ -13,11 +13,11 @@ import { Store } from '../store/open.ts'
 import { answerParent } from './role.ts'
 
 export type GrowthCommand =
-  | { do: 'start'; home: string; line?: string | undefined }
+  | { do: 'start'; home: string; line?: string | undefined; copies?: number }
   | { do: 'open' | 'addUnpinned'; path: string }
   /** Every member may read a private folder. */
   | { do: 'share'; path: string; isPrivate?: boolean | undefined }
-  | { do: 'read'; file: string }
+  | { do: 'read' | 'put'; file: string }
   | { do: 'invite' | 'stop' | 'pause' | 'resume' | 'status' | 'storedBytes' | 'gc' | 'counters' }
 
 export interface FolderSummary {
@@ -64,6 +64,7 @@ async function perform(command: GrowthCommand): Promise<GrowthAnswer | undefined
   switch (command.do) {
     case 'start':
       peer = await openPeer({ home: new Home(command.home), online: true, doing: 'start', flags })
+      if (command.copies) await peer.config('copies', `${command.copies}`)
       return void (command.line && (await peer.join(command.line)))
     case 'invite':
       return { line: (await peer.invite()).line }
@@ -81,6 +82,8 @@ async function perform(command: GrowthCommand): Promise<GrowthAnswer | undefined
       return void (await peer.folders[command.do](name))
     case 'addUnpinned':
       return void (await peer.add(command.path, { pin: false }))
+    case 'put':
+      return void (await peer.folders.put(name, command.file, new Blob(['x']).stream()))
     case 'read':
       return { digest: Buffer.from(sha256(await buffer(peer.cat(`${name}/${command.file}`)))).toString('hex') }
     case 'status':

@@ -24,6 +24,10 @@ test('bench growth measures every row', { skip }, async (context) => {
   assert.ok(value('start and scan: private memory') > 10)
   assert.ok(value('add on 3 peers: as separate paths') > 0)
 
+  const arrivals = await benchGrowth({ ...common, scales: [10], rows: ['file', 'deep'] })
+  const [toOne, toTwo, levels, cpuMs] = arrivals.figures.map(({ values }) => values[0])
+  assert.ok(toOne >= 100 && toTwo >= 100 && levels === 40 && cpuMs > 0, JSON.stringify(arrivals.figures))
+
   const result = await benchGrowth({ ...common, scales: [100, 10], rows: ['gc'] })
   const deleted = result.figures[0]!
   assert.ok(Math.min(...deleted.values) > 2_000, `deleted: ${deleted.values} kB`)

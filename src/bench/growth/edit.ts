@@ -16,7 +16,7 @@ const restMs = 3_000
 /** Peers that read less in that time count as idle. */
 const idleBytes = 2e6
 
-interface Cluster {
+export interface Cluster {
   machines: Machine[]
   /** The folder's directory on each of them. */
   roots: string[]
@@ -48,10 +48,10 @@ export async function measureEdit(options: RowOptions): Promise<Measurement[]> {
   return [firstCopy, ...plain, ...(await measureEdits('edit beside conflicts', cluster, options))]
 }
 
-async function share({ machines, roots }: Cluster, { directory, isPrivate, signal }: RowOptions): Promise<void> {
+export async function share({ machines, roots }: Cluster, { directory, isPrivate, signal }: RowOptions): Promise<void> {
   let line: string | undefined
   for (const [at, machine] of machines.entries()) {
-    await machine.ask({ do: 'start', home: join(directory, `home-${at}`), line })
+    await machine.ask({ do: 'start', home: join(directory, `home-${at}`), line, copies: machines.length })
     line ??= (await machine.ask({ do: 'invite' })).line
   }
   await machines[0]!.ask({ do: 'share', path: roots[0]!, isPrivate })
@@ -62,14 +62,14 @@ async function share({ machines, roots }: Cluster, { directory, isPrivate, signa
   }
 }
 
-function waitUntilSafe({ machines }: Cluster, files: number, signal: AbortSignal): Promise<void> {
+export function waitUntilSafe({ machines }: Cluster, files: number, signal: AbortSignal): Promise<void> {
   const obstacle = async () => {
     const folders = await Promise.all(machines.map((machine) => machine.folder()))
     const isDone = folders.every((one) => one.files >= files && !one.isSyncing && one.cid === folders[0]!.cid)
-    if (isDone && folders[0]!.safeCopies >= copies) return undefined
+    if (isDone && folders[0]!.safeCopies >= machines.length) return undefined
     return folders.map((one) => `${one.files} of ${files} files, ${one.why}`).join('; ')
   }
-  return waitFor('three proven copies', obstacle, { everyMs: 2_000, forMs: setUpMs, signal })
+  return waitFor('a proven copy on each peer', obstacle, { everyMs: 2_000, forMs: setUpMs, signal })
 }
 
 /** Two machines create the same files while one is paused. One conflict is in the directory of the edited file. */

@@ -7,11 +7,19 @@ import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { machine } from '../report.ts'
 import { measureAdd } from './add-paths.ts'
+import { measureDeepPath, measureNewFile } from './arrivals.ts'
 import { measureEdit } from './edit.ts'
 import { measureCollection, measureStart } from './one-peer.ts'
 import type { Measurement, RowOptions } from './rows.ts'
 
-const rows = { edit: measureEdit, start: measureStart, gc: measureCollection, add: measureAdd }
+const rows = {
+  edit: measureEdit,
+  start: measureStart,
+  gc: measureCollection,
+  add: measureAdd,
+  file: measureNewFile,
+  deep: measureDeepPath,
+}
 type Row = keyof typeof rows
 const allScales = [1, 10, 100]
 
@@ -51,7 +59,7 @@ export async function benchGrowth(options: GrowthOptions): Promise<GrowthResult>
       const directory = join(options.directory, `${row}-${scale}`)
       const say = (sentence: string) => options.say(`${row} at ${scale}x: ${sentence}`)
       await mkdir(directory)
-      for (const one of await rows[row]({ ...options, directory, files, fileBytes, say })) {
+      for (const one of await rows[row]({ ...options, directory, scale, files, fileBytes, say })) {
         measured.set(one.what, [...(measured.get(one.what) ?? []), one])
         say(`${one.what}: ${show(one.value)} ${one.unit}`.trimEnd())
       }

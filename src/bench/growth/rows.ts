@@ -7,6 +7,8 @@ import { dirname, join } from 'node:path'
 export interface RowOptions {
   /** Empty, and removed afterwards. */
   directory: string
+  /** 1, 10 or 100. */
+  scale: number
   files: number
   fileBytes: number
   /** Edits of which the median is taken. */
