@@ -56,7 +56,12 @@ function lackOf(
   const isExcepted = name !== undefined && except.includes(name)
   // Pins cannot be private.
   const accepted = isExcepted || cause === 'single' || (!isFolder && (cause === 'plain' || cause === 'excluded'))
-  const [why, mend] = isExcepted ? ["it is in 'offsite.except'"] : explanations[cause]
+  const [why, mend, isOptional] = isExcepted ? ["it is in 'offsite.except'"] : explanations[cause]
+  // The setting is replaced as a whole.
+  const doWithout =
+    except.length > 0
+      ? "or do without one: add its name to those in the setting 'offsite.except', with commas between them"
+      : "or do without one: 'potluck config offsite.except NAME'"
   const message = `${subject} no off-site copy${cause === 'copying' && !isExcepted ? ' yet' : ''}: ${why}`
   return {
     ...(name !== undefined && { folder: name }),
@@ -66,23 +71,19 @@ function lackOf(
     accepted,
     isPrivate,
     message,
-    ...(mend && !accepted && { mend }),
+    ...(mend && !accepted && { mend: isOptional ? `${mend}, ${doWithout}` : mend }),
   }
 }
 
-const doWithout = "or do without one: 'potluck config offsite.except NAME'"
-
-const explanations: Record<OffSiteLack['cause'], [why: string, mend?: string]> = {
-  plain: [
-    'storage machines keep only private folders',
-    `encrypt it with 'potluck folder set NAME --private', ${doWithout}`,
-  ],
+const explanations: Record<OffSiteLack['cause'], [why: string, mend?: string, isOptional?: true]> = {
+  plain: ['storage machines keep only private folders', "encrypt it with 'potluck folder set NAME --private'", true],
   excluded: [
     'no machine in another zone keeps copies of it',
-    `keep all of it on a machine there that is not lean, ${doWithout}`,
+    'keep all of it on a machine there that is not lean',
+    true,
   ],
   single: ['only one copy is wanted'],
-  room: ['the machines in the other zones have no room for it', `raise 'capacity' on one of them, ${doWithout}`],
+  room: ['the machines in the other zones have no room for it', "raise 'capacity' on one of them", true],
   failing: ['a machine in another zone cannot keep or prove its copy', "run 'potluck doctor' there"],
   zones: [
     'its copies go to zones that are unnamed or differ only in case',

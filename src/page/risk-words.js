@@ -68,7 +68,7 @@ export function describeFinding({ kind, severity, folder, count, bytes, obstacle
       title:
         severity === 'unknown'
           ? 'No other reader of this private folder is online'
-          : 'No other machine can read this private folder',
+          : `No ${isZone ? 'machine in another zone' : 'other machine'} can read this private folder`,
       advice: kits
         ? `The recovery kit ${kits.join(' or ')} brings it back. Store its page in another place.`
         : `${withoutReaders[severity]} Store the key away from the machine, or grant another machine access.`,
@@ -103,6 +103,6 @@ export function obstacleText({ reason, machine, peerId }) {
     untracked: 'No machine that is online tracks these copies. Start the others.',
     plain: `${name} is a storage machine, and keeps only private folders. Make the folder private.`,
     exposed: `${name} has no proof for something either. Open this view there.`,
-    silent: `${name} gave no answer. Open this view there, and update it if it runs an earlier release.`,
+    silent: `${name} gave no answer. Start it, or update it if it runs an earlier release.`,
   }[reason]
 }

@@ -5,6 +5,7 @@ import { createServer } from 'node:http'
 import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { after, before, describe, test } from 'node:test'
+import { pageOf } from '../../src/cli/commands/kits.ts'
 import { parseKitKey } from '../../src/folders/private/kit-key.ts'
 import { Cluster, clusterOf, eventually, MiB, proven } from '../twins/cluster.ts'
 import { leaksIn, open, refusal } from './readers.ts'
@@ -48,6 +49,7 @@ describe('a kit', () => {
     assert.match(alerts.find(({ kind }) => kind === 'kit').title, new RegExp(`${kit.id} was made on laptop`))
     assert.match((await nas.peer.status()).notices[0], /was made on laptop/)
     assert.deepEqual(await kitProblems(nas), [])
+    assert.deepEqual(parseKitKey(pageOf(kit)), parseKitKey(kit.key))
     const secrets = [Buffer.from(parseKitKey(kit.key).secret), kit.key.slice(0, 40)]
     for (const machine of [laptop, nas, friend]) assert.deepEqual(leaksIn(machine.at('home'), secrets), [])
   })
@@ -83,9 +85,12 @@ describe('a kit', () => {
     nas.write('diary/note.txt', 'the second note')
     await nas.peer.folders.set('diary', { keepMs: 90 * 86_400_000, historyMax: 50 * MiB, reads: 'available' })
     await proven(nas, 'diary', 3, 1)
-    await assert.rejects(fresh.peer.kits.check(kit.key), refusal('RECOVERY_INCOMPLETE', /diary: .*not open.*confirm/))
+    await assert.rejects(
+      fresh.peer.kits.check(kit.key),
+      refusal('RECOVERY_INCOMPLETE', /diary: .*not open.*no answer at .*confirm/),
+    )
     const restoring = fresh.peer.kits.restore(thief.key, fresh.at('stolen'))
-    await assert.rejects(restoring, refusal('RECOVERY_INCOMPLETE', /diary: .*does not open/))
+    await assert.rejects(restoring, refusal('RECOVERY_INCOMPLETE', /diary: .*does not open.*no answer at/))
     assert.deepEqual(fresh.readAll('stolen'), { 'diary/note.txt': 'the first note', 'later/a.txt': 'later' })
   })
 

@@ -8,6 +8,7 @@ import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { expandPath } from '../../home/local-path.ts'
 import { recoveredText } from '../../operations/folders/recovered-text.ts'
+import { silentAddresses } from '../../operations/kits/silent.ts'
 import { agrees } from '../agree.ts'
 import { define, type OnPeer, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
@@ -76,12 +77,12 @@ export const registerKits: Register = (parent) => {
 const registerCheck: Register = (kit) =>
   define(kit, {
     name: 'check',
-    args: '<key>',
+    args: '<key...>',
     summary: 'ask the holders whether a kit would restore everything; it changes nothing',
     flags: [fromFlag],
     examples: ['potluck kit check potluckkit1-…', 'potluck kit check potluckkit1-… --from nas.example.org'],
-    action: onPeer(async ({ peer, output, signal }, [key = ''], { from }) => {
-      const checked = await peer.kits.check(await agreedKey({ peer, output, signal }, key), {
+    action: onPeer(async ({ peer, output, signal }, words, { from }) => {
+      const checked = await peer.kits.check(await agreedKey({ peer, output, signal }, words.join(' ')), {
         from: from as string | undefined,
         signal,
       })
@@ -97,7 +98,7 @@ const registerCheck: Register = (kit) =>
       if (folders.length === 0) output.say('warning: the holders have no private folder yet')
       for (const { name, private: isPrivate } of checked.uncovered)
         output.say(
-          `warning: ${oneLine(name)} is not in the kit: ${isPrivate ? "the kit's maker does not read it" : "it is plain; see 'potluck folder set NAME --private'"}`,
+          `warning: this machine's folder ${oneLine(name)} is not in the kit: ${isPrivate ? "'potluck kit create' here makes one that opens it" : "it is plain; see 'potluck folder set NAME --private'"}`,
         )
       sayRest(output, checked)
     }),
@@ -106,11 +107,13 @@ const registerCheck: Register = (kit) =>
 const registerRestore: Register = (kit) =>
   define(kit, {
     name: 'restore',
-    args: '<key> <dir>',
+    args: '<key> <dir...>',
     summary: 'bring back each folder of a kit as DIR/NAME, with its versions and settings',
     flags: [fromFlag],
     examples: ['potluck kit restore potluckkit1-… ~/restored', 'potluck kit restore potluckkit1-… ~ --from 192.0.2.7'],
-    action: onPeer(async ({ peer, output, signal }, [key = '', directory = ''], { from }) => {
+    action: onPeer(async ({ peer, output, signal }, words, { from }) => {
+      // The lines of a key may be pasted without quotes.
+      const [key, directory] = [words.slice(0, -1).join(' '), words.at(-1)!]
       // An empty argument, as an unset variable gives, must not name the working directory.
       if (directory === '') throw new NodeError('REQUEST_INVALID', 'the directory cannot be empty')
       const options = { from: from as string | undefined, signal, onProgress: output.progress }
@@ -147,13 +150,9 @@ function sayUnreached(output: OnPeer['output'], unreached: readonly string[], ef
 }
 
 function sayRest(output: OnPeer['output'], { holders, others }: Pick<KitChecked, 'holders' | 'others'>): void {
-  const silent = holders.flatMap(({ why, address }) =>
-    why === undefined ? [] : [isRendezvous(address) ? 'a rendezvous address' : address],
-  )
+  const silent = silentAddresses(holders)
   if (silent.length > 0)
-    output.say(
-      `no answer for this kit at ${[...new Set(silent)].join(', ')}; what only those machines have is not included`,
-    )
+    output.say(`no answer for this kit at ${silent.join(', ')}; what only those machines have is not included`)
   if (others > 0) output.say(`the cluster has ${count(others, 'private folder')} that this kit was not made for`)
 }
 

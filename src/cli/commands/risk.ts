@@ -75,7 +75,7 @@ function linesOf(finding: RiskFinding, most: number, isZone: boolean): string[] 
 }
 
 function describe(
-  { kind, severity, count, bytes, obstacles, kits }: RiskFinding,
+  { kind, severity, count, bytes, obstacles, kits, folder }: RiskFinding,
   isZone: boolean,
 ): [what: string, advice?: string] {
   const elsewhere = isZone ? 'in another zone' : 'on another machine'
@@ -109,7 +109,7 @@ function describe(
     soleReader: [
       severity === 'unknown'
         ? 'no other reader of this private folder is online'
-        : `no other machine can read this private folder, ${severity === 'loss' ? 'and it has no recovery key' : `so its recovery key ${kits ? 'or a kit ' : ''}is the only way back`}`,
+        : `no ${isZone ? 'machine in another zone' : 'other machine'} can read ${folder === undefined && isZone ? 'one of the private folders' : 'this private folder'}, ${severity === 'loss' ? 'and it has no recovery key' : `so its recovery key ${kits ? 'or a kit ' : ''}is the only way back`}`,
       kits
         ? `keep the page of the kit ${kits.join(' or ')} elsewhere, and try it with 'potluck kit check'`
         : "keep the page of 'potluck kit create' or the output of 'potluck folder key' elsewhere, or add a reader with 'potluck folder grant'",
@@ -142,6 +142,6 @@ function obstacleText({ reason, machine, peerId }: Obstacle): string {
     untracked: 'no machine that is online tracks these copies: start the others',
     plain: `${name} is a storage machine, and keeps only private folders: run 'potluck folder set NAME --private'`,
     exposed: `${name} has no proof for something either: run this command there`,
-    silent: `${name} gave no answer: run this command there, and update it if it runs an earlier release`,
+    silent: `${name} gave no answer: start it, or update it if it runs an earlier release`,
   }[reason]
 }

@@ -19,6 +19,8 @@ const prefix = 'potluckkit1-'
 const groupBytes = 5
 export const addressBytesMax = 255
 const charactersMax = 4_000
+/** What follows the key on the printed page, which may be pasted whole. No key has a comma. */
+const restOfPage = /torestore,.*/
 const firstCharacters = 7 * 8
 
 const checksumOf = (body: Uint8Array): Uint8Array => hashOf('kit checksum', body).subarray(0, groupBytes)
@@ -47,7 +49,7 @@ export function formatKitKey({ secret, id, addresses }: KitKey): string {
 export function parseKitKey(typed: string): KitKey {
   const invalid = (why: string): FoldersError => new FoldersError('RECOVERY_KEY_INVALID', why)
   const compact = compactOf(typed, charactersMax)
-  const [, first, second = ''] = /potluckkit[1l]([^.]*)(?:\.(.*))?/.exec(compact) ?? []
+  const [, first, second = ''] = /potluckkit[1l]([^.]*)(?:\.(.*))?/.exec(compact.replace(restOfPage, '')) ?? []
   if (compact.includes('potluckkey') && first === undefined)
     throw invalid("this is the recovery key of one folder, which 'potluck folder recover' takes")
   if (first === undefined)

@@ -19,6 +19,7 @@ import { type AccessDeps, ownRecoveryKey } from '../folders/access.ts'
 import { outdatedReasons, writtenOut } from '../folders/recovered.ts'
 import { lossReasons, recoveredText } from '../folders/recovered-text.ts'
 import { type Contents, contentsOf, type KitFolder } from './contents.ts'
+import { silentAddresses } from './silent.ts'
 import { ask, type Survey, surveyHolders, type Visiting } from './survey.ts'
 
 export interface KitsDeps extends AccessDeps, Pick<OnlineDeps, 'home' | 'flags'> {
@@ -76,11 +77,16 @@ export async function checkKit(deps: KitsDeps, key: string, options: Options): P
   if (problems.length > 0)
     throw new FoldersError(
       'RECOVERY_INCOMPLETE',
-      `the kit would not restore everything: ${[...problems, ...(isWaiting ? [advice] : [])].join('; ')}`,
+      `the kit would not restore everything: ${[...problems, ...silenceIn(survey), ...(isWaiting ? [advice] : [])].join('; ')}`,
     )
   const shown = folders.map(({ name, holders }) => ({ name, holders }))
   const uncovered = await uncoveredBy(deps, contents, options)
   return { id, state: isWaiting ? 'unconfirmed' : 'active', folders: shown, uncovered, others, holders: survey.holders }
+}
+
+function silenceIn({ holders }: Survey): string[] {
+  const silent = silentAddresses(holders)
+  return silent.length > 0 ? [`no answer at ${silent.join(', ')}, where the rest may be`] : []
 }
 
 /** The folders that this machine knows, and that the kit does not bring back. */
@@ -132,7 +138,7 @@ export async function restoreKit(deps: KitsDeps, key: string, path: string, opti
   const came = restored.length > 0 ? restored.map(recoveredText).join('; ') : 'nothing'
   throw new FoldersError(
     'RECOVERY_INCOMPLETE',
-    `the restore is incomplete: ${problems.join('; ')}. Restored: ${came}. Run it again once that is fixed, or with another holder in --from; it adds what is missing`,
+    `the restore is incomplete: ${[...problems, ...silenceIn(survey)].join('; ')}. Restored: ${came}. Run it again once that is fixed, or with another holder in --from; it adds what is missing`,
   )
 }
 

@@ -154,7 +154,7 @@ function unanswered(failures: readonly unknown[], holders: readonly KitHolder[])
   return failures.some((error) => whyOf(error) === foreignText)
     ? new FoldersError(
         'RECOVERY_REFUSED',
-        `no machine that answered knows this kit: it belongs to another cluster, or they have been off since it was made (${list}). Name another holder with --from`,
+        `no machine that answered knows this kit: it belongs to another cluster, they have been off since it was made, or that is not the port on which a peer listens, which is 4101 by default (${list}). Name another holder with --from`,
       )
     : new NetError('DIAL_FAILED', `no holder could be asked (${list}). Name one with --from HOST`, { retryable: true })
 }
