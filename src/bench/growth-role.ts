@@ -14,11 +14,11 @@ import { answerParent } from './role.ts'
 
 export type GrowthCommand =
   | { do: 'start'; home: string; line?: string | undefined; copies?: number }
-  | { do: 'open' | 'addUnpinned'; path: string }
+  | { do: 'open' | 'addUnpinned'; path: string; name?: string }
   /** Every member may read a private folder. */
-  | { do: 'share'; path: string; isPrivate?: boolean | undefined }
+  | { do: 'share'; path: string; name?: string; isPrivate?: boolean | undefined }
   | { do: 'read' | 'put'; file: string }
-  | { do: 'invite' | 'stop' | 'pause' | 'resume' | 'status' | 'storedBytes' | 'gc' | 'counters' }
+  | { do: 'invite' | 'stop' | 'pause' | 'resume' | 'status' | 'storedBytes' | 'gc' | 'counters' | 'wait' }
 
 export interface FolderSummary {
   cid: string | null
@@ -71,12 +71,14 @@ async function perform(command: GrowthCommand): Promise<GrowthAnswer | undefined
     case 'stop':
       return void (await peer[Symbol.asyncDispose]())
     case 'share':
-      await peer.folders.share(command.path, { name, private: command.isPrivate })
+      await peer.folders.share(command.path, { name: command.name ?? name, private: command.isPrivate })
       for await (const { peerId, self } of command.isPrivate ? peer.members() : [])
-        if (!self) await peer.folders.grant(name, peerId)
+        if (!self) await peer.folders.grant(command.name ?? name, peerId)
       return undefined
     case 'open':
-      return void (await peer.folders.open(name, command.path))
+      return void (await peer.folders.open(command.name ?? name, command.path))
+    case 'wait':
+      return void (await peer.wait())
     case 'pause':
     case 'resume':
       return void (await peer.folders[command.do](name))

@@ -3,7 +3,7 @@
 import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { parseSize } from '../../core/units.ts'
+import { parseSize, parseTime } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { countBuffersAsHeap } from '../../node/heap.ts'
 import type { Context } from '../context.ts'
@@ -32,7 +32,7 @@ export const registerBench: Register = (parent) =>
     name: 'bench',
     args: '[name]',
     summary:
-      "run benchmarks: 'compare' (against rsync, Syncthing, Kubo and etcd, if installed), 'add' (importing files), 'line' (a slow link with latency) and 'rest' (an idle peer) run by default; the others are 'fetch' (two processes), 'records' (three members), 'etcd' (only the records of 'compare'), 'repair' (five members), 'reach' (relays), 'folder' (sync, against Syncthing), 'private' (a private folder, against a plain one), 'http' (the gateway, against nginx), 's3' (three members, against Garage) and 'growth' (costs at 1, 10 and 100 times the size)",
+      "run benchmarks: 'compare' (against rsync, Syncthing, Kubo and etcd, if installed), 'add' (importing files), 'line' (a slow link with latency) and 'rest' (an idle peer) run by default; the others are 'fetch' (two processes), 'records' (three members), 'etcd' (only the records of 'compare'), 'repair' (five members), 'reach' (relays), 'folder' (sync, against Syncthing), 'private' (a private folder, against a plain one), 'http' (the gateway, against nginx), 's3' (three members, against Garage), 'idle' (three members with quiet folders) and 'growth' (costs at 1, 10 and 100 times the size)",
     flags: [
       [
         '--runs <count>',
@@ -44,11 +44,13 @@ export const registerBench: Register = (parent) =>
       ],
       [
         '--files <count>',
-        'number of 4 KiB files (default 10000); s3: of objects in the listed bucket; growth: of files in the largest folder (default 100000)',
+        'number of 4 KiB files (default 10000; idle: 1000); s3: of objects in the listed bucket; growth: of files in the largest folder (default 100000)',
       ],
       ['--pins <count>', 'repair: number of pins stored while members are killed (default 200)'],
       ['--pinned <size>', 'repair: total size of the pins (default 2GiB)'],
       ['--budget <size>', 'repair: bytes per second that each member may copy while clients read (default 20MB)'],
+      ['--folders <count>', 'idle: number of folders (default 8)'],
+      ['--period <time>', 'idle: length of the rest and of each run (default 2m)'],
       ['--rows <names>', 'growth: any of edit,start,gc,add,file,deep (default: all)'],
       ['--scales <numbers>', 'growth: any of 1,10,100 (default: all)'],
       ['--conflicts <count>', 'growth: conflicts beside which the edit is repeated; 0 skips that (default 10000)'],
@@ -67,7 +69,9 @@ export const registerBench: Register = (parent) =>
       const directory = await mkdtemp(join(resolve(text('dir', tmpdir())), 'potluck-bench-'))
       const sizes = {
         sizeBytes: parseSize(text('size', names[0] === 's3' ? '64MiB' : '256MiB')),
-        files: count(text('files', '10000')),
+        files: count(text('files', names[0] === 'idle' ? '1000' : '10000')),
+        folders: count(text('folders', '8')),
+        periodMs: parseTime(text('period', '2m')),
         pins: count(text('pins', '200')),
         pinnedBytes: parseSize(text('pinned', '2GiB')),
         budget: parseSize(text('budget', '20MB')),
@@ -119,6 +123,7 @@ async function benchesNamed([name]: string[]) {
   const { benchFetch } = await import('../../bench/fetch.ts')
   const { benchFolder } = await import('../../bench/folder.ts')
   const { benchHttp } = await import('../../bench/http.ts')
+  const { benchIdle } = await import('../../bench/idle.ts')
   const { benchLine } = await import('../../bench/line.ts')
   const { benchPrivate } = await import('../../bench/private.ts')
   const { benchReach } = await import('../../bench/reach.ts')
@@ -139,6 +144,7 @@ async function benchesNamed([name]: string[]) {
     private: benchPrivate,
     http: benchHttp,
     s3: benchS3,
+    idle: benchIdle,
   }
   const found = Object.entries(all).filter(([each]) => each === name)
   if (found.length > 0) return found
