@@ -92,7 +92,8 @@ test("the friend's copy stays, counts once its zone is named, and what is not th
 test('a folder that was made private is off-site, also while its plain copies wait for a machine', async () => {
   await using cluster = new Cluster()
   const nas = await cluster.start('nas')
-  const [laptop, desktop] = [await cluster.invite(nas, 'laptop'), await cluster.invite(nas, 'desktop')]
+  const laptop = await cluster.invite(nas, 'laptop', {}, { capacity: 0 })
+  const desktop = await cluster.invite(nas, 'desktop')
   await cluster.invite(nas, 'friend', { role: 'storage', zone: 'cabin' })
   nas.write('photos/one', 'a photo')
   await nas.peer.folders.share(nas.at('photos'))

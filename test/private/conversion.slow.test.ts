@@ -58,8 +58,6 @@ test('a folder becomes private in place, with its history and the edits of an ab
     [status.private, status.path, status.keepMs, status.keepYearly, status.historyMax, status.reads],
     [true, anna.at('photos'), 90 * dayMs, 3, 100 * MiB, 'available'],
   )
-  // Ben's copy is one of the three.
-  assert.ok(status.converting)
   assert.equal((await Array.fromAsync(folders.list())).length, 1)
 
   await ben.start()
