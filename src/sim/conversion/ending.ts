@@ -10,10 +10,16 @@ import { bytesOn } from '../rights/disks.ts'
 import { Needles } from '../rights/needles.ts'
 import { type ConversionWorkload, converted, mark } from './workload.ts'
 
+/** A machine that was stopping when the faults ended runs again by then. */
+const restartMs = 30_000
+
 /** Faults may have interrupted every attempt. */
 export async function checkConverts(workload: ConversionWorkload, judged: Judged): Promise<void> {
-  let isDone = false
-  for (let attempt = 0; attempt < 3 && !isDone; attempt++) isDone = await workload.convert()
+  let isDone = await workload.convert()
+  for (let attempt = 1; attempt < 3 && !isDone; attempt++) {
+    await new Promise<void>((resolve) => workload.stage.cluster.time.schedule(restartMs, resolve))
+    isDone = await workload.convert()
+  }
   judged.check('a healthy cluster converts', isDone, 'three attempts have failed')
 }
 

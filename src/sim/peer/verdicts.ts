@@ -4,8 +4,10 @@
 import type { CID } from 'multiformats/cid'
 import { Breaks } from '../../base/breaks.ts'
 import { keptIn } from '../../folders/map/contents.ts'
+import { converted } from '../conversion/workload.ts'
 import type { Judged } from '../judged.ts'
 import { Dags } from './dags.ts'
+import { isLean } from './machines.ts'
 import { type Peer, programOf } from './program.ts'
 import { checkWaitEnds } from './waiting.ts'
 import type { World } from './world.ts'
@@ -58,6 +60,27 @@ async function privateContentOf({ versions, ledger }: World, peer: Peer): Promis
   return [{ ...content, current, all }]
 }
 
+/** A folder that was made private. Its blocks count under any name, but not on a lean machine, where they only pass through. */
+async function convertedContentOf({ conversion, ledger }: World, peer: Peer): Promise<Content[]> {
+  const folder = conversion && programOf(peer).folderOf(converted)
+  if (!conversion || !folder?.isPrivate || !folder.state.cid) return []
+  const { disks, machines } = conversion
+  disks.update()
+  const dags = new Dags((cid) => disks.get(cid)?.bytes)
+  const able = [...ledger.members(), ...conversion.stage.storage.keys()].filter(
+    ({ name }) => !isLean(machines.get(name).role),
+  )
+  const copiesOf = (roots: readonly CID[]): number =>
+    Math.min(
+      ...roots
+        .flatMap((root) => dags.blocksOf(root))
+        .map((cid) => able.filter((one) => disks.namesOn(one, cid).length > 0).length),
+    )
+  const current = (await dags.filesOf(folder.state.state.top)).flatMap(({ cid, isCurrent }) => (isCurrent ? [cid] : []))
+  const wanted = programOf(peer).peer.settings.copies
+  return [{ name: converted.name, wanted, current: copiesOf(current), all: copiesOf([folder.state.cid]) }]
+}
+
 async function contentsOf(world: World, peer: Peer): Promise<Content[]> {
   const { ledger, cluster, pool } = world
   const dags = pool?.dags ?? Dags.onDisks(cluster.peers)
@@ -85,5 +108,10 @@ async function contentsOf(world: World, peer: Peer): Promise<Content[]> {
     all: copiesOf([root]),
     isInOneZone: isInOneZone(root, wanted),
   }))
-  return [...(await Promise.all(folders)), ...pins, ...(await privateContentOf(world, peer))]
+  return [
+    ...(await Promise.all(folders)),
+    ...pins,
+    ...(await privateContentOf(world, peer)),
+    ...(await convertedContentOf(world, peer)),
+  ]
 }
