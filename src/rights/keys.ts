@@ -84,6 +84,17 @@ export class KeyRing {
     return name && Buffer.from(name).toString()
   }
 
+  /**
+   * The keys that former readers have kept from all who remain, as the loser of a dispute does. What they encrypt is no part of the
+   * folder. None if this ring lacks a key of the remaining readers: it may then not see which state they have accepted.
+   */
+  rejected(state: State, folder: string): Set<string> {
+    const readers = readersIn(state, folder)
+    const lacking = [...(this.#holders.get(folder) ?? [])].filter(([keyId]) => !this.#keys.has(`${folder} ${keyId}`))
+    const isCurrent = readers.length > 0 && !lacking.some(([, holders]) => readers.some((peer) => holders.has(peer)))
+    return new Set(isCurrent ? lacking.map(([keyId]) => keyId) : [])
+  }
+
   /** The keys of a folder that are here, the oldest first. */
   held(folder: string): { key: FolderKey; holders: ReadonlySet<PeerId> }[] {
     return [...(this.#holders.get(folder) ?? [])].flatMap(([keyId, holders]) => {

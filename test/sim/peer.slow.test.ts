@@ -132,6 +132,11 @@ test('household: copies that are rebuilt during a holiday are found', async (t) 
   assert.deepEqual(checkers, new Set(['sleep alone moves no data', 'sleep raises no alert']))
 })
 
+test('kits: what the loser of a dispute wrote fails no valid kit, and hides no lack from one that is cut off', async () => {
+  const result = await runPeers('kits', { seed: 187, peers: 4, steps: 16 })
+  assert.equal(result.findings.length, 0, peerStoryOf(result).join('\n'))
+})
+
 test('one seed gives one run', async () => {
   const run = () => runPeers('peer', { seed: 1, peers: 4, steps: 5 })
   const [first, second] = [await run(), await run()]

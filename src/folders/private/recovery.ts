@@ -32,6 +32,8 @@ export interface Source extends Abortable, Reporting {
   name: string
   ring: KeyRing
   records: RecoveredRecords
+  /** The IDs of keys whose blocks are no part of the folder. Only a visitor that has the ledger can tell. */
+  rejected?: ReadonlySet<string>
   /** One for each holder, the best first. Each passes its stream to `receive`. */
   holders: ((receive: (next: NextFrame) => Promise<void>) => Promise<void>)[]
 }
@@ -176,7 +178,7 @@ class Download {
   }
 
   async #receive(next: NextFrame, lease: Lease): Promise<void> {
-    const { id, name, ring, records, signal, onProgress } = this.#source
+    const { id, name, ring, records, rejected, signal, onProgress } = this.#source
     await using writer = this.#store.writer(lease)
     for (let frame = await next(); ; frame = await next()) {
       if (frame.kind === 'refused') throw new FoldersError('RECOVERY_REFUSED', 'the holder no longer accepts this key')
@@ -190,8 +192,9 @@ class Download {
       const key = ring.keyFor(id, frame.sealed)
       const opened = key?.open(frame.sealed)
       if (!opened) {
+        const keyId = keyIdIn(frame.sealed)
         if (key) this.#altered++
-        else if (keyIdIn(frame.sealed)) this.#locked++
+        else if (keyId && !rejected?.has(keyId)) this.#locked++
         continue
       }
       await writer.put(Block.known(plainCid(opened.digest), opened.plain), { signal })

@@ -13,6 +13,8 @@ export interface KitFolder {
   /** One path segment, unique among the folders. */
   directory: string
   records: RecoveredRecords
+  /** See `KeyRing.rejected`. */
+  rejected: ReadonlySet<string>
   /** The one with the newest heads first. */
   answers: Answer[]
   /** Those that have all of it by themselves. */
@@ -75,7 +77,7 @@ function isOwed({ state, statements, kit }: Survey, id: string, at: number): boo
   return getsKeys(state, kit, id) || (isOrphaned(state, kit) && at > lostAt)
 }
 
-function folderOf({ ring, answers }: Survey, id: string, name: string): Omit<KitFolder, 'directory'> {
+function folderOf({ ring, answers, state }: Survey, id: string, name: string): Omit<KitFolder, 'directory'> {
   const recordsOf = (holdings: readonly Holding[]): RecoveredRecords => {
     const records = new RecoveredRecords(ring, id)
     for (const { frames } of holdings) for (const frame of frames) records.take(frame)
@@ -93,10 +95,13 @@ function folderOf({ ring, answers }: Survey, id: string, name: string): Omit<Kit
   const records = recordsOf(ranked.map(({ holding }) => holding))
   const wanted = new Set(ranked[0]?.holding.groups.map(({ manifest }) => manifest))
   const lacking = ranked.reduce((left, { held }) => left.difference(held), wanted).size
-  const isLocked = ranked.some(({ holding }) => holding.keyIds.some((keyId) => !ring.byId(keyId)))
+  const rejected = ring.rejected(state, id)
+  const isLocked = ranked.some(({ holding }) =>
+    holding.keyIds.some((keyId) => !ring.byId(keyId) && !rejected.has(keyId)),
+  )
   const isPartial = lacking > 0 || (records.hasFiles && wanted.size === 0)
   return {
-    ...{ id, name, records },
+    ...{ id, name, records, rejected },
     answers: ranked.map(({ answer }) => answer),
     holders: isPartial ? [] : ranked.flatMap(({ answer, held }) => (wanted.isSubsetOf(held) ? [answer.peer] : [])),
     problem:
