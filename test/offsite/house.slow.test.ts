@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import { open } from '../private/readers.ts'
-import { bytesOf, Cluster, eventually, MiB, proven, says, settle, synced } from '../twins/cluster.ts'
+import { bytesOf, Cluster, eventually, MiB, memberAt, proven, says, settle, synced } from '../twins/cluster.ts'
 
 const offSite = async (machine) => (await machine.peer.status()).offSite
 const findings = ({ findings }) =>
@@ -111,6 +111,7 @@ test('a folder that was made private is off-site, also while its plain copies wa
     await eventually('nothing is missing off-site', async () => (await offSite(machine)).missing.length === 0)
     assert.doesNotMatch((await machine.peer.status()).safety.message, /\bpins? /)
   }
+  await eventually('the laptop counts as away', async () => (await memberAt(nas, laptop.id)).liveness === 'dead')
   const report = await nas.peer.overview.risk('home')
   assert.deepEqual(findings(report), ['unknown remote', 'access soleReader photos', 'access soleAdmin'])
   assert.deepEqual(report.findings[0].obstacles, [{ reason: 'offline', peerId: laptop.id, machine: 'laptop' }])
