@@ -65,6 +65,7 @@ export class Faults<P extends Leaving> {
   readonly #lost = new Set<SimulatedPeer<P>>()
   /** Members that are still to be forgotten, and those that have left and are still to come back. */
   #toCome = 0
+  #healings = 0
   /** Peers that hand their data off. One that is interrupted is a member again when it starts. */
   readonly leaving = new Set<SimulatedPeer<P>>()
   leavesBegun = 0
@@ -125,6 +126,7 @@ export class Faults<P extends Leaving> {
   /** Ends all trouble, and starts everybody who is still a member. */
   heal(): void {
     this.#history.event('all is healed')
+    this.#healings++
     this.#cluster.healAll()
     for (const peer of this.#cluster.peers) this.start(peer)
     // Whoever was told to forget a machine may have lost its disk before it told anybody else: `members` still shows it, and
@@ -132,13 +134,14 @@ export class Faults<P extends Leaving> {
     for (const lost of this.#lost) this.#haveForgotten(lost, forgetAgainMs)
   }
 
-  /** Power fails while the disk writes, at any moment of its next few writes. */
+  /** Power fails while the disk writes, at any moment of its next few writes, unless all is healed before. */
   cutPowerInWrite(peer: SimulatedPeer<P>): void {
     const { run } = peer
     if (!run) return
+    const healings = this.#healings
     run.disk.onNextWrite = () =>
       this.#later(this.#random.unit() * writesMs, () => {
-        if (peer.run === run) this.#crash(peer, { power: true })
+        if (peer.run === run && this.#healings === healings) this.#crash(peer, { power: true })
       })
   }
 
