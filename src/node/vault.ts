@@ -54,6 +54,7 @@ export class VaultOpener implements AsyncDisposable {
     this.#stopListening = deps.ledger.onChange(() => {
       this.need().catch((error: unknown) => deps.log.warn(`private folders are not available: ${sentenceOf(error)}`))
     })
+    deps.ledger.whenApplied = async () => void (await this.#opening?.catch(() => {}))
   }
 
   static async open(deps: VaultDeps, settings: VaultSettings): Promise<VaultOpener> {

@@ -43,6 +43,8 @@ export function ledgerRows(statements: readonly Uint8Array[]): [key: string, val
 
 export class Ledger implements Rights {
   links: LedgerLinks | undefined
+  /** Resolves when what the statements call for is running on this machine. Never throws. */
+  whenApplied: () => Promise<void> = async () => {}
   readonly #deps: LedgerDeps
   readonly #listeners: Listeners<void>
   readonly #turns = new Turns()

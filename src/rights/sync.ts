@@ -117,7 +117,14 @@ export class LedgerSync implements Worker {
     throw new CoreError('NOT_ADMITTED', `${peer} and this machine do not agree on who has which rights`)
   }
 
+  /** The sender acts on its statements as soon as it has the answer, so they must be in effect here by then. */
   async answer(bytes: Uint8Array, from: PeerId): Promise<Uint8Array> {
+    const answer = await this.#answer(bytes, from)
+    await this.#deps.ledger.whenApplied()
+    return answer
+  }
+
+  async #answer(bytes: Uint8Array, from: PeerId): Promise<Uint8Array> {
     const { ledger } = this.#deps
     const request = requests.decode(bytes)
     if (request.kind === 'compare') {
