@@ -16,6 +16,7 @@ const tooLong: style.Reasons = {
 }
 
 const ownTime: style.Reasons = {
+  'src/files/system/disk-events.ts': 'it counts the events of one turn of the event loop, and waits for no time',
   'src/net/libp2p/read-gathering.ts': 'it waits for the end of a turn of real sockets, and for no time',
   'src/operations/thumbnails/decoder-process.js': 'a separate process that cannot load TypeScript, and so no clock',
   'src/page/clock.js': 'the clock of the browser, where there is none of base',

@@ -1,13 +1,47 @@
 // Background work is a Worker: one step at a time, with a status that people can read. One loop runs each of them, backs
 // off when a step fails, and stops between steps.
+
+import type { Activity } from './activity.ts'
 import { backOffMs } from './backoff.ts'
-import { type Clock, sleep } from './clock.ts'
+import type { Clock } from './clock.ts'
 import { sentenceOf } from './errors.ts'
 import type { Log } from './log.ts'
 import type { Scope } from './scope.ts'
 
 /** What a step says: more to do now, nothing to do for a while, or never again. */
-export type StepResult = { next: 'now' } | { next: 'later'; delayMs: number } | { next: 'never' }
+export type StepResult = { next: 'now' } | Later | { next: 'never' }
+
+interface Later {
+  next: 'later'
+  delayMs: number
+  /** While the worker's part of the peer is idle, steps come only at multiples of this time, so that many share one wake-up. */
+  idleMs?: number | undefined
+}
+
+/** A poll that pauses while the worker's part of the peer is idle, `unless` it has unfinished work. */
+export function whileActive(delayMs: number, { unless = false }: { unless?: boolean } = {}): StepResult {
+  return unless ? { next: 'later', delayMs } : { next: 'later', delayMs, idleMs: Number.POSITIVE_INFINITY }
+}
+
+/** The step of a worker that does a chore every `everyMs`, first after `firstMs`. An idle peer puts it off until it is active. */
+export function chore(
+  { firstMs, everyMs }: { firstMs: number; everyMs: number },
+  work: (signal: AbortSignal) => Promise<unknown>,
+): Worker['step'] {
+  let steps = 0
+  return async (signal) => {
+    if (steps++ === 0) return whileActive(firstMs)
+    await work(signal)
+    return whileActive(everyMs)
+  }
+}
+
+interface LoopDeps {
+  clock: Clock
+  log: Log
+  /** Without it the worker is never idle. */
+  activity?: Activity | undefined
+}
 
 export interface Worker {
   readonly name: string
@@ -27,9 +61,6 @@ export interface WorkerStatus {
   lastError?: string
 }
 
-/** Why a wait for the next step ends early. Given, since Node would make an error with a stack each time. */
-const woken = new Error('there is work')
-
 const afterFailure = { firstMs: 1_000, mostMs: 60_000 }
 
 /** Runs a worker until stopped. `wake` ends a wait early. */
@@ -38,17 +69,19 @@ export class WorkerLoop {
   readonly #clock: Clock
   readonly #log: Log
   readonly #stop = new AbortController()
-  #wake: AbortController | undefined
+  readonly #activity: Activity | undefined
+  #endPause: (() => void) | undefined
   #woken = false
   #errors = 0
   #failuresInARow = 0
   #lastError: string | undefined
   #running: Promise<void> | undefined
 
-  constructor(deps: { worker: Worker; clock: Clock; log: Log }) {
+  constructor(deps: LoopDeps & { worker: Worker }) {
     this.#worker = deps.worker
     this.#clock = deps.clock
     this.#log = deps.log
+    this.#activity = deps.activity
     this.#worker.onWork?.(() => this.wake())
   }
 
@@ -59,12 +92,12 @@ export class WorkerLoop {
   /** The next step begins at once, even if the worker had said later. */
   wake(): void {
     this.#woken = true
-    this.#wake?.abort(woken)
+    this.#endPause?.()
   }
 
   async stop(): Promise<void> {
     this.#stop.abort(new Error(`${this.#worker.name} stops`))
-    this.#wake?.abort(woken)
+    this.#endPause?.()
     await this.#running
   }
 
@@ -93,25 +126,38 @@ export class WorkerLoop {
         result = { next: 'later', delayMs: backOffMs(this.#failuresInARow, afterFailure) }
       }
       if (result.next === 'never') return
-      if (result.next === 'later') await this.#wait(result.delayMs)
+      if (result.next === 'later') await this.#wait(result)
     }
   }
 
-  async #wait(delayMs: number): Promise<void> {
+  async #wait({ delayMs, idleMs }: Later): Promise<void> {
+    const [clock, activity] = [this.#clock, this.#activity]
+    if (idleMs === undefined || !activity) return await this.#pause(delayMs)
+    const dueMs = clock.monotonicMs() + delayMs
+    const idleDueMs = Number.isFinite(idleMs) ? Math.ceil(dueMs / idleMs) * idleMs : idleMs
+    let wasIdle: boolean
+    do {
+      wasIdle = activity.isIdle
+      await this.#pause((wasIdle ? idleDueMs : dueMs) - clock.monotonicMs(), wasIdle ? activity : undefined)
+    } while (activity.isIdle !== wasIdle)
+  }
+
+  /** Ends early when the worker is woken or stopped, or when `idle` resumes. */
+  async #pause(delayMs: number, idle?: Activity): Promise<void> {
     if (this.#woken || this.#stop.signal.aborted) return
-    this.#wake = new AbortController()
-    await sleep(this.#clock, delayMs, this.#wake.signal).catch(() => {})
-    this.#wake = undefined
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#endPause = resolve
+    const cancel = delayMs === Number.POSITIVE_INFINITY ? undefined : this.#clock.timer(delayMs, resolve)
+    const stopListening = idle?.onResume(resolve)
+    await promise
+    cancel?.()
+    stopListening?.()
   }
 }
 
 /** Runs workers until the scope ends. */
-export function runWorkers(
-  scope: Scope,
-  { clock, log }: { clock: Clock; log: Log },
-  workers: readonly Worker[],
-): WorkerLoop[] {
-  const loops = workers.map((worker) => new WorkerLoop({ worker, clock, log }))
+export function runWorkers(scope: Scope, { clock, log, activity }: LoopDeps, workers: readonly Worker[]): WorkerLoop[] {
+  const loops = workers.map((worker) => new WorkerLoop({ worker, clock, log, activity }))
   for (const loop of loops) {
     loop.start()
     scope.defer(() => loop.stop())

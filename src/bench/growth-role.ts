@@ -17,8 +17,11 @@ export type GrowthCommand =
   | { do: 'open' | 'addUnpinned'; path: string; name?: string }
   /** Every member may read a private folder. */
   | { do: 'share'; path: string; name?: string; isPrivate?: boolean | undefined }
+  | { do: 'useSkippingClock'; zeroMs: number }
   | { do: 'read' | 'put'; file: string }
-  | { do: 'invite' | 'stop' | 'pause' | 'resume' | 'status' | 'storedBytes' | 'gc' | 'counters' | 'wait' }
+  | {
+      do: 'invite' | 'stop' | 'pause' | 'resume' | 'status' | 'storedBytes' | 'gc' | 'counters' | 'wait' | 'skipToBatch'
+    }
 
 export interface FolderSummary {
   cid: string | null
@@ -46,6 +49,7 @@ const flags = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
 const sockets = new Set<Socket>()
 let collections = 0
 let peer: LocalPeer
+let skipToBatch: () => Promise<void>
 
 countBuffersAsHeap()
 for (const channel of ['net.client.socket', 'net.server.socket'])
@@ -66,6 +70,11 @@ async function perform(command: GrowthCommand): Promise<GrowthAnswer | undefined
       peer = await openPeer({ home: new Home(command.home), online: true, doing: 'start', flags })
       if (command.copies) await peer.config('copies', `${command.copies}`)
       return void (command.line && (await peer.join(command.line)))
+    case 'useSkippingClock':
+      skipToBatch = (await import('./skipping-clock.ts')).useSkippingClock(command.zeroMs)
+      return undefined
+    case 'skipToBatch':
+      return void (await skipToBatch())
     case 'invite':
       return { line: (await peer.invite()).line }
     case 'stop':

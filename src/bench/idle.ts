@@ -1,19 +1,22 @@
 // `bench idle`: what three machines with open folders cost while nothing changes.
-// Each figure is the mean of the three, over consecutive periods after a rest.
+// Each figure is the mean of the three, over consecutive periods after a rest. The clocks then skip to each of a day's batches of checks.
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { sleep, systemClock } from '../base/clock.ts'
 import { platform } from '../base/platform.ts'
+import { times } from '../core/times.ts'
 import { NodeError } from '../home/errors.ts'
 import { Machine, type Usage, usageDuring, waitFor } from './growth/machine.ts'
 import { setUpMs, writeTree } from './growth/rows.ts'
 import type { BenchOptions, BenchResult, Figure } from './report.ts'
 
 const hourMs = 3_600_000
+const dayMs = 24 * hourMs
+const batchesPerDay = dayMs / times.batchEveryMs
 
 export interface IdleOptions extends BenchOptions {
   folders: number
-  /** Of the rest, and of each run. */
+  /** Of the rest, of each run, and of each batch. */
   periodMs: number
 }
 
@@ -26,28 +29,47 @@ export async function benchIdle(options: IdleOptions): Promise<BenchResult> {
   using stack = new DisposableStack()
   const machines = Array.from({ length: 3 }, () => stack.use(new Machine(signal)))
   await setUp(machines, options)
+  const rest = (): Promise<void> => sleep(systemClock, periodMs, signal)
   say('resting')
-  await sleep(systemClock, periodMs, signal)
+  await rest()
   const periods: Usage[][] = []
   while (periods.length < runs) {
     say(`idle: run ${periods.length + 1} of ${runs}`)
-    periods.push(await usageDuring(machines, () => sleep(systemClock, periodMs, signal)))
+    periods.push(await usageDuring(machines, rest))
   }
-  const figure = (what: string, unit: Figure['unit'], key: keyof Usage, factor: number): Figure => ({
-    ...{ what: `${what}, per machine`, unit },
-    values: periods.map((all) => (factor * all.reduce((sum, usage) => sum + usage[key], 0)) / all.length / periodMs),
+  const batches = await usageDuring(machines, async () => {
+    for (let batch = 1; batch <= batchesPerDay; batch++) {
+      say(`idle: batch of checks ${batch} of ${batchesPerDay}`)
+      await Promise.all(machines.map((machine) => machine.ask({ do: 'skipToBatch' })))
+      await rest()
+    }
   })
-  const figures = [
-    figure('processor time', '%', 'cpuMs', 100),
-    figure('sent, without TCP headers', 'kB/h', 'sentBytes', hourMs / 1e3),
-    figure('written to files', 'kB/h', 'writtenBytes', hourMs / 1e3),
+  const betweenMs = Math.max(0, dayMs - batchesPerDay * periodMs)
+  const pair = (what: string, unit: Figure['unit'], key: keyof Usage, factor: number): Figure[] => {
+    const mean = (all: Usage[]): number => (factor * all.reduce((sum, usage) => sum + usage[key], 0)) / all.length
+    const values = periods.map((all) => mean(all) / periodMs)
+    return [
+      { what: `${what}, per machine`, unit, values },
+      {
+        what: `${what}, over a day with its batches`,
+        unit,
+        values: values.map((rate) => (rate * betweenMs + mean(batches)) / dayMs),
+      },
+    ]
+  }
+  const pairs = [
+    pair('processor time', '%', 'cpuMs', 100),
+    pair('sent, without TCP headers', 'kB/h', 'sentBytes', hourMs / 1e3),
+    pair('written to files', 'kB/h', 'writtenBytes', hourMs / 1e3),
   ]
-  return { bench: 'idle', figures }
+  return { bench: 'idle', figures: [0, 1].flatMap((at) => pairs.map((both) => both[at]!)) }
 }
 
 async function setUp(machines: Machine[], { directory, folders, files, signal, say }: IdleOptions): Promise<void> {
   let line: string | undefined
+  const zeroMs = systemClock.nowMs()
   for (const [at, machine] of machines.entries()) {
+    await machine.ask({ do: 'useSkippingClock', zeroMs })
     await machine.ask({ do: 'start', home: join(directory, `home-${at}`), line })
     line ??= (await machine.ask({ do: 'invite' })).line
   }

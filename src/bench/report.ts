@@ -80,5 +80,5 @@ export function document({ bench, figures }: BenchResult): object {
 }
 
 function show(value: number): string {
-  return value >= 100 ? Math.round(value).toString() : value.toFixed(1)
+  return value >= 100 ? Math.round(value).toString() : value.toFixed(value > 0 && value < 1 ? 2 : 1)
 }

@@ -2,6 +2,22 @@
 // Sizes and counts are in limits.ts.
 
 export const times = {
+  /** A part of a peer is idle after this long without an event. By then the polls that run once a minute have followed the last one. */
+  idleAfterMs: 75_000,
+  /** An idle peer runs its checks and bookkeeping together this often, so that disks can sleep. At most `proofEveryMs`. */
+  batchEveryMs: 6 * 3_600_000,
+  /** A batch ends the idle time for this long. Checks that have begun run to their end. */
+  batchActiveMs: 15_000,
+  /** Timers stand still while a machine sleeps. It notices within this time that it has slept. */
+  sleepCheckMs: 2_000,
+  /** How often an idle peer looks at its connections, addresses and mounts. Less than `sleptMs`. */
+  idleLookMs: 10_000,
+  /** How often it probes members: a silent one is noticed well within two minutes. */
+  idleProbeMs: 30_000,
+  /** How often it looks for deadlines, and compares its records with a member. */
+  idlePollMs: 60_000,
+  /** How often it asks the local network for peers. A newcomer asks at once. */
+  idleDiscoveryMs: 300_000,
   /** What was compared with its hash is not hashed again for so long where its bytes are only passed on. */
   hashedForMs: 60_000,
   /** Two changes of a file that are further apart have different times on every file system; FAT counts in two seconds. */
@@ -155,6 +171,8 @@ export const times = {
   dialBackBusyMs: 15_000,
   /** After a connection has closed, its streams have too. */
   gossipMendMs: 200,
+  /** The specification's figure, which gossipsub's defaults assume. */
+  gossipHeartbeatMs: 1_000,
   /** How often a peer has others try whether it can be dialed, */
   reachEveryMs: 600_000,
   /** and how often while it cannot: somebody may have opened a port. */
@@ -337,13 +355,15 @@ export const times = {
   proofRetryMs: 60_000,
   /** Mean time between two rounds of audits. */
   auditEveryMs: 60_000,
+  /** Between the rounds of a batch: 100,000 pins take half an hour, and leave room for other work. */
+  auditBatchPauseMs: 250,
   /** How long a command that pins something where there is little room waits for members to say that there is none. */
   noRoomAnswerMs: 1_500,
   /** How long a member may take to say which of its pins wait for copies. */
   waitingAskedMs: 3_000,
   /** A failed audit is repeated after this: by then an honest holder knows and says that something is missing. */
   auditRetryMs: 10_000,
-  /** Every copy is audited once in this time, however many there are: that reads an idle disk once in some seconds. */
+  /** Every copy is audited once in this time, however many there are. */
   proofEveryMs: 6 * 3_600_000,
   /** A copy without a successful audit for so long counts as missing, like one on a machine that is away. */
   proofCountsMs: 12 * 3_600_000,
@@ -398,7 +418,7 @@ export const times = {
   /** The shortest pause between two slices of rehashing. */
   folderRehashMs: 600_000,
   /** A slice ends with the first file that is finished after this time. */
-  folderRehashSliceMs: 60_000,
+  folderRehashSliceMs: 72_000,
   /** How long a vanished file is remembered as the possible origin of a new one. */
   folderOriginsMs: 60_000,
   /** The longest wait before asking again whether a file is still in use. Each question reads all of /proc. */

@@ -5,7 +5,7 @@ import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import { Turns } from '../base/turns.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import type { Membership, Table } from '../core/ports.ts'
 import { times } from '../core/times.ts'
@@ -84,7 +84,7 @@ export class FolderNames implements Worker {
     }
     if (!isListed) return { next: 'later', delayMs: times.folderBusyMs }
     const areKnown = all.every(({ isKnown }) => isKnown)
-    return { next: 'later', delayMs: areKnown ? times.folderHeadsEveryMs : times.folderAgainMs }
+    return areKnown ? whileActive(times.folderHeadsEveryMs) : { next: 'later', delayMs: times.folderAgainMs }
   }
 
   /** What the members know of a folder now. */

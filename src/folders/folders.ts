@@ -58,9 +58,9 @@ export class Folders implements AsyncDisposable {
 
   private constructor(deps: FoldersDeps) {
     this.#deps = deps
-    const { records, clock, log } = deps
+    const { records } = deps
     this.names = new FolderNames(deps, this)
-    this.#names = new WorkerLoop({ worker: this.names, clock, log })
+    this.#names = new WorkerLoop({ ...deps, worker: this.names })
     this.#views = this.#scope.use(new FolderViews(deps))
     this.guard = new FolderGuard(deps)
     this.history = new FolderHistory(deps, this)

@@ -1,9 +1,10 @@
 // Publishes this machine's head for a folder: which state it has, and what its disk lacks.
 import type { CID } from 'multiformats/cid'
 import { withDeadline } from '../base/abort.ts'
+import type { Activity } from '../base/activity.ts'
 import type { Clock } from '../base/clock.ts'
 import { Turns } from '../base/turns.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../base/worker.ts'
 import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { folderLimits } from './limits.ts'
@@ -23,6 +24,7 @@ interface Deps {
 interface Folder {
   readonly options: { name: string; id: string }
   readonly state: SharedState
+  readonly activity?: Activity | undefined
   readonly disk: FolderDisk
   readonly replication: {
     head(): Pick<Head, 'isWhole' | 'keeps' | 'grouped'>
@@ -31,6 +33,8 @@ interface Folder {
   }
   readonly others: readonly Head[]
   readonly isKnown: boolean | undefined
+  /** The head is published once a day even if it has not changed. */
+  readonly needsDailyHead: boolean
 }
 
 export class HeadPublisher implements Worker {
@@ -41,6 +45,7 @@ export class HeadPublisher implements Worker {
   #isClosed = false
   #told = ''
   #noted = ''
+  #day = 0
   #toldRoot: CID | undefined
   #toldAtMs = Number.NEGATIVE_INFINITY
   /** Since when it has had something to tell that can wait. */
@@ -57,6 +62,10 @@ export class HeadPublisher implements Worker {
 
   onWork(wake: () => void): void {
     this.#wake = wake
+  }
+
+  wake(): void {
+    this.#wake()
   }
 
   status(): string {
@@ -91,10 +100,13 @@ export class HeadPublisher implements Worker {
     const { files, bytes, why } = on.missing
     const trouble = on.why ?? on.failure
     const replica = { ...this.#folder.replication.head(), ...(on.state === 'scanning' && { isScanning: true }) }
-    // Once a day anyway: 0.2.0 forgets versions only while others say that it is as late as it believes.
-    const day = Math.floor(clock.nowMs() / times.folderForgetEveryMs)
-    const now = JSON.stringify([root?.toString(), files, bytes, why, trouble, replica, day])
-    if (now !== this.#noted) this.#deps.onNews?.()
+    if (this.#told === '' || this.#folder.needsDailyHead)
+      this.#day = Math.floor(clock.nowMs() / times.folderForgetEveryMs)
+    const now = JSON.stringify([root?.toString(), files, bytes, why, trouble, replica, this.#day])
+    if (now !== this.#noted) {
+      this.#folder.activity?.note()
+      this.#deps.onNews?.()
+    }
     this.#noted = now
     // What is in it is nobody's business in a cluster that does not know it.
     if (root && now !== this.#told && this.#folder.isKnown) {
@@ -109,7 +121,7 @@ export class HeadPublisher implements Worker {
       this.#toldRoot = replica.grouped ?? root
     }
     this.#waitingSinceMs = undefined
-    return { next: 'later', delayMs: times.folderEchoMs }
+    return whileActive(times.folderEchoMs, { unless: now !== this.#told && root !== undefined })
   }
 
   /** A state that nobody has told of does not wait, unless it is one of a series of commits. */

@@ -4,7 +4,7 @@ import { SharedWork, withDeadline } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../base/worker.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
@@ -53,6 +53,8 @@ export interface MergeGaps {
 
 export class HeadSubscriber implements Worker {
   readonly name: string
+  /** When the heads were last read, this machine's was lost, outdated or dated ahead. */
+  isOwnHeadWrong = false
   readonly #deps: Deps
   readonly #folder: Folder
   readonly #heads: Map<PeerId, Head>
@@ -103,13 +105,17 @@ export class HeadSubscriber implements Worker {
   }
 
   async ask(signal: AbortSignal, wake = this.#wake, unreached?: Set<PeerId>): Promise<void> {
-    const { records } = this.#deps
+    const { records, membership, clock } = this.#deps
+    let own: Head | undefined
     const silent = new Set(this.#heads.keys())
     for (const id of this.#ids)
       for (const head of await records.heads(id, { signal, unreached, onAny: (head) => this.#noteOwn(head) })) {
         silent.delete(head.peer)
+        if (head.peer === membership.self) own ??= head
         this.heard(head.peer, head, wake)
       }
+    this.isOwnHeadWrong =
+      !own?.root.equals(this.#folder.state.cid) || own.atMs > clock.nowMs() + times.folderClockSlackMs
     // Who cannot be asked now may have it open all the same.
     for (const peer of silent)
       for (const id of this.#ids) if (await records.hasClosed(id, peer, { signal })) this.heard(peer, undefined, wake)
@@ -201,7 +207,7 @@ export class HeadSubscriber implements Worker {
     const { arrival, state, options } = this.#folder
     if (options.isPaused) {
       await this.ask(signal)
-      return { next: 'later', delayMs: times.folderHeadsEveryMs }
+      return whileActive(times.folderHeadsEveryMs)
     }
     const result = await this.#joinAll(signal)
     if (arrival.isComplete) return result
@@ -257,7 +263,8 @@ export class HeadSubscriber implements Worker {
     if (this.#failure || this.#heads.size === 0 || !this.#folder.state.cid) await this.#joinKept(signal)
     await this.#earlier.merge(this.#folder.state, signal)
     if (unreached?.size === 0 && this.#hasMergedAll()) this.#folder.writers.confirm()
-    return { next: 'later', delayMs: this.#failure || !isCalm() ? times.folderAgainMs : times.folderHeadsEveryMs }
+    if (this.#failure) return { next: 'later', delayMs: times.folderAgainMs, idleMs: times.idlePollMs }
+    return whileActive(isCalm() ? times.folderHeadsEveryMs : times.folderAgainMs, { unless: !this.#earlier.areMerged })
   }
 
   /** A machine that is alone may have been rolled back to a time before it had a cluster. */

@@ -2,12 +2,14 @@
 // the CID of its state in a record of its own; the others fetch what differs and join it with theirs.
 
 import { withDeadline } from '../base/abort.ts'
+import type { Activity } from '../base/activity.ts'
 import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
-import { WorkerLoop } from '../base/worker.ts'
+import { runWorkers, type Worker } from '../base/worker.ts'
+import type { ActivityDeps } from '../core/activities.ts'
 import { CoreError } from '../core/block.ts'
 import type { PeerId, PeerInfo } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
@@ -39,7 +41,8 @@ import type { DiskOptions, FolderDisk, FolderState } from './types.ts'
 import { isDiskWriter, Writers } from './writers.ts'
 
 export interface OpenFolderDeps
-  extends Omit<StateDeps, 'sources' | 'isSafe'>,
+  extends ActivityDeps,
+    Omit<StateDeps, 'sources' | 'isSafe'>,
     ReplicationDeps,
     RetentionDeps,
     Pick<SnapshotsDeps, 'random'> {
@@ -77,6 +80,8 @@ export class OpenFolder implements AsyncDisposable {
   readonly kept: SnapshotParts
   /** The members know the folder. Undefined while they have not been asked; in another cluster they do not. */
   isKnown: boolean | undefined
+  /** Of its state and records. Its directory becomes idle separately. */
+  readonly activity: Activity | undefined
   readonly #deps: OpenFolderDeps
   readonly #heads: Map<PeerId, Head>
   readonly #scope: Scope
@@ -102,6 +107,8 @@ export class OpenFolder implements AsyncDisposable {
     this.state.keepMs = () => Math.min(options.keepMs, this.retention.keepMs)
     this.#heads = parts.heads
     this.#scope = parts.scope
+    this.activity = deps.activities && this.#scope.use(deps.activities.members.dependent())
+    this.state.onChange(() => this.activity?.note())
     this.#subscriber = new HeadSubscriber(deps, this, parts.heads, this.#ids)
     this.replication = this.#scope.use(new FolderReplication(this, deps))
     this.kept = this.#scope.use(new SnapshotParts(deps, this))
@@ -139,17 +146,20 @@ export class OpenFolder implements AsyncDisposable {
     const room = deps.headroom?.roomOf(options.id)
     const keeper = selectionKeeper(deps, state, options)
     state.followsRenames = mode !== 'receive' && !options.isView
+    const activity = deps.activities && scope.use(deps.activities.disks.dependent())
     const opened =
       path === undefined
         ? noDisk
-        : scope.use(await deps.openDisk(state, { ...options, mode, path, id: options.writer, shared, keeper, room }))
+        : scope.use(
+            await deps.openDisk(state, { ...options, mode, path, id: options.writer, shared, keeper, room, activity }),
+          )
     const disk = deps.access === 'none' ? pausedDisk(opened, revokedText) : isPaused ? pausedDisk(opened) : opened
     const parts = { state, disk, heads, arrival, writers, scope: scope.move() }
     folder = new OpenFolder(deps, options, parts)
     folder.isKnown = before?.isKnown
     folder.follow([options.id, ...ids])
     if (isNew) await folder.#publishRules()
-    if (!options.isView && deps.access !== 'none') folder.#start()
+    if (!options.isView && deps.access !== 'none') folder.#start(activity)
     if (before?.options.isPaused && !isPaused)
       deps.pins.pool.resume(options.id, {}).catch((error: unknown) => deps.log.debug(sentenceOf(error)))
     return folder
@@ -161,6 +171,11 @@ export class OpenFolder implements AsyncDisposable {
 
   get isPrivate(): boolean {
     return isPrivateId(this.options.id)
+  }
+
+  /** 0.2.0 forgets versions only while others say that it is as late as it believes. */
+  get needsDailyHead(): boolean {
+    return this.#subscriber.isOwnHeadWrong || this.#deps.pins.pool.upgrades.mayLackForm3
   }
 
   get self(): PeerId {
@@ -182,9 +197,20 @@ export class OpenFolder implements AsyncDisposable {
     for (const id of ids) {
       if (this.#ids.has(id)) continue
       this.#ids.add(id)
+      this.activity?.note()
       this.kept.follow(id)
-      this.#scope.defer(this.#deps.records.onHead(id, (peer, head) => this.#subscriber.heard(peer, head)))
-      this.#scope.defer(this.#deps.records.onRetention(id, () => this.#subscriber.askSoon()))
+      this.#scope.defer(
+        this.#deps.records.onHead(id, (peer, head) => {
+          this.activity?.note()
+          this.#subscriber.heard(peer, head)
+        }),
+      )
+      this.#scope.defer(
+        this.#deps.records.onRetention(id, () => {
+          this.activity?.note()
+          this.#subscriber.askSoon()
+        }),
+      )
     }
   }
 
@@ -225,6 +251,7 @@ export class OpenFolder implements AsyncDisposable {
 
   /** Throws FOLDER_PAUSED if the user has paused it, and ROLE_REFUSED if this machine may not change it. */
   requireRunning(): void {
+    this.activity?.note()
     const { name, isPaused } = this.options
     if (this.access === 'none') throw new CoreError('ROLE_REFUSED', `the folder '${name}': ${revokedText}`)
     if (this.access === 'read') throw new CoreError('ROLE_REFUSED', `this machine can only read the folder '${name}'`)
@@ -258,20 +285,22 @@ export class OpenFolder implements AsyncDisposable {
     }
   }
 
-  #start(): void {
-    const { clock, log } = this.#deps
+  /** The head reports the disk's status, which the publisher of an idle folder does not poll. */
+  #reporting(worker: Worker): Worker {
+    const report = (): void => void (this.activity?.isIdle && this.#publisher.wake())
+    return { ...worker, step: (signal) => worker.step(signal).finally(report) }
+  }
+
+  #start(diskActivity: Activity | undefined): void {
     const { name, mode, path, isPaused } = this.options
     const repairing =
       mode === 'receive' || this.access !== 'write' || path === undefined
         ? []
         : [new GitRepairer({ ...this.#deps, state: this.state }, name)]
-    const ofDisk = this.disk.workers.map((worker) => this.arrival.delaying(worker))
-    const active = isPaused ? [] : [...this.replication.workers, ...this.kept.workers, ...repairing, ...ofDisk]
-    for (const worker of [this.#subscriber, this.#publisher, ...active]) {
-      const loop = new WorkerLoop({ worker, clock, log })
-      loop.start()
-      this.#scope.defer(() => loop.stop())
-    }
+    const ofDisk = this.disk.workers.map((worker) => this.#reporting(this.arrival.delaying(worker)))
+    const active = isPaused ? [] : [...this.replication.workers, ...this.kept.workers, ...repairing]
+    runWorkers(this.#scope, { ...this.#deps, activity: this.activity }, [this.#subscriber, this.#publisher, ...active])
+    if (!isPaused) runWorkers(this.#scope, { ...this.#deps, activity: diskActivity }, ofDisk)
   }
 }
 

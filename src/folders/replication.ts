@@ -6,7 +6,7 @@ import { type Abortable, abortable } from '../base/abort.ts'
 import { sleep } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import { Scope } from '../base/scope.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../base/worker.ts'
 import { times } from '../core/times.ts'
 import type { FolderSet } from '../pins/folder-set.ts'
 import { type Scans, whileScanning } from '../pins/safety/verdict.ts'
@@ -172,7 +172,7 @@ export class FolderReplication implements AsyncDisposable {
       if (!this.#countsWhole) {
         // It would keep what is purged from now on.
         if (state.roots.whole) await state.between(() => state.roots.keepWhole(undefined))
-        return { next: 'later', delayMs: times.folderAgainMs }
+        return whileActive(times.folderAgainMs)
       }
       if (!state.roots.isWhole) await this.#mayFetch(signal)
       failure = await completeState(state, this.#deps, { signal }).then(() => undefined, sentenceOf)

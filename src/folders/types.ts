@@ -3,6 +3,7 @@
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
+import type { Activity } from '../base/activity.ts'
 import type { Worker } from '../base/worker.ts'
 import type { BlockReader, DagOptions } from '../core/ports.ts'
 import type { Capabilities } from '../files/system/capabilities.ts'
@@ -153,6 +154,8 @@ export interface DiskOptions {
   lean?: boolean | undefined
   /** Without it only local ignore files apply, and all existing files count as new. */
   shared?: SharedLookup | undefined
+  /** Is told of changes in the directory. Without it scans never pause. */
+  activity?: Activity | undefined
   /** Without it the selection does not follow renames. */
   keeper?: SelectionKeeper | undefined
   /** Without it the store takes content until its disk is full. */

@@ -2,7 +2,7 @@
 // so it goes only by time that has demonstrably passed here, and another machine's removal is accepted only if it is plausible.
 
 import { decode, encode } from '@ipld/dag-cbor'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../base/worker.ts'
 import { may } from '../core/rights.ts'
 import { times } from '../core/times.ts'
 import { hasSeen, unknownForgottenMs } from './map/entries.ts'
@@ -77,7 +77,9 @@ export class VersionExpiry implements Worker {
     }
     if (!this.#isLeftToAdmin) await this.#expireMisdated(signal)
     if (this.#deps.rights?.hasRoles) await this.#tellHolders(signal)
-    return { next: 'later', delayMs: times.folderHeadsEveryMs }
+    return whileActive(times.folderHeadsEveryMs, {
+      unless: this.#folder.retention.enforcedMs(this.#deps.clock.nowMs()) !== this.#folder.retention.keepMs,
+    })
   }
 
   #accepts(forgottenMs: number): boolean {

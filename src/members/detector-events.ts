@@ -10,8 +10,8 @@ export type DetectorEvent =
   | { kind: 'roster'; peers: ReadonlyMap<PeerId, number>; incarnation: number }
   /** The same for one of them; undefined when it shall not be watched any more. */
   | { kind: 'member'; peer: PeerId; incarnation: number | undefined }
-  /** The time that `dueMs` said has come, or will soon. */
-  | { kind: 'tick'; wallMs: number }
+  /** The time that `dueMs` said has come, or will soon. An idle peer probes rarely. */
+  | { kind: 'tick'; wallMs: number; isIdle?: boolean }
   /** There is no connection yet: the probe needs longer. */
   | { kind: 'dialing'; probe: number }
   | { kind: 'answered'; probe: number }

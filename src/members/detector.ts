@@ -59,6 +59,7 @@ export class Detector {
   /** Lifeguard's local health multiplier: 0 is well. */
   #health = 0
   #nextRoundMs: number
+  #isIdle = false
   #restUntilMs = Number.NEGATIVE_INFINITY
   #actions: DetectorAction[] = []
 
@@ -106,7 +107,7 @@ export class Detector {
   /** Takes an event in and gives what is to be done about it. */
   on(event: DetectorEvent, nowMs: number): DetectorAction[] {
     this.#time.advance(nowMs)
-    if (event.kind === 'tick') this.#onTick(nowMs, event.wallMs)
+    if (event.kind === 'tick') this.#onTick(nowMs, event)
     else this.#take(event)
     this.#time.schedule(this.#soonestMs())
     const actions = this.#actions
@@ -145,8 +146,10 @@ export class Detector {
 
   // --- Time.
 
-  #onTick(clockMs: number, wallMs: number): void {
+  #onTick(clockMs: number, { wallMs, isIdle = false }: DetectorEvent & { kind: 'tick' }): void {
     const punctuality = this.#time.tick(clockMs, wallMs)
+    if (this.#isIdle && !isIdle) this.#nextRoundMs = Math.min(this.#nextRoundMs, this.#nowMs)
+    this.#isIdle = isIdle
     if (punctuality === 'slept') {
       this.#wake()
       return
@@ -190,7 +193,7 @@ export class Detector {
   // --- Probes.
 
   #round(): void {
-    this.#nextRoundMs = this.#nowMs + times.probeEveryMs * (this.#health + 1)
+    this.#nextRoundMs = this.#nowMs + (this.#isIdle ? times.idleProbeMs : times.probeEveryMs * (this.#health + 1))
     const busy = new Set([...this.#probes.values()].map(({ peer }) => peer))
     const isDue = (peer: PeerId) => this.neighbours.has(peer) && !busy.has(peer) && !this.#dead.has(peer)
     for (const peer of this.#rounds.next(limits.probesPerPeriod, isDue)) this.#probe(peer)

@@ -12,6 +12,7 @@ import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
 import type { Worker } from '../base/worker.ts'
+import type { ActivityDeps } from '../core/activities.ts'
 import { limits } from '../core/limits.ts'
 import type { Member, MemberState, Presence, Trouble, View } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
@@ -26,7 +27,7 @@ import { Probing } from './probing.ts'
 import { otherSecret, sentenceOfTrouble, usedTwice } from './problems.ts'
 import { claimsToTell, Reconciling } from './reconciling.ts'
 
-export interface MembersDeps {
+export interface MembersDeps extends ActivityDeps {
   network: Network
   broadcast: Broadcast
   signer: Signer
@@ -67,6 +68,8 @@ export interface Members extends Membership, AsyncDisposable {
   /** Gone, until the next start with this identity. Throws NOT_JOINED. */
   finishLeave(): Promise<void>
   isForgotten(peer: PeerId): boolean
+  /** A request to this member has failed. An idle peer probes it at once. */
+  noteUnanswered(peer: PeerId): void
   /** Those that were forgotten while the cluster had no roles. */
   formerPeers(): PeerId[]
   /** What is wrong with this peer itself and only people can mend. */
@@ -215,6 +218,10 @@ class ClusterMembers implements Members {
 
   isForgotten(peer: PeerId): boolean {
     return this.#memberList.isForgotten(peer)
+  }
+
+  noteUnanswered(peer: PeerId): void {
+    if (this.#deps.activity?.isIdle) this.#probing.lost(peer)
   }
 
   formerPeers(): PeerId[] {

@@ -6,6 +6,7 @@ import { codeOf, sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
+import type { ActivityDeps } from '../core/activities.ts'
 import { limits } from '../core/limits.ts'
 import type { Claim, Liveness } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
@@ -19,7 +20,7 @@ import type { MemberList } from './member-list.ts'
 import { answers, rumours as messages, type Request, type Rumour, requests, topic } from './messages.ts'
 import { Rumours } from './rumours.ts'
 
-export interface ProbingDeps {
+export interface ProbingDeps extends ActivityDeps {
   calls: () => Calls
   broadcast: Broadcast
   memberList: MemberList
@@ -41,6 +42,7 @@ export class Probing implements Worker {
   readonly #stop = new AbortController()
   readonly #until = { signal: this.#stop.signal }
   #forOthers = 0
+  #stopListening: (() => void) | undefined
   #wake = () => {}
 
   constructor(deps: ProbingDeps, { self }: { self: PeerId }) {
@@ -51,6 +53,7 @@ export class Probing implements Worker {
 
   onWork(wake: () => void): void {
     this.#wake = wake
+    this.#stopListening = this.#deps.activity?.onResume(wake)
   }
 
   status(): string {
@@ -65,7 +68,7 @@ export class Probing implements Worker {
 
   async step(): Promise<StepResult> {
     const { clock } = this.#deps
-    this.#feed({ kind: 'tick', wallMs: clock.nowMs() })
+    this.#feed({ kind: 'tick', wallMs: clock.nowMs(), isIdle: this.#deps.activity?.isIdle === true })
     // The detector's time is a difference of clock readings, and may be a rounding error short of what is due: a wait of that
     // little, or of none, ends before the clock has moved, for ever under a virtual one.
     return { next: 'later', delayMs: Math.max(1, this.#detector.dueMs - clock.monotonicMs()) }
@@ -144,6 +147,7 @@ export class Probing implements Worker {
   }
 
   close(): void {
+    this.#stopListening?.()
     this.#stop.abort(new Error('this peer stops'))
   }
 

@@ -54,7 +54,7 @@ export class Reconciling implements Worker {
       if (peer !== undefined) await this.with(peer, { signal }).catch((error: unknown) => this.#failed(peer, error))
     }
     // Spread by a quarter, so that members which started together do not all compare at once.
-    return { next: 'later', delayMs: times.addressesPollMs * (0.75 + 0.5 * random.unit()) }
+    return { next: 'later', delayMs: times.addressesPollMs * (0.75 + 0.5 * random.unit()), idleMs: times.idleProbeMs }
   }
 
   // The next time it is another member.

@@ -9,6 +9,7 @@ import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
 import { runWorkers, type WorkerLoop } from '../base/worker.ts'
+import type { ActivityDeps } from '../core/activities.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId, PeerInfo } from '../core/peer.ts'
 import type { Admission, Network, Signer, Table } from '../core/ports.ts'
@@ -26,6 +27,7 @@ import { envelopesOf } from './envelopes.ts'
 import { NetError } from './errors.ts'
 import { listenFailure } from './failures.ts'
 import { GossipBroadcast } from './gossip/broadcast.ts'
+import { gossipHeartbeat } from './gossip/heartbeat.ts'
 import { reopenGossipStreams } from './gossip/reopen-streams.ts'
 import { peerIdOf } from './identity.ts'
 import { TableDatastore } from './libp2p/datastore.ts'
@@ -43,7 +45,7 @@ import { Keyring, noAdmission } from './secrets/keyring.ts'
 import type { Secrets } from './secrets/secrets.ts'
 import { Ed25519Signer } from './signer.ts'
 
-export interface HostDeps {
+export interface HostDeps extends ActivityDeps {
   clock: Clock
   random: Random
   log: Log
@@ -134,7 +136,7 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
   const keyring = keyringOf(deps, options)
   await using scope = new Scope()
   scope.defer(() => keyring?.close())
-  const datastore = TableDatastore.open({ table: deps.datastore, clock, log })
+  const datastore = TableDatastore.open({ ...deps, table: deps.datastore })
   scope.defer(() => datastore.flush())
   const signer = new Ed25519Signer(options.identity)
   const created = await createNode({ ...deps, datastore, signer }, { ...options, keyring })
@@ -165,8 +167,9 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
     new Set([...autoDialer.bootstrapPeers(), ...reachable.relayPeers(), ...(keyring?.provenPeers() ?? [])])
   const isUseful = (connection: Connection) => network.wasUseful(connection)
   limitConnections({ node, most: options.connectionsMax, protectedPeers, isUseful, clock }, scope)
-  if (keyring) closeIdleConnections({ ...created, autoDialer, reachable, clock, log }, scope)
-  runWorkers(scope, deps, [new SelfLookup({ dht, self: node.peerId.toMultihash().bytes, clock }), ownCopy])
+  if (keyring) closeIdleConnections({ ...deps, ...created, autoDialer, reachable }, scope)
+  const selfLookup = new SelfLookup({ dht, self: node.peerId.toMultihash().bytes, clock })
+  runWorkers(scope, deps, [selfLookup, ownCopy, gossipHeartbeat(gossip)])
   const closing = scope.move()
   return {
     network,

@@ -91,7 +91,7 @@ export class LocalDiscovery implements Worker, Disposable {
     // Earlier releases read only the first question of a query.
     for (const socket of this.#sockets.values())
       for (const name of this.#deps.services()) socket.query({ questions: [{ name, type: 'PTR' }] })
-    return { next: 'later', delayMs: times.mdnsEveryMs }
+    return { next: 'later', delayMs: times.mdnsEveryMs, idleMs: times.idleDiscoveryMs }
   }
 
   [Symbol.dispose](): void {

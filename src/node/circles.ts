@@ -7,6 +7,7 @@ import { type Member, type View, viewKey } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import type { Rights } from '../core/rights.ts'
+import type { Members } from '../members/members.ts'
 import { viewOf } from '../placement/ring.ts'
 import type { Ledger } from '../rights/ledger.ts'
 import type { LedgerSync } from '../rights/sync.ts'
@@ -16,12 +17,13 @@ export interface Circle {
   readonly rights: Rights
   /** False for a peer with which this machine must not speak the circle's protocols. */
   includes(peer: PeerId): boolean
+  noteUnanswered: Members['noteUnanswered']
   /** Something that the circle depends on has changed. */
   refresh(): void
 }
 
 interface CirclesDeps {
-  members: Membership
+  members: Membership & Pick<Members, 'noteUnanswered'>
   ledger: Ledger
   sync: Pick<LedgerSync, 'isOutdated'>
   log: Log
@@ -50,6 +52,7 @@ class SubsetCircle implements Circle {
   readonly membership: Membership
   readonly rights: Rights
   readonly includes: (peer: PeerId) => boolean
+  readonly noteUnanswered = (peer: PeerId): void => this.#deps.members.noteUnanswered(peer)
   readonly #deps: CirclesDeps
   readonly #adjust: (member: Member) => Member
   readonly #listeners: Listeners<{ view: boolean }>

@@ -2,10 +2,12 @@
 // and no socket, so that production and simulation are wired alike.
 
 import type { Clock } from '../base/clock.ts'
+import { codeOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
 import { runWorkers, type WorkerLoop } from '../base/worker.ts'
+import type { ActivityDeps } from '../core/activities.ts'
 import { CoreError } from '../core/block.ts'
 import { openCalls } from '../core/calls/calls.ts'
 import { membersOnly, restricted } from '../core/members-only.ts'
@@ -20,7 +22,7 @@ import { permitsReadable } from '../rights/permits.ts'
 import { LedgerSync, ledgerProtocol } from '../rights/sync.ts'
 import { type Circle, openCircles } from './circles.ts'
 
-export interface ClusterPorts {
+export interface ClusterPorts extends ActivityDeps {
   network: Network
   broadcast: Broadcast
   signer: Signer
@@ -110,6 +112,10 @@ export async function openMembership(
   scope.defer(network.onPeer(({ peer }) => sync.reset(peer)))
   scope.defer(ledger.onChange(() => sync.wake()))
   scope.defer(members.onChange(() => ledger.isEmpty || sync.wake()))
+  const note = (): void => ports.activities?.members.note()
+  scope.defer(members.onChange(note))
+  scope.defer(ledger.onChange(note))
+  scope.defer(network.onPeer(({ peer }) => members.member(peer) && note()))
   const loops = runWorkers(scope, ports, [...members.workers, ...(calls ? [sync] : [])])
   const closing = scope.move()
   return { members, ledger, circles, loops, [Symbol.asyncDispose]: () => closing.close() }
@@ -128,7 +134,7 @@ function linksOf(members: Members, sync: LedgerSync): LedgerLinks {
 /** Opens the calls of a protocol that only the members of a circle speak. */
 export function callsAmong(
   ports: Pick<ClusterPorts, 'network' | 'admission' | 'clock' | 'log'>,
-  { membership, includes }: Circle,
+  { membership, includes, noteUnanswered }: Circle,
 ): ReturnType<typeof callsOf> {
   const network = membersOnly(restricted(ports.network, includes), { ...ports, membership })
   const open = callsOf({ ...ports, network })
@@ -145,7 +151,12 @@ export function callsAmong(
     return {
       call: async (peer, request, options) => {
         requireIncluded(peer)
-        return await calls.call(peer, request, options)
+        try {
+          return await calls.call(peer, request, options)
+        } catch (error) {
+          if (codeOf(error) !== 'CALL_REFUSED') noteUnanswered(peer)
+          throw error
+        }
       },
       [Symbol.asyncDispose]: () => calls[Symbol.asyncDispose](),
     }

@@ -1,7 +1,10 @@
 // The ports of a real peer: libp2p with the keys of its home, and this machine's file system.
+
+import { platform } from '../base/platform.ts'
 import type { Random } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
 import { describe, futurePath, makeFolders, readFolder, realPath } from '../files/system/disk.ts'
+import { diskEvents } from '../files/system/disk-events.ts'
 import { openDisk } from '../folders/disk/open-disk.ts'
 import { bootstrapAddresses } from '../home/bootstrap.ts'
 import type { Config } from '../home/config.ts'
@@ -21,6 +24,7 @@ import { visitorOf } from './recovery.ts'
 export function realEnvironment(home: Home, random: Random): Omit<Environment, 'alerts'> {
   return {
     openOnline,
+    diskEvents: platform.hasLinuxCalls ? diskEvents : undefined,
     withReserve: (work) => withReserve(home, work),
     makeReserve: () => makeReserve({ home, random }),
     realPath,
@@ -38,13 +42,16 @@ export function realEnvironment(home: Home, random: Random): Omit<Environment, '
 
 /** Creates the identity and the cluster secret at the first start. */
 async function openOnline(deps: OnlineDeps, config: Config): Promise<Online> {
-  const { home, store, pieces, clock, random, log } = deps
+  const { home, store, pieces, clock, random, log, activity } = deps
   await using scope = new Scope()
   const identity = await readOrMake(home, 'identity.key', () => newIdentity())
   const secret =
     config.network === 'private' ? await readOrMake(home, 'cluster.key', () => newSecret(random)) : undefined
   const host = scope.use(
-    await openHost({ clock, random, log, datastore: store.table('libp2p') }, hostOptions(config, identity, secret)),
+    await openHost(
+      { clock, random, log, activity, datastore: store.table('libp2p') },
+      hostOptions(config, identity, secret),
+    ),
   )
   await noticeCopy(deps)
   if (config.hub) scope.defer(await serveHubPort(host.network, deps.hubPort))

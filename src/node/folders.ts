@@ -4,6 +4,7 @@ import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import { Scope } from '../base/scope.ts'
+import type { ActivityDeps } from '../core/activities.ts'
 import { measureDag, measureLaterDag } from '../files/read/dag.ts'
 import { linksOf } from '../files/unixfs/links.ts'
 import { AllFolders } from '../folders/all-folders.ts'
@@ -21,7 +22,7 @@ import type { Observer } from './observer.ts'
 
 export type BeforeFolderRename = (components: Components, from: string, to: string) => Promise<void>
 
-interface FoldersPorts {
+interface FoldersPorts extends ActivityDeps {
   settings: () => Pick<Config, 'copies' | 'name' | 'bootstrap'>
   store: Store
   onLetGo: () => void
@@ -35,15 +36,15 @@ interface FoldersPorts {
 }
 
 /** Opens the folders of this machine; undefined where there are no members to share any with. */
-export async function openFolders(
-  { store, home, onLetGo, settings, openDisk, beforeFolderRename, observer, clock, random, log }: FoldersPorts,
-  components: Components,
-): Promise<AllFolders | undefined> {
+export async function openFolders(deps: FoldersPorts, components: Components): Promise<AllFolders | undefined> {
+  const { store, home, onLetGo, settings, openDisk, beforeFolderRename, observer, clock, random, log } = deps
   if (components.members.standing !== 'member') return undefined
   const headroom = new Headroom({ space: () => blockSpace({ home, store }), collect: onLetGo, clock, log })
   const ports = {
     store,
     headroom,
+    activities: deps.activities,
+    activity: deps.activities?.members,
     openDisk,
     clock,
     random,

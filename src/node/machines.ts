@@ -5,7 +5,7 @@
 import { toString as bytesToString } from 'uint8arrays/to-string'
 import { backOffMs } from '../base/backoff.ts'
 import { Lru } from '../base/lru.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../base/worker.ts'
 import { basicMachineName } from '../core/input/names.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
@@ -88,7 +88,7 @@ export class Machines implements Worker {
     const isComplete = this.#isComplete()
     this.#looksInVain = isComplete ? 0 : this.#looksInVain + 1
     const wait = { firstMs: times.machineNamesFirstMs, mostMs: times.machineNamesMostMs }
-    return { next: 'later', delayMs: isComplete ? wait.mostMs : backOffMs(this.#looksInVain, wait) }
+    return isComplete ? whileActive(wait.mostMs) : { next: 'later', delayMs: backOffMs(this.#looksInVain, wait) }
   }
 
   /** Reads the names from all members. Returns those that did not answer. */

@@ -5,12 +5,14 @@ import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import type { Scope } from '../base/scope.ts'
-import type { Worker, WorkerLoop } from '../base/worker.ts'
+import type { WorkerLoop } from '../base/worker.ts'
 import { runWorkers } from '../base/worker.ts'
+import type { ActivityDeps } from '../core/activities.ts'
 import type { BlockStore, Broadcast, Calls, Dht, LinksOf } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import type { ExchangeOptions } from '../exchange/exchange.ts'
 import { measureDag } from '../files/read/dag.ts'
+import type { DiskEvents } from '../files/system/disk-events.ts'
 import type { WrittenPieces } from '../files/write/written-pieces.ts'
 import type { AllFolders } from '../folders/all-folders.ts'
 import type { ObjectFolders } from '../folders/objects/object-folders.ts'
@@ -41,10 +43,11 @@ import { type AlertPorts, type Observer, problemsProtocol } from './observer.ts'
 import { offerRecovery, type visitorOf } from './recovery.ts'
 import { announceKept, rootsOf } from './roots.ts'
 import { type Access, openClusterSecrets } from './rotate.ts'
+import { StoreWatch } from './store-watch.ts'
 import { uptimeTable, uptimeWorker } from './uptime.ts'
 import { answerZoneRisk, type IsExposed, zoneRiskProtocol } from './zone-risk.ts'
 
-export interface OnlineDeps {
+export interface OnlineDeps extends ActivityDeps {
   home: Home
   store: Store
   /** Where in the user's files there are pieces that `get` has written. */
@@ -70,6 +73,8 @@ export interface Environment {
   /** Starts a host, and calls `assembleOnline` with it. */
   openOnline(deps: OnlineDeps, config: Config): Promise<Online>
   alerts: AlertPorts
+  /** Without them the store's disks are polled, also while nothing changes. */
+  diskEvents?: DiskEvents | undefined
   /** Runs the work again with the home's reserved space if the disk is too full for it. */
   withReserve<T>(work: () => Promise<T>): Promise<T>
   makeReserve(): Promise<void>
@@ -165,18 +170,15 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   const table = store.table(clusterTables.members)
   scope.defer(host.onOwnCopy((place) => components.members.meetCopy(place)))
   const { workers, ...secrets } = await openClusterSecrets({ ...deps, components, table }, config, scope)
-  // Work that needs the host or the disk, and so is none of the components'.
-  const scrub = new Scrub({ store, table: store.table('scrub'), clock, log, onRot: () => components.pins.mend() })
-  const missing = new MissingFiles({ store, log, onMissing: () => components.pins.mend() })
-  const disks = scope.use(new DiskMonitor(store, space.onLetGo))
   const machines = scope.use(new Machines({ ...components, table }, config))
   components.records.votes.useNames(machines.names)
   const questions = await openQuestions(deps, components, scope)
   const problemCalls = await observe(deps.observer, components, scope)
   const kept = announceKept(store.pins, components.announcer)
-  const uptime = uptimeWorker({ table: store.table(uptimeTable), clock }, () => inForce.presence === '')
-  const housekeeping: Worker[] = [collecting, scrub, missing, disks, deps.pieces, machines, kept, uptime, ...workers]
-  const loops = [...host.loops, ...components.loops, ...objectLoops, ...runWorkers(scope, deps, housekeeping)]
+  const uptime = scope.use(uptimeWorker({ ...deps, table: store.table(uptimeTable) }, () => inForce.presence === ''))
+  const ofStore = runStoreWorkers(deps, { collecting, mend: () => components.pins.mend() }, scope)
+  const housekeeping = runWorkers(scope, deps, [machines, kept, uptime, ...workers])
+  const loops = [...host.loops, ...components.loops, ...objectLoops, ...ofStore, ...housekeeping]
   const closing = scope.move()
   return {
     ...{ host, components, folders, objects, machines, ...questions, problemCalls, hubs, loops },
@@ -185,12 +187,30 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
       const isPresenceNew = config.presence !== inForce.presence
       await changeParts({ host, hubs, components, machines, collecting }, config)
       inForce = config
+      deps.activities?.machine.note()
       // The lid may be closed next.
       if (isPresenceNew) await components.records.votes.followPresence({})
     },
     collectSoon: () => collecting.soon(),
     [Symbol.asyncDispose]: () => closing.close(),
   }
+}
+
+function runStoreWorkers(
+  deps: OnlineDeps,
+  { collecting, mend }: { collecting: Collecting; mend: () => void },
+  scope: Scope,
+): WorkerLoop[] {
+  const { store, activities } = deps
+  const events = deps.environment.diskEvents
+  const scrub = new Scrub({ ...deps, table: store.table('scrub'), onRot: mend })
+  const missing = new MissingFiles({ ...deps, onMissing: mend })
+  const disks = scope.use(new DiskMonitor(store, () => collecting.soon()))
+  const watch = activities && events ? [scope.use(new StoreWatch({ ...deps, activities, events }))] : []
+  return [
+    ...runWorkers(scope, { ...deps, activity: events && activities?.store }, [collecting, missing, disks, ...watch]),
+    ...runWorkers(scope, { ...deps, activity: activities?.store }, [scrub, deps.pieces]),
+  ]
 }
 
 async function openQuestions(

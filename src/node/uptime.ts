@@ -2,6 +2,7 @@
 // and no longer once the user has decided.
 import type { Clock } from '../base/clock.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
+import type { ActivityDeps } from '../core/activities.ts'
 import type { Table } from '../core/ports.ts'
 import { count, message, row, type TypeOf } from '../core/shapes.ts'
 import { NodeError } from '../home/errors.ts'
@@ -34,14 +35,31 @@ export function afterTick(before: Uptime | undefined, nowMs: number): Uptime {
   }
 }
 
-export function uptimeWorker({ table, clock }: { table: Table; clock: Clock }, isWanted: () => boolean): Worker {
+/** An idle peer counts in memory, and stores the result when it is next active or stops. */
+export function uptimeWorker(
+  { table, clock, activity }: ActivityDeps & { table: Table; clock: Clock },
+  isWanted: () => boolean,
+): Worker & AsyncDisposable {
+  let unstored: Uptime | undefined
+  const store = async (): Promise<void> => {
+    if (unstored) await table.write([{ put: key, value: rows.encode(unstored) }])
+    unstored = undefined
+  }
+  let stopListening: (() => void) | undefined
   return {
     name: 'noting how long this machine is on',
     status: () => (isWanted() ? 'notes it every hour' : 'presence is set'),
+    onWork(wake) {
+      stopListening = activity?.onResume(() => unstored && wake())
+    },
     async step(): Promise<StepResult> {
-      const nowMs = Math.max(0, Math.round(clock.nowMs()))
-      if (isWanted()) await table.write([{ put: key, value: rows.encode(afterTick(uptimeIn(table), nowMs)) }])
+      if (isWanted()) unstored = afterTick(unstored ?? uptimeIn(table), Math.max(0, Math.round(clock.nowMs())))
+      if (!activity?.isIdle) await store()
       return { next: 'later', delayMs: everyMs }
+    },
+    async [Symbol.asyncDispose]() {
+      stopListening?.()
+      await store().catch(() => {})
     },
   }
 }

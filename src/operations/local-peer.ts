@@ -22,6 +22,7 @@ import type { Abortable } from '../base/abort.ts'
 import { sleep } from '../base/clock.ts'
 import { Scope } from '../base/scope.ts'
 import { runWorkers } from '../base/worker.ts'
+import { Activities } from '../core/activities.ts'
 import type { PeerId } from '../core/peer.ts'
 import { times } from '../core/times.ts'
 import { resolvePath } from '../files/read/resolve.ts'
@@ -106,7 +107,9 @@ export class LocalPeer implements Peer {
   readonly #trash: ReturnType<typeof peerTrash>
 
   /** `opened` is what must be closed after this peer: the store and the lock. */
-  constructor(deps: OnlineDeps & Pick<ThumbnailsDeps, 'thumbnailCache'>, config: Config, opened: Scope) {
+  constructor(ports: OnlineDeps & Pick<ThumbnailsDeps, 'thumbnailCache'>, config: Config, opened: Scope) {
+    const activities = new Activities(ports.clock)
+    const deps = { ...ports, activities, activity: activities.cluster }
     this.#deps = deps
     this.reading = new Reading({ ...deps, operations: this.#operations, peer: this }, () => this.#online)
     this.routing = routingIndex({ ...deps, operations: this.#operations }, () => this.#needOnline())
@@ -167,13 +170,8 @@ export class LocalPeer implements Peer {
 
   async goOnline(): Promise<void> {
     await this.#belonging.open()
-    runWorkers(this.#scope, this.#deps, [
-      this.links,
-      this.overview,
-      this.uploads,
-      this.thumbnails,
-      ...this.#monitor.workers,
-    ])
+    const workers = [this.#deps.activities!, this.links, this.overview, this.uploads, this.thumbnails]
+    runWorkers(this.#scope, this.#deps, [...workers, ...this.#monitor.workers])
     await this.#scope.use(this.rpc).resume()
   }
 

@@ -8,7 +8,8 @@ import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import { chunksOf } from '../base/parallel.ts'
 import type { Random } from '../base/random.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../base/worker.ts'
+import { batchAt } from '../core/activities.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { BlockReader, Fetcher, LinksOf, Membership } from '../core/ports.ts'
@@ -52,11 +53,15 @@ export class AuditWorker implements Worker {
   #nextRoundMs = Number.NEGATIVE_INFINITY
   /** Monotonic time of the next look at all pins. */
   #nextLookMs = Number.NEGATIVE_INFINITY
+  /** The last batch of checks, and the keys that it has not reached yet. */
+  #batch: { number: number; keys: string[] }
+  #isUnfinished = false
   #passed = 0
   #failed = 0
 
   constructor(deps: AuditDeps) {
     this.#deps = deps
+    this.#batch = { number: batchAt(deps.clock.nowMs()), keys: [] }
   }
 
   onWork(wake: () => void): void {
@@ -72,8 +77,13 @@ export class AuditWorker implements Worker {
     const nowMs = clock.monotonicMs()
     const unproven = this.#deps.driver.takeUnproven()
     await this.#auditAll(unproven, { isFirst: true, signal })
-    if (unproven.length > 0 && nowMs < this.#nextLookMs && !unproven.some(isInDoubt))
-      return { next: 'later', delayMs: this.#nextLookMs - nowMs }
+    const batched = this.#nextOfBatch()
+    const unanswered = await this.#auditAll(batched, { isFirst: false, signal })
+    // Otherwise one lost answer would leave a copy unproven until it no longer counts.
+    this.#batch.keys.unshift(...new Set(unanswered.map(({ driven }) => driven.key)))
+    const done = [...unproven, ...batched]
+    if (done.length > 0 && nowMs < this.#nextLookMs && !done.some(isInDoubt))
+      return this.#later(this.#nextLookMs - nowMs)
     const driven = [...this.#deps.driver.driven()]
     const inDoubt = driven.filter(isInDoubt)
     const claimed = inDoubt.filter((one) => this.#claimants(one).length > 0)
@@ -86,16 +96,46 @@ export class AuditWorker implements Worker {
     const untilRoundMs = Math.max(0, this.#nextRoundMs - clock.monotonicMs())
     const delayMs = inDoubt.length > 0 ? Math.min(times.auditRetryMs, untilRoundMs) : untilRoundMs
     this.#nextLookMs = clock.monotonicMs() + delayMs
-    return { next: 'later', delayMs }
+    // A machine that is never on at the time of a batch must get through its pins too.
+    const isUnaudited = (one: DrivenPin): boolean =>
+      !Number.isFinite(one.auditedAtMs) && this.#claimants(one).length > 0
+    this.#isUnfinished = driven.some((one) => (isInDoubt(one) && this.#claimants(one).length > 0) || isUnaudited(one))
+    return this.#later(delayMs)
   }
 
-  async #auditAll(open: readonly DrivenPin[], how: { isFirst: boolean; signal: AbortSignal }): Promise<void> {
-    if (open.length === 0) return
+  #later(delayMs: number): StepResult {
+    const isAwaited = this.#unanswered.keys().some((peer) => !this.#isMute(peer))
+    if (this.#batch.keys.length > 0)
+      return { next: 'later', delayMs: isAwaited ? times.auditRetryMs : times.auditBatchPauseMs }
+    const untilBatchMs = (this.#batch.number + 1) * times.batchEveryMs - this.#deps.clock.nowMs()
+    if (untilBatchMs <= delayMs) return { next: 'later', delayMs: Math.max(1, untilBatchMs) }
+    return whileActive(delayMs, { unless: this.#isUnfinished })
+  }
+
+  /** Rounds pause while the cluster is idle, so each batch audits everything. */
+  #nextOfBatch(): DrivenPin[] {
+    const { clock, driver } = this.#deps
+    const number = batchAt(clock.nowMs())
+    if (number !== this.#batch.number) {
+      const latestFirst = [...driver.driven()].sort((a, b) => b.auditedAtMs - a.auditedAtMs)
+      this.#batch = { number, keys: latestFirst.map(({ key }) => key) }
+    }
+    return this.#batch.keys.splice(-limits.pinsAudited).flatMap((key) => driver.get(key) ?? [])
+  }
+
+  /** Returns the audits that have decided nothing. */
+  async #auditAll(open: readonly DrivenPin[], how: { isFirst: boolean; signal: AbortSignal }): Promise<Audited[]> {
+    if (open.length === 0) return []
     const audited: Audited[] = []
     for (const some of chunksOf(open, limits.pinsAudited))
       audited.push(...(await Promise.all(some.map((one) => this.#audit(one, how)))).flat())
     this.#countSilence(audited)
     for (const one of audited) this.#judge(one)
+    return audited.filter(({ peer, verdict }) => verdict === 'silent' && !this.#isMute(peer))
+  }
+
+  #isMute(peer: PeerId): boolean {
+    return (this.#unanswered.get(peer) ?? 0) >= limits.auditsFailedMax
   }
 
   /** Those whose turn it is. What is not here must be fetched to ask for it, and so comes no more often than it has to. */
@@ -158,7 +198,7 @@ export class AuditWorker implements Worker {
   #judge({ driven, peer, verdict, block, root }: Audited): void {
     const { driver, clock, log } = this.#deps
     const answer = driven.answers.get(peer)
-    const isMute = verdict === 'silent' && (this.#unanswered.get(peer) ?? 0) >= limits.auditsFailedMax
+    const isMute = verdict === 'silent' && this.#isMute(peer)
     // It may have said meanwhile that it does not hold it any more.
     if (answer?.state !== 'held' || (driven.pin.group && driven.pin.cid !== root)) return
     if (verdict === 'proven') {

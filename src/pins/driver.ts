@@ -6,6 +6,7 @@ import { abortable } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
+import type { ActivityDeps } from '../core/activities.ts'
 import { limits } from '../core/limits.ts'
 import { viewKey } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
@@ -37,7 +38,7 @@ import type { PassedTime } from './time/proven-time.ts'
 import { afterEnds } from './trash.ts'
 import { type Upgrades, upgradeText } from './upgrades.ts'
 
-export interface DriverDeps {
+export interface DriverDeps extends ActivityDeps {
   membership: Membership
   records: PinRecords
   peers: Peers
@@ -205,7 +206,10 @@ export class DriverWorker implements Worker {
     // By a clock that nobody confirms, ends would be noticed that are still to come.
     if (mayEnd) this.#noticeEnds()
     const nowMs = clock.monotonicMs()
-    if (this.#sweptAtMs === undefined || nowMs - this.#sweptAtMs >= times.pinsConfirmedMs) {
+    if (
+      this.#sweptAtMs === undefined ||
+      (nowMs - this.#sweptAtMs >= times.pinsConfirmedMs && !this.#deps.activity?.isIdle)
+    ) {
       this.#sweptAtMs = nowMs
       for (const key of this.#pins.keys()) this.#due.add(key)
     }
@@ -222,6 +226,7 @@ export class DriverWorker implements Worker {
     return {
       next: 'later',
       delayMs: this.#unsettled.size > 0 ? Math.min(this.#unsettledEveryMs, times.pinsPollMs) : times.pinsPollMs,
+      idleMs: this.#unsettled.size > 0 ? undefined : times.idlePollMs,
     }
   }
 

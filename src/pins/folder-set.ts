@@ -3,6 +3,7 @@
 import type { CID } from 'multiformats/cid'
 import type { LostFiles, Replication } from '../api/pins.ts'
 import type { Abortable } from '../base/abort.ts'
+import type { Activity } from '../base/activity.ts'
 import type { Worker } from '../base/worker.ts'
 import type { Block } from '../core/block.ts'
 import type { PeerId } from '../core/peer.ts'
@@ -123,6 +124,7 @@ export interface OpaqueState {
 
 /** The part of an open folder that replication uses. src/folders documents the members. */
 export interface ReplicatedFolder {
+  readonly activity?: Activity | undefined
   readonly options: { id: string; name: string; isView?: boolean | undefined; isPaused?: boolean | undefined }
   readonly ids: readonly string[]
   readonly isKnown: boolean | undefined

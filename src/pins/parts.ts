@@ -85,6 +85,7 @@ export async function openParts(
   const passed = new ProvenTime({ ...deps, time, presence, peers })
   // A disk that is full or failing must not keep the peer from stopping.
   scope.defer(() => passed.store().catch(() => {}))
+  scope.defer(() => custody.journal.storePresence().catch(() => {}))
   const shared = { self, readable, onLetGo, time, passed, presence, holdings, room, peers, upgrades, rights, custody }
   const common = { ...deps, ...shared }
   const driver: DriverWorker = new DriverWorker(common, options)

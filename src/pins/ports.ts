@@ -5,6 +5,7 @@ import type { Abortable } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
+import type { ActivityDeps } from '../core/activities.ts'
 import type { PeerId } from '../core/peer.ts'
 import type {
   AnswerCall,
@@ -76,7 +77,7 @@ export interface NamedRoots {
 
 export type Measured = BlockReader & Pick<BlockStore, 'sizeOf'>
 
-export interface PinsDeps {
+export interface PinsDeps extends ActivityDeps {
   membership: Membership
   /** Default: everybody is an admin. */
   rights?: Rights

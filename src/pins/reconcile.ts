@@ -9,7 +9,7 @@ import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership, Table } from '../core/ports.ts'
@@ -145,7 +145,8 @@ export class ReconcileWorker implements Worker {
     if (isLeaving) await this.#findSafe(signal)
     else this.#safe.clear()
     if (isLeaving || this.#lossAtMs !== undefined) return { next: 'later', delayMs: times.pinsUnsettledMs }
-    return { next: 'later', delayMs: this.#unproven.size > 0 ? times.proofRetryMs : times.pinsReconcileEveryMs }
+    if (this.#unproven.size > 0) return { next: 'later', delayMs: times.proofRetryMs }
+    return whileActive(times.pinsReconcileEveryMs, { unless: this.#unregistered > 0 })
   }
 
   /** True if nothing is lost when this peer's copy of a pin goes: nobody wishes for it, or all who shall hold it prove now that they do. */

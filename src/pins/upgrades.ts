@@ -112,6 +112,11 @@ export class Upgrades implements Worker {
     return pending.filter((peer) => isBetween(levelOf(this.#deps.table.get(prefix + peer))))
   }
 
+  /** True unless every member is known to be of a release after 0.2.0. */
+  get mayLackForm3(): boolean {
+    return this.#pendingMembers(levels.form3).length > 0
+  }
+
   async #requireLevel(level: number, feature: string, { signal }: Abortable): Promise<void> {
     await Promise.all(this.#pendingMembers(level).map((member) => this.#askPatiently(member, signal)))
     const pending = this.#pendingMembers(level).map(({ peer }) => peer)

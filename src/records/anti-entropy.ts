@@ -5,6 +5,7 @@ import { sameBytes } from '../base/bytes.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
+import type { ActivityDeps } from '../core/activities.ts'
 import { limits, partitionCount } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
@@ -16,7 +17,7 @@ import type { Replica } from './replica.ts'
 import type { Rings } from './rings.ts'
 import { expect, syncPartition } from './sync.ts'
 
-export interface AntiEntropyDeps {
+export interface AntiEntropyDeps extends ActivityDeps {
   membership: Membership
   rings: Rings
   replica: Replica
@@ -30,6 +31,8 @@ export class AntiEntropyWorker implements Worker {
   readonly name = 'anti-entropy'
   readonly #deps: AntiEntropyDeps
   #last: PeerId | undefined
+  /** By member, the count of changes that it reported last. */
+  readonly #changes = new Map<PeerId, number | undefined>()
   #doing = 'has not compared anything yet'
 
   constructor(deps: AntiEntropyDeps) {
@@ -51,9 +54,9 @@ export class AntiEntropyWorker implements Worker {
       this.#doing = partitions === 0 ? `the same as ${peer}` : `mended ${partitions} partitions with ${peer}`
     } else this.#doing = 'no other owner is there to compare with'
     await readiness.compared(peer)
-    if (readiness.isIncomplete) return { next: 'later', delayMs: times.fillEveryMs }
+    if (readiness.isIncomplete) return { next: 'later', delayMs: times.fillEveryMs, idleMs: times.idlePollMs }
     // Not in step with everybody else.
-    return { next: 'later', delayMs: times.antiEntropyEveryMs * (0.5 + random.unit()) }
+    return { next: 'later', delayMs: times.antiEntropyEveryMs * (0.5 + random.unit()), idleMs: times.idlePollMs }
   }
 
   /** Makes all partitions shared with a peer equal; returns how many differed. Throws what calls throw. */
@@ -72,11 +75,24 @@ export class AntiEntropyWorker implements Worker {
   async #differing(peer: PeerId, ranges: PartitionRange[], signal: AbortSignal): Promise<PartitionRange[]> {
     const { peers, rings, replica } = this.#deps
     const answer = expect(await peers.ask(peer, { type: 'hashes', ranges }, { signal }), 'hashes')
+    this.#noteChanges(peer, answer.changes)
     return ranges.filter((range, index) => {
       const own = replica.digests.over(rings.sharedWithin(peer, range, answer.copies))
       const other = answer.hashes[index]
       return other !== undefined && !sameBytes(own, other)
     })
+  }
+
+  /**
+   * News of records that this peer does not own comes only by gossip, which may be lost. So whoever follows such records polls while
+   * any change elsewhere. Earlier releases do not report whether they do.
+   */
+  #noteChanges(peer: PeerId, changes: number | undefined): void {
+    const { membership, rings, activities } = this.#deps
+    const owners = membership.view().members.filter(({ capacity }) => capacity > 0)
+    const ownsAll = owners.length <= rings.copies && rings.isOwner(0)
+    if (!ownsAll && (changes === undefined || changes !== this.#changes.get(peer))) activities?.members.note()
+    this.#changes.set(peer, changes)
   }
 
   /** The co-owner after the last one, among those alive. */

@@ -13,6 +13,7 @@ const nothing: Digest = new Uint8Array(hashBytes)
 const emptyHashes: Digest[] = []
 
 export class PartitionDigests {
+  changes = 0
   readonly #partitions = new Map<number, Uint8Array>()
   readonly #counts = new Map<number, number>()
   /** Of lists that were asked for before, while nothing has changed. */
@@ -21,6 +22,7 @@ export class PartitionDigests {
   /** Takes note that a record changed from some bytes to others; undefined where there is none. */
   replace(partition: number, key: string, from: Uint8Array | undefined, to: Uint8Array | undefined): void {
     this.#known = undefined
+    this.changes++
     const hash = this.#partitions.get(partition) ?? new Uint8Array(hashBytes)
     for (const bytes of [from, to]) if (bytes) mix(hash, hashOfRecord(key, bytes))
     const count = (this.#counts.get(partition) ?? 0) + (to ? 1 : 0) - (from ? 1 : 0)

@@ -60,8 +60,8 @@ export class HintDelivery implements Worker {
       }
       this.#delivering = undefined
     }
-    if (membership.members().length < 2) return { next: 'later', delayMs: times.hintsPollMs }
-    return hasMore ? { next: 'now' } : { next: 'later', delayMs: times.hintsPollMs }
+    if (hasMore && membership.members().length > 1) return { next: 'now' }
+    return { next: 'later', delayMs: times.hintsPollMs, idleMs: times.idleLookMs }
   }
 
   /** One batch; true if there is more. */

@@ -123,7 +123,12 @@ const answer = maps('answer', 'type', {
   outbid: { ballot },
   records: { records, more: flag },
   past: { writes: list('history', bytes('write', limits.recordPastBytesMax), limits.recordPastMax) },
-  hashes: { hashes: list('list of hashes', bytes('hash', hashBytes), limits.recordRangesMax), copies: maybe(copies) },
+  hashes: {
+    hashes: list('list of hashes', bytes('hash', hashBytes), limits.recordRangesMax),
+    copies: maybe(copies),
+    /** Of all records there, since its start. */
+    changes: maybe(count('number of changes')),
+  },
   keys: { keys: keyHashes, more: flag },
   done: { isDone: flag },
   /** The request was not served because the two members have different layouts. */

@@ -3,6 +3,7 @@
 // heard of: what it still owns is safe, because nothing is deleted without its word; what others own by now is not, and could
 // come back with what it has. Wall time decides that, so a clock that is wrong makes it careful, not forgetful.
 import type { Clock } from '../base/clock.ts'
+import type { ActivityDeps } from '../core/activities.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership, Table } from '../core/ports.ts'
 import { count, message } from '../core/shapes.ts'
@@ -10,7 +11,7 @@ import { times } from '../core/times.ts'
 import { invalid } from './errors.ts'
 import { completeRow, lastMetRow } from './rows.ts'
 
-export interface ReadinessDeps {
+export interface ReadinessDeps extends ActivityDeps {
   membership: Membership
   table: Table
   clock: Clock
@@ -68,7 +69,8 @@ export class Readiness {
   async met(isClear: boolean): Promise<void> {
     if (this.wasAway && !isClear) return
     this.#wasAway = false
-    const { clock, table } = this.#deps
+    const { clock, table, activity } = this.#deps
+    if (activity?.isIdle) return
     const nowMs = Math.max(0, Math.round(clock.nowMs()))
     if (this.#lastMs !== undefined && Math.abs(nowMs - this.#lastMs) < times.presenceEveryMs) return
     this.#lastMs = nowMs

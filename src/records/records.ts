@@ -60,7 +60,7 @@ async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvite
   const verifier = new Verifier(signer, deps.permits)
   const replica = new Replica({ table, dots, rings, rules, verifier, clock })
   const acceptor = new Acceptor({ table, replica, verifier })
-  const readiness = new Readiness({ membership, table, clock }, { isInvited })
+  const readiness = new Readiness({ ...deps, table }, { isInvited })
   const layouts = await LayoutStore.open(
     { ...deps, clusterTable },
     { store: dots.store, isInvited, isComplete: !readiness.isIncomplete },
@@ -75,6 +75,7 @@ async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvite
     layouts.policyOf(key) !== undefined && !siblings.some(({ dots }) => dots.some(({ store }) => isStrictStore(store)))
   const followers = new Followers({ replica, log })
   replica.onChange = (key, set) => {
+    deps.activity?.note()
     acceptor.noticed(key, set)
     for (const listeners of [watchers, followers]) listeners.tell(key, set)
   }

@@ -161,7 +161,7 @@ export async function act(
       return { type: 'past', writes: replica.past(request.key).map(({ bytes }) => bytes) }
     case 'hashes': {
       const hashes = request.ranges.map((range) => replica.digests.over(rings.sharedWithin(from, range, copies)))
-      return { type: 'hashes', hashes, copies: rings.copies }
+      return { type: 'hashes', hashes, copies: rings.copies, changes: replica.digests.changes }
     }
     case 'keys':
       return keysHere(replica, request)

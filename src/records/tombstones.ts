@@ -5,7 +5,7 @@
 import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
@@ -45,7 +45,7 @@ export class TombstoneCollector implements Worker {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { rings, replica, clock } = this.#deps
-    const later: StepResult = { next: 'later', delayMs: times.removalsEveryMs }
+    const later: StepResult = whileActive(times.removalsEveryMs)
     // While a hand-off runs there are more who may have an older version.
     if (rings.earlier.length > 0) return later
     const beforeMs = clock.nowMs() - times.removalsKeptMs

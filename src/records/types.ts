@@ -5,6 +5,7 @@ import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
 import type { Worker } from '../base/worker.ts'
+import type { ActivityDeps } from '../core/activities.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { AnswerCall, Broadcast, Calls, Membership, Signer, Table } from '../core/ports.ts'
 import type { Rules } from './rules.ts'
@@ -12,7 +13,7 @@ import type { Rules } from './rules.ts'
 /** Whether the author of a write had the right to it. A removal has no value. */
 export type Permits = (write: { key: string; value: Uint8Array | undefined; author: PeerId; atMs: number }) => boolean
 
-export interface RecordsDeps {
+export interface RecordsDeps extends ActivityDeps {
   /** Default: every member may write every key. */
   permits?: Permits
   membership: Membership

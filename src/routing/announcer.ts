@@ -9,7 +9,7 @@ import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import type { Log } from '../base/log.ts'
 import { Lru } from '../base/lru.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../base/worker.ts'
 import { inlineBytes } from '../core/block.ts'
 import { dhtKeys } from '../core/dht-key.ts'
 import { limits } from '../core/limits.ts'
@@ -111,9 +111,12 @@ class AnnouncingWorker implements Worker {
     const first = this.#roots.firstDue(nowMs)
     if (!first) {
       const dueMs = this.#roots.nextDueMs(nowMs) ?? Number.POSITIVE_INFINITY
-      return { next: 'later', delayMs: Math.min(dueMs - nowMs, times.announcePollMs) }
+      // Records live long enough for a renewal to wait for a batch of checks. A retry does not wait.
+      return whileActive(Math.min(dueMs - nowMs, times.announcePollMs), {
+        unless: this.#roots.waiting > 0 || dueMs - nowMs <= times.announceRetryMostMs,
+      })
     }
-    if (dht.size() === 0) return { next: 'later', delayMs: times.serversPollMs }
+    if (dht.size() === 0) return { next: 'later', delayMs: times.serversPollMs, idleMs: times.idleLookMs }
     try {
       this.#doing = 'looking for servers'
       const region = await this.#regionAround(first, signal)

@@ -198,7 +198,7 @@ interface PeerTimer {
 
 /** The clock of one machine. */
 export class PeerClock implements Clock {
-  readonly #time: SimulatedTime
+  readonly #time: Pick<SimulatedTime, 'nowMs' | 'schedule'>
   readonly #timers = new Set<PeerTimer>()
   #skewMs: number
   /** Simulated time that went by while the machine slept, up to its last waking. */
@@ -206,7 +206,7 @@ export class PeerClock implements Clock {
   #asleepSinceMs: number | undefined
   #isStopped = false
 
-  constructor(time: SimulatedTime, { skewMs = 0 }: { skewMs?: number } = {}) {
+  constructor(time: Pick<SimulatedTime, 'nowMs' | 'schedule'>, { skewMs = 0 }: { skewMs?: number } = {}) {
     this.#time = time
     this.#skewMs = skewMs
   }

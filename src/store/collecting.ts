@@ -2,7 +2,7 @@
 // enough has been written to pay for it. Replacing a named root or ending a lease, as every edit in a folder does, is neither.
 import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import { times } from '../core/times.ts'
 import { formatSize } from '../core/units.ts'
@@ -93,7 +93,8 @@ export class Collecting implements Worker {
       this.#wantedMs === undefined ? 'much was written since the last collection' : 'something was let go'
     if (waitMs <= 0) await this.#collect(why ?? otherwise, garbage, signal)
     else this.#doing = this.#describe(why)
-    return { next: 'later', delayMs: waitMs <= 0 ? times.collectPollMs : Math.min(waitMs, times.collectPollMs) }
+    const delayMs = waitMs <= 0 ? times.collectPollMs : Math.min(waitMs, times.collectPollMs)
+    return whileActive(delayMs, { unless: Number.isFinite(waitMs) })
   }
 
   async #collect(why: string, garbage: Garbage, signal: AbortSignal): Promise<void> {

@@ -2,8 +2,10 @@
 // looked whether the files are there, a few at a time in the order of keys. That is no order of the folder's, so that a
 // few say much about all: a folder that was emptied is noticed with the first, half a minute later. Where one is missing
 // all are looked for at once. What is gone is not listed any more, and whoever keeps copies hears of it.
+
+import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import { times } from '../core/times.ts'
 import { formatSize } from '../core/units.ts'
@@ -11,6 +13,7 @@ import type { Store } from './open.ts'
 
 export interface MissingDeps {
   store: Pick<Store, 'look' | 'stats' | 'onLost' | 'requireHome'>
+  clock: Clock
   log: Log
   /** Some are gone, and all have been looked for. */
   onMissing: () => void
@@ -23,6 +26,9 @@ export class MissingFiles implements Worker {
   /** Blocks and bytes missing so far, while all are looked for. */
   #search: { blocks: number; bytes: number } | undefined
   #lost = 0
+  #lookedAtMs: number | undefined
+  /** Files whose turn has come. Many after an idle time. */
+  #due = 0
 
   constructor(deps: MissingDeps) {
     this.#deps = deps
@@ -57,7 +63,7 @@ export class MissingFiles implements Worker {
       this.#search = { blocks: 0, bytes: 0 }
       this.#upTo = undefined
     }
-    if (!this.#search) return { next: 'later', delayMs: times.filesLookMs }
+    if (!this.#search) return this.#due > 0 ? { next: 'now' } : whileActive(times.filesLookMs)
     this.#search.blocks += lost.length
     for (const { entry } of lost) this.#search.bytes += entry.sizeBytes
     if (this.#upTo || lost.length > 0) return { next: 'now' }
@@ -68,8 +74,15 @@ export class MissingFiles implements Worker {
 
   /** As many as it takes to have looked for all once in a day. */
   #pace(): number {
-    const eachTime = (this.#deps.store.stats().blocks * times.filesLookMs) / times.filesCycleMs
-    return Math.min(limits.filesLookedForMost, Math.max(limits.filesLookedForLeast, Math.ceil(eachTime)))
+    const { blocks } = this.#deps.store.stats()
+    const nowMs = this.#deps.clock.monotonicMs()
+    const passedMs = this.#lookedAtMs === undefined ? times.filesLookMs : nowMs - this.#lookedAtMs
+    this.#lookedAtMs = nowMs
+    const perMs = Math.min(blocks / times.filesCycleMs, limits.filesLookedForMost / times.filesLookMs)
+    const due = Math.min(blocks, this.#due + Math.ceil(perMs * passedMs))
+    const count = Math.min(limits.filesLookedForMost, Math.max(limits.filesLookedForLeast, due))
+    this.#due = Math.max(0, due - count)
+    return count
   }
 
   #tell({ blocks, bytes }: { blocks: number; bytes: number }): void {

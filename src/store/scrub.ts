@@ -7,14 +7,15 @@ import type { CID } from 'multiformats/cid'
 import type { Clock } from '../base/clock.ts'
 import { readVarint, varintBytes } from '../base/frames.ts'
 import type { Log } from '../base/log.ts'
-import type { StepResult, Worker } from '../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../base/worker.ts'
+import type { ActivityDeps } from '../core/activities.ts'
 import { limits } from '../core/limits.ts'
 import type { Table } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { formatSize, formatTime } from '../core/units.ts'
 import type { Store } from './open.ts'
 
-export interface ScrubDeps {
+export interface ScrubDeps extends ActivityDeps {
   store: Pick<Store, 'examine' | 'stats'>
   /** Where the scrub is. */
   table: Table
@@ -67,9 +68,11 @@ export class Scrub implements Worker {
     const { store, clock } = this.#deps
     const nowMs = clock.nowMs()
     this.#cycle = sane(this.#cycle ?? this.#saved() ?? { startedMs: nowMs, doneBytes: 0, upTo: undefined }, nowMs)
-    const waitMs = untilDueMs(this.#cycle, store.stats().bytes, nowMs)
+    // A peer that may become idle reads ahead, so that a cycle ends in time although it pauses between batches.
+    const aheadMs = this.#deps.activities && this.#cycle.upTo ? times.batchEveryMs : 0
+    const waitMs = untilDueMs(this.#cycle, store.stats().bytes, nowMs + aheadMs)
     // Wall time may jump, and timers stand still while a machine sleeps.
-    if (waitMs > 0) return { next: 'later', delayMs: Math.min(waitMs, times.scrubPollMs) }
+    if (waitMs > 0) return whileActive(Math.min(waitMs, times.scrubPollMs))
     const { blocks, bytes, problems, upTo } = await store.examine(this.#cycle.upTo, { signal })
     for (const { cid, problem } of problems) this.#tell(cid, problem)
     this.#cycle = upTo

@@ -20,6 +20,9 @@ test('bench idle gives each figure for each run', { skip }, async (context) => {
       ['%', 2],
       ['kB/h', 2],
       ['kB/h', 2],
+      ['%', 2],
+      ['kB/h', 2],
+      ['kB/h', 2],
     ],
   )
   assert.ok(figures[0].values.every((percent) => percent > 0))

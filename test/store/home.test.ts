@@ -8,11 +8,12 @@ import { cp, mkdir, readdir, rename, rm, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { lineLog } from '../../src/base/log.ts'
-import type { StepResult } from '../../src/base/worker.ts'
+import { type StepResult, whileActive } from '../../src/base/worker.ts'
 import { limits } from '../../src/core/limits.ts'
 import { times } from '../../src/core/times.ts'
 import { MissingFiles } from '../../src/store/missing.ts'
 import { openStore, type Store } from '../../src/store/open.ts'
+import { VirtualClock } from '../twins/clock.ts'
 import { deps, putAll, raw, withFolder } from './stores.ts'
 
 const large = () => raw(randomBytes(limits.inlineBytesMax + 1))
@@ -104,6 +105,7 @@ test('what is lost is noticed with the next look, all of it, and told once', () 
     await putAll(store, [...blocks, raw('in the catalog')])
     const [told, lost]: [string[], number[]] = [[], []]
     const missing = new MissingFiles({
+      clock: new VirtualClock(),
       store,
       log: lineLog('warn', (line) => told.push(line)),
       onMissing: () => lost.push(missing.lost),
@@ -114,7 +116,7 @@ test('what is lost is noticed with the next look, all of it, and told once', () 
         if (result.next !== 'now') return result
       }
     }
-    assert.deepEqual(await rounds(), { next: 'later', delayMs: times.filesLookMs })
+    assert.deepEqual(await rounds(), whileActive(times.filesLookMs))
     assert.deepEqual([told, lost], [[], []])
     await rm(join(home, 'blocks'), { recursive: true })
     await rounds()

@@ -6,7 +6,7 @@ import * as Digest from 'multiformats/hashes/digest'
 import type { Clock } from '../../base/clock.ts'
 import { readVarint } from '../../base/frames.ts'
 import type { Random } from '../../base/random.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { codecs } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { ReferencedFile, References, Table } from '../../core/ports.ts'
@@ -118,7 +118,7 @@ export class WrittenPieces implements Worker {
       await table.write([{ delete: key }])
     }
     await references.tidy({ signal })
-    return { next: 'later', delayMs: times.piecesTidyMs }
+    return whileActive(times.piecesTidyMs)
   }
 
   #notes(): (Note & { key: string })[] {

@@ -6,12 +6,13 @@ import type { Abortable } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { Turns } from '../../base/turns.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { times } from '../../core/times.ts'
 import { ruleFileNames } from '../ignore/patterns.ts'
 import type { Choice, DiskOptions, DiskStatus, FolderDisk, Reverted } from '../types.ts'
 import { Asides, timeInName } from './asides.ts'
 import { Baseline } from './baseline.ts'
+import { rehashSlice, repairStorage } from './checks.ts'
 import { Deselection, recordSelection } from './deselection.ts'
 import { Finding } from './finding.ts'
 import { pathsWithin } from './held.ts'
@@ -23,7 +24,6 @@ import { Placing } from './placing.ts'
 import { Rehash } from './rehash.ts'
 import type { Root } from './root.ts'
 import { Scanning } from './scanning.ts'
-import { rehashPauseMs } from './schedule.ts'
 import { Selection } from './selection.ts'
 import { isLean } from './storage.ts'
 import { Watching } from './watching.ts'
@@ -52,6 +52,7 @@ export class Disk implements FolderDisk {
   readonly #passes = new Turns()
   readonly #closing = new AbortController()
   #cancelHeard: (() => void) | undefined
+  readonly #activity: DiskOptions['activity']
   #isRecovered = false
   #isWriting = false
   /** Of the folder that was there last. */
@@ -82,6 +83,7 @@ export class Disk implements FolderDisk {
     this.#deps = common
     this.#memory = memory
     this.#mode = options.mode
+    this.#activity = options.activity
     const onChanged = (path: string): void => this.#watching.suspect(path)
     const onDamaged = (path: string): void => {
       deps.log.warn(`'${root.at(path)}' did not reach the disk intact, and is written again`)
@@ -130,6 +132,7 @@ export class Disk implements FolderDisk {
     const { state, store, storage } = this.#deps
     const stopLosses = store.onLost((cid) => {
       storage.noteLoss()
+      this.#activity?.note()
       if (cid) this.#rehash.checkFilesAt(store.references.pathsOf(cid)).catch(() => {})
     })
     const stopChanges = state.onChange(() => {
@@ -137,8 +140,12 @@ export class Disk implements FolderDisk {
       // The ignore rules may have changed.
       this.#heard()
     })
+    const stopResumes = this.#activity?.onResume(() => {
+      this.#scanning.isScanOwed = true
+    })
     return () => {
       stopLosses()
+      stopResumes?.()
       stopChanges()
     }
   }
@@ -163,7 +170,7 @@ export class Disk implements FolderDisk {
     const rehasher: Worker = {
       name: `rehashing ${options.path}`,
       status: () => this.#paused ?? 'compares files with their hashes from time to time',
-      step: (signal) => this.#pausing(() => this.#rehashSlice(signal)),
+      step: (signal) => this.#pausing(() => rehashSlice(this.#deps.clock, this.#rehash, this.#scanning, signal)),
     }
     const deselector: Worker = {
       name: `deselecting in ${options.path}`,
@@ -173,7 +180,7 @@ export class Disk implements FolderDisk {
     const storer: Worker = {
       name: `storing ${options.path}`,
       status: () => this.#paused ?? 'records where the blocks of files are, and copies those that the store lacks',
-      step: (signal) => this.#pausing(() => this.#repairStorage(signal)),
+      step: (signal) => this.#pausing(() => repairStorage(this.#deps.storage, this.#scanning, signal)),
     }
     const all = options.mode === 'send' ? [finder, rehasher, storer] : [finder, writer, rehasher, storer]
     return this.#leftOut.isDeselecting ? [...all, deselector] : all
@@ -211,7 +218,7 @@ export class Disk implements FolderDisk {
       held: this.#deps.held.shown,
       comparison: this.#baseline.status,
       scannedAtMs: this.#scanning.last?.atMs,
-      rehashedAtMs: this.#memory.rehash.doneAtMs,
+      rehashedAtMs: this.#rehash.doneAtMs,
       volumes: volumes.all,
       deselecting: this.#deselection.status ?? (this.#mode === 'send' ? undefined : this.#asides.deselecting),
     }
@@ -286,6 +293,7 @@ export class Disk implements FolderDisk {
     this.#closing.abort(new DOMException('the folder is being closed', 'AbortError'))
     await this.#passes.run(async () => this.#watching.stop())
     await this.#writing[Symbol.asyncDispose]()
+    await this.#rehash.close().catch(() => {})
     if (this.#scanning.isScanned) await this.#deps.damage.close().catch(() => {})
   }
 
@@ -302,6 +310,8 @@ export class Disk implements FolderDisk {
 
   /** Most of what is heard while much is written out is that: it is looked at once, later. */
   #heard(): void {
+    this.#activity?.note()
+    this.#scanning.isScanOwed = true
     const afterMs = this.#writing.underWay <= 1 ? 0 : times.folderHearLaterMs
     this.#cancelHeard ??= this.#deps.clock.timer(afterMs, () => {
       this.#cancelHeard = undefined
@@ -341,21 +351,7 @@ export class Disk implements FolderDisk {
     this.#paused = undefined
     const delayMs = await this.#scanning.pass(signal)
     if (this.#mode === 'send') await this.#leftOut.settled()
-    return { next: 'later', delayMs }
-  }
-
-  async #repairStorage(signal: AbortSignal): Promise<StepResult> {
-    const { storage } = this.#deps
-    if (!this.#scanning.mayWrite) return { next: 'later', delayMs: times.folderBusyMs }
-    if (storage.needsRepair) await storage.repair({ signal })
-    return { next: 'later', delayMs: times.folderRootMs }
-  }
-
-  async #rehashSlice(signal: AbortSignal): Promise<StepResult> {
-    const { clock } = this.#deps
-    const beganMs = clock.monotonicMs()
-    if (this.#scanning.isScanned) await this.#rehash.slice({ signal })
-    return { next: 'later', delayMs: rehashPauseMs(clock.monotonicMs() - beganMs) }
+    return whileActive(delayMs, { unless: !this.#scanning.mayPause })
   }
 
   async #write(signal: AbortSignal): Promise<StepResult> {
@@ -374,7 +370,10 @@ export class Disk implements FolderDisk {
         this.#isWriting = false
       })
     if (await this.#writing.tidy({ signal })) return { next: 'now' }
-    return { next: 'later', delayMs: Math.min(delayMs ?? times.folderRetryMostMs, this.#asides.tidyInMs) }
+    const { tidyInMs } = this.#asides
+    return whileActive(Math.min(delayMs ?? times.folderRetryMostMs, tidyInMs), {
+      unless: delayMs !== undefined || Number.isFinite(tidyInMs) || this.#asides.bytes > 0,
+    })
   }
 
   /** A folder whose root is not there waits for it. */
@@ -382,6 +381,7 @@ export class Disk implements FolderDisk {
     try {
       return await work()
     } catch (error) {
+      this.#activity?.note()
       // What was to be looked at has been taken, and may not have been.
       this.#scanning.requestScan()
       if (codeOf(error) !== 'FOLDER_PAUSED') throw error

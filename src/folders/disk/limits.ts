@@ -24,8 +24,8 @@ export const diskLimits = {
   noteBytesMax: 3_000,
   /** Files that are read into the store at the same time after lean mode was turned off. */
   repairsAtOnce: 16,
-  /** The pause factor for rehashing: a terabyte at 200 MB/s is read once in 17 days. */
-  rehashPauseFactor: 300,
+  /** The pause factor for rehashing. One slice fits between two batches, so a terabyte at 200 MB/s is read once in 17 days. */
+  rehashPauseFactor: 250,
   /** The same for checking whether deselected files may be deleted: a user is waiting for their space. */
   deselectedPauseFactor: 10,
   /** Vanished files that are remembered to recognize renames, and new paths that a scan holds back for that. */

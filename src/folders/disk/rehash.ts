@@ -4,6 +4,7 @@ import { relative, sep } from 'node:path'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Turns } from '../../base/turns.ts'
+import { batchAt } from '../../core/activities.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
 import { discardingWriter } from '../../files/add/add.ts'
@@ -34,15 +35,38 @@ const filesAtOnce = 200
 
 export class Rehash {
   readonly #deps: RehashDeps
+  /** A batch was missed before this start. A machine that is never on at the time of one must rehash too. */
+  isOverdue: boolean
+  /** When a pass ended that fitted into one slice. Storing each would cost every folder a write in every batch. */
+  #unstoredAtMs: number | undefined
 
   constructor(deps: RehashDeps) {
     this.#deps = deps
+    const { memory, clock } = deps
+    const isEmpty = memory.all().take(1).toArray().length === 0
+    this.isOverdue = !isEmpty && batchAt(memory.rehash.doneAtMs ?? 0) !== batchAt(clock.nowMs())
+  }
+
+  /** When the last pass ended. After a crash it may be an earlier one. */
+  get doneAtMs(): number | undefined {
+    return this.#unstoredAtMs ?? this.#deps.memory.rehash.doneAtMs
+  }
+
+  async close(): Promise<void> {
+    const { memory } = this.#deps
+    if (this.#unstoredAtMs !== undefined && memory.opening) await this.#store(memory.rehash.after)
+  }
+
+  async #store(after: string | undefined): Promise<void> {
+    await this.#deps.memory.write([{ rehash: { after, doneAtMs: this.doneAtMs } }])
+    this.#unstoredAtMs = undefined
   }
 
   /** The next slice of the current pass. */
   async slice(options: Abortable): Promise<void> {
     const { memory, clock } = this.#deps
     await this.#check(memory.rehash.after, clock.monotonicMs() + times.folderRehashSliceMs, options)
+    this.isOverdue = false
   }
 
   /** A whole pass from the start. */
@@ -96,10 +120,11 @@ export class Rehash {
       }
       await this.#update(settled, (known) => ({ ...known, mayChangeUnseen: undefined }))
       await this.#distrust(changed)
-      if (stoppedAt !== undefined) return await memory.write([{ rehash: { ...memory.rehash, after: stoppedAt } }])
+      if (stoppedAt !== undefined) return await this.#store(stoppedAt)
     }
     await memory.sweepUnstored()
-    await memory.write([{ rehash: { after: undefined, doneAtMs: clock.nowMs() } }])
+    this.#unstoredAtMs = clock.nowMs()
+    if (memory.rehash.after !== undefined) await this.#store(undefined)
   }
 
   /** Files that could change unseen when they were last read, and no longer can. */

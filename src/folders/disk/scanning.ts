@@ -7,7 +7,7 @@ import type { Damage } from './damage.ts'
 import type { Finding } from './finding.ts'
 import type { LeftOut } from './left-out.ts'
 import { diskLimits } from './limits.ts'
-import { type ScanCost, scanPauseMs } from './schedule.ts'
+import { type ScanCost, scanPauseMs, type WatcherCoverage } from './schedule.ts'
 import type { Volumes } from './volumes.ts'
 import type { Watching } from './watching.ts'
 
@@ -29,6 +29,10 @@ export class Scanning {
   isScanned = false
   last: (ScanCost & { atMs: number }) | undefined
   #scannedAtMs = Number.NEGATIVE_INFINITY
+  /** Something has happened since the last scan began. */
+  isScanOwed = false
+  /** A scan has found a change that the watcher did not report, as with hard links and memory maps. More may follow. */
+  #distrustedUntilMs = Number.NEGATIVE_INFINITY
   #mayWriteEarly = false
   #restarts = 0
 
@@ -39,6 +43,12 @@ export class Scanning {
   /** Writing before the first scan has ended is safe: the writer checks each path itself, and replaces nothing that has changed. */
   get mayWrite(): boolean {
     return this.isScanned || this.#mayWriteEarly
+  }
+
+  /** True if the watcher can be relied on, and a scan has found whatever it missed. */
+  get mayPause(): boolean {
+    const isComplete = this.isScanned && !this.isScanOwed && this.#deps.finding.again.size === 0
+    return isComplete && this.#coverage === 'full' && this.#deps.clock.monotonicMs() >= this.#distrustedUntilMs
   }
 
   /** The next pass scans everything. */
@@ -62,11 +72,16 @@ export class Scanning {
     if (isDue) watching.start()
     while (watching.isStarting) await sleep(clock, diskLimits.watcherPollMs, signal).then(makeWay)
     const hasMissed = watching.takeMissed()
+    const { events } = watching
     await this.#checkSuspects(signal, { withBusy: true })
     if (hasMissed || isDue || !this.isScanned || leftOut.needsScan) {
-      leftOut.needsScan = false
+      const isRoutine = this.isScanned && !hasMissed && !leftOut.needsScan && finding.again.size === 0
+      const reported = finding.reported
+      leftOut.needsScan = this.isScanOwed = false
       this.last = { atMs: clock.nowMs(), ...(await finding.scan({ signal, makeWay, checksStorage: !this.isScanned })) }
       this.#scannedAtMs = clock.monotonicMs()
+      if (isRoutine && finding.reported > reported && watching.events === events)
+        this.#distrustedUntilMs = this.#scannedAtMs + times.batchEveryMs
       await turns.run(() => damage.settle())
       this.isScanned = restarts === this.#restarts
       onChecked()
@@ -106,8 +121,11 @@ export class Scanning {
   }
 
   get #scanEveryMs(): number {
+    return scanPauseMs(this.last ?? { files: 0, tookMs: 0 }, this.#coverage)
+  }
+
+  get #coverage(): WatcherCoverage {
     const { volumes, watching } = this.#deps
-    const isRemote = volumes.all.some(({ remote }) => remote)
-    return scanPauseMs(this.last ?? { files: 0, tookMs: 0 }, !watching.isOn ? 'none' : isRemote ? 'partial' : 'full')
+    return !watching.isOn ? 'none' : volumes.all.some(({ remote }) => remote) ? 'partial' : 'full'
   }
 }

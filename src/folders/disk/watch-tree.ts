@@ -7,6 +7,7 @@ import { lstat, readdir, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { codeOf } from '../../base/errors.ts'
 import { platform } from '../../base/platform.ts'
+import { countEvent } from '../../files/system/disk-events.ts'
 import { isTemporary } from '../../files/write/temporary.ts'
 
 type Tell = (path: string | undefined) => void
@@ -89,6 +90,7 @@ class WatchedTree implements Watcher {
   #watch(path: string): Watched {
     const below = new Map<string, Watched>()
     const watcher = watch(join(this.#root, path), (event, name) => {
+      countEvent()
       if (name === null) return this.#tell(undefined)
       if (isTemporary(name)) return
       const place = path === '' ? name : `${path}/${name}`

@@ -16,6 +16,8 @@ interface WatchingDeps {
 }
 
 export class Watching {
+  /** Reported since the folder was opened. */
+  events = 0
   readonly #deps: WatchingDeps
   readonly #root: string
   readonly #wake: () => void
@@ -60,6 +62,7 @@ export class Watching {
   /** Somebody may have changed something there; undefined: anywhere. */
   suspect(path: string | undefined): void {
     if (path !== undefined && isTemporary(path)) return
+    this.events++
     if (path === undefined || this.#paths.size >= limits.folderSuspectsMost) this.#hasMissed = true
     else this.#paths.add(path)
     this.#wake()

@@ -1,6 +1,6 @@
 // Repairs the git directories of a folder whenever they change. Repairs are ordinary edits, so all releases compute the same
 // names and UnixFS view from the map, and members that run an earlier release receive a working repository too.
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import type { BlockStore } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import type { Directory } from '../map/types.ts'
@@ -41,7 +41,7 @@ export class GitRepairer implements Worker {
     }
     if (failures.length > 0) throw failures[0]
     this.#checked = state.top
-    return { next: 'later', delayMs: times.folderRetryMostMs }
+    return whileActive(times.folderRetryMostMs)
   }
 
   async #repair(prefix: string, directory: Directory, signal: AbortSignal): Promise<void> {

@@ -1,9 +1,8 @@
 // One private folder on a machine that has its keys. It is an ordinary set of folders with a single member, opened over parts
 // that hide and encrypt: its own view of the store, its own fetcher and records, and the pins of the vault.
 import type { Abortable } from '../../base/abort.ts'
-import { sleep } from '../../base/clock.ts'
 import { Scope } from '../../base/scope.ts'
-import { runWorkers, type StepResult, type Worker } from '../../base/worker.ts'
+import { chore, runWorkers, type Worker } from '../../base/worker.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { BlockStore, Fetcher, LinksOf, Table } from '../../core/ports.ts'
 import { prefixed } from '../../core/prefixed.ts'
@@ -148,11 +147,9 @@ export class PrivateFolder implements Space, AsyncDisposable {
   }
 
   #sweeper(): Worker {
-    const step = async (signal: AbortSignal): Promise<StepResult> => {
-      await sleep(this.#deps.clock, privateLimits.sweepMs / 24, signal)
+    const step = chore({ firstMs: privateLimits.sweepMs / 24, everyMs: privateLimits.sweepMs }, async (signal) => {
       await this.sealing.index.sweep({ signal })
-      return { next: 'later', delayMs: privateLimits.sweepMs }
-    }
+    })
     return { name: `index of folder ${this.name}`, status: () => 'removes the names of deleted blocks', step }
   }
 }

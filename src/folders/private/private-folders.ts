@@ -6,7 +6,7 @@ import { sentenceOf } from '../../base/errors.ts'
 import { chunksOf } from '../../base/parallel.ts'
 import { Scope } from '../../base/scope.ts'
 import { Turns } from '../../base/turns.ts'
-import { runWorkers, type StepResult, type Worker } from '../../base/worker.ts'
+import { chore, runWorkers, type StepResult, type Worker } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { levelIn, readersIn } from '../../rights/state.ts'
@@ -103,13 +103,11 @@ export class PrivateFolders implements Worker, AsyncDisposable {
   #aliasSweeper(): Worker {
     const { store, clock } = this.deps
     const isUseless = (sealed: CID): boolean => !store.readable.has(store.aliases.get(sealed)?.hidden ?? sealed)
-    const step = async (signal: AbortSignal): Promise<StepResult> => {
-      await sleep(clock, privateLimits.sweepMs / 24, signal)
+    const step = chore({ firstMs: privateLimits.sweepMs / 24, everyMs: privateLimits.sweepMs }, async (signal) => {
       const found = await store.aliases.where(isUseless, { signal })
       if (found.length > 0) await sleep(clock, privateLimits.aliasGraceMs, signal)
       for (const some of chunksOf(found, limits.tableBatchMax)) await store.aliases.remove(some.filter(isUseless))
-      return { next: 'later', delayMs: privateLimits.sweepMs }
-    }
+    })
     return { name: 'aliases of private blocks', status: () => 'removes those of deleted blocks', step }
   }
 }

@@ -2,7 +2,7 @@
 // write access, or those of another former writer. Nobody merges such a state, so it would differ from the others' for ever.
 // The machine takes the writers' state again; its files stay, and those that differ become local changes.
 import type { Abortable } from '../../base/abort.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import type { Folders } from '../folders.ts'
 import { mergeable } from '../head-subscriber.ts'
 import { includes } from '../map/join.ts'
@@ -33,7 +33,7 @@ export class RejectedChanges implements Worker {
     const isDue = open?.access === 'read' && !open.options.isPaused && (await this.#isDue(open, { signal }))
     if (isDue && this.#suspect === open) await folders.startOver(open)
     this.#suspect = isDue ? open : undefined
-    return { next: 'later', delayMs: privateLimits.rejectedMs }
+    return whileActive(privateLimits.rejectedMs, { unless: isDue })
   }
 
   async #isDue({ state: shared, options, others }: OpenFolder, { signal }: Abortable): Promise<boolean> {

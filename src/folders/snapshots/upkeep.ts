@@ -1,6 +1,6 @@
 // The background work on a folder's snapshots: applying removals, taking scheduled snapshots, and removing automatic ones that
 // have expired. Only an admin removes shared ones, by the ages that it has measured itself.
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { times } from '../../core/times.ts'
 import { idOf } from '../map/snapshots.ts'
 import type { Listed } from './labels.ts'
@@ -43,14 +43,16 @@ export class SnapshotUpkeep implements Worker {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const snapshots = this.#snapshots
-    if (snapshots.isEmpty) return { next: 'later', delayMs: snapshotLimits.upkeepMs }
+    if (snapshots.isEmpty) return whileActive(snapshotLimits.upkeepMs)
     await snapshots.refresh({ signal, repairs: this.#folder.access === 'write' })
     const waitMs = await this.#takeDue(signal)
     await this.expire(signal)
     // News of a removal may have been missed, and the states differ until it is applied.
     const { others, state } = this.#folder
     const differs = others.some(({ root }) => !root.equals(state.cid))
-    return { next: 'later', delayMs: waitMs ?? (differs ? times.folderHeadsEveryMs : snapshotLimits.upkeepMs) }
+    return whileActive(waitMs ?? (differs ? times.folderHeadsEveryMs : snapshotLimits.upkeepMs), {
+      unless: waitMs !== undefined,
+    })
   }
 
   async expire(signal: AbortSignal): Promise<void> {

@@ -1,5 +1,5 @@
 // Keeps the earlier versions of a folder within the size that an admin has set. history-size.ts chooses which go.
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { equalRights, may } from '../../core/rights.ts'
 import { times } from '../../core/times.ts'
 import { keyOfDot } from '../map/entries.ts'
@@ -37,7 +37,7 @@ export class HistoryBudget implements Worker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock, rights = equalRights, membership } = this.#deps
     const { state, retention, options } = this.#folder
-    const idle: StepResult = { next: 'later', delayMs: times.spaceAgainMs }
+    const idle: StepResult = whileActive(times.spaceAgainMs)
     const budgetBytes = retention.historyMaxBytes
     if (budgetBytes === undefined || !may(rights, membership.self, 'purgeVersions')) return idle
     if (this.#checked?.state === state.state && this.#checked.budgetBytes === budgetBytes) return idle

@@ -67,7 +67,7 @@ export class IdleCloser<C extends ConnectionView> implements Worker {
       this.#closed += chosen.length
       await Promise.all(chosen.map((connection) => close(connection, signal)))
     }
-    return { next: 'later', delayMs: times.connectionsLookMs }
+    return { next: 'later', delayMs: times.connectionsLookMs, idleMs: surplus > 0 ? undefined : times.idleLookMs }
   }
 }
 
@@ -95,7 +95,7 @@ export function closeIdleConnections(
   },
   scope: Scope,
 ): void {
-  const { node, gossip, dhts, autoDialer, reachable, clock, log } = deps
+  const { node, gossip, dhts, autoDialer, reachable, clock } = deps
   const own = sha256(node.peerId.toMultihash().bytes)
   const needed = () =>
     new Set([
@@ -114,7 +114,5 @@ export function closeIdleConnections(
     )
     await closing.catch((error) => connection.abort(error))
   }
-  runWorkers(scope, { clock, log }, [
-    new IdleCloser({ connections: () => node.getConnections(), needed, close, clock }),
-  ])
+  runWorkers(scope, deps, [new IdleCloser({ connections: () => node.getConnections(), needed, close, clock })])
 }

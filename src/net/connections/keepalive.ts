@@ -58,7 +58,7 @@ export class Keepalive<C extends ConnectionView> implements Worker {
       this.#pingedMs.set(connection.id, nowMs)
       void this.#ping(connection, signal)
     }
-    return { next: 'later', delayMs: times.pingLookMs }
+    return { next: 'later', delayMs: times.pingLookMs, idleMs: open.some(isVital) ? undefined : times.idleLookMs }
   }
 
   async #ping(connection: C, signal: AbortSignal): Promise<void> {

@@ -29,13 +29,13 @@ export class SelfLookup implements Worker {
   async step(signal: AbortSignal): Promise<StepResult> {
     if (this.#dht.size() === 0) {
       this.#lookups = 0
-      return { next: 'later', delayMs: times.neighboursFirstMs }
+      return { next: 'later', delayMs: times.neighboursFirstMs, idleMs: times.idleLookMs }
     }
     if (this.#lookups < limits.neighbourLookups) {
       const lookUp = (limited: AbortSignal) => this.#dht.closest(this.#self, { signal: limited })
       await withDeadline(this.#clock, times.lookUpMs, 'looking itself up in the DHT', lookUp, { signal })
       this.#lookups++
     }
-    return { next: 'later', delayMs: times.neighboursSecondMs }
+    return { next: 'later', delayMs: times.neighboursSecondMs, idleMs: times.idleLookMs }
   }
 }

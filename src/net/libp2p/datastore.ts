@@ -9,6 +9,7 @@ import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'
+import type { ActivityDeps } from '../../core/activities.ts'
 import { limits } from '../../core/limits.ts'
 import type { Table } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
@@ -17,7 +18,7 @@ const peersPrefix = '/peers/'
 const recordPrefixes = ['/dht/provider/', '/lan-dht/provider/']
 const valuePrefixes = ['/dht/record/', '/lan-dht/record/']
 
-export interface DatastoreDeps {
+export interface DatastoreDeps extends ActivityDeps {
   table: Table
   clock: Clock
   log: Log
@@ -27,6 +28,8 @@ export class TableDatastore extends BaseDatastore {
   readonly #table: Table
   readonly #clock: Clock
   readonly #log: Log
+  readonly #activity: DatastoreDeps['activity']
+  #stopWaiting: (() => void) | undefined
   /** Not yet in the table; undefined is a deletion. */
   #pending = new Map<string, Uint8Array | undefined>()
   #pendingBytes = 0
@@ -46,6 +49,7 @@ export class TableDatastore extends BaseDatastore {
     this.#table = deps.table
     this.#clock = deps.clock
     this.#log = deps.log
+    this.#activity = deps.activity
   }
 
   static open(deps: DatastoreDeps): TableDatastore {
@@ -115,7 +119,8 @@ export class TableDatastore extends BaseDatastore {
     await this.#flushing
     if (this.#pending.size === 0) return
     this.#cancelTimer?.()
-    this.#cancelTimer = undefined
+    this.#stopWaiting?.()
+    this.#cancelTimer = this.#stopWaiting = undefined
     this.#flushing ??= this.#write().finally(() => {
       this.#flushing = undefined
     })
@@ -139,6 +144,11 @@ export class TableDatastore extends BaseDatastore {
 
   #set(name: string, value: Uint8Array | undefined): void {
     this.#pending.set(name, value)
+    // Every lookup in the DHT renews the dates of addresses, which is not worth waking a disk.
+    if (this.#activity?.isIdle && name.startsWith(peersPrefix)) {
+      this.#stopWaiting ??= this.#activity.onResume(() => void this.flush())
+      return
+    }
     this.#cancelTimer ??= this.#clock.timer(times.datastoreDelayMs, () => {
       this.#cancelTimer = undefined
       void this.flush()

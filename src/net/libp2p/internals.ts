@@ -180,7 +180,20 @@ export interface KadRpc {
 
 export type Kad = KadDHT & { readonly routingTable: KadTable; readonly network: KadResponses; readonly rpc: KadRpc }
 
-export type Gossip = GossipSub & { getMeshPeers(topic: string): string[] }
+export type Gossip = GossipSub & {
+  getMeshPeers(topic: string): string[]
+  heartbeat(): Promise<void>
+  readonly score: { background(): void; _backgroundInterval?: NodeJS.Timeout }
+  readonly status: { heartbeatTimeout?: NodeJS.Timeout }
+}
+
+/** Does gossipsub's periodic work once. Its own timers for that are stopped. */
+export async function runHeartbeat(gossip: Gossip): Promise<void> {
+  clearTimeout(gossip.status.heartbeatTimeout)
+  clearInterval(gossip.score._backgroundInterval)
+  gossip.score.background()
+  await gossip.heartbeat()
+}
 
 export interface Internals {
   logger: ComponentLogger
@@ -197,7 +210,8 @@ export async function checkInternals({ logger, upgrader, kads, gossip }: Interna
     expectMethods('kad-dht', routingTable, ['remove', 'safeDispatchEvent'])
     expectMethods('kad-dht', routingTable.kb, ['verify', 'toIterable'])
   }
-  expectMethods('gossipsub', gossip, ['getMeshPeers'])
+  expectMethods('gossipsub', gossip, ['getMeshPeers', 'heartbeat'])
+  expectMethods('gossipsub', gossip.score, ['background'])
   // The keyring changes this map: were it a copy, secrets that have been replaced would go on connecting.
   const encrypters = upgrader.getConnectionEncrypters()
   if (encrypters !== upgrader.getConnectionEncrypters()) throw changed('libp2p', 'encrypters')

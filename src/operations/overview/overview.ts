@@ -8,7 +8,7 @@ import type { RiskReport } from '../../api/risk.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
@@ -131,7 +131,7 @@ export class Overview implements PeerOverview, Worker {
     if (members?.standing === 'member') await this.#machines.look(members.members())
     if (this.#space.isDue(this.#deps.clock.nowMs())) await this.#space.note(await this.#sample())
     await this.#firstRun.noteUse()
-    return { next: 'later', delayMs: times.overviewLookMs }
+    return whileActive(times.overviewLookMs)
   }
 
   /** True if the home has content or other members, or is set up for something that the guide does not cover. */

@@ -1,9 +1,9 @@
 // Asks the safety model about copies while nobody looks at the status. That asks every member, so it is done shortly after one has
-// come or gone, at growing intervals while something lacks copies, and otherwise once an hour.
+// come or gone, at growing intervals while something lacks copies, and otherwise once an hour unless the cluster is idle.
 import { withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
 import type { Clock } from '../../base/clock.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import type { Config } from '../../home/config.ts'
 import { problemLimits, soon } from './limits.ts'
 
@@ -25,6 +25,7 @@ export class CopiesWatch implements Worker {
   readonly #deps: CopiesWatchDeps
   #dueMs = Number.POSITIVE_INFINITY
   #checks = 0
+  #isCalm = false
   #wake = (): void => {}
 
   constructor(deps: CopiesWatchDeps) {
@@ -36,11 +37,12 @@ export class CopiesWatch implements Worker {
   }
 
   status(): string {
-    return 'looks for content that lacks copies, at least once an hour'
+    return 'looks for content that lacks copies'
   }
 
   checkSoon(): void {
     this.#checks = 0
+    this.#isCalm = false
     this.#dueMs = Math.min(this.#dueMs, this.#deps.clock.monotonicMs() + this.#firstMs)
     this.#wake()
   }
@@ -52,11 +54,12 @@ export class CopiesWatch implements Worker {
       this.#dueMs = Number.POSITIVE_INFINITY
       // Members come and go during a check, and the next one will tell.
       const isCalm = await withDeadline(clock, problemLimits.lookMs, this.name, check, { signal }).catch(() => false)
+      this.#isCalm = isCalm && this.#dueMs === Number.POSITIVE_INFINITY
       const delayMs = isCalm ? mostMs : backOffMs(++this.#checks, { firstMs: this.#firstMs, mostMs })
       const lastMs = Math.max(this.#firstMs, this.#deps.dueInMs() - this.#firstMs)
       this.#dueMs = Math.min(this.#dueMs, clock.monotonicMs() + Math.min(delayMs, lastMs))
     }
-    return { next: 'later', delayMs: Math.min(this.#dueMs - clock.monotonicMs(), mostMs) }
+    return whileActive(Math.min(this.#dueMs - clock.monotonicMs(), mostMs), { unless: !this.#isCalm })
   }
 
   get #firstMs(): number {

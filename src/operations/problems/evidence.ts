@@ -19,7 +19,7 @@ import { problemLimits } from './limits.ts'
 import type { Evidence, FolderEvidence } from './list.ts'
 import { fullInMs } from './trend.ts'
 
-export interface EvidenceDeps extends Pick<OnlineDeps, 'home' | 'store' | 'clock'> {
+export interface EvidenceDeps extends Pick<OnlineDeps, 'home' | 'store' | 'clock' | 'activity' | 'activities'> {
   config: () => Config
   online: () => Online | undefined
   /** Of the room for blocks, oldest first. */
@@ -33,7 +33,7 @@ export async function localEvidence(deps: EvidenceDeps, options: Abortable): Pro
   const { home, store, clock } = deps
   const [online, settings] = [deps.online(), deps.config()]
   const space = await home.space().catch(() => undefined)
-  const added = await store.disks.space()
+  const added = await store.disks.space({ mayBeOld: deps.activities?.store.isIdle === true })
   const filling = added ?? space
   const trend = filling && fullInMs(deps.spaceSamples(), { ...filling, atMs: clock.nowMs() })
   const pins = online?.components.members.standing === 'member' ? online.components.pins : undefined

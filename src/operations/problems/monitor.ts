@@ -77,6 +77,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const onReport = (from: PeerId, report: Report): void => this.#hear(from, report)
     this.#exchange = new ReportExchange({ ...deps, report: () => this.#report(), onReport })
     this.workers = [this, this.#copies, this.#exchange, ...this.alerts.workers]
+    deps.activity?.onResume(() => this.#lookSoon())
     deps.store.disks.changes.add(() => this.#lookSoon())
     deps.store.onDamage = (blocks) => {
       this.#rot = { blocks: this.#rot.blocks + blocks, quietMs: 0 }
@@ -196,7 +197,9 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     this.#share(problems, isComplete)
     if (online) await this.#notices.update(kitEvents(online), clock.nowMs(), (news) => this.alerts.announce(news))
     const savedMs = this.#lookout.isWatching ? soon(problemLimits.saveWatchedMs, config()) : problemLimits.saveMs
-    if (this.#signature !== this.#saved.signature || this.#steppedMs - this.#saved.atMs >= savedMs) await this.#save()
+    const mayWait = this.#deps.activity?.isIdle && !this.#lookout.isWatching && this.#lacks.length === 0
+    const isSaveDue = !mayWait && this.#steppedMs - this.#saved.atMs >= savedMs
+    if (this.#signature !== this.#saved.signature || isSaveDue) await this.#save()
     const delayMs = Math.min(
       await this.alerts.update(problems, { isComplete, self: online?.components.members.self }),
       startLeftMs > 0 ? startLeftMs : Number.POSITIVE_INFINITY,

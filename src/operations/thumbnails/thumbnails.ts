@@ -3,9 +3,9 @@
 import type { CID } from 'multiformats/cid'
 import type { CheckResult } from '../../api/peer.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
-import { type Clock, sleep } from '../../base/clock.ts'
+import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { chore, type Worker } from '../../base/worker.ts'
 import { readFile } from '../../files/read/read.ts'
 import { resolvePath } from '../../files/read/resolve.ts'
 import type { Space } from '../../folders/private/private-folder.ts'
@@ -88,11 +88,9 @@ export class Thumbnails implements Worker, AsyncDisposable {
     return 'deletes those whose original is gone'
   }
 
-  async step(signal: AbortSignal): Promise<StepResult> {
-    await sleep(this.#deps.clock, limits.pruneEveryMs, signal)
-    await this.prune()
-    return { next: 'now' }
-  }
+  readonly step: Worker['step'] = chore({ firstMs: limits.pruneEveryMs, everyMs: limits.pruneEveryMs }, () =>
+    this.prune(),
+  )
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#decoder[Symbol.asyncDispose]()

@@ -8,6 +8,7 @@ import { abortable, withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
+import type { ActivityDeps } from '../../core/activities.ts'
 import { formatTime } from '../../core/units.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import { FoldersError } from '../../folders/errors.ts'
@@ -28,7 +29,7 @@ import { waitLimits } from './limits.ts'
 import { holdingReasons, PinWork } from './pins.ts'
 import { reasonText } from './text.ts'
 
-export interface WaitDeps {
+export interface WaitDeps extends ActivityDeps {
   clock: Clock
   needOnline: () => Online
   needFolders: () => AllFolders
@@ -51,6 +52,7 @@ async function waitForWork(deps: WaitDeps, { folder, timeoutMs, ...options }: Wa
   // A hub, or a peer of an open network, has no folders and no copies.
   if (components.members.standing === 'none' && folder === undefined) return { folders: [], pins: 0 }
   requireMember(components)
+  deps.activities?.machine.note()
   let waiting: Waiting | undefined
   const run = (signal: AbortSignal): Promise<Settled> => {
     waiting = new Waiting(deps, signal, options.onProgress)

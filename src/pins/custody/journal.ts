@@ -16,6 +16,8 @@ const keyOfRow = (row: string): string => row.slice(prefix.length, row.lastIndex
 
 export class Journal {
   readonly #table: Table
+  /** A later presence than the stored one. A crash loses it, and the time since that one then counts as an absence. */
+  #unstoredMs: number | undefined
 
   constructor(table: Table) {
     this.#table = table
@@ -78,13 +80,22 @@ export class Journal {
   }
 
   /** Called regularly while this machine is in touch with a cluster that has restricted roles. */
-  async notePresence(nowMs: number): Promise<void> {
+  async notePresence(nowMs: number, { isIdle = false }: { isIdle?: boolean } = {}): Promise<void> {
     const lastMs = this.#presentMs()
-    if (Math.abs(nowMs - lastMs) < custodyTimes.presenceMs) return
+    if (isIdle && nowMs - lastMs <= custodyTimes.absenceMs) {
+      this.#unstoredMs = nowMs
+      return
+    }
+    if (this.#unstoredMs === undefined && Math.abs(nowMs - lastMs) < custodyTimes.presenceMs) return
     const writes: TableOperation[] = [{ put: presenceRow, value: durations.encode({ ms: nowMs }) }]
     if (nowMs - lastMs > custodyTimes.absenceMs)
       writes.push({ put: absencePrefix + padded(nowMs), value: durations.encode({ ms: lastMs }) })
     await this.#table.write(writes)
+    this.#unstoredMs = undefined
+  }
+
+  async storePresence(): Promise<void> {
+    if (this.#unstoredMs !== undefined) await this.notePresence(this.#unstoredMs)
   }
 
   async forgetAbsences(beforeMs: number): Promise<void> {
@@ -94,7 +105,7 @@ export class Journal {
 
   #presentMs(): number {
     const bytes = this.#table.get(presenceRow)
-    return bytes ? durations.decode(bytes).ms : 0
+    return this.#unstoredMs ?? (bytes ? durations.decode(bytes).ms : 0)
   }
 
   /** The time itself, or the start of the absence that includes it. */

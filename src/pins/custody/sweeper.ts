@@ -5,6 +5,7 @@ import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
+import type { ActivityDeps } from '../../core/activities.ts'
 import type { Table } from '../../core/ports.ts'
 import type { Rights } from '../../core/rights.ts'
 import { isGroupKey, isOfPin, setOfKey } from '../group-keys.ts'
@@ -28,7 +29,7 @@ import {
 import { custodyTimes } from './limits.ts'
 import { folderPeriodMs, isReleased, valuesOf } from './rules.ts'
 
-interface SweeperDeps {
+interface SweeperDeps extends ActivityDeps {
   custody: Custody
   holdings: Holdings
   room: Room
@@ -66,6 +67,7 @@ export class CustodySweeper implements Worker, Disposable {
 
   onWork(wake: () => void): void {
     this.#wake = wake
+    if (this.#deps.activity) this.#stops.push(this.#deps.activity.onResume(wake))
   }
 
   status(): string {
@@ -77,12 +79,13 @@ export class CustodySweeper implements Worker, Disposable {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { custody, rights, presence, clock, log } = this.#deps
+    const { custody, rights, presence, clock, log, activity } = this.#deps
     if (!rights.hasRoles) return { next: 'later', delayMs: custodyTimes.sweepMs }
     this.#watch()
     const nowMs = wholeMs(clock.nowMs())
-    if (custody.isActive && presence.counted.seen > 1) await custody.journal.notePresence(nowMs)
-    if (Math.abs(nowMs - this.#sweptAtMs) >= custodyTimes.sweepMs) {
+    const isIdle = activity?.isIdle === true
+    if (custody.isActive && presence.counted.seen > 1) await custody.journal.notePresence(nowMs, { isIdle })
+    if (!isIdle && Math.abs(nowMs - this.#sweptAtMs) >= custodyTimes.sweepMs) {
       await this.#observeAll()
       const keys = custody.observedKeys()
       for (const key of keys) this.#due.add(key)

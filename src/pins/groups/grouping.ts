@@ -3,7 +3,7 @@
 import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../base/errors.ts'
 import { Listeners } from '../../base/listeners.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import type { RingMember } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Keeps, OpaqueState, ReplicatedFolder } from '../folder-set.ts'
@@ -55,6 +55,7 @@ export class Grouping implements Worker {
     this.covered = new Listeners(deps.log, 'the groups of a folder')
     this.#upkeep = new Upkeep(folder, deps, set)
     folder.state.onChange(() => this.#wake())
+    set.onRecord = () => folder.activity?.note()
     set.onChange = () => {
       if (this.#uncovered) this.#uncovered.quietMs = deps.clock.monotonicMs()
       this.#wake()
@@ -70,6 +71,16 @@ export class Grouping implements Worker {
   /** True once all records have been read. */
   get isLoaded(): boolean {
     return Number.isFinite(this.#refreshedAtMs)
+  }
+
+  get #isSettled(): boolean {
+    return (
+      this.isActive &&
+      this.isLoaded &&
+      !this.#uncovered &&
+      this.#set.isCurrent &&
+      this.#upkeep.isSettled(this.#rank() === 0)
+    )
   }
 
   noteLoss(): void {
@@ -93,7 +104,7 @@ export class Grouping implements Worker {
     try {
       const delayMs = this.#folder.isKnown ? await this.#work(signal) : groupTimes.appendEveryMs
       this.failure = undefined
-      return { next: 'later', delayMs }
+      return whileActive(delayMs, { unless: !this.#isSettled })
     } catch (error) {
       this.failure = sentenceOf(error)
       throw error

@@ -71,6 +71,10 @@ export class LiveSet implements StoredSet {
   readonly #tails: Tails
   /** Called when another machine has changed a manifest or a placement. */
   onChange: () => void = () => {}
+  /** Also when only holders or proofs have changed. */
+  onRecord: () => void = () => {}
+  /** Gets each record as it was read, before it is merged. */
+  onNoted: (key: string, told: GroupPin) => void = () => {}
 
   constructor(deps: LiveSetDeps, id: string) {
     this.deps = deps
@@ -87,7 +91,10 @@ export class LiveSet implements StoredSet {
     for (const key of local.keys(prefixOfSet(id))) this.records.set(key, local.get(key)!.pin)
     this.#stops.set(
       id,
-      groups.watch(id, (key, pin) => this.note(key, pin)),
+      groups.watch(id, (key, pin) => {
+        this.onRecord()
+        this.note(key, pin)
+      }),
     )
   }
 
@@ -122,6 +129,7 @@ export class LiveSet implements StoredSet {
     const isEnded = pin.wishes.length === 0
     if (!isEnded && compareRevisions(pin, told) > 0) this.unrecorded.add(key)
     else this.unrecorded.delete(key)
+    this.onNoted(key, told)
     if (isEnded) this.records.delete(key)
     else this.records.set(key, pin)
     const local = this.deps.local.get(key)

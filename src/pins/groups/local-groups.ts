@@ -7,7 +7,7 @@ import type { Abortable } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
 import type { Clock } from '../../base/clock.ts'
 import { TurnsByKey } from '../../base/turns.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockStore, Table } from '../../core/ports.ts'
 import { bytes, flag, message, row } from '../../core/shapes.ts'
@@ -143,7 +143,7 @@ export class LocalGroups implements Worker {
       { signal },
     )
     const nextMs = this.#pending.values().reduce((first, { dueMs }) => Math.min(first, dueMs), Number.POSITIVE_INFINITY)
-    return { next: 'later', delayMs: Math.min(groupTimes.alignMs, Math.max(0, nextMs - clock.monotonicMs())) }
+    return whileActive(Math.min(groupTimes.alignMs, Math.max(0, nextMs - clock.monotonicMs())))
   }
 
   #askSoon(key: string): void {

@@ -4,7 +4,7 @@
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
@@ -59,6 +59,7 @@ export class PinSets implements Worker {
   readonly untracked = new Set<string>()
   #sweptAtMs: number
   #retriedAtMs = 0
+  #isSweepWanted = false
   #wake = (): void => {}
 
   constructor(deps: PinSetsDeps) {
@@ -83,6 +84,7 @@ export class PinSets implements Worker {
 
   /** Looks at all pins soon, because the members have changed. */
   sweepSoon(): void {
+    this.#isSweepWanted = true
     this.#sweptAtMs = Math.min(
       this.#sweptAtMs,
       this.#deps.clock.monotonicMs() - groupTimes.alignMs + groupTimes.maintainMs,
@@ -199,6 +201,7 @@ export class PinSets implements Worker {
       })
     const isSweep = clock.monotonicMs() - this.#sweptAtMs >= groupTimes.alignMs
     if (isSweep) {
+      this.#isSweepWanted = false
       this.#sweptAtMs = clock.monotonicMs()
       const sets = new Map<string, GroupPin>()
       for (const { key, pin } of driver.driven()) {
@@ -217,7 +220,9 @@ export class PinSets implements Worker {
     }
     for (const key of [...this.#due]) await attempt(`the groups of ${key} were not updated`, this.#drive(key, signal))
     await this.#provide(isSweep)
-    return { next: 'later', delayMs: groupTimes.provideMs }
+    return whileActive(groupTimes.provideMs, {
+      unless: this.#isSweepWanted || this.#due.size + this.untracked.size > 0,
+    })
   }
 
   async #drive(key: string, signal: AbortSignal): Promise<void> {

@@ -53,6 +53,9 @@ export class Upkeep {
   /** Compactions in a row that left groups out, and the monotonic time before which that alone is no reason for another. */
   #skippedPasses = 0
   #retryAtMs = 0
+  #hasLegacy = false
+  /** By key, the manifest that a holder has proven according to the last news. */
+  readonly #proven = new Map<string, string>()
   /** The number of appends to all groups when this process last compacted. */
   #compactedAppends: number | undefined
   #legacyHolders: Promise<PeerId[]> | undefined
@@ -64,6 +67,15 @@ export class Upkeep {
     this.#folder = folder
     this.#deps = deps
     this.#set = set
+    set.onNoted = (key, { cid, proven, wishes }) => {
+      if (proven?.length && wishes.length > 0) this.#proven.set(key, cid)
+      else this.#proven.delete(key)
+    }
+  }
+
+  /** A merged record keeps only the proofs that all news of its revision had, and the first has none. */
+  #hasProof(key: string, { cid, proven }: GroupPin): boolean {
+    return Boolean(proven?.length) || this.#proven.get(key) === cid
   }
 
   /** A new state is covered. Compaction is due if it lacks content that the one before had. */
@@ -107,6 +119,17 @@ export class Upkeep {
   legacyHolders(signal: AbortSignal): Promise<PeerId[]> {
     this.#legacyHolders ??= this.#deps.hooks.legacy.holders({ signal }).catch(() => [])
     return this.#legacyHolders
+  }
+
+  /** True if nothing is due before the next change, or the next batch of checks. */
+  isSettled(isKeeper: boolean): boolean {
+    const { records, missing, unrecorded } = this.#set
+    const { isOwn, isDue } = this.#last()
+    if (missing.size + unrecorded.size > 0 || this.#hasLegacy || this.#deps.hooks.purge.dueMs !== undefined)
+      return false
+    const isFinal = ([key, pin]: [string, GroupPin]): boolean =>
+      this.#hasProof(key, pin) && pin.group.retired === 0 && !isTrash(pin)
+    return !isOwn && !(isKeeper && isDue) && records.entries().every(isFinal)
   }
 
   /** Returns when there is more to do. */
@@ -153,7 +176,7 @@ export class Upkeep {
     if (isKeeper) await this.#joinSubjects(signal)
     const isMinded = (key: string): boolean => isKeeper || local.get(key)?.isMine === true
     const unproven = [...this.#set.records].filter(
-      ([key, { proven }]) => (!proven?.length && isMinded(key)) || this.#set.unrecorded.has(key),
+      ([key, pin]) => (!this.#hasProof(key, pin) && isMinded(key)) || this.#set.unrecorded.has(key),
     )
     for (const state of await groups.states(new Map(unproven), { signal })) {
       const { key, pin, report, isBehind } = state
@@ -202,7 +225,8 @@ export class Upkeep {
     const { state } = this.#folder
     this.#dueMs.legacy = clock.monotonicMs() + groupTimes.adoptMs
     if (upgrades.pending().length > 0) return
-    if (!(await hooks.legacy.hasPins({ signal }))) this.#dueMs.legacy += groupTimes.alignMs
+    this.#hasLegacy = await hooks.legacy.hasPins({ signal })
+    if (!this.#hasLegacy) this.#dueMs.legacy += groupTimes.alignMs
     else if (
       (await this.#set.makesRedundant({ signal })) &&
       this.#set.ungrouped().length === 0 &&

@@ -3,7 +3,7 @@
 import { decode, encode } from '@ipld/dag-cbor'
 import { abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership, Table } from '../../core/ports.ts'
@@ -91,7 +91,7 @@ export class ProvenTime implements PassedTime, Worker {
     }
     if (isWorthStoring(this.#advance(), this.#stored)) await this.store()
     const isWaiting = witnesses.length > 0 && this.#isComparisonDue(witnesses)
-    return { next: 'later', delayMs: isWaiting ? times.clockAskAgainMs : times.clockDriftMs }
+    return isWaiting ? { next: 'later', delayMs: times.clockAskAgainMs } : whileActive(times.clockDriftMs)
   }
 
   /** Running time that is not stored becomes a gap at the next start. */

@@ -64,6 +64,10 @@ export class UserDisk {
     this.description = `${type}, loses ${lostShare * 100} % of events, its sync lies about ${this.#files.liesAbout}`
   }
 
+  get files(): MemoryFiles {
+    return this.#files
+  }
+
   get foldsCase(): boolean {
     return this.#files.capabilities.foldsCase
   }

@@ -140,9 +140,9 @@ export class Disks {
   }
 
   /** The room for new blocks; undefined without disks. */
-  async space(): Promise<DiskSpace | undefined> {
+  async space({ mayBeOld = false }: { mayBeOld?: boolean } = {}): Promise<DiskSpace | undefined> {
     if (!this.areUsed) return undefined
-    await this.check()
+    if (!mayBeOld) await this.check()
     return totalOf(this.shares(this.writable()))
   }
 

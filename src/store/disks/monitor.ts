@@ -1,6 +1,6 @@
 // Looks after the added disks of a running peer: notices within seconds that one has gone or returned, and continues
 // an interrupted removal. Without disks it sleeps.
-import type { StepResult, Worker } from '../../base/worker.ts'
+import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { storeTimes } from '../limits.ts'
 import type { Store } from '../open.ts'
 
@@ -38,7 +38,9 @@ export class DiskMonitor implements Worker, Disposable {
     await diskChanges.resume()
     if (this.#isBack) this.#onBack()
     this.#isBack = false
-    return { next: 'later', delayMs: storeTimes.diskCheckMs }
+    return whileActive(storeTimes.diskCheckMs, {
+      unless: disks.registry.removing !== undefined || disks.all().some(({ state }) => state !== 'ok'),
+    })
   }
 
   [Symbol.dispose](): void {

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import test from 'node:test'
 import fc from 'fast-check'
 import { Key } from 'interface-datastore'
+import { Activity } from '../../../src/base/activity.ts'
 import { lineLog, silentLog } from '../../../src/base/log.ts'
 import { limits } from '../../../src/core/limits.ts'
 import { times } from '../../../src/core/times.ts'
@@ -119,4 +120,16 @@ test('no peer can fill the disk with records, whoever it says provides', async (
     datastore.put(new Key('/x'), new Uint8Array(limits.datastoreValueBytesMax + 1)),
     /over the limit/,
   )
+})
+
+test('an idle peer keeps what it learns about peers in memory until it is active', async () => {
+  const [table, clock] = [new MemoryTable(), new VirtualClock()]
+  const activity = new Activity(clock, 0)
+  const datastore = TableDatastore.open({ table, clock, activity, log: silentLog })
+  await datastore.put(new Key('/peers/a'), value)
+  await clock.advance(100 * times.datastoreDelayMs)
+  assert.deepEqual([table.get('/peers/a'), await datastore.get(new Key('/peers/a'))], [undefined, value])
+  activity.note()
+  await clock.settle()
+  assert.deepEqual(table.get('/peers/a'), value)
 })

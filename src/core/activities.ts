@@ -1,0 +1,57 @@
+// The parts of a peer that become idle separately, and the two events that only time brings: the end of a sleep, and a batch of checks.
+// Batches begin at fixed times of the wall clock, so other members' audits reach a disk while it is spinning anyway.
+import { Activity } from '../base/activity.ts'
+import type { Clock } from '../base/clock.ts'
+import type { StepResult, Worker } from '../base/worker.ts'
+import { times } from './times.ts'
+
+/** Without these nothing is ever idle. */
+export interface ActivityDeps {
+  activities?: Activities | undefined
+  /** The part that workers belong to. */
+  activity?: Activity | undefined
+}
+
+/** The number of the last batch that began at or before a wall time. Pure. */
+export const batchAt = (wallMs: number): number => Math.floor(wallMs / times.batchEveryMs)
+
+export class Activities implements Worker {
+  readonly name = 'scheduling batches of checks'
+  /** Concerns everything: sleep, settings, and the first batch of a day. */
+  readonly machine: Activity
+  /** The same, or any batch, or a change of mounts. The directory of each folder depends on it. */
+  readonly disks: Activity
+  /** The blocks and their disks. */
+  readonly store: Activity
+  /** Any news may have been missed: members, their connections or their rights have changed. Each folder depends on it. */
+  readonly members: Activity
+  /** The same, or any batch, or a record has changed. */
+  readonly cluster: Activity
+  readonly #clock: Clock
+  #wallMs: number
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+    this.#wallMs = clock.nowMs()
+    this.machine = new Activity(clock, times.idleAfterMs)
+    this.disks = this.machine.dependent()
+    this.store = this.disks.dependent()
+    this.members = this.machine.dependent()
+    this.cluster = this.members.dependent()
+  }
+
+  status(): string {
+    return this.cluster.isIdle ? 'the cluster is idle' : 'the cluster is active'
+  }
+
+  async step(): Promise<StepResult> {
+    const beforeMs = this.#wallMs
+    this.#wallMs = this.#clock.nowMs()
+    if (Math.abs(this.#wallMs - beforeMs) >= times.sleptMs) this.machine.note()
+    else if (batchAt(this.#wallMs) !== batchAt(beforeMs)) {
+      const isDaily = this.#wallMs % times.folderForgetEveryMs < times.batchEveryMs
+      for (const part of isDaily ? [this.machine] : [this.disks, this.cluster]) part.note(times.batchActiveMs)
+    }
+    return { next: 'later', delayMs: times.sleepCheckMs }
+  }
+}
