@@ -55,7 +55,6 @@ export class Grouping implements Worker {
     this.covered = new Listeners(deps.log, 'the groups of a folder')
     this.#upkeep = new Upkeep(folder, deps, set)
     folder.state.onChange(() => this.#wake())
-    set.onRecord = () => folder.activity?.note()
     set.onChange = () => {
       if (this.#uncovered) this.#uncovered.quietMs = deps.clock.monotonicMs()
       this.#wake()

@@ -71,10 +71,8 @@ export class LiveSet implements StoredSet {
   readonly #tails: Tails
   /** Called when another machine has changed a manifest or a placement. */
   onChange: () => void = () => {}
-  /** Also when only holders or proofs have changed. */
-  onRecord: () => void = () => {}
   /** Gets each record as it was read, before it is merged. */
-  onNoted: (key: string, told: GroupPin) => void = () => {}
+  onNoted: (key: string, told: GroupPin, isNewVersion: boolean) => void = () => {}
 
   constructor(deps: LiveSetDeps, id: string) {
     this.deps = deps
@@ -91,10 +89,7 @@ export class LiveSet implements StoredSet {
     for (const key of local.keys(prefixOfSet(id))) this.records.set(key, local.get(key)!.pin)
     this.#stops.set(
       id,
-      groups.watch(id, (key, pin) => {
-        this.onRecord()
-        this.note(key, pin)
-      }),
+      groups.watch(id, (key, pin) => this.note(key, pin, true)),
     )
   }
 
@@ -123,13 +118,13 @@ export class LiveSet implements StoredSet {
     return [...this.#stale].some((key) => this.deps.local.get(key) && (this.records.get(key)?.group.rewrites ?? 1) > 0)
   }
 
-  note(key: string, told: GroupPin): void {
+  note(key: string, told: GroupPin, isNewVersion = false): void {
     const known = this.records.get(key)
     const pin = (known ? { ...mergePins(known, told), holders: told.holders } : told) as GroupPin
     const isEnded = pin.wishes.length === 0
     if (!isEnded && compareRevisions(pin, told) > 0) this.unrecorded.add(key)
     else this.unrecorded.delete(key)
-    this.onNoted(key, told)
+    this.onNoted(key, told, isNewVersion)
     if (isEnded) this.records.delete(key)
     else this.records.set(key, pin)
     const local = this.deps.local.get(key)

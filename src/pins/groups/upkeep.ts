@@ -67,7 +67,8 @@ export class Upkeep {
     this.#folder = folder
     this.#deps = deps
     this.#set = set
-    set.onNoted = (key, { cid, proven, wishes }) => {
+    set.onNoted = (key, { cid, proven, wishes }, isNewVersion) => {
+      if (isNewVersion) folder.activity?.note()
       if (proven?.length && wishes.length > 0) this.#proven.set(key, cid)
       else this.#proven.delete(key)
     }
