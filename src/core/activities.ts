@@ -52,6 +52,6 @@ export class Activities implements Worker {
       const isDaily = this.#wallMs % times.folderForgetEveryMs < times.batchEveryMs
       for (const part of isDaily ? [this.machine] : [this.disks, this.cluster]) part.note(times.batchActiveMs)
     }
-    return { next: 'later', delayMs: times.sleepCheckMs }
+    return { next: 'later', delayMs: times.sleepCheckMs / 2, idleMs: times.sleepCheckMs }
   }
 }

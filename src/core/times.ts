@@ -9,8 +9,8 @@ export const times = {
   /** A batch ends the idle time for this long. Checks that have begun run to their end. */
   batchActiveMs: 15_000,
   /** Timers stand still while a machine sleeps. It notices within this time that it has slept. */
-  sleepCheckMs: 2_000,
-  /** How often an idle peer looks at its connections, addresses and mounts. Less than `sleptMs`. */
+  sleepCheckMs: 5_000,
+  /** How often an idle peer looks at its connections and mounts. Less than `sleptMs`. */
   idleLookMs: 10_000,
   /** How often it probes members: a silent one is noticed well within two minutes. */
   idleProbeMs: 30_000,

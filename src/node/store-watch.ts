@@ -37,7 +37,7 @@ export class StoreWatch implements Worker, Disposable {
 
   async step(): Promise<StepResult> {
     const { home, store, activities, events } = this.#deps
-    const mounts = await events.mounts()
+    const mounts = events.mounts()
     if (mounts !== this.#mounts) activities.disks.note()
     const usage = JSON.stringify([store.stats(), store.garbage()])
     if (usage !== this.#usage) this.#note()

@@ -61,7 +61,7 @@ export class HintDelivery implements Worker {
       this.#delivering = undefined
     }
     if (hasMore && membership.members().length > 1) return { next: 'now' }
-    return { next: 'later', delayMs: times.hintsPollMs, idleMs: times.idleLookMs }
+    return { next: 'later', delayMs: times.hintsPollMs, idleMs: times.idlePollMs }
   }
 
   /** One batch; true if there is more. */

@@ -30,7 +30,7 @@ const troubles = {
   },
   'its home is moved': ({ path }) => renameSync(path, `${path}.moved`),
   'it is written to': ({ store }) => putAll(store, [raw('small')]),
-  'a disk is unmounted': ({ events }) => Object.assign(events, { mounts: async () => 'fewer' }),
+  'a disk is unmounted': ({ events }) => Object.assign(events, { mounts: () => 'fewer' }),
   'a folder floods the queue of events': ({ folder, context }) => {
     const watcher = watchTree(
       folder,
@@ -48,7 +48,7 @@ for (const [what, trouble] of Object.entries(troubles))
       const [path, clock] = [join(folder, 'home'), new VirtualClock()]
       await using store = await openStore(deps, { directory: path })
       await putAll(store, [large()])
-      const [activities, events] = [new Activities(clock), { ...diskEvents, mounts: async () => 'all' }]
+      const [activities, events] = [new Activities(clock), { ...diskEvents, mounts: () => 'all' }]
       using watch = new StoreWatch({ home: new Home(path), store, activities, events })
       await watch.step()
       await clock.advance(times.idleAfterMs)

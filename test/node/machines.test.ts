@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { seededRandom } from '../../src/base/random.ts'
+import { whileActive } from '../../src/base/worker.ts'
 import type { Member } from '../../src/core/member.ts'
 import type { PeerId } from '../../src/core/peer.ts'
 import { Machines, type MachinesDeps, machinePrefix } from '../../src/node/machines.ts'
@@ -79,7 +80,7 @@ test('each tells its name once, and learns those of the others at once or with i
         [attic, 'attic'],
       ]),
     )
-  assert.deepEqual(await first.step(signal), { next: 'later', delayMs: 3_600_000 })
+  assert.deepEqual(await first.step(signal), whileActive(3_600_000))
   assert.equal(records.writes, 2)
   using renamed = machine(records, laptop, 'old laptop')
   await renamed.step(signal)
@@ -124,7 +125,7 @@ test('a machine that joins is asked for its name at once, though others keep it'
   using first = machine(new Shared(), laptop, 'laptop', { peers, onChange })
   let woken = 0
   first.onWork(() => woken++)
-  assert.deepEqual(await first.step(signal), { next: 'later', delayMs: 3_600_000 })
+  assert.deepEqual(await first.step(signal), whileActive(3_600_000))
   tell({ view: true })
   assert.equal(woken, 0, 'everybody is known')
   peers.push(attic)

@@ -6,7 +6,7 @@ import { readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { silentLog } from '../../src/base/log.ts'
-import { WorkerLoop } from '../../src/base/worker.ts'
+import { WorkerLoop, whileActive } from '../../src/base/worker.ts'
 import type { Block } from '../../src/core/block.ts'
 import { limits } from '../../src/core/limits.ts'
 import { times } from '../../src/core/times.ts'
@@ -112,7 +112,7 @@ test('an empty store costs a look an hour, and small blocks take their time', as
   const clock = new VirtualClock()
   const empty = scrubOf(await memoryStore([]), clock)
   assert.deepEqual(await empty.scrub.step(signal), { next: 'later', delayMs: 0 })
-  assert.deepEqual(await empty.scrub.step(signal), { next: 'later', delayMs: times.scrubPollMs })
+  assert.deepEqual(await empty.scrub.step(signal), whileActive(times.scrubPollMs))
   assert.match(empty.scrub.status(), /read again in 720 h/)
   const small = scrubOf(await memoryStore(manyBlocks(2_000, 10)), clock)
   const step = await small.scrub.step(signal)

@@ -1,13 +1,13 @@
 // What Linux reports about directories and mounts without accessing a disk.
 // All watchers of a process share one queue of events, and Node.js does not report when it overflows.
-import { watch } from 'node:fs'
+import { readFileSync, watch } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { fileSystemAt, readMounts } from './mounts.ts'
+import { fileSystemAt } from './mounts.ts'
 
 export interface DiskEvents {
   /** A text that changes when a disk is mounted or unmounted. */
-  mounts(): Promise<string>
+  mounts(): string
   /**
    * Calls back when one of the directories goes, or an entry comes or goes in it. Of `trees` a few subdirectories are watched too.
    * Undefined if the system would not report all of that.
@@ -22,6 +22,9 @@ const subdirectoriesWatched = 8
 /** The queue is read in one turn of the event loop. It holds 16,384 events by default, and those of closed watchers are not counted. */
 const eventsPerTurnMax = 2_048
 
+/** Containers, snap packages and logins mount things there all day. */
+const transientMounts = /^(?:\S+ ){4}\/(?:run\/(?!media\/)|snap\/|var\/lib\/(?:docker|containers)\/).*\n/gm
+
 const overflowListeners = new Set<() => void>()
 let eventsInTurn = 0
 
@@ -35,11 +38,14 @@ export function countEvent(): void {
 }
 
 export const diskEvents: DiskEvents = {
-  // Containers, snap packages and logins mount things there all day.
-  mounts: async () =>
-    [...(await readMounts())]
-      .filter(([point]) => !/^\/(run\/(?!media\/)|snap\/|var\/lib\/(docker|containers)\/)/.test(point))
-      .join(),
+  mounts() {
+    try {
+      // Not in the thread pool: five of its round trips cost more than the read.
+      return readFileSync('/proc/self/mountinfo', 'utf8').replace(transientMounts, '')
+    } catch {
+      return ''
+    }
+  },
 
   async watch(directories, trees, listener) {
     using watchers = new DisposableStack()

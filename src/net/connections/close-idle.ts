@@ -67,7 +67,7 @@ export class IdleCloser<C extends ConnectionView> implements Worker {
       this.#closed += chosen.length
       await Promise.all(chosen.map((connection) => close(connection, signal)))
     }
-    return { next: 'later', delayMs: times.connectionsLookMs, idleMs: surplus > 0 ? undefined : times.idleLookMs }
+    return { next: 'later', delayMs: times.connectionsLookMs, idleMs: surplus > 0 ? undefined : times.idlePollMs }
   }
 }
 

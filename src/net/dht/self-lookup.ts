@@ -36,6 +36,6 @@ export class SelfLookup implements Worker {
       await withDeadline(this.#clock, times.lookUpMs, 'looking itself up in the DHT', lookUp, { signal })
       this.#lookups++
     }
-    return { next: 'later', delayMs: times.neighboursSecondMs, idleMs: times.idleLookMs }
+    return { next: 'later', delayMs: times.neighboursSecondMs, idleMs: times.idlePollMs }
   }
 }

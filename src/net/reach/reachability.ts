@@ -108,7 +108,7 @@ export class Reachability implements Worker {
       await Promise.all(this.#toAsk(open).map((connection) => this.#ask(connection, addresses, signal)))
     else this.#answers.clear()
     this.#judge(addresses)
-    return { next: 'later', delayMs: times.relaysPollMs, idleMs: times.idleLookMs }
+    return { next: 'later', delayMs: times.relaysPollMs, idleMs: times.idlePollMs }
   }
 
   // One peer of each network first, public networks before local ones: three neighbours know no more than one, and must not

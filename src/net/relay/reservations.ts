@@ -85,7 +85,7 @@ export class Reservations implements Worker {
     if (!isNeeded()) for (const relay of reservations.keys()) this.#drop(relay)
     // A relay that has stopped relaying has dropped its reservations.
     for (const [relay, { endMs }] of reservations) if (endMs <= nowMs || !isRelay(relay)) this.#drop(relay)
-    if (!isNeeded()) return { next: 'later', delayMs: times.relaysPollMs, idleMs: times.idleLookMs }
+    if (!isNeeded()) return { next: 'later', delayMs: times.relaysPollMs, idleMs: times.idlePollMs }
     const due = [...reservations].filter(([, { renewMs }]) => renewMs <= nowMs).map(([relay]) => relay)
     const fresh = this.#relaysToAsk(nowMs)
     await Promise.all([...due, ...fresh].map((relay) => this.#reserve(relay, { signal })))

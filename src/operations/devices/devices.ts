@@ -8,6 +8,7 @@ import type { Random } from '../../base/random.ts'
 import { Turns } from '../../base/turns.ts'
 import { type StepResult, type Worker, WorkerLoop } from '../../base/worker.ts'
 import type { Table } from '../../core/ports.ts'
+import { times } from '../../core/times.ts'
 import { formatTime } from '../../core/units.ts'
 import type { Config } from '../../home/config.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -76,11 +77,11 @@ export class Devices implements Worker, AsyncDisposable {
 
   /** Gives the peer a way to open the listener. It is open afterwards if devices are paired; a failure is logged and retried. */
   async serveWith(open: (request: ListenerRequest) => Promise<DeviceListener>): Promise<void> {
-    const { keys, clock, log } = this.#deps
+    const { keys } = this.#deps
     this.#open = open
     keys.onChange = (id) => void (this.secretOf(id) && this.#check(id).catch(() => {}))
     await this.step()
-    this.#loop = new WorkerLoop({ worker: this, clock, log })
+    this.#loop = new WorkerLoop({ ...this.#deps, worker: this })
     this.#loop.start()
   }
 
@@ -166,7 +167,11 @@ export class Devices implements Worker, AsyncDisposable {
       if (this.#open && warning !== this.#lastWarning) log.warn(warning)
       this.#lastWarning = warning
     }
-    return { next: 'later', delayMs: deviceLimits.activeCheckMs }
+    return {
+      next: 'later',
+      delayMs: deviceLimits.activeCheckMs,
+      idleMs: this.#listening ? undefined : times.idlePollMs,
+    }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -23,7 +23,12 @@ function internals(): Internals {
     network: { safeDispatchEvent: nothing },
     rpc: { handleMessage: nothing },
   }
-  return { logger, upgrader, kads: [kad], gossip: { getMeshPeers: nothing } } as unknown as Internals
+  return {
+    logger,
+    upgrader,
+    kads: [kad],
+    gossip: { getMeshPeers: nothing, heartbeat: nothing, score: { background: nothing } },
+  } as unknown as Internals
 }
 
 const isTold = (part: string) => (error: Error & { code?: string }) =>
