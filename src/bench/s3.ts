@@ -1,88 +1,137 @@
-// `bench s3`: three members beside three Garage nodes, one cluster at a time, and the cost of a listing page at two bucket sizes.
+// `bench s3`: three members beside three nodes of MinIO and of Garage, one cluster at a time, and the cost of a listing page at two
+// bucket sizes.
 import { randomBytes } from 'node:crypto'
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { systemClock } from '../base/clock.ts'
+import { sentenceOf } from '../base/errors.ts'
 import { formatSize } from '../core/units.ts'
+import { NodeError } from '../home/errors.ts'
 import { Home } from '../home/home.ts'
 import { openPeer } from '../operations/open.ts'
 import { closedLoop } from './load.ts'
+import { startMinio } from './others/minio.ts'
 import { findProgram, secondsOf } from './others/program.ts'
 import { type BenchOptions, type BenchResult, type Figure, median } from './report.ts'
 import { BenchClient } from './s3-client.ts'
 import { benchBucket, type S3Cluster, startGarage, startPotluck, startPotluckPeer } from './s3-clusters.ts'
 
 const smallBytes = 4_096
-const inFlight = 32
 const largeObjects = 4
 /** The smaller bucket, unless the larger one is not larger. */
 const fewObjects = 10_000
 const pagesTimed = 21
 const fillBatch = 10_000
 
-export async function benchS3(options: BenchOptions & { durationMs?: number }): Promise<BenchResult> {
-  const { directory, runs, sizeBytes, files, say } = options
-  const garage = await findProgram(process.env.GARAGE, 'garage')
-  if (!garage) say('Garage is not installed, so there is no comparison; put garage on the PATH, or set GARAGE')
-  const own: number[][] = []
-  const other: number[][] = []
-  for (let run = 0; run < runs; run++) {
-    say(`run ${run + 1} of ${runs}`)
-    own.push(await measure(options, (scope) => startPotluck(scope, join(directory, `potluck-${run}`))))
-    if (garage)
-      other.push(await measure(options, (scope) => startGarage(scope, join(directory, `garage-${run}`), garage)))
-  }
-  const rows: [string, Figure['unit']][] = [
-    [`PUT of 4 KiB, ${inFlight} in flight`, 'writes/s'],
-    [`GET of 4 KiB, ${inFlight} in flight`, 'reads/s'],
-    [`PUT of ${formatSize(sizeBytes)}`, 'MB/s'],
-    [`GET of ${formatSize(sizeBytes)}`, 'MB/s'],
-    ['peak resident memory of the largest process', 'MB'],
-  ]
-  const figures = rows.map(([what, unit], at): Figure => {
-    const others = garage ? [{ what: 'Garage', values: other.map((run) => run[at]!) }] : []
-    return { what, unit, values: own.map((run) => run[at]!), others }
-  })
-  const few = files > fewObjects ? fewObjects : Math.ceil(files / 10)
-  const ceiling = { what: `of ${few} objects`, values: await pageMs(options, few) }
-  const listing: Figure = {
-    what: `a listing page of ${files} objects`,
-    unit: 'ms',
-    values: await pageMs(options, files),
-  }
-  // Memory is known only on Linux.
-  return { bench: 's3', figures: [...figures.filter(({ values }) => values[0]! > 0), { ...listing, ceiling }] }
+const allRows = ['small', 'large', 'listing']
+
+type S3Options = BenchOptions & { durationMs?: number; rows?: string[] | undefined }
+type Measured = Pick<Figure, 'what' | 'unit'> & { value: number }
+
+interface Contender {
+  what: string
+  start: (scope: AsyncDisposableStack, directory: string) => Promise<S3Cluster>
+  runs: Measured[][]
 }
 
-/** One value for each row of the report. Every object has different content, so nothing is deduplicated. */
-async function measure(
-  { sizeBytes, signal, durationMs = 5_000 }: BenchOptions & { durationMs?: number },
-  start: (scope: AsyncDisposableStack) => Promise<S3Cluster>,
-): Promise<number[]> {
-  await using scope = new AsyncDisposableStack()
-  const { endpoint, programs } = await start(scope)
-  using client = new BenchClient(endpoint, signal)
-  const get = async (key: string, expectedBytes: number): Promise<void> => {
-    if ((await client.send('GET', `/${benchBucket}/${key}`)) !== expectedBytes) throw new Error(`${key} is cut off`)
+export async function benchS3(options: S3Options): Promise<BenchResult> {
+  const { rows = allRows } = options
+  const unknown = rows.find((row) => !allRows.includes(row))
+  if (unknown !== undefined)
+    throw new NodeError('REQUEST_INVALID', `there is no row '${unknown}'; there are ${allRows.join(', ')}`)
+  const figures = rows.some((row) => row !== 'listing') ? await compareClusters(options) : []
+  if (rows.includes('listing')) figures.push(await measureListing(options))
+  return { bench: 's3', figures }
+}
+
+async function compareClusters(options: S3Options): Promise<Figure[]> {
+  const { directory, runs, signal, say } = options
+  const own: Contender = { what: 'potluck', start: startPotluck, runs: [] }
+  const others = new Set(await installedOthers(options))
+  for (let run = 0; run < runs; run++) {
+    say(`run ${run + 1} of ${runs}`)
+    for (const contender of [own, ...others])
+      try {
+        await using scope = new AsyncDisposableStack()
+        const cluster = await contender.start(scope, join(directory, `${contender.what}-${run}`))
+        contender.runs.push(await measure(options, cluster))
+      } catch (error) {
+        if (contender === own || signal.aborted) throw error
+        say(`${contender.what} is left out: ${sentenceOf(error)}`)
+        others.delete(contender)
+      }
   }
-  const rateOf = async (work: () => Promise<unknown>): Promise<number> => {
+  const column = ({ what, runs }: Contender, at: number) => ({ what, values: runs.map((run) => run[at]!.value) })
+  const figures = own.runs[0]!.map(({ what, unit }, at) => ({
+    ...{ what, unit, values: column(own, at).values },
+    others: [...others].map((other) => column(other, at)),
+  }))
+  // Memory is known only on Linux.
+  return figures.filter(({ values }) => values[0]! > 0)
+}
+
+async function installedOthers({ signal, say }: S3Options): Promise<Contender[]> {
+  const found: Contender[] = []
+  for (const [what, start] of Object.entries({ Garage: startGarage, MinIO: startMinio })) {
+    const [name, variable] = [what.toLowerCase(), what.toUpperCase()]
+    const command = await findProgram(process.env[variable], name)
+    if (command) found.push({ what, start: (scope, directory) => start(scope, directory, command, signal), runs: [] })
+    else say(`${what} is not installed; to compare with it, put ${name} on the PATH, or set ${variable}`)
+  }
+  return found
+}
+
+/** Every object has different content, so nothing is deduplicated. */
+async function measure(options: S3Options, { endpoint, programs }: S3Cluster): Promise<Measured[]> {
+  const { rows = allRows, signal } = options
+  using client = new BenchClient(endpoint, signal)
+  const small = rows.includes('small') ? await measureSmall(client, options) : []
+  const large = rows.includes('large') ? await measureLarge(client, options) : []
+  const value = Math.max(...(await Promise.all(programs.map(({ pid }) => peakMegabytes(pid)))))
+  return [...small, ...large, { what: 'peak resident memory of the largest process', unit: 'MB', value }]
+}
+
+async function measureSmall(client: BenchClient, { durationMs = 5_000 }: S3Options): Promise<Measured[]> {
+  const rateOf = async (inFlight: number, work: () => Promise<unknown>): Promise<number> => {
     await closedLoop(systemClock, { inFlight, durationMs: durationMs / 2 }, work)
     return await closedLoop(systemClock, { inFlight, durationMs }, work)
   }
   let [written, read] = [0, 0]
-  const puts = await rateOf(() => client.send('PUT', `/${benchBucket}/small/${written++}`, randomBytes(smallBytes)))
-  const gets = await rateOf(() => get(`small/${read++ % written}`, smallBytes))
+  const putNext = () => client.send('PUT', `/${benchBucket}/small/${written++}`, randomBytes(smallBytes))
+  const getNext = () => get(client, `small/${read++ % written}`, smallBytes)
+  return [
+    { what: 'PUT of 4 KiB, 32 in flight', unit: 'writes/s', value: await rateOf(32, putNext) },
+    { what: 'GET of 4 KiB, 32 in flight', unit: 'reads/s', value: await rateOf(32, getNext) },
+    { what: 'PUT of 4 KiB, 16 in flight', unit: 'writes/s', value: await rateOf(16, putNext) },
+    { what: 'PUT of 4 KiB, one at a time', unit: 'writes/s', value: await rateOf(1, putNext) },
+  ]
+}
+
+async function measureLarge(client: BenchClient, { sizeBytes }: S3Options): Promise<Measured[]> {
   let [putSeconds, getSeconds] = [0, 0]
   for (let index = 0; index < largeObjects; index++) {
     const body = randomBytes(sizeBytes)
     putSeconds += await secondsOf(() => client.send('PUT', `/${benchBucket}/large/${index}`, body))
   }
   for (let index = 0; index < largeObjects; index++)
-    getSeconds += await secondsOf(() => get(`large/${index}`, sizeBytes))
+    getSeconds += await secondsOf(() => get(client, `large/${index}`, sizeBytes))
   const megabytes = (largeObjects * sizeBytes) / 1e6
-  const peaks = await Promise.all(programs.map(({ pid }) => peakMegabytes(pid)))
-  return [puts, gets, megabytes / putSeconds, megabytes / getSeconds, Math.max(...peaks)]
+  return [
+    { what: `PUT of ${formatSize(sizeBytes)}`, unit: 'MB/s', value: megabytes / putSeconds },
+    { what: `GET of ${formatSize(sizeBytes)}`, unit: 'MB/s', value: megabytes / getSeconds },
+  ]
+}
+
+async function get(client: BenchClient, key: string, expectedBytes: number): Promise<void> {
+  if ((await client.send('GET', `/${benchBucket}/${key}`)) !== expectedBytes) throw new Error(`${key} is cut off`)
+}
+
+async function measureListing(options: BenchOptions): Promise<Figure> {
+  const { files } = options
+  const few = files > fewObjects ? fewObjects : Math.ceil(files / 10)
+  const ceiling = { what: `of ${few} objects`, values: await pageMs(options, few) }
+  return { what: `a listing page of ${files} objects`, unit: 'ms', values: await pageMs(options, files), ceiling }
 }
 
 async function peakMegabytes(pid: number | undefined): Promise<number> {

@@ -10,5 +10,5 @@ test('bench s3 gives figures', async ({ signal }) => {
   await using directory = await mkdtempDisposable(join(tmpdir(), 'potluck-bench-'))
   const small = { runs: 1, sizeBytes: 100_000, files: 20, durationMs: 50 }
   const { figures } = await benchS3({ ...small, directory: directory.path, signal, say: () => {} })
-  assert.ok(figures.length >= 5 && figures.every(({ values }) => values.length === 1 && values[0] > 0))
+  assert.ok(figures.length >= 7 && figures.every(({ values }) => values.length === 1 && values[0] > 0))
 })

@@ -32,7 +32,7 @@ export const registerBench: Register = (parent) =>
     name: 'bench',
     args: '[name]',
     summary:
-      "run benchmarks: 'compare' (against rsync, Syncthing, Kubo and etcd, if installed), 'add' (importing files), 'line' (a slow link with latency) and 'rest' (an idle peer) run by default; the others are 'fetch' (two processes), 'records' (three members), 'etcd' (only the records of 'compare'), 'repair' (five members), 'reach' (relays), 'folder' (sync, against Syncthing), 'private' (a private folder, against a plain one), 'http' (the gateway, against nginx), 's3' (three members, against Garage), 'idle' (three members with quiet folders) and 'growth' (costs at 1, 10 and 100 times the size)",
+      "run benchmarks: 'compare' (against rsync, Syncthing, Kubo and etcd, if installed), 'add' (importing files), 'line' (a slow link with latency) and 'rest' (an idle peer) run by default; the others are 'fetch' (two processes), 'records' (three members), 'etcd' (only the records of 'compare'), 'repair' (five members), 'reach' (relays), 'folder' (sync, against Syncthing), 'private' (a private folder, against a plain one), 'http' (the gateway, against nginx), 's3' (three members, against MinIO and Garage), 'idle' (three members with quiet folders) and 'growth' (costs at 1, 10 and 100 times the size)",
     flags: [
       [
         '--runs <count>',
@@ -51,7 +51,7 @@ export const registerBench: Register = (parent) =>
       ['--budget <size>', 'repair: bytes per second that each member may copy while clients read (default 20MB)'],
       ['--folders <count>', 'idle: number of folders (default 8)'],
       ['--period <time>', 'idle: length of the rest and of each run (default 2m)'],
-      ['--rows <names>', 'growth: any of edit,start,gc,add,file,deep (default: all)'],
+      ['--rows <names>', 'growth: any of edit,start,gc,add,file,deep; s3: any of small,large,listing (default: all)'],
       ['--scales <numbers>', 'growth: any of 1,10,100 (default: all)'],
       ['--conflicts <count>', 'growth: conflicts beside which the edit is repeated; 0 skips that (default 10000)'],
       ['--private', 'growth: use a private folder for edit, file and deep'],
@@ -76,6 +76,7 @@ export const registerBench: Register = (parent) =>
         pinnedBytes: parseSize(text('pinned', '2GiB')),
         budget: parseSize(text('budget', '20MB')),
         plannedPins,
+        rows: (flags.rows as string | undefined)?.split(',').map((row) => row.trim()),
       }
       try {
         for (const [name, bench] of benches) {
