@@ -60,6 +60,12 @@ interface Issued {
 
 export type { Asked }
 
+/** Owners that were asked to store a value together with their vote, and whether they have. */
+export interface EarlyCopies {
+  readonly epoch: string
+  readonly stored: ReadonlyMap<PeerId, () => Promise<boolean>>
+}
+
 /** What a call came to. */
 export interface Outcome {
   set: SiblingSet
@@ -137,22 +143,37 @@ export class Coordinator {
     return (await this.read(key, { level: undefined, isStrict: false, signal }, 'write')).set
   }
 
-  /** Stores a chosen value at the owners. Throws QUORUM_UNAVAILABLE. */
-  async replicate(key: string, set: SiblingSet, asked: Asked): Promise<Outcome> {
+  /** Stores a chosen value at the owners. `holders` resolves once all have answered or failed. Throws QUORUM_UNAVAILABLE. */
+  async replicate(
+    key: string,
+    set: SiblingSet,
+    asked: Asked,
+    early?: EarlyCopies,
+  ): Promise<Outcome & { holders: Promise<PeerId[]> }> {
     const record: Carried = [key, encodeSet(set)]
     return await this.#planned(async () => {
-      const { rings, membership } = this.#deps
+      const { rings, membership, batchedPuts } = this.#deps
       const whole = planOf(this.#deps, key, asked, { asksAll: true })
       const isAmongVoters = asked.among === 'voters' && hasNonVoters(rings.view)
       // Former owners store nothing, and the layout has already fenced them.
       const plan = { ...whole, groups: whole.groups.slice(0, isAmongVoters ? 2 : 1) }
-      const call = this.#newCall(plan, asked, new Map(), (peer) => this.#deps.batchedPuts.put(peer, record))
+      const stored = early?.epoch === rings.epoch ? early.stored : undefined
+      let own: Promise<unknown> | undefined
+      const call = this.#newCall(plan, asked, new Map(), async (peer) => {
+        const isStored = stored?.get(peer)
+        if (isStored && (await isStored())) return { type: 'kept', news: [], isOwner: true }
+        const putting = batchedPuts.put(peer, record)
+        if (peer === membership.self) own = putting.catch(noAnswer)
+        return await putting
+      })
       const isEnough = await call.run().finally(() => void this.#leaveHints(key, record[1], plan, call))
+      // The others have had a head start, and the caller's next plain write replaces only what is stored here.
+      if (own && stored?.size) await abortable(own, asked.signal)
       const awake = plan.groups[0]!.owners.filter((peer) => membership.member(peer)?.liveness === 'alive')
       if (isEnough && isAmongVoters && awake.length > 1) await call.untilAnswers(2, strictTimes.secondCopyMs)
       const outcome = { ...this.#outcome(key, plan, call, isEnough), set }
       if (!isEnough) throw this.#unavailable(plan, outcome, asked, 'write')
-      return outcome
+      return { ...outcome, holders: call.drained().then(() => [...call.answers.keys()]) }
     })
   }
 

@@ -21,6 +21,8 @@ export const strictLimits = {
   searchedMax: 32,
   /** Memory for the values of keys whose next ballot is already prepared. */
   preparedBytesMax: 4 * 1024 * 1024,
+  /** Votes from which a member judges its disk: enough that one of them has met an idle event loop. */
+  ownVotesTimed: 16,
   /** Rounds skipped after a lost ballot, to overtake a proposer that advances one round per write. */
   roundsSkipped: 1_024,
   /** Layout changes in one pass: finishing a transition, starting the next and finishing that, plus one lost ballot. */
@@ -30,6 +32,8 @@ export const strictLimits = {
 export const strictTimes = {
   /** How long a prepared ballot is used. Short, because a write without a prepare round can remain with a minority. */
   preparedMs: 100,
+  /** Voting before the others saves a round trip and adds the time of one commit, which does not pay on a slower disk. */
+  ownVoteMs: 5,
   /** Time for a member to report its status. */
   surveyMs: 2_000,
   /** Head start of each driver over the next. */

@@ -61,6 +61,7 @@ export const accepted = nullable(tuple<Accepted>('accepted write', ballot, nulla
 export const acceptedSet = nullable(tuple<readonly [LayoutBallot, Uint8Array]>('accepted value', layoutBallot, set))
 export type AcceptedSet = TypeOf<typeof acceptedSet>
 export const acceptedLayout = nullable(tuple<readonly [LayoutBallot, Layout]>('accepted layout', layoutBallot, layout))
+const epoch = text('epoch', 128)
 const stamp = text('layout stamp', 64)
 
 /** Earlier releases refuse these. A request with a `stamp` is served only under exactly that layout. */
@@ -71,7 +72,8 @@ const layoutRequests = {
   elect: { stamp, ballot: layoutBallot, next: nullable(layout) },
   /** Report a register, and promise the ballot if there is one. */
   query: { stamp, key, ballot: nullable(layoutBallot) },
-  propose: { stamp, key, ballot: layoutBallot, set, isUnprepared: flag },
+  /** `decidesIn`: this vote completes a majority, so a voter whose ring has that epoch stores the value in its replica too. */
+  propose: { stamp, key, ballot: layoutBallot, set, isUnprepared: flag, decidesIn: maybe(epoch) },
   /** Copy the registers that the receiver takes over in this transition. */
   fill: { stamp },
   registers: { stamp, after: partOfKey },
@@ -126,6 +128,8 @@ const answer = maps('answer', 'type', {
   hashes: { hashes: list('list of hashes', bytes('hash', hashBytes), limits.recordRangesMax), copies: maybe(copies) },
   keys: { keys: keyHashes, more: flag },
   done: { isDone: flag },
+  /** A proposal with `decidesIn` was accepted, and the replica has its value. */
+  chosen: {},
   /** The request was not served because the two members have different layouts. */
   layout: { layout: nullable(layout) },
   status: { id: voterId, copies, older: peerList },
@@ -144,7 +148,7 @@ const answer = maps('answer', 'type', {
 export type Answer = TypeOf<typeof answer>
 
 const sender = map('request', { stamp: maybe(stamp), copies: maybe(copies) })
-const plainEnvelope = row('request', { epoch: text('epoch', 128), claims, request })
+const plainEnvelope = row('request', { epoch, claims, request })
 
 /**
  * A request on its way: who sends it sees the ring so, and knows these claims. Its layout and `copies` travel inside the request,

@@ -69,7 +69,7 @@ async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvite
   await readiness.compared(undefined)
   const coverage = new Coverage({ membership, clusterTable, rings, layouts })
   if (layouts.isUpgrade && rings.earlier.length === 0) await coverage.markCurrent()
-  const registers = new Registers({ membership, table, layouts, replica, coverage, verifier })
+  const registers = new Registers({ membership, table, layouts, replica, rings, coverage, verifier })
   const watchers = new Watchers({ log, rules })
   watchers.isHidden = (key, { siblings }) =>
     layouts.policyOf(key) !== undefined && !siblings.some(({ dots }) => dots.some(({ store }) => isStrictStore(store)))

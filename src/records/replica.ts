@@ -42,6 +42,12 @@ interface Rows {
   stoodIn: Uint8Array | undefined
 }
 
+interface ChangeOptions {
+  onDecided?: (bytes: Uint8Array) => void
+  onLost?: () => void
+  vote?: TableOperation
+}
+
 const present = new Uint8Array(0)
 
 export class Replica {
@@ -127,6 +133,11 @@ export class Replica {
       for (const { write } of news) this.#deps.verifier.check(write)
       return this.#deps.rules.merge(set, other)
     })
+  }
+
+  /** Stores a verified set that is not empty, atomically with the vote that chooses it. */
+  mergeChosen(key: string, chosen: SiblingSet, vote: TableOperation): Promise<Stored> {
+    return this.#change(key, [], (set) => this.#deps.rules.merge(set, chosen), { vote })
   }
 
   /**
@@ -238,7 +249,7 @@ export class Replica {
     key: string,
     missing: readonly PeerId[],
     decide: (set: SiblingSet, partition: number) => SiblingSet | Promise<SiblingSet>,
-    { onDecided, onLost }: { onDecided?: (bytes: Uint8Array) => void; onLost?: () => void } = {},
+    { onDecided, onLost, vote }: ChangeOptions = {},
   ): Promise<Stored> {
     const partition = partitionOf(key)
     const wasOwner = this.#deps.rings.isOwner(partition)
@@ -253,6 +264,7 @@ export class Replica {
       if (set === emptySet) return { set, bytes }
       if (!isOwner && !rows.stoodIn) this.#requireStandInRoom()
       const operations = this.hints.operations(key, missing)
+      if (vote) operations.push(vote)
       const old = isOwner ? rows.owned : rows.stoodIn
       if (!old || !sameBytes(old, bytes)) {
         operations.push({ put: rowOf(isOwner ? kinds.owned : kinds.stoodIn, partition, key), value: bytes })

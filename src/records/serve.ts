@@ -95,7 +95,7 @@ async function actOnLayout(deps: ServeDeps, request: LayoutRequest, from: PeerId
     case 'propose':
       return await registers.accept(request)
     case 'registers':
-      return registers.page(request, from)
+      return await registers.page(request, from)
     case 'adopt':
       await layouts.adopt(request.layout)
       break

@@ -75,9 +75,12 @@ test('if two sides recover and meet again, both values are kept and one layout r
 test('a chosen value that no replica has survives the replacement of all its owners', async () => {
   await using cluster = await open('abc')
   const { version: ifVersion } = await cluster.put('a', 'lock', 'free', strict)
+  // Without the proposer's own vote, neither of the others knows that the value is chosen.
+  cluster.peer('a').table.fail = new Error('the disk is full')
   cluster.losesAnswer = (_to, type) => type === 'propose'
   await assert.rejects(cluster.put('a', 'lock', 'a', { ifVersion }), /may still take effect/)
   cluster.losesAnswer = () => false
+  cluster.peer('a').table.fail = undefined
   for (const name of 'def') await cluster.join(name)
   cluster.claim('a', { capacity: 0 })
   for (const name of 'bc') cluster.claim(name, { state: 'leaving' })

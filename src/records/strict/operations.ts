@@ -3,6 +3,7 @@
 import { abortable } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { eachOf } from '../../base/parallel.ts'
+import { partitionOf } from '../../core/keyspace.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { compareAndSet } from '../compare-and-set.ts'
 import type { Asked, Outcome } from '../coordinator.ts'
@@ -11,7 +12,7 @@ import { strictLimits } from '../limits.ts'
 import { type ListingDeps, listRecords } from '../listing.ts'
 import { foundOf } from '../results.ts'
 import type { Listed, ListOptions } from '../types.ts'
-import { type SiblingSet, versionOf } from '../version.ts'
+import { versionOf } from '../version.ts'
 import { Change, type WriteRequest } from './change.ts'
 import { blocking, ownersOf } from './layout.ts'
 import type { LayoutWorker } from './layout-worker.ts'
@@ -41,8 +42,9 @@ export class StrictOperations {
     const older = await this.#olderMembers(key, asked)
     if (older.length > 0) return { ...(await coordinator.read(key, asked)), older }
     try {
-      const { value, isPublished, voters, need } = await this.#run(key, undefined, signal)
-      if (!isPublished) await this.#publish(key, value, { ...asked, level: undefined })
+      const chosen = await this.#run(key, undefined, signal)
+      const { value, isPublished, voters, need } = chosen
+      if (!isPublished) await this.#publish(key, chosen, { ...asked, level: undefined })
       if (level === 'all' || (typeof level === 'number' && level > need))
         return { ...(await coordinator.read(key, asked)), set: value }
       return { set: value, acks: voters.length, wanted: need, from: { owners: voters, standIns: [] }, isEnough: true }
@@ -62,9 +64,10 @@ export class StrictOperations {
     const { key } = request
     const older = await this.#olderMembers(key, asked)
     if (older.length > 0) return { ...(await this.#writeWithoutLayout(request, asked)), older }
-    const { value, result, isPublished } = await this.#run(key, new Change(this.#deps.rules, request), asked.signal)
-    if (!(result instanceof RecordsError)) return { ...(await this.#publish(key, value, asked)), set: result }
-    if (!isPublished) await this.#publish(key, value, { ...asked, level: undefined })
+    const chosen = await this.#run(key, new Change(this.#deps.rules, request), asked.signal)
+    const { result, isPublished } = chosen
+    if (!(result instanceof RecordsError)) return { ...(await this.#publish(key, chosen, asked)), set: result }
+    if (!isPublished) await this.#publish(key, chosen, { ...asked, level: undefined })
     throw result
   }
 
@@ -168,15 +171,24 @@ export class StrictOperations {
     }
   }
 
-  async #publish(key: string, value: SiblingSet, asked: Asked): Promise<Outcome> {
-    const { coordinator, membership, peers, log } = this.#deps
-    const wantsMore = ![undefined, 'one', 1].includes(asked.level)
-    const outcome = await coordinator.replicate(key, value, wantsMore ? asked : { ...asked, among: 'voters' })
-    const { owners } = outcome.from
-    peers
-      .ask(owners.includes(membership.self) ? membership.self : owners[0]!, { type: 'announce', key })
-      .catch((error: unknown) => log.debug(`'${key}' was not announced: ${sentenceOf(error)}`))
+  async #publish(key: string, { value, early }: Chosen, asked: Asked): Promise<Outcome> {
+    const { coordinator, log } = this.#deps
+    const wanted: Asked = [undefined, 'one', 1].includes(asked.level) ? { ...asked, among: 'voters' } : asked
+    const { holders, ...outcome } = await coordinator.replicate(key, value, wanted, early)
+    this.#announce(key, outcome.from.owners, holders).catch((error: unknown) =>
+      log.debug(`'${key}' was not announced: ${sentenceOf(error)}`),
+    )
     return outcome
+  }
+
+  /** Has an owner gossip the value, unless every member stores it anyway. */
+  async #announce(key: string, owners: readonly PeerId[], holders: Promise<PeerId[]>): Promise<void> {
+    const { membership, rings, peers } = this.#deps
+    const members = membership.members().filter(({ state }) => state !== 'left')
+    const partition = partitionOf(key)
+    const mayReachAll = members.every(({ peer, liveness }) => liveness === 'alive' && rings.isOwner(partition, peer))
+    if (mayReachAll && (await holders).length >= members.length) return
+    await peers.ask(owners.includes(membership.self) ? membership.self : owners[0]!, { type: 'announce', key })
   }
 
   /** The protocol of earlier releases, which is safe only while the membership does not change. */

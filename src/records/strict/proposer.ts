@@ -9,7 +9,7 @@ import { partitionOf } from '../../core/keyspace.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
-import type { Asked, Coordinator } from '../coordinator.ts'
+import type { Asked, Coordinator, EarlyCopies } from '../coordinator.ts'
 import { encodeSet } from '../encoding.ts'
 import { RecordsError, shownKey } from '../errors.ts'
 import { strictLimits, strictTimes } from '../limits.ts'
@@ -18,6 +18,7 @@ import type { Rings } from '../rings.ts'
 import type { Rules } from '../rules.ts'
 import type { Verifier } from '../verifier.ts'
 import { emptySet, includes, type SiblingSet, weightOf } from '../version.ts'
+import { AcceptRounds } from './accept-round.ts'
 import type { Change, Step } from './change.ts'
 import {
   type Ballot,
@@ -60,6 +61,7 @@ interface Observed {
 
 export interface Chosen extends Step, Pick<Observed, 'isPublished' | 'voters'> {
   need: number
+  early?: EarlyCopies
 }
 
 interface Prepared {
@@ -83,11 +85,13 @@ export class Proposer {
   readonly #deps: ProposerDeps
   readonly #turns = new TurnsByKey<string>()
   readonly #prepared = new Lru<string, Prepared>(strictLimits.preparedBytesMax, ({ value }) => weightOf(value))
+  readonly #accepting: AcceptRounds
   readonly #id: string
   #proposals = 0
 
   constructor(deps: ProposerDeps) {
     this.#deps = deps
+    this.#accepting = new AcceptRounds(deps)
     this.#id = uniqueId(deps.random)
   }
 
@@ -142,13 +146,14 @@ export class Proposer {
       ballot,
       set: encodeSet(step.value),
       isUnprepared: !!prepared,
+      decidesIn: undefined,
     }
-    const accepted = await vote(this.#deps, [quorum], request, 'done', signal)
+    const accepted = await this.#accepting.run(quorum, request, signal)
     if (prepared && accepted.rejections.length > quorum.owners.length - quorum.need) operation.defeated = prepared
     if (!this.#isWon(operation, layout, accepted)) return undefined
     this.#prepared.set(key, { stamp, ballot: successor(ballot), value: step.value, atMs: clock.monotonicMs() })
     const isPublished = observed.isPublished && step.value === value
-    return { ...step, isPublished, voters: [...accepted.answers.keys()], need: quorum.need }
+    return { ...step, isPublished, voters: [...accepted.answers.keys()], need: quorum.need, early: accepted.early }
   }
 
   #takePrepared(layout: Layout, key: string): Prepared | undefined {

@@ -4,12 +4,13 @@ import { TurnsByKey } from '../../base/turns.ts'
 import { partitionOf } from '../../core/keyspace.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Membership, Table } from '../../core/ports.ts'
+import type { Membership, Table, TableOperation } from '../../core/ports.ts'
 import { message, row, type TypeOf } from '../../core/shapes.ts'
 import type { Coverage } from '../coverage.ts'
 import { decodeSet } from '../encoding.ts'
 import { type AcceptedSet, type Answer, acceptedSet, bounds, type Request } from '../messages.ts'
 import type { Replica } from '../replica.ts'
+import type { Rings } from '../rings.ts'
 import { kinds, partsOfRow, rowOf, rowsOf } from '../rows.ts'
 import type { Verifier } from '../verifier.ts'
 import { emptySet, includes, type SiblingSet } from '../version.ts'
@@ -31,12 +32,14 @@ const register = row('register', { lineage, promised: ballot, accepted: accepted
 type Register = TypeOf<typeof register>
 const rows = message(register, bounds)
 const rowOfKey = (key: string): string => rowOf(kinds.register, partitionOf(key), key)
+const putOf = (key: string, value: Register): TableOperation => ({ put: rowOfKey(key), value: rows.encode(value) })
 
 interface RegistersDeps {
   membership: Membership
   table: Table
   layouts: LayoutStore
   replica: Replica
+  rings: Rings
   coverage: Coverage
   verifier: Verifier
 }
@@ -118,8 +121,8 @@ export class Registers {
     })
   }
 
-  accept({ stamp, key, ballot, set, isUnprepared }: Request & { type: 'propose' }): Promise<Answer> {
-    const { layouts, replica, verifier } = this.#deps
+  accept({ stamp, key, ballot, set, isUnprepared, decidesIn }: Request & { type: 'propose' }): Promise<Answer> {
+    const { layouts, replica, verifier, rings } = this.#deps
     return this.#turns.run(key, async () => {
       const layout = layouts.require(stamp)
       if (!this.#votes(layout.voters, partitionOf(key))) throw notVoter()
@@ -128,16 +131,19 @@ export class Registers {
       // A proposer that skipped the prepare round has not seen plain writes made since its last ballot.
       const isOutdated = isUnprepared && !includes(proposed, replica.read(key)?.set ?? emptySet)
       if (isOutdated || compareBallots(ballot, promised) < 0) return { type: 'rejected', round: promised[1] }
-      await this.#save(key, { lineage: layout.lineage, promised: successor(ballot), accepted: [ballot, set] })
-      // If the layout changed during the write, a new owner may have copied the register without this value.
-      layouts.require(stamp)
-      return { type: 'done', isDone: true }
+      const next: Register = { lineage: layout.lineage, promised: successor(ballot), accepted: [ballot, set] }
+      const isStored = decidesIn === rings.epoch && rings.isOwner(partitionOf(key)) && proposed.siblings.length > 0
+      await (isStored ? replica.mergeChosen(key, proposed, putOf(key, next)) : this.#save(key, next))
+      return isStored ? { type: 'chosen' } : { type: 'done', isDone: true }
     })
   }
 
   /** One page of the accepted values that `peer` takes over in the current transition. */
-  page({ stamp, after }: Request & { type: 'registers' }, peer: PeerId): Answer {
+  async page({ stamp, after }: Request & { type: 'registers' }, peer: PeerId): Promise<Answer> {
     const { layouts, table, membership } = this.#deps
+    layouts.require(stamp)
+    // A vote under the previous layout may still be on its way to the disk, and it counts.
+    await Promise.all([...this.#turns.keys()].map((key) => this.#turns.run(key, async () => {})))
     const layout = layouts.require(stamp)
     const { previous, voters } = layout
     if (!previous || !isVoter(previous, membership.self, layouts.id)) throw notVoter()
@@ -205,6 +211,6 @@ export class Registers {
   }
 
   #save(key: string, register: Register): Promise<void> {
-    return this.#deps.table.write([{ put: rowOfKey(key), value: rows.encode(register) }])
+    return this.#deps.table.write([putOf(key, register)])
   }
 }

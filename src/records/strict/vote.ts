@@ -33,6 +33,8 @@ export interface Vote<T extends Answer['type']> {
   rejections: number[]
 }
 
+export type AskVoter = (peer: PeerId, options: { timeoutMs: number }) => Promise<Answer>
+
 export function seemsUp(membership: Membership, peer: PeerId): boolean {
   return isMember(membership, peer) && membership.member(peer)?.liveness !== 'dead'
 }
@@ -40,7 +42,7 @@ export function seemsUp(membership: Membership, peer: PeerId): boolean {
 export async function vote<T extends Answer['type']>(
   { membership, peers, clock, log }: VoteDeps,
   quorums: readonly Quorum[],
-  request: Request,
+  request: Request | AskVoter,
   type: T,
   signal?: AbortSignal,
 ): Promise<Vote<T>> {
@@ -56,9 +58,11 @@ export async function vote<T extends Answer['type']>(
   const timeoutMs = isLikely ? times.recordMs : times.recordSettleMs
   const decided = Promise.withResolvers<void>()
   let cancelTimer: (() => void) | undefined
+  const askVoter: AskVoter =
+    typeof request === 'function' ? request : (peer, options) => peers.ask(peer, request, options)
   const ask = async (peer: PeerId): Promise<void> => {
     try {
-      const answer = await peers.ask(peer, request, { timeoutMs })
+      const answer = await askVoter(peer, { timeoutMs })
       if (answer.type === 'rejected') {
         rejections.push(answer.round)
         // A new ballot is quicker than waiting for a voter that may be down.
