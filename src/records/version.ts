@@ -185,12 +185,13 @@ function sortedById(siblings: Iterable<Sibling>): Sibling[] {
 
 function joinedPast(a: readonly PastWriteId[], b: readonly PastWriteId[]): readonly PastWriteId[] {
   if (b.length === 0) return a
-  const ranks = new Map<WriteId, number>()
-  for (const { id, rank } of [...a, ...b]) ranks.set(id, Math.max(rank, ranks.get(id) ?? 0))
-  return [...ranks]
-    .map(([id, rank]) => ({ rank, id }))
-    .sort((x, y) => y.rank - x.rank || compareTexts(x.id, y.id))
-    .slice(0, limits.recordPastIdsMax)
+  const ids = new Set<WriteId>()
+  const past: PastWriteId[] = []
+  for (const one of b.concat(a).sort((x, y) => y.rank - x.rank || compareTexts(x.id, y.id))) {
+    if (ids.add(one.id).size > past.length) past.push(one)
+    if (past.length === limits.recordPastIdsMax) break
+  }
+  return past
 }
 
 export function compareDots(a: Dot, b: Dot): number {
