@@ -1,6 +1,5 @@
 // A state that this machine has made and stored, but that is not the folder's state yet. It has a writer of its own, so one that is
 // abandoned leaves no gap in the dots of any other.
-import type { CID } from 'multiformats/cid'
 import { Block, codecs } from '../core/block.ts'
 import type { BlockWriter } from '../core/ports.ts'
 import type { Author } from './map/edits.ts'
@@ -14,9 +13,12 @@ export interface Draft {
   /** What it was made from; the same object as `state` if it changes nothing. */
   readonly base: State
   readonly state: State
-  readonly cid: CID
+  readonly block: Block
   readonly writer: string
 }
+
+/** Hears of a draft as soon as its blocks are on their way to the disk. The map's `Nodes` can read them already. */
+export type OnMade = (draft: Draft) => void
 
 /** The result has form 2, in which files can have extensions. */
 export async function makeDraft(
@@ -24,15 +26,18 @@ export async function makeDraft(
   base: State,
   puts: readonly Put[],
   author: Author,
+  onMade?: OnMade,
 ): Promise<Draft> {
   const upgraded = puts.length > 0 ? await upgradeState(deps, base) : base
   const changed = await putState(deps, upgraded, puts, author)
   const state = changed === upgraded ? base : changed
   const block = Block.of(codecs.dagCbor, encodeState(state))
+  const draft = { base, state, block, writer: author.writer }
   if (state !== base) {
     await deps.writer.put(block)
+    onMade?.(draft)
     await deps.writer.flush()
     deps.nodes.flushed()
   }
-  return { base, state, cid: block.cid, writer: author.writer }
+  return draft
 }

@@ -13,7 +13,7 @@ import type { BlockReader, DagOptions } from '../core/ports.ts'
 import { Bringing } from './bringing.ts'
 import { type Cost, costOf } from './cost.ts'
 import { DiskProgress } from './disk-progress.ts'
-import { type Draft, makeDraft } from './draft.ts'
+import { type Draft, makeDraft, type OnMade } from './draft.ts'
 import { admitEarlyDates, withStorableDates } from './early-dates.ts'
 import { FoldersError, nothingThen } from './errors.ts'
 import { type ChangeOptions, requirePermitted, requireSameRules } from './ignore/protection.ts'
@@ -177,17 +177,19 @@ export class SharedState implements FolderState {
   }
 
   /** A change that is not part of the state until it is adopted. The caller must hold a lease until then. */
-  draft(decide: (base: State) => Promise<readonly Put[]>, options: Abortable): Promise<Draft> {
+  draft(decide: (base: State) => Promise<readonly Put[]>, options: Abortable, onMade?: OnMade): Promise<Draft> {
     return this.#change(options, async (deps) => ({
       state: this.#state,
-      result: await makeDraft(deps, this.#state, await decide(this.#state), this.#writing('s')),
+      result: await makeDraft(deps, this.#state, await decide(this.#state), this.#writing('s'), onMade),
     }))
   }
 
-  adopt({ base, state }: Draft): Promise<void> {
+  /** `isUrgent`: the result is published and grouped as soon as any other change. */
+  adopt({ base, state }: Draft, { isUrgent = false } = {}): Promise<void> {
     return this.#change({}, async (deps) => {
-      this.#committed = this.#state === base ? state : await joinStates(deps, this.#state, state)
-      return { state: this.#committed, result: undefined }
+      const next = this.#state === base ? state : await joinStates(deps, this.#state, state)
+      this.#committed = isUrgent ? undefined : next
+      return { state: next, result: undefined }
     })
   }
 

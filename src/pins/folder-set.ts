@@ -52,9 +52,12 @@ export interface FolderSet extends StoredSet {
 
   /** Every block of some files. They must be here. */
   blocksOf(contents: readonly CID[], options: Abortable): Promise<CID[]>
-  /** Stores manifests of local blocks, so that others can stage them. Needs a lease. Undefined if a block cannot be read. */
+  /**
+   * Makes manifests of local blocks, so that others can stage them. Needs a lease. Undefined if a block cannot be read. Unless the
+   * set is sealed, a block that is given whole need not be in the store yet.
+   */
   list(
-    blocks: readonly CID[],
+    blocks: readonly (CID | Block)[],
     inlineMax: { bytes: number; blocks: number },
     options: Abortable,
   ): Promise<Listed | undefined>
@@ -99,6 +102,8 @@ export interface Listed {
   blocks: Pick<Block, 'cid' | 'bytes'>[]
   /** The name under which other machines know the last block. */
   last: CID
+  /** Resolves when the manifests are in the store. */
+  stored: Promise<void>
   sizeBytes: number
 }
 

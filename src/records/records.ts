@@ -322,7 +322,7 @@ class OpenRecords implements Records {
       expected: ifVersion === undefined ? undefined : parseVersion(ifVersion),
       mustExist,
     }
-    const strictly = () => strict.write(request, { level, isStrict: true, signal })
+    const strictly = () => strict.write(request, { level, isStrict: true, signal }, options.onChosen)
     const plainly = async () => {
       const asked: Asked = { level, isStrict: false, signal }
       const seen = request.context ?? versionOf(await coordinator.present(key, asked))

@@ -63,6 +63,8 @@ export interface RemoveOptions extends Abortable {
   ifVersion?: string
   /** A strict write throws NAME_NOT_FOUND if the key has no value. */
   mustExist?: boolean
+  /** May be called when a strict write can no longer be undone, while it is still being copied to the replicas. */
+  onChosen?: (() => void) | undefined
 }
 
 export type PutOptions = RemoveOptions

@@ -4,24 +4,34 @@ import type { CID } from 'multiformats/cid'
 import { abortable, withDeadline } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
+import { lazy } from '../../base/lazy.ts'
 import { Turns } from '../../base/turns.ts'
-import type { PeerId } from '../../core/peer.ts'
+import type { Block } from '../../core/block.ts'
 import { PinsError } from '../../pins/errors.ts'
-import type { Listed, Proven } from '../../pins/folder-set.ts'
+import type { Proven } from '../../pins/folder-set.ts'
 import { isPrivateId } from '../../rights/statement.ts'
 import type { Draft } from '../draft.ts'
 import { FoldersError } from '../errors.ts'
 import { hasSeen } from '../map/entries.ts'
-import type { Put } from '../map/put.ts'
 import type { State } from '../map/types.ts'
 import type { OpenFolder } from '../open-folder.ts'
 import { readState } from '../state.ts'
+import { type Change, decideAll, type Staged, type Waiting } from './changes.ts'
 import { commitLimits, commitTimes } from './limits.ts'
 import { type Majority, majorityFor } from './majority.ts'
 import { MinorityReads } from './minority-reads.ts'
 import { OrderedView, type OrderedViewDeps, unavailable } from './ordered-view.ts'
-import { type Commit, manifestsIn, mayFollow, type Register, stagedId, withCommit, withoutSettled } from './register.ts'
-import { type Read, readRegister, writeRegister } from './register-record.ts'
+import {
+  type Commit,
+  manifestsIn,
+  mayFollow,
+  type Register,
+  registerPrefix,
+  stagedId,
+  withCommit,
+  withoutSettled,
+} from './register.ts'
+import { type Read, readRegister, type WriteOptions, writeRegister } from './register-record.ts'
 import { nodesSince, type StagersDeps, stageOnMajority } from './stagers.ts'
 
 export interface CommitterDeps extends OrderedViewDeps, Omit<StagersDeps, 'records'> {
@@ -29,26 +39,7 @@ export interface CommitterDeps extends OrderedViewDeps, Omit<StagersDeps, 'recor
   onStaged: () => void
 }
 
-export interface Change {
-  /** Changes of one key are ordered. */
-  key: string
-  /** It must be in the store, and leased. */
-  content: { cid: CID; sizeBytes: number } | undefined
-  /** What it changes of a state. It may be called again for a later one; what it throws refuses this change alone. */
-  decide(state: State): Promise<Put[]>
-}
-
-type Staged = Listed & { stagers: PeerId[] }
-
-interface Waiting {
-  change: Change
-  /** Its content, if that is staged already. */
-  staged: Staged | undefined
-  signal: AbortSignal
-  done: PromiseWithResolvers<State>
-  refusal?: { error: unknown } | undefined
-  isIdle?: boolean
-}
+type Drafted = Draft & { stored: Promise<unknown> }
 
 export class Committer {
   readonly view: OrderedView
@@ -64,8 +55,10 @@ export class Committer {
   #durable: State | undefined
   /** What this machine has written of the register last, or read in order to settle it. */
   #last: Register | undefined
-  /** The register after the last commit, while more changes wait and the state includes all of it. */
-  #written: Read | undefined
+  /** The register after the last commit, if the state includes all of it. */
+  #written: (Read & { atMs: number }) | undefined
+  /** This machine's commits since a state was last covered by the groups. */
+  #ungrouped: { since?: string | undefined; commits: number } = { commits: 0 }
 
   constructor(deps: CommitterDeps, folder: OpenFolder) {
     this.#deps = deps
@@ -98,7 +91,7 @@ export class Committer {
   /** Takes what the groups have by now off the register. True while some of it is left. */
   async settle(signal: AbortSignal): Promise<boolean> {
     const last = this.#last
-    const register = this.#running && last ? last : (await this.view.sync(signal)).register
+    const register = this.#isBusy() && last ? last : (await this.view.sync(signal)).register
     // Another member may have settled this machine's commits, and writes wait for that.
     if (this.#last === last) this.#last = register
     const listed = new Set(register.writers.flatMap((one) => one.staged.map((staged) => stagedId(one, staged))))
@@ -106,16 +99,30 @@ export class Committer {
     if (listed.size === 0) return this.#running !== undefined
     for (const id of await this.#settledIn(register, signal)) this.#settled.add(id)
     // The next commit takes them off.
-    if (this.#running || this.#settled.size === 0) return true
+    if (this.#isBusy() || this.#settled.size === 0) return true
     await this.#turns.run(async () => {
       const read = await readRegister(this.#deps, this.view.id, { signal })
-      await this.#write({ ...read, register: withoutSettled(read.register, this.#settled) }, signal)
+      await this.#write({ ...read, register: withoutSettled(read.register, this.#settled) }, { signal })
     })
     return true
   }
 
   async idle(): Promise<void> {
     await this.#running
+  }
+
+  /** True while another commit is likely to follow. */
+  #isBusy(): boolean {
+    return this.#running !== undefined || this.#known() !== undefined
+  }
+
+  /** The register as the last commit left it, unless there is reason to think that it has changed or cannot be written. */
+  #known(): Read | undefined {
+    const { clock, records } = this.#deps
+    const [written, key] = [this.#written, registerPrefix + this.view.id]
+    if (!written || clock.monotonicMs() - written.atMs > commitTimes.knownMs) return undefined
+    const isLatest = ['none', written.version].includes(records.votes.readAlone(key).context)
+    return isLatest && records.votes.hasMajority(key) && this.#hasRoom(written) ? written : undefined
   }
 
   async #runAll(): Promise<void> {
@@ -132,31 +139,43 @@ export class Committer {
         for (const { done } of batch.length > 0 ? batch : this.#waiting.splice(0)) done.reject(error)
       }
     }
-    this.#written = undefined
     this.#running = undefined
   }
 
   async #run(batch: Waiting[], signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#deps
-    const { state, store } = this.#folder
-    using _lease = store.lease('a commit')
+    using _lease = this.#folder.store.lease('a commit')
     for (let attempt = 0; ; attempt++) {
       // Right after a commit the register is known, and the next compare-and-set confirms that.
-      const known = attempt === 0 && this.#written && this.#hasRoom(this.#written) ? this.#written : undefined
+      const known = attempt === 0 ? this.#known() : undefined
       this.#written = undefined
       const read = known ?? (await this.#withRoom(signal))
       if (attempt === 0) batch.push(...this.#nextBatch())
       this.#folder.requireRunning()
-      const draft = await state.draft((base) => decideAll(batch, base), { signal })
+      const draft = await this.#draft(batch, signal)
       const accepted = batch.filter(({ refusal }) => !refusal)
       // Nothing confirms the state on which a change was refused, or changed nothing.
       if (known && (draft.state === draft.base || batch.some(({ isIdle }) => isIdle))) continue
-      if (draft.state === draft.base || (await this.#commit(draft, accepted, read, signal))) {
+      const explain = async (error: unknown): Promise<never> => {
+        // A full disk here or a missing majority may be the cause, and then is the error to report.
+        await draft.stored
+        if (known && codeOf(error) === 'COPIES_UNAVAILABLE') await this.view.sync(signal)
+        throw error
+      }
+      if (draft.state === draft.base || (await this.#commit(draft, accepted, read, signal).catch(explain))) {
         for (const { refusal, done } of batch) refusal ? done.reject(refusal.error) : done.resolve(draft.state)
         return
       }
       await sleep(clock, random.unit() * commitTimes.contentionMs * Math.min(attempt + 1, 30), signal)
     }
+  }
+
+  /** A plain folder's draft is staged while it is being stored. Sealing reads from the store. */
+  async #draft(batch: readonly Waiting[], signal: AbortSignal): Promise<Drafted> {
+    const { state, replication } = this.#folder
+    const made = Promise.withResolvers<Draft>()
+    const stored = state.draft((base) => decideAll(batch, base), { signal }, made.resolve)
+    return { ...(await (replication.set.isSealed ? stored : Promise.race([made.promise, stored]))), stored }
   }
 
   /** At most one change of each key, the oldest first. */
@@ -189,22 +208,27 @@ export class Committer {
   }
 
   #hasRoom({ register }: Read): boolean {
-    return manifestsIn(withoutSettled(register, this.#settled)).length < commitLimits.stagedMax
+    const fits = (one: Register): boolean => manifestsIn(one).length < commitLimits.stagedMax
+    return fits(register) || fits(withoutSettled(register, this.#settled))
   }
 
   /** False if another commit has touched one of its keys meanwhile. */
-  async #commit(draft: Draft, changes: readonly Waiting[], read: Read, signal: AbortSignal): Promise<boolean> {
+  async #commit(draft: Drafted, changes: readonly Waiting[], read: Read, signal: AbortSignal): Promise<boolean> {
     const { state, replication } = this.#folder
     const small = changes.flatMap(({ change, staged }) => (change.content && !staged ? [change.content] : []))
     const contents = small.map(({ cid }) => cid)
+    const nodes = await nodesSince(state.nodes, draft.state.top, (await this.#durableState(signal))?.top)
+    // A first commit lists the whole map, which may not fit into memory.
+    const areFew = nodes.length <= commitLimits.nodesInMemoryMax
+    if (!areFew) await draft.stored
     const blocks = [
       ...(await replication.set.blocksOf(contents, { signal })),
-      ...(await nodesSince(state.nodes, draft.state.top, (await this.#durableState(signal))?.top)),
-      draft.cid,
+      ...(areFew ? await Promise.all(nodes.map((cid) => state.nodes.getLocal(cid))) : nodes),
+      draft.block,
     ]
     const contentBytes = small.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
     const [own] = await Promise.all([
-      this.#stage(blocks, contentBytes, signal),
+      this.#stage(blocks, contentBytes, signal, draft.stored),
       this.#deps.requireCurrent(this.#folder, signal).catch(unavailable),
     ])
     const staged = [...changes.flatMap((one) => one.staged ?? []), own]
@@ -213,34 +237,50 @@ export class Committer {
       ...{ base: draft.base.vector, era: read.register.era, keys: changes.map(({ change }) => change.key) },
       manifests: staged.flatMap(({ manifests }) => manifests),
     }
-    const committing = this.#turns.run(async () => {
-      if (!(await this.#append(commit, read, signal).catch(unavailable))) return false
+    const adopt = lazy(async () => {
       this.#durable = draft.state
       const stagers = staged.map((one) => one.stagers)
       if (state.state === draft.base) replication.set.noteStaged(draft.state, stagers)
-      await state.adopt(draft).catch(unavailable)
-      return true
+      await state.adopt(draft, { isUrgent: this.#countUngrouped() })
+    })
+    const committing = this.#turns.run(async () => {
+      // The new state then shares a transaction with the register's replica.
+      let early: Promise<void> | undefined
+      const onChosen = (): void => {
+        early = adopt().catch(() => {})
+      }
+      const isEntered = await this.#append(commit, read, { signal, onChosen }).finally(() => early)
+      if (isEntered) await adopt()
+      return isEntered
     })
     this.view.committing = committing.catch(() => {})
-    return await committing
+    return await committing.catch(unavailable)
   }
 
-  async #append(commit: Commit, first: Read, signal: AbortSignal): Promise<boolean> {
+  /** True if the groups should take the state now: at their usual pace, a fast writer would fill the register and have to wait. */
+  #countUngrouped(): boolean {
+    const { covered } = this.#folder.replication.set
+    const since = covered?.toString()
+    this.#ungrouped = { since, commits: since === this.#ungrouped.since ? this.#ungrouped.commits + 1 : 1 }
+    return this.#ungrouped.commits % commitLimits.ungroupedMax === 0
+  }
+
+  async #append(commit: Commit, first: Read, options: WriteOptions): Promise<boolean> {
     const { id, name } = this.#folder.options
     for (let read = first; mayFollow(read.register, commit); ) {
       const register = withCommit(withoutSettled(read.register, this.#settled), commit)
       const named = { ...register, name: isPrivateId(id) ? undefined : name }
-      const written = await this.#write({ ...read, register: named }, signal)
-      this.#written = read === first ? written : undefined
+      const written = await this.#write({ ...read, register: named }, options)
+      this.#written = written && read === first ? { ...written, atMs: this.#deps.clock.monotonicMs() } : undefined
       if (written) return true
-      read = this.view.withoutLost(await readRegister(this.#deps, this.view.id, { signal }))
+      read = this.view.withoutLost(await readRegister(this.#deps, this.view.id, options))
     }
     return false
   }
 
   /** Undefined if the register has another version by now. */
-  async #write(next: Read, signal: AbortSignal): Promise<Read | undefined> {
-    const written = await writeRegister(this.#deps, this.view.id, next, { signal }).catch((error: unknown) => {
+  async #write(next: Read, options: WriteOptions): Promise<Read | undefined> {
+    const written = await writeRegister(this.#deps, this.view.id, next, options).catch((error: unknown) => {
       if (codeOf(error) !== 'VERSION_MISMATCH') throw error
     })
     if (!written) return undefined
@@ -250,14 +290,20 @@ export class Committer {
     return written
   }
 
-  async #stage(blocks: readonly CID[], contentBytes: number, signal: AbortSignal): Promise<Staged> {
+  async #stage(
+    blocks: readonly (CID | Block)[],
+    contentBytes: number,
+    signal: AbortSignal,
+    storing?: Promise<unknown>,
+  ): Promise<Staged> {
     const { set } = this.#folder.replication
     using _lease = this.#folder.store.lease('staging')
     const inlineMax = { bytes: commitLimits.pushedBytesMax, blocks: commitLimits.pushedBlocksMax / 2 }
     const listed = await set.list(blocks, inlineMax, { signal })
     if (!listed) throw new FoldersError('FOLDER_PAUSED', 'some blocks of this write cannot be read')
+    const stored = Promise.all([storing, listed.stored])
     const { staging: count, voters } = this.#majority()
-    const wanted = { count, voters, sizeBytes: listed.sizeBytes, holders: set.holders(), signal }
+    const wanted = { count, voters, sizeBytes: listed.sizeBytes, holders: set.holders(), stored, signal }
     const stagers = await stageOnMajority(this.#deps, { ...listed, id: this.view.id, contentBytes }, wanted)
     return { ...listed, stagers }
   }
@@ -311,19 +357,4 @@ export class Committer {
       signal,
     ).catch(unavailable)
   }
-}
-
-async function decideAll(batch: readonly Waiting[], base: State): Promise<Put[]> {
-  const puts: Put[] = []
-  for (const one of batch) {
-    Object.assign(one, { refusal: undefined, isIdle: true })
-    try {
-      const own = await one.change.decide(base)
-      puts.push(...own)
-      one.isIdle = own.length === 0
-    } catch (error) {
-      one.refusal = { error }
-    }
-  }
-  return puts
 }

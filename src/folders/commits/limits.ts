@@ -10,8 +10,12 @@ export const commitLimits = {
   /** Blocks that travel in the request, which saves the round trips of a fetch. They must fit into a call. */
   pushedBytesMax: 1.5 * MiB,
   pushedBlocksMax: 2_048,
+  /** Nodes of a draft that are staged from memory, before they are in the store. */
+  nodesInMemoryMax: 256,
   /** Manifests that wait for the folder's groups. Beyond that, writers wait. */
   stagedMax: 256,
+  /** Commits after which the groups are appended to at once. The rest of `stagedMax` lasts until they are proven. */
+  ungroupedMax: 96,
   /** Manifests of one commit, each for up to 16 GiB. */
   manifestsMax: 512,
   /** Writers in a register. With the other limits it stays within the size of a record. */
@@ -19,6 +23,8 @@ export const commitLimits = {
   /** Commits of each writer whose keys are listed, and the size of a key's hash. A collision only causes a retry. */
   recentMax: 4,
   keyBytes: 4,
+  /** Free space that is not used up within `roomMs`. */
+  plentyBytes: 1024 * MiB,
   /** The slowest link on which staging is not given up, and the rate below which one more member is asked. */
   bytesPerMsMin: 100,
   bytesPerMsExpected: 10_000,
@@ -36,6 +42,10 @@ export const commitTimes = {
   /** For a read without a majority to merge the last commits, and how long a failure to do so is remembered. */
   minorityMergeMs: 5_000,
   minorityRetryMs: 30_000,
+  /** How long after a commit the next one does without reading the register. */
+  knownMs: 250,
+  /** How long the free space is not measured again while there is plenty. */
+  roomMs: 100,
   /** The longest random pause after a lost race, for each attempt. */
   contentionMs: 10,
   /** How often the groups are asked while something is staged. */

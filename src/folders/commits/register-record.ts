@@ -1,15 +1,18 @@
 // Reads and writes the register of one folder as a strict record.
 // It knows the encoding and who may write it; register.ts decides what goes into it.
+import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { RecordsError } from '../../records/errors.ts'
-import type { Found, Records } from '../../records/types.ts'
+import type { Found, PutOptions, Records } from '../../records/types.ts'
 import { emptyRegister, joinRegisters, type Register, registerPrefix, registers } from './register.ts'
 
 export interface Read {
   register: Register
   version: string
 }
+
+export type WriteOptions = Pick<PutOptions, 'signal' | 'onChosen'>
 
 export interface RegisterDeps {
   records: Pick<Records, 'get' | 'put' | 'watch' | 'votes'>
@@ -30,10 +33,24 @@ export async function readRegister(deps: RegisterDeps, id: string, { signal }: A
 }
 
 /** Throws VERSION_MISMATCH, after which nothing was written, and QUORUM_UNAVAILABLE, after which it may have been. */
-export async function writeRegister(deps: RegisterDeps, id: string, next: Read, { signal }: Abortable): Promise<Read> {
-  const options = { ifVersion: next.version, signal }
+export async function writeRegister(deps: RegisterDeps, id: string, next: Read, given: WriteOptions): Promise<Read> {
+  const options = { ...given, ifVersion: next.version }
   const { version } = await deps.records.put(registerPrefix + id, registers.encode(next.register), options)
   return { register: next.register, version }
+}
+
+/** True if the register lists a manifest. It searches the bytes, because decoding hundreds of CIDs for each commit costs more than staging it. */
+export function mentions(
+  { isAuthor }: Pick<RegisterDeps, 'isAuthor'>,
+  { key, siblings }: Found,
+  manifest: CID,
+): boolean {
+  return siblings.some(
+    ({ value, author }) =>
+      value !== undefined &&
+      Buffer.from(value.buffer, value.byteOffset, value.byteLength).indexOf(manifest.bytes) >= 0 &&
+      isAuthor(key.slice(registerPrefix.length), author),
+  )
 }
 
 /** Any member can write the record, and must not be able to block the folder with a value that nobody can use. */

@@ -63,6 +63,8 @@ interface Wanted extends Abortable {
   sizeBytes: number
   /** Asked first, since they will fetch these blocks anyway. */
   holders: ReadonlySet<PeerId>
+  /** Resolves when all blocks are in this machine's store, so that others can fetch them. */
+  stored: Promise<unknown>
 }
 
 /** The machines that have it. Throws NO_ROOM or COPIES_UNAVAILABLE. This machine keeps the blocks in any case, and counts if it gives space. */
@@ -72,6 +74,7 @@ export async function stageOnMajority(deps: StagersDeps, request: StageRequest, 
   const [staged, second] = await Promise.all([
     stageOnVoters(deps, request, wanted),
     isAlone ? stageSecondCopy(deps, request, wanted) : [],
+    wanted.stored,
   ])
   if (!staged.includes(membership.self)) await staging.keep({ ...request, contentBytes: 0 })
   return [...staged, ...second]
@@ -80,7 +83,7 @@ export async function stageOnMajority(deps: StagersDeps, request: StageRequest, 
 /** Gives a machine that is awake a moment to take a copy. Never throws: the folder's groups bring the copy later otherwise. */
 async function stageSecondCopy(deps: StagersDeps, request: StageRequest, wanted: Wanted): Promise<PeerId[]> {
   const { membership, slowUntilMs, clock } = deps
-  const { voters, sizeBytes, holders, signal } = wanted
+  const { voters, sizeBytes, holders, stored, signal } = wanted
   const isReady = (peer: PeerId): boolean =>
     !voters?.has(peer) &&
     membership.member(peer)?.liveness === 'alive' &&
@@ -94,7 +97,7 @@ async function stageSecondCopy(deps: StagersDeps, request: StageRequest, wanted:
     const timeoutMs = untilMs - clock.monotonicMs()
     if (timeoutMs <= 0 || signal?.aborted) break
     const stage = (signal: AbortSignal): Promise<string | undefined> =>
-      stageAt(deps, peer, request, { signal, timeoutMs: 2 * mostMs })
+      stageAt(deps, peer, request, { stored, signal, timeoutMs: 2 * mostMs })
     try {
       if ((await withDeadline(clock, timeoutMs, 'staging a second copy', stage, { signal })) === undefined)
         return [peer]
@@ -111,7 +114,7 @@ function giversIn(membership: Membership): PeerId[] {
 
 async function stageOnVoters(deps: StagersDeps, request: StageRequest, wanted: Wanted): Promise<PeerId[]> {
   const { membership, records, clock } = deps
-  const { count, voters, sizeBytes, holders, signal } = wanted
+  const { count, voters, sizeBytes, holders, stored, signal } = wanted
   const rank = (peer: PeerId): number =>
     peer === membership.self ? 0 : (membership.member(peer)?.liveness === 'alive' ? 1 : 3) + Number(!holders.has(peer))
   const givers = giversIn(membership).filter((peer) => voters?.has(peer) ?? true)
@@ -127,7 +130,7 @@ async function stageOnVoters(deps: StagersDeps, request: StageRequest, wanted: W
   const ask = async (peer: PeerId): Promise<void> => {
     running++
     try {
-      const noRoom = await stageAt(deps, peer, request, { signal, timeoutMs })
+      const noRoom = await stageAt(deps, peer, request, { stored, signal, timeoutMs })
       if (noRoom === undefined) staged.push(peer)
       else refusals.push(noRoom)
     } catch (error) {
@@ -159,10 +162,11 @@ async function stageAt(
   { membership, staging, calls, unlimited, isUploadLimited }: StagersDeps,
   peer: PeerId,
   request: StageRequest,
-  options: Abortable & { timeoutMs: number },
+  { stored, ...options }: Pick<Wanted, 'stored' | 'signal'> & { timeoutMs: number },
 ): Promise<string | undefined> {
   if (peer === membership.self) return await staging.stage(request, peer, options)
   const blocks = unlimited.has(peer) && !isUploadLimited() ? request.blocks : []
+  if (blocks.length === 0) await stored
   const answer = stageAnswers.decode(await calls.call(peer, stageRequests.encode({ ...request, blocks }), options))
   if (answer.takesBlocks) unlimited.add(peer)
   else unlimited.delete(peer)

@@ -1,7 +1,8 @@
 // Keeps the blocks of recent commits, for this machine and for others. Groups take about a second to prove a change, so a commit is
 // acknowledged once a majority has staged it. A manifest is kept for as long as the folder's register lists it.
-import type { CID } from 'multiformats/cid'
+import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
+import { sameBytes } from '../../base/bytes.ts'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
@@ -17,7 +18,7 @@ import type { GcRoots } from '../../store/gc-roots.ts'
 import { FoldersError } from '../errors.ts'
 import { commitLimits, commitTimes } from './limits.ts'
 import { manifestsIn, type Register, registerPrefix } from './register.ts'
-import { type RegisterDeps, readRegister, registerIn } from './register-record.ts'
+import { mentions, type RegisterDeps, readRegister } from './register-record.ts'
 
 export const stagingProtocol = '/potluck/staging/1'
 
@@ -60,7 +61,7 @@ export interface StagingDeps extends RegisterDeps {
 
 interface Staged {
   id: string
-  manifest: string
+  manifest: CID
   atMs: number
   contentBytes: number
   /** The register has listed it. */
@@ -78,17 +79,23 @@ export class Staging implements Worker, Disposable {
   readonly #staged = new Set<Staged>()
   readonly #stopWatching: () => void
   #comingBytes = 0
+  #room: { id: string; bytes: number; untilMs: number } | undefined
   #wake = (): void => {}
 
   constructor(deps: StagingDeps) {
     this.#deps = deps
     for (const name of deps.store.pins.names(prefix)) {
       const [atMs, contentBytes, manifest = '', ...id] = name.slice(prefix.length).split('/')
-      this.#staged.add({ id: id.join('/'), manifest, atMs: Number(atMs), contentBytes: Number(contentBytes) })
+      this.#staged.add({
+        id: id.join('/'),
+        manifest: CID.parse(manifest),
+        atMs: Number(atMs),
+        contentBytes: Number(contentBytes),
+      })
     }
-    this.#stopWatching = deps.records.watch(registerPrefix, (found) => {
-      if (this.#staged.size > 0) this.noteListed(registerIn(deps, found))
-    })
+    this.#stopWatching = deps.records.watch(registerPrefix, (found) =>
+      this.#noteCommitted((manifest) => mentions(deps, found, manifest)),
+    )
   }
 
   [Symbol.dispose](): void {
@@ -106,15 +113,15 @@ export class Staging implements Worker, Disposable {
   /** Durable when it resolves with undefined; otherwise why there is no room. `from`: the machine that has the blocks. */
   async stage(asked: StageRequest, from: PeerId, { signal }: Abortable): Promise<string | undefined> {
     const { store, fetcher, membership } = this.#deps
-    const { id, manifests, contentBytes } = asked
-    const roomBytes = contentBytes > 0 ? await this.#deps.freeBytes(id) : 0
-    const takenBytes = this.#staged.values().reduce((sum, one) => sum + one.contentBytes, this.#comingBytes)
-    const leftBytes = Math.max(0, roomBytes - takenBytes)
+    const { manifests, contentBytes } = asked
+    const roomBytes = contentBytes > 0 ? await this.#roomFor(asked) : 0
+    const leftBytes = Math.max(0, roomBytes - this.#takenBytes())
     if (contentBytes > leftBytes) return `it needs ${formatSize(contentBytes - leftBytes)} more than is free`
     this.#comingBytes += contentBytes
     try {
       using lease = store.lease('staging')
-      if (from !== membership.self && !(await this.#take(asked, lease, { signal }))) {
+      if (from !== membership.self) {
+        if (await this.#take(asked, lease, { signal })) return undefined
         const hints = [{ peer: from, addresses: membership.member(from)?.addresses ?? [] }]
         await using session = fetcher.session(manifests[0]!, lease, { hints, signal })
         await session.bringAll(manifests, { copiesReferences: true, signal })
@@ -126,14 +133,31 @@ export class Staging implements Worker, Disposable {
     }
   }
 
-  /** Stores the blocks of a request. True if nothing else is needed. */
-  async #take({ manifests, blocks }: StageRequest, lease: Lease, options: Abortable): Promise<boolean> {
+  #takenBytes(): number {
+    return this.#staged.values().reduce((sum, one) => sum + one.contentBytes, this.#comingBytes)
+  }
+
+  /** Asking the disk takes a turn of the event loop, in which the root would miss the transaction of its blocks. */
+  async #roomFor({ id, contentBytes }: StageRequest): Promise<number> {
+    const [last, nowMs] = [this.#room, this.#deps.clock.monotonicMs()]
+    const isRecent = last?.id === id && nowMs < last.untilMs
+    if (isRecent && last.bytes - this.#takenBytes() - contentBytes >= commitLimits.plentyBytes) return last.bytes
+    const bytes = await this.#deps.freeBytes(id)
+    this.#room = { id, bytes, untilMs: nowMs + commitTimes.roomMs }
+    return bytes
+  }
+
+  /** Stores the blocks of a request. If they are complete, it keeps them too, and returns true. */
+  async #take(asked: StageRequest, lease: Lease, options: Abortable): Promise<boolean> {
+    const { manifests, blocks } = asked
     if (blocks.length === 0) return false
     await using writer = this.#deps.store.writer(lease)
     const given = new Map(blocks.map(({ cid, bytes }) => [keyOfBlock(cid), Block.verify(cid, bytes)]))
     for (const block of given.values()) await writer.put(block, options)
-    await writer.flush(options)
-    return manifests.length === 1 && (await hasAllListed(manifests[0]!, given))
+    const isComplete = manifests.length === 1 && (await hasAllListed(manifests[0]!, given))
+    // They share a transaction. A named root may precede its blocks, which the lease protects.
+    await Promise.all([writer.flush(options), isComplete && this.keep(asked)])
+    return isComplete
   }
 
   /** Keeps blocks that are here, whether or not there is room for them. */
@@ -141,7 +165,7 @@ export class Staging implements Worker, Disposable {
     const { store, clock } = this.#deps
     const atMs = Math.max(0, Math.round(clock.nowMs()))
     const keepOne = async (root: CID, at: number): Promise<void> => {
-      const staged = { id, manifest: root.toString(), atMs, contentBytes: at === 0 ? contentBytes : 0 }
+      const staged = { id, manifest: root, atMs, contentBytes: at === 0 ? contentBytes : 0 }
       await store.pins.keep(nameOf(staged), root)
       if (this.#staged.add(staged).size === 1) this.#wake()
     }
@@ -149,8 +173,12 @@ export class Staging implements Worker, Disposable {
   }
 
   noteListed(register: Register): void {
-    const listed = new Set(manifestsIn(register).map(String))
-    for (const staged of this.#staged) staged.isCommitted ||= listed.has(staged.manifest)
+    const listed = manifestsIn(register).reverse()
+    this.#noteCommitted((manifest) => listed.some((one) => sameBytes(one.bytes, manifest.bytes)))
+  }
+
+  #noteCommitted(isListed: (manifest: CID) => boolean): void {
+    for (const staged of this.#staged) staged.isCommitted ||= isListed(staged.manifest)
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -174,11 +202,11 @@ export class Staging implements Worker, Disposable {
     const { register } = await readRegister(this.#deps, id, { signal })
     this.noteListed(register)
     const listed = new Set(manifestsIn(register).map(String))
-    const isOrphaned = some.some((one) => listed.has(one.manifest) && ageOf(one) >= commitTimes.orphanMs)
+    const isOrphaned = some.some((one) => listed.has(one.manifest.toString()) && ageOf(one) >= commitTimes.orphanMs)
     const isRemoved = isOrphaned && !(await adopt(id, register, signal))
     const slowestMs = Math.max(...some.map(({ contentBytes }) => contentBytes)) / commitLimits.bytesPerMsMin
     const isOver = (staged: Staged): boolean =>
-      listed.has(staged.manifest)
+      listed.has(staged.manifest.toString())
         ? isRemoved || (register.name === undefined && ageOf(staged) >= commitTimes.abandonedMs)
         : committed.has(staged) || ageOf(staged) >= commitTimes.uncommittedMs + slowestMs
     const over = some.filter(isOver)

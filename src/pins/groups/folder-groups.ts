@@ -6,7 +6,7 @@ import type { Replication } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { lazy } from '../../base/lazy.ts'
 import { chunksOf } from '../../base/parallel.ts'
-import { keyOfBlock } from '../../core/block.ts'
+import { Block, keyOfBlock } from '../../core/block.ts'
 import { BlockIndex } from '../../core/block-index.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { walkBlocks } from '../../core/walk.ts'
@@ -168,12 +168,13 @@ export class FolderGroups extends LiveSet implements FolderSet {
   }
 
   async list(
-    blocks: readonly CID[],
+    given: readonly (CID | Block)[],
     inlineMax: { bytes: number; blocks: number },
     options: Abortable,
   ): Promise<Listed | undefined> {
-    const { store, readable, sealing, random } = this.deps
-    const plain = blocks.map((cid) => entryOf(cid, readable.sizeOf(cid) ?? 0))
+    const { readable, sealing, random } = this.deps
+    const blocks = given.map((one) => (one instanceof Block ? one : { cid: one, bytes: undefined }))
+    const plain = blocks.map(({ cid, bytes }) => entryOf(cid, bytes?.byteLength ?? readable.sizeOf(cid) ?? 0))
     const entries = (await sealing?.seal(plain, options)) ?? plain
     if (entries.length < plain.length) return undefined
     // Equal content that is written twice must not be released with its first commit.
@@ -181,17 +182,24 @@ export class FolderGroups extends LiveSet implements FolderSet {
     const built = chunksOf(entries, groupLimits.blocksMax).map((live) =>
       buildManifest({ ...noContents, live }, basis, this.isSealed),
     )
-    using lease = store.lease('manifest')
-    await using writer = store.writer(lease)
     const nodes = built.flatMap(({ blocks }) => blocks)
-    for (const block of nodes) await writer.put(block, options)
     const sizeBytes = bytesOf(entries)
     const isSmall = sizeBytes <= inlineMax.bytes && entries.length <= inlineMax.blocks
-    const reading =
-      isSmall && Promise.all(entries.map(async ({ cid }) => ({ cid, bytes: await readable.unverified(cid) })))
-    const [pushed] = await Promise.all([reading, writer.flush(options)])
-    const last = this.isSealed ? entries.at(-1)!.cid : blocks.at(-1)!
-    return { manifests: built.map(({ root }) => root), blocks: pushed ? [...pushed, ...nodes] : [], last, sizeBytes }
+    const read = async ({ cid }: { cid: CID }, at: number): Promise<Listed['blocks'][number]> => ({
+      cid,
+      bytes: (sealing ? undefined : blocks[at]!.bytes) ?? (await readable.unverified(cid)),
+    })
+    const pushed = isSmall ? [...(await Promise.all(entries.map(read))), ...nodes] : []
+    const last = (this.isSealed ? entries : blocks).at(-1)!.cid
+    const stored = this.#store(nodes, options)
+    return { manifests: built.map(({ root }) => root), blocks: pushed, last, sizeBytes, stored }
+  }
+
+  async #store(blocks: readonly Block[], options: Abortable): Promise<void> {
+    using lease = this.deps.store.lease('manifest')
+    await using writer = this.deps.store.writer(lease)
+    for (const block of blocks) await writer.put(block, options)
+    await writer.flush(options)
   }
 
   holders(): Set<PeerId> {

@@ -60,13 +60,16 @@ export class StrictOperations {
     }
   }
 
-  async write(request: WriteRequest, asked: Asked): Promise<Outcome> {
+  async write(request: WriteRequest, asked: Asked, onChosen?: () => void): Promise<Outcome> {
     const { key } = request
     const older = await this.#olderMembers(key, asked)
     if (older.length > 0) return { ...(await this.#writeWithoutLayout(request, asked)), older }
     const chosen = await this.#run(key, new Change(this.#deps.rules, request), asked.signal)
     const { result, isPublished } = chosen
-    if (!(result instanceof RecordsError)) return { ...(await this.#publish(key, chosen, asked)), set: result }
+    if (!(result instanceof RecordsError)) {
+      onChosen?.()
+      return { ...(await this.#publish(key, chosen, asked)), set: result }
+    }
     if (!isPublished) await this.#publish(key, chosen, { ...asked, level: undefined })
     throw result
   }

@@ -1,0 +1,43 @@
+// The changes that wait for a commit, and what each makes of a state.
+// committer.ts commits them in batches.
+import type { CID } from 'multiformats/cid'
+import type { PeerId } from '../../core/peer.ts'
+import type { Listed } from '../../pins/folder-set.ts'
+import type { Put } from '../map/put.ts'
+import type { State } from '../map/types.ts'
+
+export interface Change {
+  /** Changes of one key are ordered. */
+  key: string
+  /** It must be in the store, and leased. */
+  content: { cid: CID; sizeBytes: number } | undefined
+  /** What it changes of a state. It may be called again for a later one; what it throws refuses this change alone. */
+  decide(state: State): Promise<Put[]>
+}
+
+export type Staged = Listed & { stagers: PeerId[] }
+
+export interface Waiting {
+  change: Change
+  /** Its content, if that is staged already. */
+  staged: Staged | undefined
+  signal: AbortSignal
+  done: PromiseWithResolvers<State>
+  refusal?: { error: unknown } | undefined
+  isIdle?: boolean
+}
+
+export async function decideAll(batch: readonly Waiting[], base: State): Promise<Put[]> {
+  const puts: Put[] = []
+  for (const one of batch) {
+    Object.assign(one, { refusal: undefined, isIdle: true })
+    try {
+      const own = await one.change.decide(base)
+      puts.push(...own)
+      one.isIdle = own.length === 0
+    } catch (error) {
+      one.refusal = { error }
+    }
+  }
+  return puts
+}
