@@ -153,8 +153,8 @@ export function encodeSet(set: SiblingSet): Uint8Array {
 
 /** A set of siblings of `key`; signatures are not checked here. Throws RECORD_INVALID. */
 export function decodeSet(key: string, bytes: Uint8Array): SiblingSet {
-  const known = lately.get(key)
-  if (known && sameBytes(known.bytes, bytes)) return known.set
+  const known = lately.get(key)?.find((one) => sameBytes(one.bytes, bytes))
+  if (known) return known.set
   const [seen, siblings, past] = siblingSet.decode(bytes)
   for (const { dots, write } of siblings) {
     if (write.key !== key) throw invalid('a write of another key')
@@ -165,11 +165,13 @@ export function decodeSet(key: string, bytes: Uint8Array): SiblingSet {
   return set
 }
 
-/** What the last bytes of a key meant: one write or read meets the same bytes in several places, and decoding costs most of it. */
-const lately = new Lru<string, { bytes: Uint8Array; set: SiblingSet }>(limits.recordSetsRemembered)
+/** The last two values of a key: a write meets the old and the new bytes in several places, and decoding costs most of it. */
+const lately = new Lru<string, { bytes: Uint8Array; set: SiblingSet }[]>(limits.recordSetsRemembered)
 
 function remember(key: string, bytes: Uint8Array, set: SiblingSet): void {
-  if (bytes.byteLength <= limits.recordSetRememberedBytes) lately.set(key, { bytes, set })
+  if (bytes.byteLength > limits.recordSetRememberedBytes) return
+  const before = lately.get(key)?.find((one) => !sameBytes(one.bytes, bytes))
+  lately.set(key, before ? [{ bytes, set }, before] : [{ bytes, set }])
 }
 
 const version = message(tuple<readonly [Vector, readonly string[]]>('version', vector, writeIds), { refuse: invalid })
