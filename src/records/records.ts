@@ -69,7 +69,7 @@ async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvite
   await readiness.compared(undefined)
   const coverage = new Coverage({ membership, clusterTable, rings, layouts })
   if (layouts.isUpgrade && rings.earlier.length === 0) await coverage.markCurrent()
-  const registers = new Registers({ membership, table, layouts, replica, coverage, verifier })
+  const registers = new Registers({ membership, table, layouts, replica, rings, coverage, verifier })
   const watchers = new Watchers({ log, rules })
   watchers.isHidden = (key, { siblings }) =>
     layouts.policyOf(key) !== undefined && !siblings.some(({ dots }) => dots.some(({ store }) => isStrictStore(store)))
@@ -323,7 +323,7 @@ class OpenRecords implements Records {
       expected: ifVersion === undefined ? undefined : parseVersion(ifVersion),
       mustExist,
     }
-    const strictly = () => strict.write(request, { level, isStrict: true, signal })
+    const strictly = () => strict.write(request, { level, isStrict: true, signal }, options.onChosen)
     const plainly = async () => {
       const asked: Asked = { level, isStrict: false, signal }
       const seen = request.context ?? versionOf(await coordinator.present(key, asked))
