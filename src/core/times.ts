@@ -12,6 +12,8 @@ export const times = {
   sleepCheckMs: 5_000,
   /** How often an idle peer looks at its connections and mounts. Less than `sleptMs`. */
   idleLookMs: 10_000,
+  /** By then the workers that shared a wake-up have read what they need from the catalog. */
+  idleReaderMs: 200,
   /** How often it probes members: a silent one is noticed well within two minutes. */
   idleProbeMs: 30_000,
   /** How often it looks for deadlines, and compares its records with a member. */

@@ -156,6 +156,7 @@ export interface DiskOptions {
   shared?: SharedLookup | undefined
   /** Is told of changes in the directory. Without it scans never pause. */
   activity?: Activity | undefined
+  scansAlways?: boolean | undefined
   /** Without it the selection does not follow renames. */
   keeper?: SelectionKeeper | undefined
   /** Without it the store takes content until its disk is full. */

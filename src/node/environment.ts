@@ -59,7 +59,9 @@ async function openOnline(deps: OnlineDeps, config: Config): Promise<Online> {
   const disk = { home: home.path, clock, random, log, begun }
   const ports: OnlinePorts = {
     ...{ ...deps, host, assemble },
-    openDisk: (parts, state, options) => openDisk({ ...disk, ...parts, state }, options),
+    // Scans pause only where an unmounted disk, or a move of a directory above the folder, is reported.
+    openDisk: (parts, state, options) =>
+      openDisk({ ...disk, ...parts, state }, { ...options, scansAlways: !deps.environment.diskEvents }),
   }
   return await assembleOnline(ports, config, scope)
 }

@@ -176,7 +176,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   const problemCalls = await observe(deps.observer, components, scope)
   const kept = announceKept(store.pins, components.announcer)
   const uptime = scope.use(uptimeWorker({ ...deps, table: store.table(uptimeTable) }, () => inForce.presence === ''))
-  const ofStore = runStoreWorkers(deps, { collecting, mend: () => components.pins.mend() }, scope)
+  const ofStore = runStoreWorkers(deps, { collecting, folders, mend: () => components.pins.mend() }, scope)
   const housekeeping = runWorkers(scope, deps, [machines, kept, uptime, ...workers])
   const loops = [...host.loops, ...components.loops, ...objectLoops, ...ofStore, ...housekeeping]
   const closing = scope.move()
@@ -198,7 +198,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
 
 function runStoreWorkers(
   deps: OnlineDeps,
-  { collecting, mend }: { collecting: Collecting; mend: () => void },
+  { collecting, folders, mend }: Pick<Online, 'folders'> & { collecting: Collecting; mend: () => void },
   scope: Scope,
 ): WorkerLoop[] {
   const { store, activities } = deps
@@ -206,7 +206,8 @@ function runStoreWorkers(
   const scrub = new Scrub({ ...deps, table: store.table('scrub'), onRot: mend })
   const missing = new MissingFiles({ ...deps, onMissing: mend })
   const disks = scope.use(new DiskMonitor(store, () => collecting.soon()))
-  const watch = activities && events ? [scope.use(new StoreWatch({ ...deps, activities, events }))] : []
+  const folderPaths = (): string[] => folders?.all().flatMap(({ options }) => options.path ?? []) ?? []
+  const watch = activities && events ? [scope.use(new StoreWatch({ ...deps, activities, events, folderPaths }))] : []
   return [
     ...runWorkers(scope, { ...deps, activity: events && activities?.store }, [collecting, missing, disks, ...watch]),
     ...runWorkers(scope, { ...deps, activity: activities?.store }, [scrub, deps.pieces]),

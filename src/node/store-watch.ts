@@ -1,5 +1,8 @@
 // Ends the idle time of the store when it is written to, or when something happens to its disks. While the store is idle this touches
-// no disk: the system reports changes in its directories, and the mount table is in memory.
+// no disk: the system reports changes in its directories, and what leads to them is in memory.
+
+import { abortable } from '../base/abort.ts'
+import type { Clock } from '../base/clock.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
 import type { Activities } from '../core/activities.ts'
 import { times } from '../core/times.ts'
@@ -7,12 +10,16 @@ import type { DiskEvents } from '../files/system/disk-events.ts'
 import type { Home } from '../home/home.ts'
 import { blocksDirectory } from '../store/disks/system-host.ts'
 import type { Store } from '../store/open.ts'
+import { leavingReaderOpen } from '../store/open-reader.ts'
 
 interface StoreWatchDeps {
   home: Pick<Home, 'path' | 'at'>
   store: Pick<Store, 'disks' | 'onLost' | 'stats' | 'garbage'>
   activities: Activities
   events: DiskEvents
+  /** The directories of the open folders. */
+  folderPaths: () => string[]
+  clock: Clock
 }
 
 export class StoreWatch implements Worker, Disposable {
@@ -21,7 +28,8 @@ export class StoreWatch implements Worker, Disposable {
   readonly #stops: (() => void)[]
   readonly #note = (): void => this.#deps.activities.store.note()
   #watching: Disposable | undefined
-  #mounts: string | undefined
+  #cancelRest: (() => void) | undefined
+  #layout: string | undefined
   #usage: string | undefined
 
   constructor(deps: StoreWatchDeps) {
@@ -35,27 +43,29 @@ export class StoreWatch implements Worker, Disposable {
     return this.#deps.activities.store.isIdle ? 'its disks may sleep' : 'its disks are in use'
   }
 
-  async step(): Promise<StepResult> {
-    const { home, store, activities, events } = this.#deps
-    const mounts = events.mounts()
-    if (mounts !== this.#mounts) activities.disks.note()
+  async step(signal?: AbortSignal): Promise<StepResult> {
+    const { home, store, activities, events, folderPaths, clock } = this.#deps
+    const added = store.disks.all().slice(1)
+    const paths = [home.path, ...added.map(({ place }) => place.path), ...folderPaths()]
+    const layout = await abortable(events.places(paths), signal)
+    if (layout !== this.#layout) activities.disks.note()
     const usage = JSON.stringify([store.stats(), store.garbage()])
     if (usage !== this.#usage) this.#note()
-    ;[this.#mounts, this.#usage] = [mounts, usage]
+    ;[this.#layout, this.#usage] = [layout, usage]
     if (!activities.store.isIdle) {
-      const added = store.disks.all().slice(1)
       const places = added.flatMap(({ isReadable, place }) => (isReadable ? [place] : []))
       const directories = [home.path, ...places.map(({ path }) => path)]
       const watching = await events.watch(directories, [home.at('blocks'), ...places.map(blocksDirectory)], this.#note)
       this.#watching?.[Symbol.dispose]()
       this.#watching = watching
       if (!watching) this.#note()
-    }
+    } else this.#cancelRest = clock.timer(times.idleReaderMs, () => leavingReaderOpen(() => store.stats()))
     return { next: 'later', delayMs: times.idleLookMs / 2, idleMs: times.idleLookMs }
   }
 
   [Symbol.dispose](): void {
     this.#watching?.[Symbol.dispose]()
+    this.#cancelRest?.()
     for (const stop of this.#stops) stop()
   }
 }

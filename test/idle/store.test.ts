@@ -1,9 +1,10 @@
 // An idle store on a real disk: what ends its idle time, and that its checks keep their deadlines in batches.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { globSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { globSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { sleep, stayAwake, systemClock } from '../../src/base/clock.ts'
 import { silentLog as log } from '../../src/base/log.ts'
 import { platform } from '../../src/base/platform.ts'
 import { WorkerLoop } from '../../src/base/worker.ts'
@@ -24,13 +25,20 @@ import { until } from '../twins/until.ts'
 const skip = !platform.hasLinuxCalls && 'only Linux reports these events'
 const large = () => raw(randomBytes(limits.inlineBytesMax + 1))
 
+/** Without the mount table, which other tests change. */
+const places = async (paths) => (await diskEvents.places(paths)).split('\n').at(-1)
+
 const troubles = {
   'its block files are deleted': ({ path }) => {
     for (const file of globSync('blocks/*/*', { cwd: path })) rmSync(join(path, file))
   },
   'its home is moved': ({ path }) => renameSync(path, `${path}.moved`),
   'it is written to': ({ store }) => putAll(store, [raw('small')]),
-  'a disk is unmounted': ({ events }) => Object.assign(events, { mounts: () => 'fewer' }),
+  'a disk is unmounted': ({ events }) => Object.assign(events, { places: async () => 'fewer' }),
+  'a directory above a folder is replaced': ({ folder }) => {
+    renameSync(join(folder, 'a'), join(folder, 'old'))
+    mkdirSync(join(folder, 'a/b/photos'), { recursive: true })
+  },
   'a folder floods the queue of events': ({ folder, context }) => {
     const watcher = watchTree(
       folder,
@@ -48,8 +56,10 @@ for (const [what, trouble] of Object.entries(troubles))
       const [path, clock] = [join(folder, 'home'), new VirtualClock()]
       await using store = await openStore(deps, { directory: path })
       await putAll(store, [large()])
-      const [activities, events] = [new Activities(clock), { ...diskEvents, mounts: () => 'all' }]
-      using watch = new StoreWatch({ home: new Home(path), store, activities, events })
+      const [activities, events] = [new Activities(clock), { ...diskEvents, places }]
+      const folderPaths = () => [join(folder, 'a/b/photos')]
+      mkdirSync(folderPaths()[0], { recursive: true })
+      using watch = new StoreWatch({ home: new Home(path), store, activities, events, folderPaths, clock })
       await watch.step()
       await clock.advance(times.idleAfterMs)
       await watch.step()
@@ -59,6 +69,34 @@ for (const [what, trouble] of Object.entries(troubles))
       await until('it resumes', () => !activities.store.isIdle)
     }),
   )
+
+test('reads of an idle store leave its lock file alone, and still see the next commit', { skip }, () =>
+  withFolder(async (path) => {
+    using _awake = { [Symbol.dispose]: stayAwake() }
+    await using store = await openStore(deps, { directory: path })
+    const [clock, table] = [new VirtualClock(), store.table('notes')]
+    const ports = { activities: new Activities(clock), events: { ...diskEvents, places }, folderPaths: () => [] }
+    using watch = new StoreWatch({ ...ports, home: new Home(path), store, clock })
+    const lockFile = () => readFileSync(join(path, 'catalog/lock.mdb'))
+    // lmdb's timers were started before this one.
+    const afterTimers = () => sleep(systemClock, 1)
+    const isDirtiedByReads = async () => {
+      await afterTimers()
+      const before = lockFile()
+      table.get('key')
+      return !lockFile().equals(before)
+    }
+    await watch.step()
+    assert.equal(await isDirtiedByReads(), true)
+    await clock.advance(times.idleAfterMs)
+    await watch.step()
+    await afterTimers()
+    await clock.advance(times.idleReaderMs)
+    assert.deepEqual([await isDirtiedByReads(), await isDirtiedByReads()], [false, false])
+    await table.write([{ put: 'key', value: Uint8Array.of(7) }])
+    assert.equal(table.get('key')[0], 7)
+  }),
+)
 
 async function runInBatches(workerOf, forMs) {
   const clock = new VirtualClock()

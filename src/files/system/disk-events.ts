@@ -1,13 +1,16 @@
 // What Linux reports about directories and mounts without accessing a disk.
 // All watchers of a process share one queue of events, and Node.js does not report when it overflows.
 import { readFileSync, watch } from 'node:fs'
-import { readdir } from 'node:fs/promises'
-import { join } from 'node:path'
+import { readdir, stat } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import { fileSystemAt } from './mounts.ts'
 
 export interface DiskEvents {
-  /** A text that changes when a disk is mounted or unmounted. */
-  mounts(): string
+  /**
+   * A text that changes when a disk is mounted or unmounted, or a directory above one of the paths is moved. Watchers report neither.
+   * The kernel keeps directories that are asked for so often in memory.
+   */
+  places(paths: readonly string[]): Promise<string>
   /**
    * Calls back when one of the directories goes, or an entry comes or goes in it. Of `trees` a few subdirectories are watched too.
    * Undefined if the system would not report all of that.
@@ -38,13 +41,13 @@ export function countEvent(): void {
 }
 
 export const diskEvents: DiskEvents = {
-  mounts() {
-    try {
-      // Not in the thread pool: five of its round trips cost more than the read.
-      return readFileSync('/proc/self/mountinfo', 'utf8').replace(transientMounts, '')
-    } catch {
-      return ''
-    }
+  async places(paths) {
+    const identify = (path: string): Promise<string> =>
+      stat(path).then(
+        ({ dev, ino }) => `${dev}:${ino}`,
+        () => '',
+      )
+    return [mountTable(), ...(await Promise.all(Array.from(new Set(paths.map(dirname)), identify)))].join()
   },
 
   async watch(directories, trees, listener) {
@@ -72,4 +75,13 @@ export const diskEvents: DiskEvents = {
     overflowListeners.add(listener)
     return () => overflowListeners.delete(listener)
   },
+}
+
+function mountTable(): string {
+  try {
+    // Not in the thread pool: five of its round trips cost more than the read.
+    return readFileSync('/proc/self/mountinfo', 'utf8').replace(transientMounts, '')
+  } catch {
+    return ''
+  }
 }

@@ -117,8 +117,7 @@ export class Disk implements FolderDisk {
     this.#watching = new Watching(deps, root.path, () => this.#heard())
     this.#scanning = new Scanning({
       ...common,
-      finding: this.#finding,
-      watching: this.#watching,
+      ...{ finding: this.#finding, watching: this.#watching, scansAlways: options.scansAlways },
       onChecked: (paths) => {
         // Nearly all that is heard of is what it has just written, and it would go through its list each time.
         if (!paths || this.#writing.looked(paths)) this.#wakeWriter()

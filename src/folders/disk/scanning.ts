@@ -18,6 +18,7 @@ interface ScanningDeps {
   volumes: Volumes
   damage: Damage
   turns: Turns
+  scansAlways: boolean | undefined
   clock: Clock
   /** These paths have been checked. Without paths: the writer may have something to do anywhere. */
   onChecked: (paths?: ReadonlySet<string>) => void
@@ -47,6 +48,7 @@ export class Scanning {
 
   /** True if the watcher can be relied on, and a scan has found whatever it missed. */
   get mayPause(): boolean {
+    if (this.#deps.scansAlways) return false
     const isComplete = this.isScanned && !this.isScanOwed && this.#deps.finding.again.size === 0
     return isComplete && this.#coverage === 'full' && this.#deps.clock.monotonicMs() >= this.#distrustedUntilMs
   }

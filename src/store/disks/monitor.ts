@@ -38,9 +38,9 @@ export class DiskMonitor implements Worker, Disposable {
     await diskChanges.resume()
     if (this.#isBack) this.#onBack()
     this.#isBack = false
-    return whileActive(storeTimes.diskCheckMs, {
-      unless: disks.registry.removing !== undefined || disks.all().some(({ state }) => state !== 'ok'),
-    })
+    if (disks.all().some(({ state }) => state !== 'ok'))
+      return { next: 'later', delayMs: storeTimes.diskCheckMs, idleMs: storeTimes.diskRetryMs }
+    return whileActive(storeTimes.diskCheckMs, { unless: disks.registry.removing !== undefined })
   }
 
   [Symbol.dispose](): void {
