@@ -11,7 +11,7 @@ import { keyAdvice } from './folder-access.ts'
 
 function affectedLine({ kind, name, peerId }: Affected): string {
   if (kind === 'link')
-    return `  the link to ${JSON.stringify(name)} on ${peerId} goes on showing it to anybody who has the URL`
+    return `  the link to ${JSON.stringify(name)} on ${peerId} goes on showing it to anybody who has the URL, later files included`
   return `  the ${kind} ${JSON.stringify(name)}${peerId ? ` on ${peerId}` : ''} stops working for it`
 }
 
@@ -26,7 +26,7 @@ export async function confirmPrivate(
   if (!process.stdin.isTTY || !process.stderr.isTTY)
     throw new NodeError('CONFIRMATION_NEEDED', `${listed}\nthere is no terminal to ask on; add --yes to go on`)
   output.warn(listed)
-  if (/^y(es)?$/i.test((await askLine('Make it private? [y/N] ', signal)).trim())) return true
+  if (/^y(es)?$/i.test((await askLine('This cannot be undone. Make it private? [y/N] ', signal)).trim())) return true
   throw new NodeError('CONFIRMATION_NEEDED', 'not confirmed; the folder is unchanged')
 }
 
