@@ -44,6 +44,8 @@ interface Call {
   /** Of what is in a folder. */
   names: Map<string, Promise<ReadonlySet<string> | undefined>>
   mounts: { has(path: string): boolean }
+  /** Deep directories, which are looked at together. */
+  seen: Map<string, Seen | undefined | Error>
   /** Shared with the calls of the last moment. */
   deep: Map<string, { parent: Seen; volume: Capabilities }>
 }
@@ -77,6 +79,7 @@ export class Looking {
     const found: (Looked | Hidden)[] = []
     for (let at = 0; at < paths.length; at += looksAtOnce) {
       const some = paths.slice(at, at + looksAtOnce)
+      await this.#seeDeep(new Set(some.map(folderOf)), call)
       const aboves = await Promise.all(some.map((path) => this.#above(folderOf(path), call)))
       const seen = await files.lookAll(some.map((path) => root.at(path)))
       for (const [at, path] of some.entries()) found.push(await this.#looked(path, aboves[at]!, seen[at], call))
@@ -97,7 +100,33 @@ export class Looking {
     const { files, clock } = this.#deps
     if (clock.monotonicMs() - this.#deep.sinceMs > diskLimits.deepCheckedMs)
       this.#deep = { sinceMs: clock.monotonicMs(), checked: new Map() }
-    return { aboves: new Map(), names: new Map(), deep: this.#deep.checked, mounts: await files.mountPoints() }
+    return {
+      aboves: new Map(),
+      names: new Map(),
+      seen: new Map(),
+      deep: this.#deep.checked,
+      mounts: await files.mountPoints(),
+    }
+  }
+
+  /** One request for the deep directories that `#above` will check: a request costs many times more than its system call. */
+  async #seeDeep(folders: Iterable<string>, call: Call): Promise<void> {
+    const { files, root } = this.#deps
+    const needed = new Set<string>()
+    for (let folder of folders)
+      for (; !needed.has(folder) && !call.aboves.has(folder) && isDeep(folder); folder = folderOf(folder)) {
+        needed.add(folder)
+        if (call.deep.has(folder)) break
+      }
+    if (needed.size === 0) return
+    const paths = [...needed].sort()
+    const seen = await files.lookAll(paths.map((path) => root.at(path)))
+    for (const [at, path] of paths.entries()) call.seen.set(path, seen[at])
+  }
+
+  async #see(folder: string, { seen }: Call): Promise<Seen | undefined | Error> {
+    const { files, root } = this.#deps
+    return seen.has(folder) ? seen.get(folder) : (await files.lookAll([root.at(folder)]))[0]
   }
 
   /** A disk may have been unmounted after the directories above a path were checked, and before the path itself was. */
@@ -140,7 +169,7 @@ export class Looking {
 
   /** The folder at a path, with a memory, since many paths have it above them. */
   #above(folder: string, call: Call): Promise<Above> {
-    const { files, root, volumes } = this.#deps
+    const { root, volumes } = this.#deps
     const cached = call.aboves.get(folder)
     if (cached) return cached
     const look = async (): Promise<Above> => {
@@ -152,8 +181,7 @@ export class Looking {
       if (recalled) return recalled
       const above = await this.#above(folderOf(folder), call)
       if (isHidden(above) || !above.parent) return await this.#aboveOf(folder, above, undefined, call)
-      const [seen] = await files.lookAll([root.at(folder)])
-      return await this.#aboveOf(folder, above, seen, call)
+      return await this.#aboveOf(folder, above, await this.#see(folder, call), call)
     }
     const looking = look()
     call.aboves.set(folder, looking)
@@ -165,8 +193,7 @@ export class Looking {
     if (isHidden(looked)) return looked
     const { now, volume } = looked
     if (now?.kind !== 'folder') return { parent: undefined, volume }
-    if (now.mark !== '' && folder.split('/').length > diskLimits.levelsAlwaysChecked)
-      call.deep.set(folder, { parent: now, volume })
+    if (now.mark !== '' && isDeep(folder)) call.deep.set(folder, { parent: now, volume })
     return { parent: now, volume }
   }
 
@@ -175,9 +202,9 @@ export class Looking {
    * was checked a moment ago, no link or mount above it leads anywhere else.
    */
   async #recall(folder: string, call: Call): Promise<Above | undefined> {
-    const { files, root, readOnly } = this.#deps
+    const { readOnly } = this.#deps
     const { parent, volume } = call.deep.get(folder)!
-    const [seen] = await files.lookAll([root.at(folder)])
+    const seen = await this.#see(folder, call)
     if (seen instanceof Error || seen?.kind !== 'folder') return undefined
     const isSame = seen.mark === parent.mark && seen.device === parent.device
     return isSame ? { parent: readOnly.shown(folder, seen), volume } : undefined
@@ -229,6 +256,10 @@ export class Looking {
     names.set(folder, listed)
     return (await listed)?.has(nameOf(path)) ?? true
   }
+}
+
+export function isDeep(path: string): boolean {
+  return path.split('/', diskLimits.levelsAlwaysChecked + 1).length > diskLimits.levelsAlwaysChecked
 }
 
 export function isHidden(looked: Looked | Above): looked is Hidden {

@@ -4,15 +4,16 @@ import type { Clock } from '../../base/clock.ts'
 import type { Turns } from '../../base/turns.ts'
 import { times } from '../../core/times.ts'
 import { FilesError } from '../../files/errors.ts'
+import type { Capabilities } from '../../files/system/capabilities.ts'
 import { foldedName } from '../../files/write/names.ts'
 import { FoldersError } from '../errors.ts'
 import { itemOf } from './decide.ts'
-import { folderOf, type Memory } from './known.ts'
-import { isHidden, type Looking } from './looking.ts'
+import { type Change, folderOf, type Memory } from './known.ts'
+import { isDeep, isHidden, type Looking } from './looking.ts'
 import { nameTaken } from './placing.ts'
 import type { ReadOnlyDirectories } from './read-only.ts'
 import type { Root } from './root.ts'
-import type { UserFiles } from './user-files.ts'
+import type { Seen, UserFiles } from './user-files.ts'
 
 export interface ParentsDeps {
   files: UserFiles
@@ -24,12 +25,21 @@ export interface ParentsDeps {
   clock: Clock
 }
 
+interface Made {
+  path: string
+  seen: Seen
+}
+
 export class Parents {
   readonly #deps: ParentsDeps
   /** Directories that were ready a moment ago. */
   readonly #ready = new Map<string, Promise<void>>()
   /** Directories that are being looked at or made. */
   readonly #making = new Map<string, Promise<void>>()
+  /** For one of those, a deep directory in it that waits for it. */
+  readonly #below = new Map<string, string>()
+  /** Waiting directories that were made and recorded with one above them. */
+  readonly #madeAhead = new Set<string>()
   #readySinceMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: ParentsDeps) {
@@ -47,8 +57,12 @@ export class Parents {
     if (known) return known
     // Each of a chain of new directories would otherwise look at all the missing ones above it.
     const above = this.#making.get(folderOf(folder))
-    const make = (): Promise<void> => this.#make(folder)
+    const make = async (): Promise<void> => {
+      this.#below.delete(folderOf(folder))
+      if (!this.#madeAhead.delete(folder)) await this.#make(folder)
+    }
     const made = (above ? above.then(make, make) : make()).finally(() => this.#making.delete(folder))
+    if (above && isDeep(folder)) this.#below.set(folderOf(folder), folder)
     for (const all of [this.#ready, this.#making]) all.set(folder, made)
     return made
   }
@@ -81,7 +95,7 @@ export class Parents {
   }
 
   async #make(folder: string, isRetry = false): Promise<void> {
-    const { files, root, looking, memory, readOnly, clock } = this.#deps
+    const { files, root, looking, memory, readOnly } = this.#deps
     const [looked] = folder === '' ? [] : await looking.at([folder])
     if (!looked) return
     if (isHidden(looked)) throw new FoldersError('FOLDER_PAUSED', looked.why)
@@ -96,10 +110,34 @@ export class Parents {
     }
     const seen = await files.look(root.at(folder))
     if (!seen || memory.get(folder)?.seen.mark === seen.mark) return
+    const chain = seen.kind === 'folder' && !looked.isTaken ? await this.#makeChainIn(folder) : []
     // If it is to go again before its own turn comes, it must be known that it is there.
-    const item = itemOf(undefined, seen, undefined, looked.volume)
-    const receivedAtMs = clock.nowMs()
-    await memory.write([{ known: { path: folder, tag: undefined, item, seen, isMount: false, receivedAtMs } }])
+    await memory.write([{ path: folder, seen }, ...chain].map((made) => this.#rowOf(made, looked.volume)))
+    for (const { path } of chain) this.#madeAhead.add(path)
+  }
+
+  /**
+   * Makes the chain that waits below a new directory. That is empty, so the levels need no check and no commit of their own. The
+   * chain ends at anything unexpected, which `#make` then examines.
+   */
+  async #makeChainIn(top: string): Promise<Made[]> {
+    const { files, root, memory } = this.#deps
+    const chain: Made[] = []
+    for (let path = this.#below.get(top); path !== undefined && !memory.get(path); path = this.#below.get(path)) {
+      const place = root.at(path)
+      const seen = await files
+        .makeFolder(place)
+        .then((isNew) => (isNew ? files.look(place) : undefined))
+        .catch(() => undefined)
+      if (seen?.kind !== 'folder') break
+      chain.push({ path, seen })
+    }
+    return chain
+  }
+
+  #rowOf({ path, seen }: Made, volume: Capabilities): Change {
+    const item = itemOf(undefined, seen, undefined, volume)
+    return { known: { path, tag: undefined, item, seen, isMount: false, receivedAtMs: this.#deps.clock.nowMs() } }
   }
 
   /** A directory was renamed by case alone, and the old one has stayed for ignored files such as `.DS_Store`. */

@@ -50,6 +50,8 @@ export class Walk {
   readonly #options: WalkOptions
   /** The files that it has passed. */
   files = 0
+  /** For the paths of `at`. A watcher names every level of a new tree, which is searched once and not from each of them. */
+  #isSearched = new Map<string, boolean>()
 
   constructor(deps: WalkDeps, mounts: { has(path: string): boolean }, options: WalkOptions = {}) {
     this.#options = options
@@ -65,6 +67,7 @@ export class Walk {
     const { files, root } = this.#deps
     const { tracked } = this.#deps.leftOut
     const all = [...new Set(Array.from(paths, (path) => tracked.unselectedRoot(path) ?? path))]
+    this.#isSearched = new Map(all.map((path) => [path, false]))
     for (let at = 0; at < all.length; at += looksAtOnce) {
       const some = all.slice(at, at + looksAtOnce)
       const seen = await files.lookAll(some.map((path) => root.at(path)))
@@ -104,8 +107,10 @@ export class Walk {
   /** What is not as it was, in a folder and, if `isDeep`, in all below; new folders are always looked through. */
   async *#differingIn(folder: string, { isDeep }: { isDeep: boolean }): AsyncGenerator<string> {
     const { memory, leftOut, reports } = this.#deps
+    if (this.#isSearched.get(folder)) return
     const unknown = await this.#namesIn(folder)
     if (!unknown) return
+    if (isDeep && this.#isSearched.has(folder)) this.#isSearched.set(folder, true)
     // Of what is as it was nothing is kept: a folder may have very many files.
     const gone: Lain[] = []
     for (const some of groupsOf(memory.in(folder), looksAtOnce)) {
@@ -201,6 +206,8 @@ export class Walk {
    */
   async #isWorthIt(folder: string, now: Seen, level = 0): Promise<boolean> {
     const { files, root, leftOut, memory } = this.#deps
+    // It is on its way here, and so was not deleted.
+    if (level === 0 && memory.wanted(folder)?.item?.type === 'folder') return true
     const listed = await files.list(root.at(folder)).catch(() => undefined)
     if (!listed || level >= diskLimits.leftoverLevelsMax) return true
     if (listed.names.length === 0) return !isLeftBehind(memory.get(folder), now)

@@ -16,7 +16,7 @@ export async function* wantedBetween(
   enters?: Pair['enters'],
 ): AsyncGenerator<Wanted> {
   if (before) yield* going(nodes, { before, now, enters }, '')
-  if (now) yield* coming(nodes, { before, now, enters }, '')
+  if (now) yield* coming(nodes, { before, now, enters })
 }
 
 /** The same for a disk that was edited since it had all of `before`: at these paths there may be anything. */
@@ -59,16 +59,26 @@ async function* going(nodes: Nodes, pair: Pair, above: string): AsyncGenerator<W
     }
 }
 
-async function* coming(nodes: Nodes, pair: Pair, above: string): AsyncGenerator<Wanted> {
-  for await (const some of pairs(nodes, pair))
-    for (const [name, before, now] of some) {
-      if (!now) continue
-      const path = above + name
-      const tag = tagOf(now)
-      if (!before || tagOf(before) !== tag || isFolder(before) !== isFolder(now)) yield { path, item: now.item, tag }
-      if (now.below && pair.enters?.(path) !== false)
-        yield* coming(nodes, { ...pair, before: before?.below, now: now.below }, `${path}/`)
+/** With a stack: through nested generators, each result would pass every level above it. */
+async function* coming(nodes: Nodes, { enters, ...top }: Pair): AsyncGenerator<Wanted> {
+  const levelOf = (pair: Pair, above: string) => ({ above, rest: pairs(nodes, pair), some: [] as ShownChange[] })
+  const stack = [levelOf(top, '')]
+  for (let level = stack.at(-1); level; level = stack.at(-1)) {
+    const change = level.some.pop()
+    if (!change) {
+      const next = await level.rest.next()
+      if (next.done) stack.pop()
+      else level.some = next.value.toReversed()
+      continue
     }
+    const [name, before, now] = change
+    if (!now) continue
+    const path = level.above + name
+    const tag = tagOf(now)
+    if (!before || tagOf(before) !== tag || isFolder(before) !== isFolder(now)) yield { path, item: now.item, tag }
+    if (now.below && enters?.(path) !== false)
+      stack.push(levelOf({ before: before?.below, now: now.below }, `${path}/`))
+  }
 }
 
 /** What is shown under names at which the two may differ, some at a time: all of a large directory take very much memory. */

@@ -3,21 +3,24 @@ import assert from 'node:assert/strict'
 import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { test } from 'node:test'
+import { mock, test } from 'node:test'
 import { seededRandom } from '../../../src/base/random.ts'
 import { diskLimits } from '../../../src/folders/disk/limits.ts'
 import { Looking } from '../../../src/folders/disk/looking.ts'
+import { Parents } from '../../../src/folders/disk/parents.ts'
 import { userFiles } from '../../../src/folders/disk/user-files.ts'
+import { Walk } from '../../../src/folders/disk/walk.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { textAt, World } from './world.ts'
 
 async function looksFor(levels) {
   const world = await World.open()
   const process = world.files.process.bind(world.files)
-  let looks = 0
+  let [looks, requests] = [0, 0]
   world.files.process = (gate) => {
     const files = process(gate)
     const lookAll = (paths) => {
+      requests++
       looks += paths.length
       return files.lookAll(paths)
     }
@@ -31,12 +34,12 @@ async function looksFor(levels) {
   await world.rest()
   assert.equal(textAt(world, path), 'deep')
   await world.kill()
-  return looks
+  return { looks, requests }
 }
 
 test('a path of four times the depth takes about four times the looks', async () => {
   const [shallow, deep] = [await looksFor(50), await looksFor(200)]
-  assert.ok(deep < 5 * shallow, `${shallow} and ${deep}`)
+  assert.ok(deep.looks < 5 * shallow.looks, `${shallow.looks} and ${deep.looks}`)
 })
 
 test('a link above a deep path is not followed', async (context) => {
@@ -68,4 +71,43 @@ test('a link above a deep path is not followed', async (context) => {
   linkTo('moved')
   await clock.advance(diskLimits.deepCheckedMs + 1)
   assert.equal(await isSeen(), false)
+})
+
+test('the levels of a deep path share their requests to the disk', async () => {
+  const [shallow, deep] = [await looksFor(50), await looksFor(250)]
+  assert.ok(deep.requests - shallow.requests < 200, `${shallow.requests} and ${deep.requests}`)
+})
+
+test('a link that appears in a chain of new directories is not followed', async () => {
+  const [isLink, made] = [(path) => path === `${'d/'.repeat(24)}d`, new Set()]
+  const look = (path) => (isLink(path) ? { kind: 'link' } : made.has(path) ? { kind: 'folder', mark: path } : undefined)
+  const parents = new Parents({
+    files: { look: async (path) => look(path), makeFolder: async (path) => !look(path) && Boolean(made.add(path)) },
+    looking: { at: async ([path]) => [{ path, now: look(path), volume: {} }] },
+    memory: { get: () => undefined, write: async () => {} },
+    root: { at: (path) => path },
+    clock: new VirtualClock(),
+  })
+  const needs = Array.from({ length: 30 }, (_, level) => parents.need(`${'d/'.repeat(level)}d`))
+  const results = await Promise.allSettled(needs)
+  assert.equal(made.size, 24)
+  assert.deepEqual(
+    results.slice(23).map(({ reason }) => reason?.code),
+    [undefined, ...Array(6).fill('TARGET_EXISTS')],
+  )
+})
+
+test('a new tree whose levels are all reported is searched once', async () => {
+  const paths = Array.from({ length: 40 }, (_, level) => `${'d/'.repeat(level)}d`)
+  const namesIn = async (path) => ({ names: path === paths.at(-1) ? [] : ['d'], misnamed: [] })
+  const list = mock.fn(namesIn)
+  const deps = {
+    files: { list, lookAll: async (some) => some.map((mark) => ({ kind: 'folder', mark })) },
+    looking: { list },
+    memory: { get: () => undefined, in: () => [], wanted: () => ({ item: { type: 'folder' } }) },
+    leftOut: { has: () => false, tracked: { has: () => true, unselectedRoot: () => undefined } },
+    ...{ root: { at: (path) => path }, volumes: { all: [] }, reports: { problems: new Map() } },
+  }
+  assert.deepEqual(new Set(await Array.fromAsync(new Walk(deps, new Set()).at(paths))), new Set(paths))
+  assert.equal(list.mock.callCount(), paths.length)
 })
