@@ -92,6 +92,9 @@ if (esbuild) {
   const roles = readdirSync(`${root}/src/bench`).filter((name) => name.endsWith('-role.ts'))
   const entryPoints = roles.map((name) => `${root}/src/bench/${name}`)
   await esbuild.build({ ...common, banner: { js: head }, splitting: true, format: 'esm', entryPoints })
+  // See module-url.js. This thread hashes only with SHA-256.
+  const thread = { entryPoints: [`${root}/src/files/system/file-thread.ts`], external: ['*/blake-wasm.ts'] }
+  await esbuild.build({ ...common, ...thread, format: 'esm' })
   await buildHyperDht(esbuild)
   mkdirSync(outdir, { recursive: true })
   writeFileSync(stamp, state)
