@@ -98,3 +98,14 @@ test('many small files are added as each by itself would be, and others are left
     ],
   )
 })
+
+test('tasks that wait for the thread together get their own results', async () => {
+  await using root = await folder()
+  const sizes = [0, 1, 2, 3, 4]
+  for (const size of sizes) await writeFile(join(root.path, `${size}`), Buffer.alloc(size))
+  const found = await Promise.all(sizes.map((size) => describeAll([join(root.path, `${size}`)])))
+  assert.deepEqual(
+    found.map(([{ size }]) => size),
+    sizes,
+  )
+})

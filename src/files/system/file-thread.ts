@@ -2,9 +2,13 @@
 // microseconds, where a call from the main thread costs ten times as much, and may take as long as a slow disk wants.
 
 import fs from 'node:fs'
+import { dirname } from 'node:path'
 import { parentPort } from 'node:worker_threads'
+import { free } from '../../base/bytes.ts'
 import { Block, codecs } from '../../core/block.ts'
+import { renameUnlessTaken } from './exchange.ts'
 import { areInUse, areLockedBySqlite } from './in-use.ts'
+import { isLocalDisk } from './mounts.ts'
 import { isAttributeRefusal } from './refusals.ts'
 
 /** What is at a path, a link not followed. */
@@ -100,6 +104,14 @@ function setAttribute(set: () => void): void {
   }
 }
 
+function moveAll({ moves, replaces }: Extract<Task, { do: 'move' }>): Result[] {
+  const folders = new Set(replaces ? [] : moves.map(({ to }) => dirname(to)))
+  const local = new Set(folders.values().filter(isLocalDisk))
+  return each(moves, ({ from, to }) =>
+    local.has(dirname(to)) && renameUnlessTaken(from, to) ? describe(to) : move(from, to, replaces),
+  )
+}
+
 function move(from: string, to: string, replaces: boolean): Described | false | undefined {
   if (replaces) {
     fs.renameSync(from, to)
@@ -152,7 +164,7 @@ function carryOut(task: Task): Done {
   if (task.do === 'look') return { results: each(task.paths, describe) }
   if (task.do === 'check use') return { results: areInUse(task.paths) }
   if (task.do === 'check locks') return { results: areLockedBySqlite(task.paths) }
-  if (task.do === 'move') return { results: each(task.moves, ({ from, to }) => move(from, to, task.replaces)) }
+  if (task.do === 'move') return { results: moveAll(task) }
   if (task.do === 'read') return readAll(task)
   let start = 0
   const results = each(task.files, (file) => {
@@ -160,6 +172,7 @@ function carryOut(task: Task): Done {
     start = file.end
     return write(file, bytes)
   })
+  free(task.bytes)
   return { results }
 }
 

@@ -1,12 +1,10 @@
 // Doing the same with many small files at once, in a thread of their own. Each call to the file system that the main thread makes and
 // waits for costs it more than the call itself, and a small file takes about ten.
 
-import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { systemClock } from '../../base/clock.ts'
 import { platform } from '../../base/platform.ts'
 import type { Random } from '../../base/random.ts'
-import { Turns } from '../../base/turns.ts'
 import { cidFrom } from '../../core/cid.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
@@ -24,32 +22,45 @@ export interface SmallFile extends Attributes {
   bytes: Uint8Array
 }
 
-const turns = new Turns()
-let thread: Worker | undefined
-let cancelEnd: (() => void) | undefined
+/** Tasks queue in the thread, so that it starts the next one without waiting for the main thread. It ends when it has been idle. */
+class FileThread {
+  isOpen = true
+  readonly #worker = begin()
+  readonly #waiting: PromiseWithResolvers<Done>[] = []
+  #cancelEnd = (): void => {}
 
-/** The thread lives as long as there is much to do. */
+  constructor() {
+    this.#worker.on('message', (done: Done) => this.#answered(done)).on('error', (error) => this.#end(error))
+  }
+
+  perform(task: Task, transfer: ArrayBuffer[]): Promise<Done> {
+    this.#worker.postMessage(task, transfer)
+    this.#cancelEnd()
+    this.#worker.ref()
+    const answer = Promise.withResolvers<Done>()
+    this.#waiting.push(answer)
+    return answer.promise
+  }
+
+  #answered(done: Done): void {
+    this.#waiting.shift()?.resolve(done)
+    if (this.#waiting.length > 0) return
+    this.#worker.unref()
+    this.#cancelEnd = systemClock.timer(times.fileThreadMs, () => this.#end())
+  }
+
+  #end(error?: unknown): void {
+    this.isOpen = false
+    for (const { reject } of this.#waiting.splice(0)) reject(error)
+    void this.#worker.terminate()
+  }
+}
+
+let thread: FileThread | undefined
+
 function perform(task: Task, transfer: ArrayBuffer[] = []): Promise<Done> {
-  return turns.run(async () => {
-    cancelEnd?.()
-    thread ??= begin()
-    const worker = thread
-    worker.ref()
-    try {
-      worker.postMessage(task, transfer)
-      const [done] = (await once(worker, 'message')) as [Done]
-      return done
-    } catch (error) {
-      thread = undefined
-      throw error
-    } finally {
-      worker.unref()
-      cancelEnd = systemClock.timer(times.fileThreadMs, () => {
-        if (thread === worker) thread = undefined
-        void worker.terminate()
-      })
-    }
-  })
+  if (!thread?.isOpen) thread = new FileThread()
+  return thread.perform(task, transfer)
 }
 
 function begin(): Worker {
@@ -130,7 +141,7 @@ export async function writeAll(
       end += bytes.byteLength
       return { path: temporaries[at]!, end, mode, mtimeMs }
     })
-    const bytes = new Uint8Array(end)
+    const bytes = Buffer.allocUnsafeSlow(end)
     for (const [at, file] of files.entries()) bytes.set(file.bytes, tasks[at]!.end - file.bytes.byteLength)
     const { results } = await perform({ do: 'write', files: tasks, bytes }, [bytes.buffer])
     const written = (each: Result, at: number) =>

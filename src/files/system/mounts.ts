@@ -1,6 +1,7 @@
 // Which file systems are mounted where, and what follows from their type. Only Linux reports either; elsewhere the table is empty and
 // every type is unknown.
 
+import { statfsSync } from 'node:fs'
 import { readFile, statfs } from 'node:fs/promises'
 import { platform } from '../../base/platform.ts'
 
@@ -57,4 +58,13 @@ const types = new Map<number, FileSystemType>([
 export async function fileSystemAt(path: string): Promise<FileSystemType> {
   const stats = platform.hasLinuxCalls ? await statfs(path).catch(() => undefined) : undefined
   return (stats && types.get(stats.type >>> 0)) ?? { type: 'unknown', ...unknown }
+}
+
+/** True only for a known file system that this kernel implements. It blocks the thread. */
+export function isLocalDisk(path: string): boolean {
+  try {
+    return platform.hasLinuxCalls && types.get(statfsSync(path).type >>> 0)?.remote === false
+  } catch {
+    return false
+  }
 }
