@@ -30,6 +30,7 @@ import { checkInternals, type Gossip, type Kad } from './internals.ts'
 import { leanNoise } from './lean-noise.ts'
 import { withOptimisticStreams } from './optimistic-negotiation.ts'
 import { portMapping } from './port-mapping.ts'
+import { skipRepeatedMerges } from './repeated-merges.ts'
 import { yamuxWithWindows } from './stream-windows.ts'
 import { TcpTransport } from './tcp.ts'
 import { createTransports, type Libp2pComponents, pushAddresses, tcpWithDialOrder } from './transports.ts'
@@ -103,6 +104,7 @@ export async function createNode(
     services: servicesOf(kads, deps, { upnp }),
   })
   keyring?.apply()
+  skipRepeatedMerges(node as unknown as Libp2p, deps.clock)
   const { circuit, components } = transports.made()
   ownCopy.attach(components.transportManager, () => node.getMultiaddrs())
   node.addEventListener('self:peer:update', () => ownCopy.moved())
