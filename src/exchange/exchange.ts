@@ -28,6 +28,7 @@ import { serveBlocks } from './blocks-server.ts'
 import { ExchangeError } from './errors.ts'
 import { Session } from './fetch-session.ts'
 import { newHeld } from './held.ts'
+import { IdleSuppliers } from './idle-suppliers.ts'
 import { MovingSupplier } from './moving-supplier.ts'
 import { Pacing } from './pacing.ts'
 import { Siblings } from './siblings.ts'
@@ -110,12 +111,14 @@ export class Exchange implements Fetcher, AsyncDisposable {
   readonly #status: ExchangeStatus
   readonly #scope: Scope
   readonly #siblings = new Siblings()
+  readonly #idle: IdleSuppliers
 
   constructor(deps: Parts, bitswap: Bitswap, status: ExchangeStatus, scope: Scope) {
     this.#deps = deps
     this.#bitswap = bitswap
     this.#status = status
     this.#scope = scope
+    this.#idle = scope.use(new IdleSuppliers(deps.clock))
   }
 
   /** Other settings from now on. */
@@ -210,6 +213,8 @@ export class Exchange implements Fetcher, AsyncDisposable {
         return events.onAnswer(cid, bytes, memory)
       },
     }
+    const kept = this.#idle.take(provider.peer, counted)
+    if (kept) return kept
     const { network, clock } = this.#deps
     const open = (protocols: string[], more: Abortable) =>
       withDeadline(
@@ -221,7 +226,8 @@ export class Exchange implements Fetcher, AsyncDisposable {
       )
     const channel = await open([blocksProtocol, bitswapProtocol], { signal })
     const reopen = (more: Abortable) => open([blocksProtocol], more)
-    if (channel.protocol === blocksProtocol) return new MovingSupplier({ network, reopen }, channel, counted)
+    if (channel.protocol === blocksProtocol)
+      return this.#idle.lend(new MovingSupplier({ network, reopen }, channel, counted))
     // Only to learn what it speaks: Bitswap has a stream of its own for all fetches.
     channel.abort(new ExchangeError('CLOSED', 'not needed'))
     return this.#bitswap.supplier(provider.peer, counted)

@@ -6,6 +6,12 @@ export const exchangeLimits = {
   suppliersMax: 64,
   /** Fetches that share their blocks. Each block costs a lookup in each of them. */
   siblingsMax: 64,
+  /** Streams that are kept for the next fetch: half of what one peer accepts. */
+  idleStreamsMax: 32,
+  /** For this long: more than the commit between two fetches of a holder. */
+  idleStreamMs: 500,
+  /** Only after so many fetches from one peer at shorter intervals. */
+  seriesFetchesMin: 8,
   /** Consecutive wants that are assumed to have the same holders. One sample per run costs each supplier a byte per block. */
   runBlocks: 32,
   /** Unanswered presence queries with one supplier: 36 KiB, enough to sample half of the largest frontier. */

@@ -18,7 +18,7 @@ export interface MovingDeps {
 export class MovingSupplier implements Supplier {
   readonly peer: PeerId
   readonly #deps: MovingDeps
-  readonly #events: SupplierEvents
+  #events: SupplierEvents
   readonly #stop = new AbortController()
   readonly #stopListening: () => void
   #current: BlocksSupplier
@@ -34,6 +34,16 @@ export class MovingSupplier implements Supplier {
     this.#stopListening = deps.network.onDirect((peer) => {
       if (peer === this.peer) void this.#move()
     })
+  }
+
+  /** True while its stream is open and every question has been answered. */
+  get isIdle(): boolean {
+    return this.#open.length === 0 && !this.#stop.signal.aborted
+  }
+
+  /** Only while it is idle. */
+  handTo(events: SupplierEvents): void {
+    this.#events = events
   }
 
   ask(cids: CID[], question: Question = 'want'): void {
