@@ -9,7 +9,6 @@ import type { BlockWriter } from '../../core/ports.ts'
 import type { Reporting } from '../../core/progress.ts'
 import { FilesError } from '../errors.ts'
 import { Lanes } from '../lanes.ts'
-import { Source } from '../pull.ts'
 import { describe, readFolder, readLink, realPath } from '../system/disk.ts'
 import { addAll } from '../system/many-files.ts'
 import { type Link, type PackedLink, packed } from '../unixfs/dag-pb.ts'
@@ -19,6 +18,7 @@ import type { Profile } from '../unixfs/profiles.ts'
 import { type Part, partOf, symlinkBlock } from '../unixfs/unixfs.ts'
 import { AddRun, addFile, type Preserving } from './add-file.ts'
 import { ignoring } from './ignore.ts'
+import { chunksOfStream } from './stream-chunks.ts'
 import { type LeftOut, Total } from './total.ts'
 
 export interface StreamOptions extends Abortable, Reporting {
@@ -118,29 +118,8 @@ export async function addStream(
 ): Promise<Added> {
   const run = new AddRun(deps.writer, options)
   const layout = new FileLayout(options.profile)
-  const { chunkBytes } = options.profile
-  const source = new Source(pieces)
-  let chunk = Buffer.allocUnsafeSlow(chunkBytes)
-  let used = 0
-  const putChunk = async (bytes: Uint8Array) => run.putAll(layout.add(await run.putLeaf(bytes, run.sizeBytes, '-')))
-  try {
-    for (let piece = await source.next(options); piece; piece = await source.next(options)) {
-      for (let at = 0; at < piece.byteLength; ) {
-        const part = piece.subarray(at, at + chunkBytes - used)
-        chunk.set(part, used)
-        at += part.byteLength
-        used += part.byteLength
-        if (used < chunkBytes) continue
-        await putChunk(chunk)
-        chunk = Buffer.allocUnsafeSlow(chunkBytes)
-        used = 0
-      }
-    }
-  } finally {
-    source.release()
-  }
-  // A copy, so that a small file does not keep a large buffer alive.
-  if (used > 0 || run.sizeBytes === 0) await putChunk(new Uint8Array(chunk.subarray(0, used)))
+  for await (const { bytes, memory } of chunksOfStream(run, pieces))
+    await run.putAll(layout.add(await run.putLeaf(bytes, run.sizeBytes, '-', { memory })))
   const { root, done } = layout.finish()
   await run.putAll(done)
   run.files++
