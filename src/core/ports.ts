@@ -12,8 +12,11 @@ export type LinksOf = (block: Block, options?: { skipRaw?: boolean }) => CID[]
 
 /** How a block is read by whoever only gives its bytes on. */
 export interface Passing {
-  /** It may lie in memory that is used again: the caller lets go of that, and keeps nothing of the bytes. */
-  isPassing?: boolean | undefined
+  /**
+   * It may lie in memory that is used again: the caller lets go of that, and keeps nothing of the bytes. With `rehashed` it is
+   * verified even if its unchanged file was verified a moment ago.
+   */
+  isPassing?: boolean | 'rehashed' | undefined
 }
 
 /** How a block is used. */

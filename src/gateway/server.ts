@@ -10,7 +10,7 @@ import { limits } from '../core/limits.ts'
 import { times } from '../core/times.ts'
 import { NodeError } from '../home/errors.ts'
 import { listen } from '../http/listen.ts'
-import { drained } from '../http/replies.ts'
+import { drained, taken } from '../http/replies.ts'
 import { shareConnections } from '../http/request-rate.ts'
 import type { Listen, Listening } from '../operations/links/home-listener.ts'
 import { showsContent } from './access.ts'
@@ -242,22 +242,6 @@ async function formIn(request: IncomingMessage): Promise<URLSearchParams> {
     if (text.length > limits.linkFormBytesMax) throw new Refused(413, 'this form has more than a password')
   }
   return new URLSearchParams(text)
-}
-
-/** Resolves when nobody looks at the piece any more: the system has taken it, or the connection is gone. */
-function taken(response: ServerResponse, piece: Uint8Array | string, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) return resolve()
-    const abort = () => response.destroy()
-    const done = () => {
-      signal.removeEventListener('abort', abort)
-      response.off('close', done)
-      resolve()
-    }
-    response.once('close', done)
-    signal.addEventListener('abort', abort, { once: true })
-    response.write(piece, done)
-  })
 }
 
 /** Sends it as the reader takes it. Headers go when the first bytes are here, so that the status says whether there are any. */

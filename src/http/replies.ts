@@ -1,11 +1,27 @@
 // What all answers over HTTP need: what the reader wants, and waiting until it takes more.
-import type { IncomingMessage } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import { sentenceOf } from '../base/errors.ts'
 import { NodeError } from '../home/errors.ts'
 
 export function accepts(request: FastifyRequest, type: string): boolean {
   return (request.headers.accept ?? '').split(',').some((part) => part.split(';', 1)[0]?.trim().toLowerCase() === type)
+}
+
+/** Resolves when nobody looks at the piece any more: the system has taken it, or the connection is gone. */
+export function taken(response: ServerResponse, piece: Uint8Array | string, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal.aborted) return resolve()
+    const abort = () => response.destroy()
+    const done = () => {
+      signal.removeEventListener('abort', abort)
+      response.off('close', done)
+      resolve()
+    }
+    response.once('close', done)
+    signal.addEventListener('abort', abort, { once: true })
+    response.write(piece, done)
+  })
 }
 
 /** Resolves when the reader takes more, or the signal aborts. */

@@ -1,8 +1,8 @@
 // One authenticated request as its operation sees it, and how the reply is sent. A client that waits for `100 Continue` gets it
 // only when the operation begins to read the body.
-import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Clock } from '../base/clock.ts'
+import { taken } from '../http/replies.ts'
 import { element, type Markup, xmlDeclaration } from '../http/xml.ts'
 import type { Grant } from '../operations/keys/record.ts'
 import type { ServedFolders, Use } from '../operations/served/folders.ts'
@@ -19,6 +19,7 @@ export interface Reply {
   status?: number
   headers?: Record<string, string | undefined>
   xml?: Markup
+  /** A piece is valid only until the next is asked for. */
   content?: AsyncIterable<Uint8Array>
 }
 
@@ -103,7 +104,8 @@ export async function sendReply(response: ServerResponse, reply: Reply, signal: 
   // The head waits for the first bytes, so that an unreachable object gets an error and not a broken connection.
   for await (const piece of reply.content) {
     if (!response.headersSent) writeHead(response, reply)
-    if (!response.write(piece)) await once(response, 'drain', { signal })
+    await taken(response, piece, signal)
+    signal.throwIfAborted()
   }
   if (!response.headersSent) writeHead(response, reply)
   response.end()

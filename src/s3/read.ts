@@ -71,7 +71,7 @@ export async function getObject(call: Call): Promise<Reply> {
   }
   const reply = { status: isPartial ? 206 : 200, headers }
   if (request.method === 'HEAD' || length === 0) return reply
-  return { ...reply, content: served.read(folder, object.cid, { signal, offset, length }) }
+  return { ...reply, content: served.read(folder, object.cid, { signal, offset, length, isPassing: 'rehashed' }) }
 }
 
 function versionHeaders({ writtenMs, versionId }: ObjectInfo): { 'last-modified': string; 'x-amz-version-id': string } {

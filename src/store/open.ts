@@ -156,7 +156,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
 
   async get(cid: CID, options: Abortable & Passing = {}): Promise<Block> {
     requireKnownHash(cid)
-    const passing = options.isPassing && (await this.#passing.read(cid))
+    const passing = options.isPassing && (await this.#passing.read(cid, options))
     if (passing) return passing
     return await this.#orRepaired(cid, () => this.#verified(cid, options))
   }

@@ -9,6 +9,7 @@ import type { Clock } from '../base/clock.ts'
 import { Lru } from '../base/lru.ts'
 import { Block, codecs, type LentMemory } from '../core/block.ts'
 import { limits } from '../core/limits.ts'
+import type { Passing } from '../core/ports.ts'
 import { times } from '../core/times.ts'
 import { type BlockFiles, cloneName } from './block-files.ts'
 import type { Catalog } from './catalog.ts'
@@ -42,10 +43,11 @@ export class PassingReader {
   }
 
   /** Undefined for what is to be read in the usual way. The caller lets go of the block's memory. */
-  async read(cid: CID): Promise<Block | undefined> {
+  async read(cid: CID, { isPassing }: Passing = {}): Promise<Block | undefined> {
     // Links of other blocks are read where they lie, and kept.
     if (cid.code !== codecs.raw) return undefined
     const lent = await this.unverified(cid)
+    if (lent && isPassing === 'rehashed') this.#found.delete(lent.place)
     const block = lent && this.#whole(cid, lent)
     if (!block) lent?.memory.letGo()
     return block

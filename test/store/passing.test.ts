@@ -27,8 +27,8 @@ function place() {
   }
   const entry = () => ({ kind: 'file', fileId: 'a', sizeBytes: 100_000, generation: 1, mark: 0 }) as const
   const reader = new PassingReader({ catalog: { entry }, files: { memory, readInto }, clock })
-  const isGiven = async () => {
-    const found = await reader.read(block.cid)
+  const isGiven = async (options = {}) => {
+    const found = await reader.read(block.cid, options)
     found?.memory?.letGo()
     const lent = memory.lend(100_000)
     assert.ok(lent, 'the memory is back')
@@ -48,6 +48,13 @@ test('what was hashed is not hashed again for a minute, unless its file was chan
   file.changedMs--
   await clock.advance(times.hashedForMs)
   assert.equal(await isGiven(), false)
+})
+
+test('a reader can have a block hashed each time', async () => {
+  const { file, isGiven } = place()
+  assert.equal(await isGiven({ isPassing: 'rehashed' }), true)
+  file.bytes[5]! ^= 1
+  assert.equal(await isGiven({ isPassing: 'rehashed' }), false)
 })
 
 test('a file that was changed a moment ago may be changed again without showing it', async () => {

@@ -7,7 +7,7 @@ import { Scope } from '../../base/scope.ts'
 import { CoreError } from '../../core/block.ts'
 import type { Table } from '../../core/ports.ts'
 import { addStream } from '../../files/add/add.ts'
-import { readFile } from '../../files/read/read.ts'
+import { type ReadOptions, readFile } from '../../files/read/read.ts'
 import { defaultProfile } from '../../files/unixfs/profiles.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
@@ -142,11 +142,7 @@ export class ServedFolders {
   }
 
   /** The bytes of a file of a folder. Only the blocks of the range are fetched, and they are cached within a bound. */
-  read(
-    folder: OpenFolder,
-    cid: CID,
-    range: Abortable & { offset?: number | undefined; length?: number | undefined },
-  ): AsyncGenerator<Uint8Array> {
+  read(folder: OpenFolder, cid: CID, range: ReadOptions): AsyncGenerator<Uint8Array> {
     const { id } = folder.options
     const space = this.#deps
       .needFolders()
