@@ -23,6 +23,7 @@ test('bench growth measures every row', { skip }, async (context) => {
   }
   assert.ok(value('start and scan: private memory') > 10)
   assert.ok(value('add on 3 peers: as separate paths') > 0)
+  assert.ok(value('add on 3 peers: CPU time per path and peer') > 0)
 
   const arrivals = await benchGrowth({ ...common, scales: [10], rows: ['file', 'deep'] })
   const [toOne, toTwo, levels, cpuMs] = arrivals.figures.map(({ values }) => values[0])

@@ -2,6 +2,7 @@
 // becomes a pin, so the result differs between one peer and a cluster that replicates every pin.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { heapFlags } from '../../node/heap.ts'
@@ -12,6 +13,8 @@ const launcher = fileURLToPath(new URL('../../../src/cli/launch.js', import.meta
 const quiet = ['--listen', '/ip4/127.0.0.1/tcp/0', '--api', '127.0.0.1:0', '--no-mdns', '--no-upnp']
 /** One path for this many files of the other rows: 10,000 at the default size. */
 const filesPerPath = 10
+/** Linux counts CPU time in hundredths of a second. */
+const msPerTick = 10
 
 export async function measureAdd(options: RowOptions): Promise<Measurement[]> {
   return [...(await measureOn(1, options)), ...(await measureOn(3, options))]
@@ -36,23 +39,40 @@ async function measureOn(peers: number, options: RowOptions): Promise<Measuremen
   const potluck = (peer: number, args: string[]) =>
     run(process.execPath, argsOf(peer, args), { cwd: directory, signal, maxBuffer: Number.POSITIVE_INFINITY })
   await using stack = new AsyncDisposableStack()
+  const pids: number[] = []
   for (let peer = 0; peer < peers; peer++) {
     if (peer > 0) await potluck(peer, ['join', JSON.parse((await potluck(0, ['invite'])).stdout).line])
-    await startPeer(argsOf(peer, ['start', ...quiet]), stack, signal)
+    pids.push(await startPeer(argsOf(peer, ['start', ...quiet]), stack, signal))
   }
   await potluck(0, ['add', 'warm-up'])
   const rateOf = async (paths: string[]) => files / (await secondsOf(() => potluck(0, ['add', ...paths])))
   const folder = await rateOf(['folder'])
+  await potluck(0, ['wait'])
+  const beforeMs = await cpuMsOf(pids)
   const separate = await rateOf(Array.from({ length: files }, (_, index) => `paths/${pathOf(index)}`))
+  await potluck(0, ['wait'])
+  const cpuMs = ((await cpuMsOf(pids)) - beforeMs) / peers / files
   return [
     { what: `${name}: files`, unit: '', value: files },
     { what: `${name}: as one folder`, unit: 'files/s', value: folder },
     { what: `${name}: as separate paths`, unit: 'files/s', value: separate },
     { what: `${name}: separate paths / one folder`, unit: '', value: separate / folder },
+    { what: `${name}: CPU time per path and peer`, unit: 'ms', value: cpuMs },
   ]
 }
 
-async function startPeer(args: string[], stack: AsyncDisposableStack, signal: AbortSignal): Promise<void> {
+async function cpuMsOf(pids: number[]): Promise<number> {
+  let ticks = 0
+  for (const pid of pids) {
+    const stat = await readFile(`/proc/${pid}/stat`, 'utf8')
+    const [user, system] = stat.slice(stat.lastIndexOf(')')).split(' ').slice(12)
+    ticks += Number(user) + Number(system)
+  }
+  return ticks * msPerTick
+}
+
+/** Returns its process ID. */
+async function startPeer(args: string[], stack: AsyncDisposableStack, signal: AbortSignal): Promise<number> {
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'ignore'] })
   const ended = once(child, 'exit')
   stack.defer(async () => {
@@ -61,4 +81,5 @@ async function startPeer(args: string[], stack: AsyncDisposableStack, signal: Ab
   })
   const isReady = await Promise.race([once(child.stdout, 'data', { signal }).then(() => true), ended.then(() => false)])
   if (!isReady) throw new Error('a peer of the benchmark did not start')
+  return child.pid!
 }
