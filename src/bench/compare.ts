@@ -12,7 +12,7 @@ import { startEtcd } from './others/etcd.ts'
 import { startKubo } from './others/kubo.ts'
 import { findProgram, type OtherFetcher } from './others/program.ts'
 import { startRsync } from './others/rsync.ts'
-import { startSyncthing } from './others/syncthing.ts'
+import { startSyncthing, syncthingName } from './others/syncthing.ts'
 import { startCluster } from './records.ts'
 import type { Work as RecordsWork } from './records-role.ts'
 import type { BenchOptions, BenchResult, Figure } from './report.ts'
@@ -79,7 +79,7 @@ async function compareFetch(
     const command = await findProgram(name)
     if (command === undefined) continue
     const values: number[] = []
-    own.others?.push({ what: name, values })
+    own.others?.push({ what: name === 'syncthing' ? await syncthingName(command) : name, values })
     const other = scope.use(await start(command, `${source}-${name}`, source))
     contenders.push({ fetch: (to) => other.fetch(to), values })
   }

@@ -7,7 +7,7 @@ import { sleep, systemClock } from '../base/clock.ts'
 import { formatSize } from '../core/units.ts'
 import type { FolderAnswer, FolderCommand } from './folder-role.ts'
 import { findProgram } from './others/program.ts'
-import { startPair } from './others/syncthing.ts'
+import { startPair, syncthingName } from './others/syncthing.ts'
 import { type BenchOptions, type BenchResult, type Figure, median } from './report.ts'
 import { Role } from './role.ts'
 
@@ -30,11 +30,12 @@ export async function benchFolder(options: BenchOptions): Promise<BenchResult> {
   const command = await findProgram('syncthing')
   const isBeside = command !== undefined
   if (!isBeside) say('Syncthing is not installed: there is nothing beside it')
+  const other = isBeside ? await syncthingName(command) : ''
   const beside = (what: string, unit: Figure['unit']): Figure & { ceiling?: { what: string; values: number[] } } => ({
     what,
     unit,
     values: [],
-    ...(isBeside && { ceiling: { what: 'Syncthing', values: [] } }),
+    ...(isBeside && { ceiling: { what: other, values: [] } }),
   })
   const figures = {
     many: beside(`first copy of ${files} files of 4 KiB`, 's'),
@@ -51,7 +52,7 @@ export async function benchFolder(options: BenchOptions): Promise<BenchResult> {
     const path = join(directory, `own-${run}`, 'large', '0', 'file')
     figures.moved.values.push(await potluck.movedBy(() => overwrite(path, sizeBytes), path.replace('/0/', '/1/')))
     if (!isBeside) continue
-    say('the same with Syncthing')
+    say(`the same with ${other}`)
     await using scope = new AsyncDisposableStack()
     const pair = await syncthing(command, join(directory, `syncthing-${run}`), scope)
     await measure(pair, join(directory, `its-${run}`), { ...options, isSlow: true }, (name, value) =>

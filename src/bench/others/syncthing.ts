@@ -6,7 +6,17 @@ import { systemClock } from '../../base/clock.ts'
 import { freePort, type OtherFetcher, Program, run, until } from './program.ts'
 
 const apiKey = 'bench'
-const off = ['globalAnnounceEnabled', 'localAnnounceEnabled', 'relaysEnabled', 'natEnabled', 'crashReportingEnabled']
+const settings = {
+  globalAnnounceEnabled: false,
+  localAnnounceEnabled: false,
+  relaysEnabled: false,
+  natEnabled: false,
+  stunKeepaliveStartS: 0,
+  crashReportingEnabled: false,
+  urAccepted: -1,
+  autoUpgradeIntervalH: 0,
+  reconnectionIntervalS: 1,
+}
 const fetchMs = 120_000
 
 export interface Node {
@@ -67,20 +77,36 @@ export async function startSyncthing(command: string, directory: string, source:
   }
 }
 
+/** With its version, such as `Syncthing 2.0.15`. */
+export async function syncthingName(command: string): Promise<string> {
+  const { stdout } = await run(command, ['--version'])
+  return `Syncthing ${/\d+(\.\d+)+/.exec(stdout)?.[0] ?? 'of an unknown version'}`
+}
+
+/** A generated configuration that listens only at `address` and contacts nobody. Throws if it lacks a setting for that. */
+export function isolatedConfig(generated: string, address: string): string {
+  // If the default port is taken, there are several addresses, one of them for relays.
+  let config = generated.replace(/(<listenAddress>[^<]*<\/listenAddress>\s*)+/, '<listenAddress></listenAddress>')
+  for (const [name, value] of Object.entries({ ...settings, listenAddress: address })) {
+    if (!config.includes(`<${name}>`)) throw new Error(`this version of Syncthing has no setting ${name}`)
+    config = config.replace(new RegExp(`<${name}>[^<]*`, 'g'), `<${name}>${value}`)
+  }
+  return config
+}
+
 async function startNode(command: string, home: string, scope: AsyncDisposableStack): Promise<Node> {
-  await run(command, ['generate', `--home=${home}`, '--no-default-folder'])
+  // Version 2 makes no default folder, and refuses the flag.
+  const flags = (await syncthingName(command)).startsWith('Syncthing 1.') ? ['--no-default-folder'] : []
+  await run(command, ['generate', `--home=${home}`, ...flags])
   const [port, apiPort] = [await freePort(), await freePort()]
   const address = `tcp://127.0.0.1:${port}`
   const path = join(home, 'config.xml')
   // Before it starts: by default it would look for others on the internet at once.
-  let config = (await readFile(path, 'utf8')).replace(/(<listenAddress>)[^<]*/, `$1${address}`)
-  for (const name of off) config = config.replace(new RegExp(`(<${name}>)true`), '$1false')
-  config = config.replace(/(<autoUpgradeIntervalH>)\d+/, '$10').replace(/(<reconnectionIntervalS>)\d+/, '$11')
-  await writeFile(path, config)
+  await writeFile(path, isolatedConfig(await readFile(path, 'utf8'), address))
   const api = `--gui-address=127.0.0.1:${apiPort}`
   const args = ['serve', `--home=${home}`, '--no-browser', api, `--gui-apikey=${apiKey}`]
   // Or it runs in a child that it watches over, which would outlive it.
-  scope.use(new Program(command, args, { STMONITORED: 'yes' }))
+  scope.use(new Program(command, args, { STMONITORED: 'yes', STNOUPGRADE: '1' }))
   const ask: Node['ask'] = async (method, what, body) => {
     const answer = await fetch(`http://127.0.0.1:${apiPort}/rest/${what}`, {
       method,

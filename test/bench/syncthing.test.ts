@@ -1,0 +1,22 @@
+// The Syncthing of a benchmark contacts nobody.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { isolatedConfig } from '../../src/bench/others/syncthing.ts'
+
+const address = 'tcp://127.0.0.1:1'
+const generated = `<listenAddress>tcp://0.0.0.0:4</listenAddress>
+  <listenAddress>dynamic+https://relays.example/endpoint</listenAddress>
+  <listenAddress>quic://0.0.0.0:4</listenAddress>
+  <globalAnnounceEnabled>true</globalAnnounceEnabled> <localAnnounceEnabled>true</localAnnounceEnabled>
+  <relaysEnabled>true</relaysEnabled> <natEnabled>true</natEnabled> <stunKeepaliveStartS>180</stunKeepaliveStartS>
+  <crashReportingEnabled>true</crashReportingEnabled> <urAccepted>0</urAccepted>
+  <autoUpgradeIntervalH>12</autoUpgradeIntervalH> <reconnectionIntervalS>60</reconnectionIntervalS>`
+
+test('only one address remains, and every outside service is off', () => {
+  const values = isolatedConfig(generated, address).match(/(?<=>)[^<\s]+/g)
+  assert.deepEqual(values, [address, 'false', 'false', 'false', 'false', '0', 'false', '-1', '0', '1'])
+})
+
+test('a version that has renamed a setting is not started', () => {
+  assert.throws(() => isolatedConfig(generated.replaceAll('natEnabled', 'nat'), address), /no setting natEnabled/)
+})
