@@ -10,11 +10,12 @@ const generated = `<listenAddress>tcp://0.0.0.0:4</listenAddress>
   <globalAnnounceEnabled>true</globalAnnounceEnabled> <localAnnounceEnabled>true</localAnnounceEnabled>
   <relaysEnabled>true</relaysEnabled> <natEnabled>true</natEnabled> <stunKeepaliveStartS>180</stunKeepaliveStartS>
   <crashReportingEnabled>true</crashReportingEnabled> <urAccepted>0</urAccepted>
-  <autoUpgradeIntervalH>12</autoUpgradeIntervalH> <reconnectionIntervalS>60</reconnectionIntervalS>`
+  <autoUpgradeIntervalH>12</autoUpgradeIntervalH> <reconnectionIntervalS>60</reconnectionIntervalS>
+  <setLowPriority>true</setLowPriority>`
 
 test('only one address remains, and every outside service is off', () => {
   const values = isolatedConfig(generated, address).match(/(?<=>)[^<\s]+/g)
-  assert.deepEqual(values, [address, 'false', 'false', 'false', 'false', '0', 'false', '-1', '0', '1'])
+  assert.deepEqual(values, [address, 'false', 'false', 'false', 'false', '0', 'false', '-1', '0', '1', 'false'])
 })
 
 test('a version that has renamed a setting is not started', () => {

@@ -16,6 +16,8 @@ const settings = {
   urAccepted: -1,
   autoUpgradeIntervalH: 0,
   reconnectionIntervalS: 1,
+  // It would otherwise get less of a busy machine than potluck does.
+  setLowPriority: false,
 }
 const fetchMs = 120_000
 
