@@ -39,6 +39,11 @@ export class ReadOnlyDirectories {
     if (path !== '' && seen && !(seen.mode & writable)) await this.setMode(path, seen.mode)
   }
 
+  /** True if `setMode` would change nothing. */
+  hasMode(path: string, seen: Seen, mode: number): boolean {
+    return seen.mode === mode && (mode & writable) === writable && !this.#unlocked.has(path)
+  }
+
   /** A mode without write permission takes effect with `lock`. */
   setMode(path: string, mode: number): Promise<void> {
     const { files, root } = this.#deps

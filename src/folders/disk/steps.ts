@@ -14,7 +14,7 @@ import { type Databases, hasDatabaseSize, noJournals, withJournal } from './data
 import { hasSameBytes, isRacy, ownersMode, stepTo, unappliedOf } from './decide.ts'
 import { type Aside, type Change, folderOf, type Known, type Memory, nameOf } from './known.ts'
 import type { LocalChanges } from './local-changes.ts'
-import { type Looked, pathIn } from './looking.ts'
+import { isDeep, type Looked, pathIn } from './looking.ts'
 import type { ReadOnlyDirectories } from './read-only.ts'
 import type { Root } from './root.ts'
 import { unverified } from './suspects.ts'
@@ -233,9 +233,11 @@ export class Steps {
   async #adjust(item: Item, tag: string, { path, known, now, isMount, volume }: Placement): Promise<Known> {
     const { files, root, readOnly } = this.#deps
     const place = root.at(path)
-    if (item.type === 'folder') await readOnly.setMode(path, ownersMode(item))
+    // Each level of a new chain comes here, usually with the right mode.
+    const isRight = item.type === 'folder' && isDeep(path) && readOnly.hasMode(path, now!, ownersMode(item))
+    if (item.type === 'folder' && !isRight) await readOnly.setMode(path, ownersMode(item))
     if (item.type === 'file') await files.setAttributes(place, { mode: ownersMode(item), mtimeMs: item.mtimeMs })
-    const after = (await files.look(place)) ?? now!
+    const after = isRight ? now! : ((await files.look(place)) ?? now!)
     // Somebody may have written to the file just before it got its old time: it is read again.
     const seen = item.type === 'file' ? { ...unverified(after), journal: now!.journal } : readOnly.shown(path, after)
     return {

@@ -16,7 +16,7 @@ import { textAt, World } from './world.ts'
 async function looksFor(levels) {
   const world = await World.open()
   const process = world.files.process.bind(world.files)
-  let [looks, requests] = [0, 0]
+  let [looks, requests, modesSet] = [0, 0, 0]
   world.files.process = (gate) => {
     const files = process(gate)
     const lookAll = (paths) => {
@@ -24,7 +24,11 @@ async function looksFor(levels) {
       looks += paths.length
       return files.lookAll(paths)
     }
-    return { ...files, lookAll }
+    const setAttributes = (...args) => {
+      modesSet++
+      return files.setAttributes(...args)
+    }
+    return { ...files, lookAll, setAttributes }
   }
   await world.start()
   const path = `${'d/'.repeat(levels)}file`
@@ -34,7 +38,7 @@ async function looksFor(levels) {
   await world.rest()
   assert.equal(textAt(world, path), 'deep')
   await world.kill()
-  return { looks, requests }
+  return { looks, requests, modesSet }
 }
 
 test('a path of four times the depth takes about four times the looks', async () => {
@@ -76,6 +80,7 @@ test('a link above a deep path is not followed', async (context) => {
 test('the levels of a deep path share their requests to the disk', async () => {
   const [shallow, deep] = [await looksFor(50), await looksFor(250)]
   assert.ok(deep.requests - shallow.requests < 200, `${shallow.requests} and ${deep.requests}`)
+  assert.ok(deep.modesSet - shallow.modesSet < 20, `${shallow.modesSet} and ${deep.modesSet}`)
 })
 
 test('a link that appears in a chain of new directories is not followed', async () => {
