@@ -16,6 +16,7 @@ import { to } from '../place.js'
 import { freeBytes, totalFreeBytes } from '../space.js'
 import { compareNames, counted, rateText, sentence, sizeText, spanText } from '../words.js'
 import { FirstRun } from './first-run.js'
+import { useKindText } from './folder-private.js'
 import { OffSite } from './off-site.js'
 import { Risk } from './risk.js'
 import { Safety } from './safety.js'
@@ -155,6 +156,7 @@ function spaceText(member) {
 
 /** Pointing at a folder shows in the ring which machines have proven all of it. */
 function FolderList({ folders, choose }) {
+  const kindText = useKindText()
   // What wants a look comes first: there may be more than are listed.
   const isCalm = ({ state }) => state === 'in step'
   const shown = folders.toSorted((a, b) => isCalm(a) - isCalm(b)).slice(0, listed)
@@ -164,6 +166,7 @@ function FolderList({ folders, choose }) {
       <ul class="rows">
         ${shown.map((folder) => {
           const { name, files, size, replication } = folder
+          const kind = kindText(folder.private)
           const show = () => choose(new Set(replication?.holders))
           const hide = () => choose(undefined)
           return html`
@@ -176,7 +179,7 @@ function FolderList({ folders, choose }) {
                 onBlur=${hide}
               >
                 <${Icon} name="folder" size=${22} />
-                <span class="name">${name}<small>${counted(files, 'file')}, ${sizeText(size)}</small></span>
+                <span class="name">${name}<small>${kind && `${kind} · `}${counted(files, 'file')}, ${sizeText(size)}</small></span>
                 <${FolderState} folder=${folder} />
               </a>
             </li>
