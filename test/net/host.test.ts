@@ -296,3 +296,13 @@ async function tcpServer(t: TestContext, serve: (socket: import('node:net').Sock
   t.after(() => server.close())
   return `/ip4/127.0.0.1/tcp/${(server.address() as { port: number }).port}`
 }
+
+test('a protocol that is served again right after it was withdrawn is told to others', async () => {
+  await using here = await testHost()
+  await using there = await testHost()
+  const serve = () => here.network.handle('/again/1', { streamsMax: 1 }, async () => {})
+  await (await serve())()
+  await serve()
+  await there.network.connect(addressOf(here))
+  assert.ok(there.network.connected()[0].protocols.includes('/again/1'))
+})

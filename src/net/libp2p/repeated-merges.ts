@@ -9,7 +9,10 @@ export const mergeRememberedMs = 1_000
 /** Only peers that are busy with this one gain anything. */
 const peersMax = 64
 
-export function skipRepeatedMerges(node: Pick<Libp2p, 'peerStore' | 'addEventListener'>, clock: Clock): void {
+export function skipRepeatedMerges(
+  node: Pick<Libp2p, 'peerId' | 'peerStore' | 'addEventListener'>,
+  clock: Clock,
+): void {
   const merge = node.peerStore.merge.bind(node.peerStore)
   const recent = new Lru<string, { peer: Peer; atMs: number }>(peersMax)
   node.addEventListener('peer:update', ({ detail }) => recent.delete(detail.peer.id.toString()))
@@ -17,7 +20,8 @@ export function skipRepeatedMerges(node: Pick<Libp2p, 'peerStore' | 'addEventLis
     const known = recent.get(id.toString())
     if (known && clock.monotonicMs() - known.atMs < mergeRememberedMs && includes(known.peer, data)) return known.peer
     const peer = await merge(id, data, options)
-    recent.set(id.toString(), { peer, atMs: clock.monotonicMs() })
+    // Identify reads this peer's own protocols from the store, and each is merged only once.
+    if (!id.equals(node.peerId)) recent.set(id.toString(), { peer, atMs: clock.monotonicMs() })
     return peer
   }
 }
