@@ -120,11 +120,13 @@ test('each of two voters has every acknowledged write, and knows when it may not
   }
   for (const key of keys) await cluster.put('c', key, '1')
   for (const key of keys) assert.deepEqual([alone('a', key), alone('b', key), alone('c', key)], ['1', '1', false])
-  cluster.losesAnswer = (_to, type) => type === 'propose'
+  // Anti-entropy would otherwise spread a chosen value while its writer waits.
+  cluster.losesAnswer = (_to, type) => type === 'propose' || type === 'hashes'
   await assert.rejects(cluster.put('c', 'k', 'interrupted'), unavailable)
   assert.equal(alone('b', 'k'), '1')
   await assert.rejects(cluster.put('a', 'm', 'chosen'), unavailable)
   assert.deepEqual([alone('a', 'm'), alone('b', 'm')], ['1', 'chosen'])
+  cluster.losesAnswer = (_to, type) => type === 'propose'
   await cluster.stop('ab')
   await cluster.restart('b', { wiped: true })
   await cluster.settled(5_000)
