@@ -117,10 +117,12 @@ async function measure(
   tell('change', median(delays))
 }
 
-/** Files that have their final names. */
-async function countOf(folder: string): Promise<number> {
+/** Files that have their final names. Syncthing 2 keeps one of its own in its marker directory. */
+export async function countOf(folder: string): Promise<number> {
   const entries = await readdir(folder, { recursive: true, withFileTypes: true }).catch(() => [])
-  return entries.filter((entry) => entry.isFile() && !/^[.~]/.test(entry.name)).length
+  return entries.filter(
+    (entry) => entry.isFile() && !/^[.~]/.test(entry.name) && !entry.parentPath.endsWith('.stfolder'),
+  ).length
 }
 
 async function overwrite(path: string, sizeBytes: number): Promise<void> {

@@ -1,7 +1,11 @@
 // The Syncthing of a benchmark contacts nobody.
 import assert from 'node:assert/strict'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { test } from 'node:test'
+import { countOf } from '../../src/bench/folder.ts'
 import { isolatedConfig } from '../../src/bench/others/syncthing.ts'
+import { withFolder } from '../store/stores.ts'
 
 const address = 'tcp://127.0.0.1:1'
 const generated = `<listenAddress>tcp://0.0.0.0:4</listenAddress>
@@ -21,3 +25,10 @@ test('only one address remains, and every outside service is off', () => {
 test('a version that has renamed a setting is not started', () => {
   assert.throws(() => isolatedConfig(generated.replaceAll('natEnabled', 'nat'), address), /no setting natEnabled/)
 })
+
+test('its marker file does not count as a file that has arrived', () =>
+  withFolder(async (folder) => {
+    mkdirSync(join(folder, '.stfolder'))
+    for (const name of ['.stfolder/syncthing-folder-1.txt', 'file']) writeFileSync(join(folder, name), '')
+    assert.equal(await countOf(folder), 1)
+  }))
