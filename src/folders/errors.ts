@@ -3,11 +3,14 @@
 import { CodedError } from '../base/errors.ts'
 
 export type FoldersErrorCode =
+  | 'BUCKET_STATE'
   | 'FOLDER_EXISTS'
   | 'FOLDER_INVALID'
   | 'FOLDER_PATH_UNKNOWN'
   | 'FOLDER_PAUSED'
   | 'FOLDER_UNKNOWN'
+  | 'LOCK_INVALID'
+  | 'LOCKED'
   | 'RECOVERY_INCOMPLETE'
   | 'RECOVERY_KEY_INVALID'
   | 'RECOVERY_REFUSED'

@@ -199,6 +199,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   CAR_INVALID: [corrupt, 422],
   CAR_TRUNCATED: [corrupt, 422],
 
+  BUCKET_STATE: [failed, 409],
   FOLDER_EXISTS: [failed, 409],
   FOLDER_INVALID: [failed, 422],
   FOLDER_PATH_UNKNOWN: [notFound, 404],
@@ -207,6 +208,8 @@ const meanings: Record<AnyErrorCode, Row> = {
   RECOVERY_INCOMPLETE: [unavailable, 409],
   RECOVERY_KEY_INVALID: [usage, 400],
   RECOVERY_REFUSED: [refused, 403],
+  LOCK_INVALID: [usage, 400],
+  LOCKED: [refused, 403],
   RULES_PROTECTED: [refused, 403],
   SELECTION_INVALID: [usage, 400],
   SNAPSHOT_EXISTS: [failed, 409],

@@ -103,6 +103,8 @@ export interface State {
   readonly top: Directory | undefined
   /** Form 3; absent if there are none. */
   readonly snapshots?: readonly SnapshotEntry[]
+  /** Form 3: a second tree that no disk shows, with what only S3 knows. src/folders/bucket has its layout. */
+  readonly bucket?: Directory
 }
 
 export type SnapshotEntry = Snapshot | Schedule

@@ -47,6 +47,10 @@ export interface Grant {
   readonly name: string
   readonly secret: string
   readonly isReadOnly: boolean
+  /** It replaces and deletes nothing but restic's locks, and changes no settings. */
+  readonly isAppendOnly?: boolean
+  /** It may bypass governance mode and lift a legal hold. */
+  readonly isAdmin?: boolean
   /** Undefined: all plain folders. Otherwise by name, or by ID if it is private, whether it may be changed. */
   readonly folders: ReadonlyMap<string, boolean> | undefined
 }

@@ -1,13 +1,25 @@
 // A folder as a bucket of objects: flat keys in byte order, and reads and writes that are linearizable across all members.
 // Shapes only. buckets.ts implements them.
 import type { CID } from 'multiformats/cid'
+import type { BucketSettings, LifecycleRule, Retention, Tags } from '../../folders/bucket/formats.ts'
 import type { Consistency } from '../../folders/commits/minority-reads.ts'
 import type { ListQuery } from '../../folders/objects/listing.ts'
-import type { DeleteMarker, ObjectInfo } from '../../folders/objects/rows.ts'
+import type { DeleteMarker, ObjectInfo as FileInfo } from '../../folders/objects/rows.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { Grant } from '../keys/record.ts'
 
-export type { Consistency, DeleteMarker, ListQuery, ObjectInfo }
+export type { BucketSettings, Consistency, DeleteMarker, LifecycleRule, ListQuery, Tags }
+
+/** What can change about a version. */
+export interface Annotations {
+  readonly tags?: Tags | undefined
+  /** Null takes it away. */
+  readonly retention?: Omit<Retention, 'sinceMs'> | null | undefined
+  readonly hold?: 'ON' | 'OFF' | undefined
+}
+
+/** Once a bucket has had versioning, `versionId` can be `null`. `list` gives no annotations. */
+export type ObjectInfo = FileInfo & Annotations
 
 /** Content in the store that no folder refers to yet. Garbage collection spares it until it is disposed of. */
 export interface Ingested extends AsyncDisposable {
@@ -31,10 +43,20 @@ export interface ObjectWrite {
   /** Any text of 1 to 1,024 bytes in UTF-8. */
   key: string
   /** Undefined deletes the key. The extension has at most 4 KiB. */
-  object: { content: Ingested; mtimeMs: number; extension: Uint8Array } | undefined
+  object: { content: Ingested; mtimeMs: number; extension: Uint8Array; annotations?: Annotations } | undefined
   /** Called with what the key has at the moment of the write, perhaps several times. What it throws refuses this write. */
   check?: (current: ObjectInfo | undefined) => void
 }
+
+export interface VersionWrite {
+  key: string
+  versionId: string | undefined
+  /** The request asks to bypass governance mode. That counts only with an admin's key. */
+  bypasses: boolean
+}
+
+/** `lifecycle` is encoded with `lifecycleRules`. The others are opaque. */
+export type DocumentName = 'cors' | 'lifecycle' | 'tagging'
 
 /** It belongs to one request, and ends with that request's signal. Methods throw QUORUM_UNAVAILABLE without a majority. */
 export interface Bucket {
@@ -48,7 +70,26 @@ export interface Bucket {
    * Resolves once the write is durable on a majority and visible through every member. Concurrent calls share commits. Throws
    * COPIES_UNAVAILABLE or NO_ROOM, after which nothing was written, and QUORUM_UNAVAILABLE, after which it may have been.
    */
-  write(write: ObjectWrite): Promise<ObjectInfo | undefined>
+  write(write: ObjectWrite): Promise<ObjectInfo | DeleteMarker | undefined>
+  /**
+   * Returns what it deleted, or undefined if there is no such version. `check` gets that version. Throws LOCKED. A bucket that has
+   * never had versioning can delete only its current version, and throws BUCKET_STATE for any other.
+   */
+  deleteVersion(write: VersionWrite & Pick<ObjectWrite, 'check'>): Promise<ObjectInfo | DeleteMarker | undefined>
+  /** Changes what is given, and returns the version as `head` would. Throws LOCKED, and what `requireLockable` throws. */
+  annotate(write: VersionWrite & Annotations): Promise<ObjectInfo | DeleteMarker | undefined>
+  /** Throws REQUEST_INVALID for a lock in a bucket without Object Lock, and LOCK_INVALID for a date in the past or beyond the cap. */
+  requireLockable(annotations: Annotations): Promise<void>
+
+  /** This and the next two need no further round once this object has read or written anything. */
+  settings(): Promise<BucketSettings>
+  document(name: DocumentName): Promise<Uint8Array | undefined>
+  /** When a lifecycle rule will delete a current object. */
+  expiryOf(object: ObjectInfo): Promise<{ atMs: number; ruleId: string } | undefined>
+  /** Changes what is given. Throws BUCKET_STATE if Object Lock would be without versioning, and LOCK_INVALID beyond the cap. */
+  configure(change: Partial<BucketSettings>): Promise<void>
+  /** Undefined removes it. Throws REQUEST_INVALID above `bucketLimits.documentBytesMax`. */
+  setDocument(name: DocumentName, content: Uint8Array | undefined): Promise<void>
 }
 
 export interface BucketOptions {

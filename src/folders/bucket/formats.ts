@@ -1,0 +1,95 @@
+// What the entries of a state's bucket tree carry in their extensions, and the lifecycle rules. Any writer of a folder can make
+// them, so whatever cannot be decoded counts as absent.
+import {
+  bytes,
+  count,
+  flag,
+  flat,
+  list,
+  type Message,
+  maybe,
+  message,
+  row,
+  type Shape,
+  type TypeOf,
+  text,
+  word,
+} from '../../core/shapes.ts'
+import { invalid } from '../errors.ts'
+import { mapLimits } from '../map/limits.ts'
+import { bucketLimits } from './limits.ts'
+
+const encoding = <T>(shape: Shape<T>): Message<T> =>
+  message(shape, { bytesMax: bucketLimits.documentBytesMax, refuse: invalid })
+const time = count('time')
+const key = text('key', bucketLimits.keyBytesMax)
+const mode = word('mode', ['GOVERNANCE', 'COMPLIANCE'])
+
+const tags = flat(
+  'tags',
+  { name: text('name', bucketLimits.tagNameCharactersMax), value: text('value', bucketLimits.tagValueCharactersMax) },
+  bucketLimits.tagsMax,
+)
+export type Tags = TypeOf<typeof tags>
+
+/** `sinceMs`: when `untilMs` was set, by the same clock. Their difference holds even if that clock was wrong. */
+const retention = row('retention', { mode, sinceMs: time, untilMs: time })
+export type Retention = TypeOf<typeof retention>
+
+const version = row('version', {
+  key,
+  /** S3 shows its ID as `null`. */
+  isNull: flag,
+  isMarker: flag,
+  writtenMs: time,
+  /** When it was first replaced, and when last. It becomes current again when its successors are deleted. */
+  replacedMs: maybe(time),
+  noncurrentMs: maybe(time),
+  /** That of the file. */
+  extension: maybe(bytes('extension', mapLimits.extensionBytesMax)),
+  tags,
+  retention: maybe(retention),
+  /** Undefined if a legal hold was never set. */
+  hold: maybe(word('hold', ['ON', 'OFF'])),
+})
+export type VersionRecord = TypeOf<typeof version>
+export const versionRecords = encoding(version)
+
+/** The tags of an object in a bucket without versioning. `of` identifies its content and metadata. */
+export const tagRecords = encoding(row('tags', { of: text('object', 64), tags }))
+
+const settings = row('settings', {
+  versioning: maybe(word('versioning', ['Enabled', 'Suspended'])),
+  hasLock: flag,
+  defaultRetention: maybe(row('retention', { mode, unit: word('unit', ['Days', 'Years']), count: count('period') })),
+})
+export type BucketSettings = TypeOf<typeof settings>
+export const settingsRecords = encoding(settings)
+
+const days = maybe(count('days'))
+const rule = row('rule', {
+  id: text('ID', 255),
+  isEnabled: flag,
+  /** The prefix was given outside a filter, and is reported so. */
+  isUnfiltered: flag,
+  prefix: maybe(key),
+  tags,
+  sizeAbove: maybe(count('size')),
+  sizeBelow: maybe(count('size')),
+  expireDays: days,
+  expireAtMs: maybe(time),
+  expiresLoneMarkers: flag,
+  noncurrentDays: days,
+  noncurrentKept: maybe(count('number of versions')),
+  abortUploadDays: days,
+})
+export type LifecycleRule = TypeOf<typeof rule>
+export const lifecycleRules = encoding(list('list of rules', rule, bucketLimits.rulesMax))
+
+export function decoded<T>(format: Message<T>, encoded: Uint8Array | undefined): T | undefined {
+  try {
+    return encoded && format.decode(encoded)
+  } catch {
+    return undefined
+  }
+}
