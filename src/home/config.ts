@@ -8,6 +8,7 @@ import { limits } from '../core/limits.ts'
 import { exactSize, parseRate, parseSize } from '../core/units.ts'
 import { isBootstrapAllowed, requireBootstrapAllowed } from './bootstrap.ts'
 import { type AlertsConfig, alertKeys } from './config-alerts.ts'
+import { type LockConfig, lockKeys } from './config-locks.ts'
 import {
   absolutePath,
   amount,
@@ -32,7 +33,7 @@ import { dnslinksIn } from './dnslinks.ts'
 import { NodeError } from './errors.ts'
 import type { Home } from './home.ts'
 
-export interface Config extends WebConfig, PresenceConfig, AlertsConfig, ZoneConfig, RendezvousConfig {
+export interface Config extends WebConfig, PresenceConfig, AlertsConfig, ZoneConfig, RendezvousConfig, LockConfig {
   /** What people call this machine. */
   readonly name: string
   readonly listen: readonly string[]
@@ -256,6 +257,7 @@ export const configKeys: KeyDocs = {
   },
   ...presenceKeys,
   ...alertKeys,
+  ...lockKeys,
   'repair.rate': {
     atOnce: true,
     fallback: 0,

@@ -38,6 +38,7 @@ const groups = [
     labels: {
       copies: 'Machines that keep each thing',
       'offsite.except': 'Folders that need no off-site copy',
+      'lock.max': 'Longest lock',
       'repair.grace': 'Wait for a machine that is away',
       'repair.sleep': 'Wait for a machine that sleeps',
       'repair.rate': 'Speed of fetching copies',

@@ -1,0 +1,23 @@
+// The setting that limits how long this machine honors a lock.
+// It is part of `configKeys` in config.ts.
+import { exactTime, parseTime } from '../core/units.ts'
+import { amount } from './config-parsers.ts'
+
+export interface LockConfig {
+  /** Milliseconds. */
+  readonly 'lock.max': number
+}
+
+const dayMs = 86_400_000
+
+export const lockKeys = {
+  'lock.max': {
+    atOnce: true,
+    /** Five years, however their days are counted. */
+    fallback: 1_830 * dayMs,
+    explain:
+      'the longest lock that this machine accepts and enforces, such as 365d; lowering it also shortens existing locks here',
+    show: exactTime,
+    parse: amount(parseTime, 36_600 * dayMs, 'a time such as 365d, at most 36600d; 0 enforces no locks'),
+  },
+} as const
