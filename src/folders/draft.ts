@@ -2,12 +2,15 @@
 // abandoned leaves no gap in the dots of any other.
 import { Block, codecs } from '../core/block.ts'
 import type { BlockWriter } from '../core/ports.ts'
+import { type BucketPut, putInBucket } from './bucket/tree.ts'
 import type { Author } from './map/edits.ts'
 import { encodeState } from './map/encoding.ts'
 import { upgradeState } from './map/join.ts'
 import type { Nodes } from './map/nodes.ts'
 import { type Put, putState } from './map/put.ts'
 import type { State } from './map/types.ts'
+
+export type DraftPut = Put | BucketPut
 
 export interface Draft {
   /** What it was made from; the same object as `state` if it changes nothing. */
@@ -24,12 +27,23 @@ export type OnMade = (draft: Draft) => void
 export async function makeDraft(
   deps: { nodes: Nodes; writer: BlockWriter },
   base: State,
-  puts: readonly Put[],
+  puts: readonly DraftPut[],
   author: Author,
   onMade?: OnMade,
 ): Promise<Draft> {
   const upgraded = puts.length > 0 ? await upgradeState(deps, base) : base
-  const changed = await putState(deps, upgraded, puts, author)
+  const withFiles = await putState(
+    deps,
+    upgraded,
+    puts.filter((put) => 'names' in put),
+    author,
+  )
+  const changed = await putInBucket(
+    deps,
+    withFiles,
+    puts.filter((put) => 'bucketPath' in put),
+    author,
+  )
   const state = changed === upgraded ? base : changed
   const block = Block.of(codecs.dagCbor, encodeState(state))
   const draft = { base, state, block, writer: author.writer }

@@ -13,14 +13,14 @@ import type { BlockReader, DagOptions } from '../core/ports.ts'
 import { Bringing } from './bringing.ts'
 import { type Cost, costOf } from './cost.ts'
 import { DiskProgress } from './disk-progress.ts'
-import { type Draft, makeDraft, type OnMade } from './draft.ts'
+import { type Draft, type DraftPut, makeDraft, type OnMade } from './draft.ts'
 import { admitEarlyDates, withStorableDates } from './early-dates.ts'
 import { FoldersError, nothingThen } from './errors.ts'
 import { type ChangeOptions, requirePermitted, requireSameRules } from './ignore/protection.ts'
 import type { Author } from './map/edits.ts'
 import { decodeState, encodeState } from './map/encoding.ts'
 import { unknownForgottenMs } from './map/entries.ts'
-import { fetchMap } from './map/fetch.ts'
+import { fetchTrees } from './map/fetch.ts'
 import { emptyState, forgetVersions, joinStates, upgradeState } from './map/join.ts'
 import type { Nodes } from './map/nodes.ts'
 import { type Put, putState } from './map/put.ts'
@@ -177,7 +177,7 @@ export class SharedState implements FolderState {
   }
 
   /** A change that is not part of the state until it is adopted. The caller must hold a lease until then. */
-  draft(decide: (base: State) => Promise<readonly Put[]>, options: Abortable, onMade?: OnMade): Promise<Draft> {
+  draft(decide: (base: State) => Promise<DraftPut[]>, options: Abortable, onMade?: OnMade): Promise<Draft> {
     return this.#change(options, async (deps) => ({
       state: this.#state,
       result: await makeDraft(deps, this.#state, await decide(this.#state), this.#writing('s'), onMade),
@@ -258,7 +258,7 @@ export class SharedState implements FolderState {
 
   /** Versions that ended before a time are kept no longer. A function chooses the time while no version can arrive. */
   async forget(before: number | (() => Promise<number | undefined>), options: Abortable = {}): Promise<void> {
-    if (!this.#state.top) return
+    if (!this.#state.top && !this.#state.bucket) return
     await this.#change(options, async (deps) => {
       const beforeMs = typeof before === 'number' ? before : await before()
       return { state: await forgetVersions(deps, this.#state, beforeMs ?? 0), result: undefined }
@@ -305,7 +305,7 @@ export class SharedState implements FolderState {
     const other = withoutFuture(told, this.#deps.clock.nowMs())
     const keptSinceMs = Math.max(told.forgottenMs, this.#state.forgottenMs, this.#deps.clock.nowMs() - this.keepMs())
     // Before its turn: edits of the disk do not wait for others.
-    await fetchMap({ reader: this.#bringing, store: this.#deps.store, nodes: this.nodes }, other.top, { signal })
+    await fetchTrees({ reader: this.#bringing, store: this.#deps.store, nodes: this.nodes }, other, { signal })
     await this.#change({ signal, joined: root }, async (deps) => ({
       state: await joinChecked({ ...deps, keptSinceMs }, [this.#state, this.admit(other)], this.#mover, this.expiry),
       result: undefined,

@@ -6,6 +6,7 @@ import { type StepResult, type Worker, whileActive } from '../base/worker.ts'
 import { may } from '../core/rights.ts'
 import { times } from '../core/times.ts'
 import { hasSeen, unknownForgottenMs } from './map/entries.ts'
+import { oldestEndMs, trees } from './map/trees.ts'
 import type { State, Version } from './map/types.ts'
 import type { Head } from './records.ts'
 import { ReleaseIntent } from './release-intent.ts'
@@ -96,7 +97,8 @@ export class VersionExpiry implements Worker {
     const [key, nowMs] = [misdatedKey(options.id), clock.nowMs()]
     const futureMs = nowMs + times.folderForgetEveryMs
     const stored = table.get(key)
-    if ((state.state.top?.latestMs ?? 0) <= futureMs) return stored && (await table.write([{ delete: key }]))
+    if (trees.every((tree) => (state.state[tree]?.latestMs ?? 0) <= futureMs))
+      return stored && (await table.write([{ delete: key }]))
     const [atMs, seen] = stored ? decode<Misdated>(stored) : []
     const { elapsedMs, elapsedAtMostMs } = pins.passed
     const hasPassed = (): boolean =>
@@ -141,13 +143,14 @@ export class VersionExpiry implements Worker {
 }
 
 /** The last full day before `expiredMs`, if a version ended before it. Pure. */
-export function forgettable({ top, forgottenMs }: State, expiredMs: number): number | undefined {
+export function forgettable(state: State, expiredMs: number): number | undefined {
+  const { forgottenMs } = state
   const beforeMs = Math.floor(expiredMs / times.folderForgetEveryMs) * times.folderForgetEveryMs
-  const isNeeded = (top?.oldestMs ?? beforeMs) < beforeMs || forgottenMs === unknownForgottenMs
+  const isNeeded = oldestEndMs(state) < beforeMs || forgottenMs === unknownForgottenMs
   return isNeeded && beforeMs > forgottenMs ? beforeMs : undefined
 }
 
 /** True if another machine's `forgottenMs` removes nothing here, or only what has expired by this clock too. Pure. */
-export function isPlausible(forgottenMs: number, { top }: State, nowMs: number, keepMs: number): boolean {
-  return forgottenMs <= Math.max(nowMs - keepMs, Math.min(nowMs, top?.oldestMs ?? nowMs))
+export function isPlausible(forgottenMs: number, state: State, nowMs: number, keepMs: number): boolean {
+  return forgottenMs <= Math.max(nowMs - keepMs, Math.min(nowMs, oldestEndMs(state)))
 }

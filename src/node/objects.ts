@@ -20,7 +20,7 @@ export interface ObjectsDeps {
   store: Store
   components: Components
   folders: AllFolders
-  settings: () => Pick<Config, 'copies' | 'limit.upload' | 'limit.download'>
+  settings: () => Pick<Config, 'copies' | 'limit.upload' | 'limit.download' | 'lock.max'>
   diskFreeBytes: () => Promise<number>
   onLetGo: () => void
   clock: Clock
@@ -57,6 +57,8 @@ export async function openObjects(
     new ObjectFolders({
       ...{ ...common, staging, calls, table: store.table('objects'), roots: store.pins },
       copies: () => settings().copies,
+      passed: pins.passed,
+      lockMaxMs: () => settings()['lock.max'],
       unlimited: new Set(),
       slowUntilMs: new Map(),
       isUploadLimited: () => settings()['limit.upload'] > 0,

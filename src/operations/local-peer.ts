@@ -60,6 +60,7 @@ import { guardOperations } from './role-guard.ts'
 import { type RoutingIndex, routingIndex } from './routing-index.ts'
 import { Rpc } from './rpc/rpc.ts'
 import { ServedFolders } from './served/folders.ts'
+import { Lifecycle } from './served/lifecycle.ts'
 import { Uploads } from './served/uploads.ts'
 import { checkup, connectionsOf, type OwnFacts } from './status.ts'
 import { statusFor } from './status-for.ts'
@@ -170,7 +171,8 @@ export class LocalPeer implements Peer {
 
   async goOnline(): Promise<void> {
     await this.#belonging.open()
-    const workers = [this.#deps.activities!, this.links, this.overview, this.uploads, this.thumbnails]
+    const lifecycle = new Lifecycle({ ...this.#deps, uploads: this.uploads, objects: () => this.#online?.objects })
+    const workers = [this.#deps.activities!, this.links, this.overview, this.uploads, this.thumbnails, lifecycle]
     runWorkers(this.#scope, this.#deps, [...workers, ...this.#monitor.workers])
     await this.#scope.use(this.rpc).resume()
   }

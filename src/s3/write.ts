@@ -97,5 +97,5 @@ export async function commitObject(
   const check = writeCheck(request.headers)
   const mtimeMs = mtimeOf(attributes.headers) ?? clock.nowMs()
   const object = { content, mtimeMs, extension: encodeAttributes(attributes) }
-  return (await bucket.write({ key: request.key, object, ...(check && { check }) }))!
+  return (await bucket.write({ key: request.key, object, ...(check && { check }) })) as ObjectInfo
 }

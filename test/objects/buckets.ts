@@ -11,10 +11,16 @@ export function client(machine, name, key = grant) {
   const bytesOf = async (served, { folder }, object) =>
     Buffer.concat(await Array.fromAsync(served.read(folder, object.cid, {}), (piece) => Buffer.from(piece)))
   return {
-    put: (key, bytes, check) =>
+    /** Any other method of the bucket. */
+    do: (method, ...given) => using('write', (bucket) => bucket[method](...given)),
+    put: (key, bytes, check, annotations) =>
       using('write', async (bucket, served) => {
         await using content = await served.ingest(bucket.folder, Readable.from([Buffer.from(bytes)]), {})
-        return await bucket.write({ key, object: { content, mtimeMs: Date.now(), extension: Uint8Array.of(1) }, check })
+        return await bucket.write({
+          key,
+          object: { content, mtimeMs: Date.now(), extension: Uint8Array.of(1), annotations },
+          check,
+        })
       }),
     delete: (key) => using('write', (bucket) => bucket.write({ key, object: undefined })),
     head: (key) => using('read', (bucket) => bucket.head(key)),

@@ -55,7 +55,7 @@ const version = row('version', {
 export type VersionRecord = TypeOf<typeof version>
 export const versionRecords = encoding(version)
 
-/** The tags of an object in a bucket without versioning. `of` identifies its content and metadata. */
+/** The tags of an object in a bucket without versioning. `of` identifies its content. */
 export const tagRecords = encoding(row('tags', { of: text('object', 64), tags }))
 
 const settings = row('settings', {

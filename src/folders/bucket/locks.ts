@@ -1,6 +1,5 @@
 // The locks on a bucket's versions, for whoever must enforce them outside S3.
 // Only the rows in which two states differ are read.
-import { isDeepStrictEqual } from 'node:util'
 import type { Nodes } from '../map/nodes.ts'
 import type { Directory } from '../map/types.ts'
 import { decoded, type Retention, versionRecords } from './formats.ts'
@@ -28,6 +27,6 @@ export async function* locksSince(
           return [{ retention: record.retention, isHeld: record.hold === 'ON', sizeBytes: item.sizeBytes }]
         }),
       )
-      yield* present!.filter((lock) => !earlier!.some((other) => isDeepStrictEqual(lock, other)))
+      yield* present!.filter((lock) => !earlier!.some((other) => JSON.stringify(lock) === JSON.stringify(other)))
     }
 }

@@ -3,7 +3,7 @@
 import type { CID } from 'multiformats/cid'
 import type { PeerId } from '../../core/peer.ts'
 import type { Listed } from '../../pins/folder-set.ts'
-import type { Put } from '../map/put.ts'
+import type { DraftPut } from '../draft.ts'
 import type { State } from '../map/types.ts'
 
 export interface Change {
@@ -12,7 +12,7 @@ export interface Change {
   /** It must be in the store, and leased. */
   content: { cid: CID; sizeBytes: number } | undefined
   /** What it changes of a state. It may be called again for a later one; what it throws refuses this change alone. */
-  decide(state: State): Promise<Put[]>
+  decide(state: State): Promise<DraftPut[]>
 }
 
 export type Staged = Listed & { stagers: PeerId[] }
@@ -27,8 +27,8 @@ export interface Waiting {
   isIdle?: boolean
 }
 
-export async function decideAll(batch: readonly Waiting[], base: State): Promise<Put[]> {
-  const puts: Put[] = []
+export async function decideAll(batch: readonly Waiting[], base: State): Promise<DraftPut[]> {
+  const puts: DraftPut[] = []
   for (const one of batch) {
     Object.assign(one, { refusal: undefined, isIdle: true })
     try {

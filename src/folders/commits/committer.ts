@@ -13,6 +13,7 @@ import { isPrivateId } from '../../rights/statement.ts'
 import type { Draft } from '../draft.ts'
 import { FoldersError } from '../errors.ts'
 import { hasSeen } from '../map/entries.ts'
+import { trees } from '../map/trees.ts'
 import type { State } from '../map/types.ts'
 import type { OpenFolder } from '../open-folder.ts'
 import { readState } from '../state.ts'
@@ -217,7 +218,10 @@ export class Committer {
     const { state, replication } = this.#folder
     const small = changes.flatMap(({ change, staged }) => (change.content && !staged ? [change.content] : []))
     const contents = small.map(({ cid }) => cid)
-    const nodes = await nodesSince(state.nodes, draft.state.top, (await this.#durableState(signal))?.top)
+    const durable = await this.#durableState(signal)
+    const nodes = (
+      await Promise.all(trees.map((tree) => nodesSince(state.nodes, draft.state[tree], durable?.[tree])))
+    ).flat()
     // A first commit lists the whole map, which may not fit into memory.
     const areFew = nodes.length <= commitLimits.nodesInMemoryMax
     if (!areFew) await draft.stored

@@ -48,9 +48,12 @@ export interface Commit extends Pick<Position, 'writer' | 'count' | 'state'> {
   manifests: readonly Position['state'][]
 }
 
+/** Stands for the settings of the bucket, on which every commit depends. No object has this key. */
+export const settingsKey = ''
+
 /** False if a commit that its author had not seen may have touched one of its keys. */
 export function mayFollow({ era, writers }: Register, commit: Commit): boolean {
-  const own = new Set(hashesIn(hashesOf(commit.keys)))
+  const own = new Set(hashesIn(hashesOf([...commit.keys, settingsKey])))
   const isApart = ({ writer, count, recent }: Position): boolean => {
     const seen = commit.base.get(writer) ?? 0
     if (seen >= count) return true

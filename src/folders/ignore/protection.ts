@@ -13,14 +13,20 @@ export interface ChangeOptions extends Abortable {
   protectsRules?: boolean | undefined
 }
 
-/** Throws RULES_PROTECTED for a path at or below an ignore file or a conflict copy of one, in any case of letters. */
-export function requireOutsideRules([first = '']: readonly string[]): void {
+/** True for a path at or below an ignore file or a conflict copy of one, in any case of letters. */
+export function isRulesPath([first = '']: readonly string[]): boolean {
   for (let name: string | undefined = foldedName(first); name !== undefined; name = originalOf(name))
-    if (ruleFileNames.includes(name))
-      throw new FoldersError(
-        'RULES_PROTECTED',
-        `a device or access key cannot change '${first}': it decides which files on the folder's machines are shared`,
-      )
+    if (ruleFileNames.includes(name)) return true
+  return false
+}
+
+/** Throws RULES_PROTECTED. */
+export function requireOutsideRules([first = '']: readonly string[]): void {
+  if (isRulesPath([first]))
+    throw new FoldersError(
+      'RULES_PROTECTED',
+      `a device or access key cannot change '${first}': it decides which files on the folder's machines are shared`,
+    )
 }
 
 /** Throws RULES_PROTECTED. */

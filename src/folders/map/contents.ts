@@ -3,12 +3,20 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Breaks } from '../../base/breaks.ts'
+import { staysOf } from '../bucket/past.ts'
+import { noContent } from '../bucket/tree.ts'
 import type { Nodes } from './nodes.ts'
+import { rowsAt } from './paths.ts'
 import { snapshotsOf } from './snapshots.ts'
+import { trees } from './trees.ts'
 import type { Directory, Entry, Row, State } from './types.ts'
 
 /** Each may come several times. Throws what the reader of the nodes throws. */
-export async function* contentsSince(
+export async function* contentsSince(nodes: Nodes, before: State | undefined, now: State): AsyncGenerator<CID> {
+  for (const tree of trees) yield* contentsBelow(nodes, before?.[tree], now[tree])
+}
+
+async function* contentsBelow(
   nodes: Nodes,
   before: Directory | undefined,
   now: Directory | undefined,
@@ -18,12 +26,14 @@ export async function* contentsSince(
       if (!row) continue
       const known = old ? contentsOf(old) : []
       for (const cid of contentsOf(row)) if (!known.some((other) => other.equals(cid))) yield cid
-      yield* contentsSince(nodes, old?.below, row.below)
+      yield* contentsBelow(nodes, old?.below, row.below)
     }
 }
 
 function contentsOf({ live, past }: Row): CID[] {
-  return [...live, ...past].flatMap(({ item }) => (item.type === 'folder' ? [] : [item.cid]))
+  return [...live, ...past].flatMap(({ item }) =>
+    item.type === 'folder' || item.cid.equals(noContent.cid) ? [] : [item.cid],
+  )
 }
 
 interface Content {
@@ -34,9 +44,18 @@ interface Content {
   isCurrent: boolean
 }
 
-/** Every file and version of a state, and then what only its snapshots have. An unreadable snapshot counts as one version. */
+/** Every file and version of a state, and then what only S3 or its snapshots have. An unreadable snapshot counts as one version. */
 export async function* keptIn(nodes: Nodes, state: State, breaks: Breaks, options: Abortable): AsyncGenerator<Content> {
   yield* versionsIn(nodes, state.top, breaks, options)
+  for await (const {
+    path,
+    entry: { item, atMs },
+  } of staysOf(nodes, state)) {
+    await breaks.due(options)
+    const row = (await rowsAt(nodes, state.top, [path])).get(path)
+    if (item.type === 'file' && !(row && contentsOf(row).some((cid) => cid.equals(item.cid))))
+      yield { cid: item.cid, path, sizeBytes: item.sizeBytes, atMs, isCurrent: false }
+  }
   const seen = new Set<string>()
   for (const { top, label, atMs } of snapshotsOf(state))
     try {

@@ -23,7 +23,7 @@ export function hasEarlyDate(item: StoredItem | undefined): item is StoredItem &
 export function packDate(item: StoredItem): StoredItem {
   if (!hasEarlyDate(item)) return item
   const rest = item.extension ?? new Uint8Array(0)
-  if (prefixBytes + rest.byteLength > mapLimits.extensionBytesMax) return { ...item, mtimeMs: 0 }
+  if (prefixBytes + rest.byteLength > mapLimits.form2ExtensionBytesMax) return { ...item, mtimeMs: 0 }
   const extension = new Uint8Array(prefixBytes + rest.byteLength)
   extension[0] = marker
   new DataView(extension.buffer).setBigInt64(1, BigInt(item.mtimeMs))

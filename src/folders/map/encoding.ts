@@ -197,16 +197,26 @@ const withSnapshots = extended<TypeOf<typeof packedState> & Pick<State, 'snapsho
   width: 4,
   shape: list('list of snapshots', snapshotEntry, mapLimits.snapshotEntriesMax),
 })
-const states = message(withSnapshots, { bytesMax, refuse: invalid })
+const withBucket = extended<TypeOf<typeof withSnapshots> & Pick<State, 'bucket'>, 'bucket'>(withSnapshots, {
+  key: 'bucket',
+  width: 5,
+  shape: directory,
+})
+const states = message(withBucket, { bytesMax, refuse: invalid })
 
 export function encodeState({ vector, ...state }: State): Uint8Array {
-  return states.encode({ ...state, vector: [...vector].sort(([a], [b]) => (a < b ? -1 : 1)) })
+  return states.encode({
+    ...(state.bucket && { snapshots: [] }),
+    ...state,
+    vector: [...vector].sort(([a], [b]) => (a < b ? -1 : 1)),
+  })
 }
 
 /** Throws FOLDER_INVALID. */
 export function decodeState(bytes: Uint8Array): State {
-  const { form, vector, forgottenMs, top, snapshots } = states.decode(bytes)
+  const { form, vector, forgottenMs, top, snapshots, bucket } = states.decode(bytes)
   if (form !== 1 && form !== 2 && form !== 3)
     throw invalid('a state of another version, perhaps a newer one: update potluck here')
-  return { form, vector: new Map(vector), forgottenMs, top, ...(form >= 3 && snapshots?.length && { snapshots }) }
+  const added = form >= 3 && { ...(snapshots?.length && { snapshots }), ...(bucket && { bucket }) }
+  return { form, vector: new Map(vector), forgottenMs, top, ...added }
 }

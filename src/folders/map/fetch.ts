@@ -10,7 +10,7 @@ import type { BlockReader, BlockStore } from '../../core/ports.ts'
 import { Seen } from '../../files/read/dag.ts'
 import { invalid } from '../errors.ts'
 import { below, type Nodes } from './nodes.ts'
-import type { Directory, Node } from './types.ts'
+import type { Directory, Node, State } from './types.ts'
 
 /** A block of a map, with the digits that lead to it. */
 interface Place {
@@ -56,6 +56,11 @@ export async function fetchMap(
   }
   await reader.bringAll(toFetch(top ? [{ cid: top.names, at: '' }] : []), { signal, linksOf })
   if (failure) throw failure
+}
+
+export async function fetchTrees(deps: FetchMapDeps, { top, bucket }: State, options: Abortable): Promise<void> {
+  await fetchMap(deps, top, options)
+  if (bucket) await fetchMap(deps, bucket, options)
 }
 
 function placesIn({ rows = [], parts = [] }: Node, at: string): Place[] {

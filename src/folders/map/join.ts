@@ -8,6 +8,7 @@ import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './direct
 import { emptyRow, forget, hasSeen, joinRows, joinVectors, keyOfDot } from './entries.ts'
 import { isSameRow } from './same.ts'
 import { joinSnapshots } from './snapshots.ts'
+import { oldestEndMs, type trees, withBucket } from './trees.ts'
 import type { Directory, Dot, Form, Row, State, Summary, Vector, Version } from './types.ts'
 
 export const emptyState: State = { form: 1, vector: new Map(), forgottenMs: 0, top: undefined }
@@ -26,19 +27,19 @@ export async function joinStates(deps: JoinDeps, one: State, other: State): Prom
   const form = Math.max(one.form, other.form) as Form
   // Only rows are taken from `other`, so its form does not show in the result.
   const isKnown = (by: Dot): boolean => !deps.onArrival || (hasSeen(one.vector, by) && hasSeen(other.vector, by))
-  const { top } = await forgetVersions(deps, await upgradeState(deps, one, form), forgottenMs, isKnown)
-  const isAhead = includes(one, other) && !includes(other, one) && (top?.oldestMs ?? forgottenMs) >= forgottenMs
+  const own = await forgetVersions(deps, await upgradeState(deps, one, form), forgottenMs, isKnown)
+  const isAhead = includes(one, other) && !includes(other, one) && oldestEndMs(own) >= forgottenMs
   const joining = { ...deps, form, isAhead, forgottenMs, isKnown, seen: new Seen() }
-  const [a, b] = [
-    { ...one, directory: top },
-    { ...other, directory: other.top },
-  ]
+  const join = (tree: (typeof trees)[number]): Promise<Directory | undefined> =>
+    joinDirectories(joining, { ...one, directory: own[tree] }, { ...other, directory: other[tree] }, 0)
+  const bucket = (own.bucket ?? other.bucket) && (await join('bucket'))
   return {
     form,
     vector: joinVectors(one.vector, other.vector),
     forgottenMs,
-    top: await joinDirectories(joining, a, b, 0),
+    top: await join('top'),
     ...joinSnapshots(one, other),
+    ...(bucket && { bucket }),
   }
 }
 
@@ -76,11 +77,9 @@ export async function forgetVersions(
   isKnown?: (by: Dot) => boolean,
 ): Promise<State> {
   if (state.forgottenMs >= beforeMs) return state
-  return {
-    ...state,
-    forgottenMs: beforeMs,
-    top: await forgetIn({ ...deps, form: state.form, isKnown }, state.top, beforeMs),
-  }
+  const forgetting = { ...deps, form: state.form, isKnown }
+  const top = await forgetIn(forgetting, state.top, beforeMs)
+  return withBucket({ ...state, forgottenMs: beforeMs, top }, await forgetIn(forgetting, state.bucket, beforeMs))
 }
 
 async function forgetIn(

@@ -6,8 +6,10 @@ export const mapLimits = {
   shardAboveBytes: 16 * KiB,
   /** Format: a fan-out of 64 in form 2. An edit rewrites 3 KB for each level, against 13 KB with the usual 256. */
   shardBits: 6,
-  /** Format: size of the extension of a file item. S3 allows 2 KiB of user metadata for an object. */
-  extensionBytesMax: 4 * KiB,
+  /** Format: size of the extension of a file item. A version in the bucket tree has its key, metadata and tags there. */
+  extensionBytesMax: 20 * KiB,
+  /** Format: the same in form 2. S3 allows 2 KiB of user metadata for an object. */
+  form2ExtensionBytesMax: 4 * KiB,
   /** Up to this many rows, a UnixFS directory is built from the rows, which is as cheap as patching it. */
   rebuiltRowsMax: 64,
   /** Changed rows that are held in memory for one directory, at about 2 KB each. */

@@ -2,6 +2,7 @@
 // becomes a version as with any other edit. And the other way: versions that nobody shall have any more are purged.
 
 import type { Abortable } from '../../base/abort.ts'
+import { isWithin, pathOfVersion, versionsAt } from '../bucket/past.ts'
 import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './directories.ts'
 import {
   addEntry,
@@ -19,6 +20,7 @@ import { beforeLastChange, type Gap, type Past, pastAt } from './past.ts'
 import { changeRows, rowsAt, rowsWithin } from './paths.ts'
 import { type Evidence, verifiedEntriesAt, type Witness } from './tampering.ts'
 import { mayBeThinned } from './thinning.ts'
+import { withBucket } from './trees.ts'
 import type { Difference, Directory, Dot, Entry, NamedRow, Row, State, Summary, Version } from './types.ts'
 
 export interface Restoring {
@@ -71,12 +73,15 @@ export async function restoreState(
   const next = (): Dot => ({ writer, count: ++count })
   const snapshot = evidence && (await joinAll(deps, evidence.states))
   const named = names.join('/')
+  const versioned = how.atMs === undefined || source ? undefined : await versionsAt(deps.nodes, state, names, atMs)
   const restore = (row: Row, path: string, seen: Row, history = row) => {
+    const kept = versioned?.get(path)
+    versioned?.delete(path)
     if (deletedOnly && row.live.length > 0) return row
     const witness = snapshot && { row: seen, vector: snapshot.vector, completeMs: evidence.completeMs }
     const { entries, gap }: Past = source
       ? { entries: seen.live }
-      : targetOf(row, history, { ...how, state, witness, isNamed: path === named })
+      : completed(targetOf(row, history, { ...how, state, witness, isNamed: path === named }), history, kept, atMs)
     const then = entries ?? (how.omitsUnknown ? [] : row.live)
     const [wanted, present] = [then, row.live].map((entries) => new Set(entries.map(({ item }) => contentKey(item))))
     const coming = then.filter(({ item }) => !present!.has(contentKey(item)))
@@ -98,7 +103,7 @@ export async function restoreState(
   // A clock that was behind gives a later change an earlier time, so rows with versions are read too.
   const mayDiffer = ({ latestMs, oldestMs }: Summary): boolean => latestMs > atMs || oldestMs !== undefined
   const former = how.atMs === undefined || source ? names : await formerPath(deps.nodes, state.top, names, atMs)
-  const top =
+  let top =
     former.join('/') !== named
       ? await changeRenamed(updating, [state.top, snapshot?.top], [former.join('/'), named], restore)
       : source || snapshot
@@ -110,8 +115,16 @@ export async function restoreState(
             source ? () => false : mayDiffer,
           )
         : await changeBelow(updating, state.top, names, (row, path) => restore(row, path, row), mayDiffer)
+  if (versioned?.size) top = await changeRows(updating, top, versioned.keys(), (path, row) => restore(row, path, row))
   if (count === (state.vector.get(writer) ?? 0)) return { state, changed }
   return { state: { ...state, vector: new Map(state.vector).set(writer, count), top }, changed }
+}
+
+/** `kept`: the version that S3 had at the time. It counts unless the row knows better, as after a deletion on a disk. */
+function completed(own: Past, { past }: Row, kept: Entry | undefined, atMs: number): Past {
+  if (!kept || (!own.gap && own.entries?.length)) return own
+  const hadEnded = past.some((one) => one.by && one.atMs >= kept.atMs && one.untilMs <= atMs)
+  return hadEnded ? own : { entries: [kept] }
 }
 
 /** What a row is to have after a restore. `row` is where its file was at that time. */
@@ -154,14 +167,20 @@ export async function purgeState(
     purged += going.length
     return going.length === 0 ? row : only ? purgeSome(row, only, state.form) : purge(row, state.form)
   }
-  const top = await changeBelow(
-    { ...deps, form: state.form },
-    state.top,
-    names,
-    forget,
-    ({ oldestMs }) => oldestMs !== undefined,
-  )
-  return { state: purged === 0 ? state : { ...state, top }, purged }
+  const updating = { ...deps, form: state.form }
+  const hasVersions = ({ oldestMs }: Summary): boolean => oldestMs !== undefined
+  const top = await changeBelow(updating, state.top, names, forget, hasVersions)
+  let deleted = 0
+  const forgetDeleted = (row: Row): Row => {
+    const [last] = row.past
+    if (row.live.length > 0 || !last || !isWithin(names, pathOfVersion(last)) || only?.(last) === false) return row
+    if (last.item.type === 'file' && last.item.sizeBytes > 0) deleted++
+    return purge(row, state.form)
+  }
+  const bucket = await changeBelow(updating, state.bucket, [], forgetDeleted, hasVersions)
+  const isSame = purged === 0 && bucket === state.bucket
+  // Most versions that S3 has deleted are versions of files too.
+  return { state: isSame ? state : withBucket({ ...state, top }, bucket), purged: Math.max(purged, deleted) }
 }
 
 /** Changes all rows at and below a path, but not in directories that cannot have any to change. */
@@ -257,7 +276,7 @@ async function* rowsBeside(
 }
 
 async function joinAll(deps: DirectoriesDeps, [first, ...others]: readonly State[]): Promise<State> {
-  let joined = first!
-  for (const other of others) joined = await joinStates(deps, joined, other)
+  let joined = withBucket(first!, undefined)
+  for (const other of others) joined = await joinStates(deps, joined, withBucket(other, undefined))
   return joined
 }

@@ -7,6 +7,7 @@ import type { Author } from './edits.ts'
 import { decodeState, snapshotEntries } from './encoding.ts'
 import { compareTexts } from './entries.ts'
 import { mapLimits } from './limits.ts'
+import { trees } from './trees.ts'
 import type { Directory, Dot, Snapshot, SnapshotEntry, State, Summary } from './types.ts'
 
 const ids = new WeakMap<SnapshotEntry, string>()
@@ -50,7 +51,8 @@ export function withoutEntries(state: State, removed: ReadonlySet<string>): Stat
 
 /** For a walk over the map below the state `root` that leaves out its snapshots. */
 export function currentLinksOf(root: CID, linksOf: (block: Block) => CID[]): (block: Block) => CID[] {
-  return (block) => (block.cid.equals(root) ? [decodeState(block.bytes).top?.names ?? []].flat() : linksOf(block))
+  return (block) =>
+    block.cid.equals(root) ? trees.flatMap((tree) => decodeState(block.bytes)[tree]?.names ?? []) : linksOf(block)
 }
 
 /** Only the current content. Nodes without versions are not read, and stay shared with the folder. */

@@ -5,8 +5,11 @@ import { codeOf, sentenceOf } from '../../base/errors.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import type { Table } from '../../core/ports.ts'
 import { prefixed } from '../../core/prefixed.ts'
+import type { PassedTime } from '../../pins/time/proven-time.ts'
 import type { GcRoots } from '../../store/gc-roots.ts'
 import type { AllFolders } from '../all-folders.ts'
+import { bucketLimits } from '../bucket/limits.ts'
+import type { Asker, Span } from '../bucket/lock-rules.ts'
 import { Committer, type CommitterDeps } from '../commits/committer.ts'
 import { commitTimes } from '../commits/limits.ts'
 import type { Register } from '../commits/register.ts'
@@ -16,6 +19,8 @@ import { clearIndex, indexRootPrefix, ObjectIndex } from './object-index.ts'
 export interface ObjectFoldersDeps extends Omit<CommitterDeps, 'onStaged' | 'stopped' | 'requireCurrent'> {
   folders: AllFolders
   table: Table
+  passed: PassedTime
+  lockMaxMs: () => number
   roots: Pick<GcRoots, 'keep' | 'kept' | 'names'>
 }
 
@@ -76,6 +81,28 @@ export class ObjectFolders implements AsyncDisposable {
     return index
   }
 
+  /** The open folders that have been used as buckets here. */
+  indexed(): OpenFolder[] {
+    const ids = this.#indexedIds()
+    return this.#deps.folders.all().filter((one) => this.#indexes.has(one) || ids.has(one.options.id))
+  }
+
+  /** This machine at this moment, without the rights of an admin. */
+  asker(): Asker {
+    const { clock, passed, lockMaxMs } = this.#deps
+    const hasPassed = ({ sinceMs, untilMs }: Span): boolean => {
+      const doubtMs = Math.max(0, Math.min(untilMs - sinceMs, bucketLimits.clockDoubtMs))
+      return untilMs - doubtMs <= passed.expiredBeforeMs(doubtMs)
+    }
+    return {
+      nowMs: Math.max(0, Math.round(clock.nowMs())),
+      maxMs: lockMaxMs(),
+      hasPassed,
+      isAdmin: false,
+      bypasses: false,
+    }
+  }
+
   /** Settles commits whose writer has not. False if the folder has been removed. */
   async adopt(id: string, { name }: Register, signal: AbortSignal): Promise<boolean> {
     const { folders } = this.#deps
@@ -124,13 +151,13 @@ export class ObjectFolders implements AsyncDisposable {
   async #index(signal: AbortSignal): Promise<StepResult> {
     const { folders, table, roots, clock } = this.#deps
     const ids = this.#indexedIds()
-    const used = (): OpenFolder[] => folders.all().filter((one) => this.#indexes.has(one) || ids.has(one.options.id))
-    if (ids.size === 0 && used().length === 0) return { next: 'later', delayMs: idleMs }
+    if (ids.size === 0 && this.indexed().length === 0) return { next: 'later', delayMs: idleMs }
     await sleep(clock, indexMs, signal)
     for (const id of ids)
       if (!folders.all().some(({ options }) => options.id === id))
         await clearIndex(prefixed(table, `${id}/`), roots, id)
-    for (const folder of used()) if (!this.indexOf(folder).isCurrent) await this.indexOf(folder).update({ signal })
+    for (const folder of this.indexed())
+      if (!this.indexOf(folder).isCurrent) await this.indexOf(folder).update({ signal })
     return { next: 'later', delayMs: idleMs }
   }
 

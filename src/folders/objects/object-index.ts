@@ -10,9 +10,10 @@ import type { Table, TableOperation } from '../../core/ports.ts'
 import { prefixed } from '../../core/prefixed.ts'
 import { bytes, count, integer, maybe, message, row, text } from '../../core/shapes.ts'
 import type { GcRoots } from '../../store/gc-roots.ts'
+import { changedKeys, infoOf, KeyVersions } from '../bucket/key-versions.ts'
 import { FoldersError } from '../errors.ts'
 import { mapLimits } from '../map/limits.ts'
-import type { Directory } from '../map/types.ts'
+import type { Directory, State } from '../map/types.ts'
 import type { OpenFolder } from '../open-folder.ts'
 import { readState } from '../state.ts'
 import { keyOfPath } from './keys.ts'
@@ -36,8 +37,8 @@ const entries = message(
   { refuse: (what) => new FoldersError('FOLDER_INVALID', `the index of a folder's objects has ${what}`) },
 )
 
-/** `live`: objects. `past`: keys that have earlier versions. */
-export type Space = 'live' | 'past'
+/** `live`: objects. `past`: keys that have earlier versions in the folder, and `versioned` in the bucket tree. */
+export type Space = 'live' | 'past' | 'versioned'
 
 export interface Indexed {
   key: string
@@ -104,12 +105,28 @@ export class ObjectIndex {
       await keep('next', next)
       const [before, now] = await Promise.all([done, next].map((root) => root && readState(store, root, options)))
       const batch: TableOperation[] = []
-      for await (const operation of this.#changes(before?.top, now?.top, [])) {
+      for await (const operation of this.#allChanges(before, now!)) {
         options.signal?.throwIfAborted()
         if (batch.push(operation) === limits.tableBatchMax) await this.#table.write(batch.splice(0))
       }
       await this.#table.write(batch)
       await keep('done', next, { drops: this.#rootName('next') })
+    }
+  }
+
+  async *#allChanges(before: State | undefined, now: State): AsyncGenerator<TableOperation> {
+    const { nodes } = this.#folder.state
+    yield* this.#changes(before?.top, now.top, [])
+    for await (const [key, hasVersions] of changedKeys(nodes, before?.bucket, now.bucket)) {
+      const row = rowOf(key)
+      yield hasVersions
+        ? { put: `versioned/${row}`, value: entries.encode({ key, object: undefined }) }
+        : { delete: `versioned/${row}` }
+      // A version that becomes current again keeps its date.
+      const { current } = await KeyVersions.of(nodes, now, key)
+      const object = current && (infoOf(current) as ObjectInfo)
+      if (object)
+        yield { put: `live/${row}`, value: entries.encode({ key, object: { ...object, cid: object.cid.bytes } }) }
     }
   }
 

@@ -6,6 +6,7 @@ import { contentsSince } from '../map/contents.ts'
 import { decodeState, encodeState } from '../map/encoding.ts'
 import { includes } from '../map/join.ts'
 import { idOf, withEntries, withoutEntries } from '../map/snapshots.ts'
+import { withBucket } from '../map/trees.ts'
 import type { State } from '../map/types.ts'
 import { ReleaseIntent } from '../release-intent.ts'
 import { readState } from '../state.ts'
@@ -34,7 +35,7 @@ export function hooksOf(folder: OwningFolder, deps: ReplicationDeps): FolderHook
       },
     },
     copies,
-    basisOf: (state: State) => encodeState({ ...withEntries(state, []), top: undefined }),
+    basisOf: (state: State) => encodeState({ ...withBucket(withEntries(state, []), undefined), top: undefined }),
     includes(state: State, basis) {
       try {
         // An empty basis belongs to a manifest that was lost.
@@ -45,9 +46,8 @@ export function hooksOf(folder: OwningFolder, deps: ReplicationDeps): FolderHook
     },
     async hasDropped(state: State, before, options) {
       const earlier = await readState(store, before, options)
-      const { top } = earlier
       if (withoutEntries(earlier, new Set(state.snapshots?.map(idOf))).snapshots) return true
-      for await (const _ of contentsSince(folder.state.nodes, state.top, top)) return true
+      for await (const _ of contentsSince(folder.state.nodes, state, earlier)) return true
       return false
     },
     async restore(options) {

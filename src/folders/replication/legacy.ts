@@ -49,13 +49,9 @@ export async function completeState(
   { store, clock }: Pick<KeepingDeps, 'store' | 'clock'>,
   { signal }: Abortable = {},
 ): Promise<void> {
-  const {
-    cid,
-    roots,
-    state: { top },
-  } = state
+  const { cid, roots, state: present } = state
   if (!cid || roots.isWhole) return
-  const before = roots.whole && (await readState(store, roots.whole)).top
+  const before = roots.whole && (await readState(store, roots.whole))
   const [seen, breaks] = [new Seen(), new Breaks(clock)]
   let missing: CID[] = []
   let failure: unknown
@@ -66,7 +62,7 @@ export async function completeState(
     })
     missing = []
   }
-  for await (const content of contentsSince(state.nodes, before, top)) {
+  for await (const content of contentsSince(state.nodes, before, present)) {
     await breaks.due({ signal })
     if (seen.add(content)) missing.push(content)
     if (missing.length >= limits.folderFetchedTogether) await bringAll()

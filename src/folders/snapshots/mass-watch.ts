@@ -266,5 +266,8 @@ export class MassWatch implements Worker, AsyncDisposable {
 /** A purge changes rows without a write. Checkpoints would keep the index blocks of what it removes. */
 function isPurge(before: State, now: State): boolean {
   const isSameOtherwise = before.form === now.form && before.forgottenMs === now.forgottenMs && includes(before, now)
-  return isSameOtherwise && !before.top?.names.equals(now.top?.names)
+  return (
+    isSameOtherwise &&
+    (!before.top?.names.equals(now.top?.names) || before.bucket?.names.equals(now.bucket?.names) === false)
+  )
 }

@@ -4,6 +4,7 @@ import type { Abortable } from '../../base/abort.ts'
 import { codecs, keyOfBlock } from '../../core/block.ts'
 import type { BlockReader } from '../../core/ports.ts'
 import { leavesOf } from '../../files/read/read.ts'
+import { pathOfVersion } from '../bucket/past.ts'
 import { keyOfDot } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
 import type { Directory, Entry, Row, State } from '../map/types.ts'
@@ -34,6 +35,11 @@ export async function historyOfFolder({ state: shared }: Source, options: Aborta
   const rows = await Array.fromAsync(rowsSince(nodes, state.top, sinceMs))
   // A rename or a restore leaves a version whose content is current under another name, or in a later entry.
   const counted = new Set(rows.flatMap(([, { live }]) => live.flatMap(contentOf)))
+  // Versions that S3 has deleted.
+  for await (const [, row] of rowsSince(nodes, state.bucket, state.bucket?.oldestMs ?? Number.POSITIVE_INFINITY)) {
+    const path = row.live.length === 0 && pathOfVersion(row.past[0]!)
+    if (path) rows.push([path, row])
+  }
   const files: FileHistory[] = []
   for (const [path, row] of rows) {
     options.signal?.throwIfAborted()

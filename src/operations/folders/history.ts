@@ -6,8 +6,9 @@ import type { PeerFolders } from '../../api/operations.ts'
 import type { Random } from '../../base/random.ts'
 import { limits } from '../../core/limits.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
+import { historyWithBucket } from '../../folders/bucket/past.ts'
 import type { Change } from '../../folders/map/changes.ts'
-import { changedSince, historyOf } from '../../folders/map/history.ts'
+import { changedSince } from '../../folders/map/history.ts'
 import { changedSinceSnapshot } from '../../folders/snapshots/compare.ts'
 import { NodeError } from '../../home/errors.ts'
 import { requireTimeOrSnapshot } from './arguments.ts'
@@ -28,7 +29,7 @@ export function folderHistory({
       operations.stream(options, async function* (signal) {
         using handle = await needFolders().read(name, signal)
         const { nodes, state } = handle.folder.state
-        const found = await historyOf(nodes, state.top, { most, names: namesOf(file) })
+        const found = await historyWithBucket(nodes, state, { most, names: namesOf(file) })
         yield* found.map(changeOf)
       }),
     diff: (name, sinceMs, { snapshot, ...options } = {}) =>

@@ -42,6 +42,8 @@ function requireMergeable(source: OpenFolder, target: OpenFolder): void {
   ] as const) {
     const { name } = one.options
     if (one.isPrivate) refuse(`'${name}' is private, and cannot be merged; copy the files instead`)
+    if (one.state.state.bucket?.items)
+      refuse(`'${name}' has S3 versions, tags or rules, and cannot be merged; copy the files instead`)
     one.requireRunning()
     if (
       (one.state.state.top?.oldestMs ?? Number.POSITIVE_INFINITY) <

@@ -1,21 +1,42 @@
-// Folders as buckets of objects: each read first brings the folder up to its register, and each write is a commit.
+// Folders as buckets of objects. Each write is a commit, and is checked against the state that it is committed on.
 
-import type { Committer } from '../../folders/commits/committer.ts'
+import { sameBytes } from '../../base/bytes.ts'
+import { infoOf, KeyVersions } from '../../folders/bucket/key-versions.ts'
+import { bucketLimits } from '../../folders/bucket/limits.ts'
+import {
+  type Asker,
+  annotated,
+  configured,
+  protectionOf,
+  unannotated,
+  withDefault,
+} from '../../folders/bucket/lock-rules.ts'
+import { documentPuts, type FileItem, settingsOf, settingsPut } from '../../folders/bucket/tree.ts'
+import type { Change } from '../../folders/commits/changes.ts'
+import { settingsKey } from '../../folders/commits/register.ts'
+import type { DraftPut } from '../../folders/draft.ts'
+import { FoldersError } from '../../folders/errors.ts'
 import { requireOutsideRules } from '../../folders/ignore/protection.ts'
 import { fileTimeOf } from '../../folders/map/dates.ts'
 import type { State } from '../../folders/map/types.ts'
 import { requireDepth } from '../../folders/move.ts'
 import { pathOfKey } from '../../folders/objects/keys.ts'
-import { mergeKeys, walkKeys } from '../../folders/objects/listing.ts'
 import type { ObjectFolders } from '../../folders/objects/object-folders.ts'
-import type { Indexed, ObjectIndex } from '../../folders/objects/object-index.ts'
-import { objectIn, type Place, placeAt, putsFor, versionsIn } from '../../folders/objects/rows.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Online } from '../../node/online.ts'
-import type { Bucket, BucketOptions, Buckets, ObjectInfo, ObjectVersion, Page } from './objects.ts'
-
-const keyBytesMax = 1_024
+import type { Grant } from '../keys/record.ts'
+import { appendOnly, displaces, isResticLock } from './append-only.ts'
+import { BucketReads } from './bucket-reads.ts'
+import type {
+  Annotations,
+  Bucket,
+  BucketOptions,
+  BucketSettings,
+  Buckets,
+  DeleteMarker,
+  ObjectInfo,
+} from './objects.ts'
 
 interface Served {
   open(...given: Parameters<Buckets['open']>): Promise<OpenFolder>
@@ -28,105 +49,139 @@ export function bucketsOf(served: Served, needOnline: () => Online): Buckets {
       const folder = await served.open(grant, name, use, { signal })
       const { objects, components } = needOnline()
       if (!folder.state.mayUpgrade()) await components.pins.requireUpgraded('S3', { signal })
-      return new FolderBucket(objects!, folder, options)
+      return new FolderBucket(objects!, folder, grant, options)
     },
   }
 }
 
-class FolderBucket implements Bucket {
-  readonly folder: OpenFolder
-  readonly #committer: Committer
-  readonly #index: ObjectIndex
-  readonly #signal: AbortSignal
-  readonly #onMinorityRead: BucketOptions['onMinorityRead']
+class FolderBucket extends BucketReads implements Bucket {
+  readonly #objects: ObjectFolders
+  readonly #grant: Grant
 
-  constructor(objects: ObjectFolders, folder: OpenFolder, { signal, onMinorityRead }: BucketOptions) {
-    this.folder = folder
-    this.#committer = objects.committerOf(folder)
-    this.#index = objects.indexOf(folder)
-    this.#signal = signal
-    this.#onMinorityRead = onMinorityRead
-  }
-
-  head: Bucket['head'] = async (key, versionId) => {
-    await this.#sync()
-    const { row } = await this.#placeOf(key, this.folder.state.state)
-    return versionId === undefined
-      ? objectIn(key, row)
-      : versionsIn(key, row).find((one) => one.versionId === versionId)
-  }
-
-  list: Bucket['list'] = async (query) => {
-    await this.#updateIndex()
-    const page: Page<ObjectInfo> = { items: [], prefixes: [], next: undefined }
-    let after = query.after
-    for (const one of walkKeys((first) => this.#index.from('live', first), query)) {
-      if (page.items.length + page.prefixes.length >= query.limit) return { ...page, next: { after } }
-      after = typeof one === 'string' ? one : one.key
-      if (typeof one === 'string') page.prefixes.push(one)
-      else page.items.push(one.object())
-    }
-    return page
-  }
-
-  versions: Bucket['versions'] = async ({ afterVersion, ...query }) => {
-    await this.#updateIndex()
-    const { state } = this.folder.state
-    const seek = (first: Buffer): Iterable<Indexed> =>
-      mergeKeys(this.#index.from('live', first), this.#index.from('past', first))
-    const page: Page<ObjectVersion> = { items: [], prefixes: [], next: undefined }
-    let last: Page<ObjectVersion>['next'] = { after: query.after, ...(afterVersion && { afterVersion }) }
-    const isFull = (): boolean => page.items.length + page.prefixes.length >= query.limit
-    for (const one of walkKeys(seek, query, { isInclusive: afterVersion !== undefined })) {
-      if (typeof one === 'string') {
-        if (isFull()) return { ...page, next: last }
-        page.prefixes.push(one)
-        last = { after: one }
-        continue
-      }
-      const all = versionsIn(one.key, (await this.#placeOf(one.key, state)).row)
-      const skipped = one.key === query.after ? all.findIndex(({ versionId }) => versionId === afterVersion) + 1 : 0
-      for (const version of all.slice(skipped)) {
-        if (isFull()) return { ...page, next: last }
-        page.items.push({ ...version, isLatest: version === all[0] })
-        last = { after: one.key, afterVersion: version.versionId }
-      }
-    }
-    return page
+  constructor(objects: ObjectFolders, folder: OpenFolder, grant: Grant, options: BucketOptions) {
+    super(objects, folder, options)
+    this.#objects = objects
+    this.#grant = grant
   }
 
   write: Bucket['write'] = async ({ key, object, check }) => {
-    if (key === '' || Buffer.byteLength(key) > keyBytesMax || !key.isWellFormed())
-      throw new NodeError('REQUEST_INVALID', `a key has between 1 and ${keyBytesMax} bytes of UTF-8`)
-    const names = pathOfKey(key)
-    requireOutsideRules(names)
-    if (object) requireDepth(names.length)
+    const { annotations = {} } = object ?? {}
     const item = object && {
       ...{ type: 'file' as const, cid: object.content.cid, sizeBytes: object.content.sizeBytes },
       ...{ dagBytes: object.content.dagBytes, mode: 0o644, extension: object.extension },
       mtimeMs: fileTimeOf(object.mtimeMs),
     }
-    const decide = async (state: State): ReturnType<typeof putsFor> => {
-      const place = await this.#placeOf(key, state)
-      check?.(objectIn(key, place.row))
-      return await putsFor(this.folder.state.nodes, place, item)
-    }
-    const after = await this.#committer.commit({ key, content: item, decide }, this.#signal)
-    return item && objectIn(key, (await this.#placeOf(key, after)).row)
+    if (!item) this.#requireMayDelete(key)
+    if (annotations.tags?.length) await this.#upgrade('tagging objects')
+    const after = await this.#change(key, item, async (versions, state) => {
+      const { current, settings } = versions
+      check?.(current && (infoOf(current) as ObjectInfo))
+      if (item && this.#grant.isAppendOnly && (await displaces(this.nodes, state, versions))) {
+        // A client repeats a request whose answer it did not get.
+        if (
+          current?.content.cid.equals(item.cid) &&
+          current.extension &&
+          sameBytes(current.extension, item.extension) &&
+          !hasLock(annotations)
+        )
+          return []
+        throw appendOnly('replace an object')
+      }
+      requireLockEnabled(settings, annotations)
+      const asker = this.#asker()
+      return await versions.add(item, item ? withDefault(settings, annotations, asker) : unannotated, asker.nowMs)
+    })
+    const { latest } = await KeyVersions.of(this.nodes, after, key)
+    return latest && infoOf(latest)
   }
 
-  #placeOf(key: string, { top }: State): Promise<Place> {
-    return placeAt(this.folder.state.nodes, top, pathOfKey(key))
+  deleteVersion: Bucket['deleteVersion'] = async ({ key, versionId, bypasses, check }) => {
+    this.#requireMayDelete(key)
+    let deleted: ObjectInfo | DeleteMarker | undefined
+    await this.#change(key, undefined, async (versions) => {
+      const version = await versions.find(versionId)
+      if (!version && !versions.settings.versioning && (versionId ?? 'null') !== 'null')
+        throw new FoldersError('BUCKET_STATE', 'without versioning, only the current version can be deleted')
+      deleted = version && infoOf(version)
+      check?.(deleted && 'cid' in deleted ? deleted : undefined)
+      const why = version && protectionOf(version, this.#asker(bypasses))
+      if (why) throw new FoldersError('LOCKED', why)
+      return version ? await versions.remove(version) : []
+    })
+    return deleted
   }
 
-  async #sync(): Promise<void> {
-    if (!this.#onMinorityRead) return void (await this.#committer.view.sync(this.#signal))
-    const consistency = await this.#committer.reads.sync(this.#signal)
-    if (consistency !== 'linearizable') this.#onMinorityRead(consistency)
+  annotate: Bucket['annotate'] = async ({ key, versionId, bypasses, ...annotations }) => {
+    // A tag can make a lifecycle rule apply.
+    if (annotations.tags && this.#grant.isAppendOnly) throw appendOnly('change tags')
+    if (annotations.tags?.length) await this.#upgrade('tagging objects')
+    let result: ObjectInfo | DeleteMarker | undefined
+    await this.#change(key, undefined, async (versions) => {
+      requireLockEnabled(versions.settings, annotations)
+      const before = await versions.find(versionId)
+      const after = before?.isMarker === false ? annotated(before, annotations, this.#asker(bypasses)) : before
+      result = after && infoOf(after)
+      return after && after !== before ? versions.update(after) : []
+    })
+    return result
   }
 
-  async #updateIndex(): Promise<void> {
-    await this.#sync()
-    if (!this.#index.isCurrent) await this.#index.update({ signal: this.#signal })
+  requireLockable: Bucket['requireLockable'] = async (annotations) => {
+    if (!hasLock(annotations)) return
+    requireLockEnabled(await this.settings(), annotations)
+    annotated(unannotated, annotations, this.#asker())
   }
+
+  configure: Bucket['configure'] = (change) =>
+    this.#changeSettings('versioning', async (state) => [
+      settingsPut(configured(await settingsOf(this.nodes, state), change, this.#asker())),
+    ])
+
+  setDocument: Bucket['setDocument'] = async (name, content) => {
+    if (content && content.byteLength > bucketLimits.documentBytesMax)
+      throw new NodeError('REQUEST_INVALID', `a bucket's rules take at most ${bucketLimits.documentBytesMax} bytes`)
+    await this.#changeSettings(content && `a bucket's ${name} configuration`, async () => documentPuts(name, content))
+  }
+
+  async #changeSettings(feature: string | undefined, decide: Change['decide']): Promise<void> {
+    if (this.#grant.isAppendOnly) throw appendOnly("change a bucket's settings")
+    if (feature) await this.#upgrade(feature)
+    await this.committer.commit({ key: settingsKey, content: undefined, decide }, this.signal)
+    this.isSynced = true
+  }
+
+  async #change(
+    key: string,
+    content: FileItem | undefined,
+    plan: (versions: KeyVersions, state: State) => Promise<DraftPut[]>,
+  ): Promise<State> {
+    if (key === '' || Buffer.byteLength(key) > bucketLimits.keyBytesMax || !key.isWellFormed())
+      throw new NodeError('REQUEST_INVALID', `a key has between 1 and ${bucketLimits.keyBytesMax} bytes of UTF-8`)
+    const names = pathOfKey(key)
+    requireOutsideRules(names)
+    if (content) requireDepth(names.length)
+    const decide: Change['decide'] = async (state) => await plan(await KeyVersions.of(this.nodes, state, key), state)
+    const after = await this.committer.commit({ key, content, decide }, this.signal)
+    this.isSynced = true
+    return after
+  }
+
+  #requireMayDelete(key: string): void {
+    if (this.#grant.isAppendOnly && !isResticLock(key)) throw appendOnly('delete objects')
+  }
+
+  #upgrade(feature: string): Promise<void> {
+    return this.folder.state.requireForm3(feature, { signal: this.signal })
+  }
+
+  #asker(bypasses = false): Asker {
+    return { ...this.#objects.asker(), isAdmin: this.#grant.isAdmin === true, bypasses }
+  }
+}
+
+const hasLock = ({ retention, hold }: Annotations): boolean => retention !== undefined || hold !== undefined
+
+function requireLockEnabled(settings: BucketSettings, annotations: Annotations): void {
+  if (hasLock(annotations) && !settings.hasLock)
+    throw new NodeError('REQUEST_INVALID', 'Object Lock is not enabled for this bucket')
 }

@@ -1,22 +1,15 @@
 // A folder as a bucket of objects: flat keys in byte order, and reads and writes that are linearizable across all members.
 // Shapes only. buckets.ts implements them.
 import type { CID } from 'multiformats/cid'
-import type { BucketSettings, LifecycleRule, Retention, Tags } from '../../folders/bucket/formats.ts'
+import type { BucketSettings, LifecycleRule, Tags } from '../../folders/bucket/formats.ts'
+import type { Annotations } from '../../folders/bucket/lock-rules.ts'
 import type { Consistency } from '../../folders/commits/minority-reads.ts'
 import type { ListQuery } from '../../folders/objects/listing.ts'
 import type { DeleteMarker, ObjectInfo as FileInfo } from '../../folders/objects/rows.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { Grant } from '../keys/record.ts'
 
-export type { BucketSettings, Consistency, DeleteMarker, LifecycleRule, ListQuery, Tags }
-
-/** What can change about a version. */
-export interface Annotations {
-  readonly tags?: Tags | undefined
-  /** Null takes it away. */
-  readonly retention?: Omit<Retention, 'sinceMs'> | null | undefined
-  readonly hold?: 'ON' | 'OFF' | undefined
-}
+export type { Annotations, BucketSettings, Consistency, DeleteMarker, LifecycleRule, ListQuery, Tags }
 
 /** Once a bucket has had versioning, `versionId` can be `null`. `list` gives no annotations. */
 export type ObjectInfo = FileInfo & Annotations

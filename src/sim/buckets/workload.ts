@@ -84,7 +84,7 @@ export class BucketWorkload implements Workload {
       })
       request.endMs = history.nowMs
       this.#known.set(key, written)
-      if (stored) this.#checkDurable(peer, stored)
+      if (stored && 'cid' in stored) this.#checkDurable(peer, stored)
     })
     const others = ledger.members().filter((other) => other !== peer && other.run?.program && !other.run.clock.asleep)
     if (isDone && others.length > 0) await this.#read(pick(random, others), key)

@@ -30,7 +30,7 @@ export async function checkDisks({ stage, machines }: DisksWorkload, judged: Jud
       `${name} says '${state}' with ${copies} copies`,
     )
     const kept = new Set<string>()
-    for await (const cid of contentsSince(folder.state.nodes, undefined, folder.state.state.top))
+    for await (const cid of contentsSince(folder.state.nodes, undefined, folder.state.state))
       kept.add(Buffer.from(peer.disk.blocks.read(cid) ?? []).toString())
     for (const text of owed) judged.check('no text is lost', kept.has(text), `${name} has no '${text}'`)
   }

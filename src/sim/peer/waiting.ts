@@ -84,7 +84,8 @@ async function checkDirectory(peer: Peer, machines: Machines, settled: Settled, 
   const unshared = disk.unreported
   // Another machine's change may have arrived since this folder was done.
   const differences = named.cid === `${top?.picture}` ? await differencesOf(folder, disk) : []
-  for await (const cid of contentsSince(folder.state.nodes, undefined, top)) unshared.delete(`${cid}`)
+  for await (const cid of contentsSince(folder.state.nodes, undefined, { ...folder.state.state, top }))
+    unshared.delete(`${cid}`)
   const [wrong] = [...differences, ...unshared.values().map((path) => `has not shared ${path}`)]
   judged.check(checker, wrong === undefined, `after wait, ${peer.name} ${wrong} in ${named.name}`)
 }

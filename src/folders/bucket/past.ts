@@ -1,0 +1,92 @@
+// What the bucket tree adds to a folder's history. It still has a version after the file's own row has lost it to thinning, expiry or
+// a purge, and for the folder's retention period after S3 has deleted it.
+import { type Change, newestFirst } from '../map/changes.ts'
+import { machineOf } from '../map/entries.ts'
+import { historyOf } from '../map/history.ts'
+import type { Nodes } from '../map/nodes.ts'
+import type { Directory, Entry, State } from '../map/types.ts'
+import { keyOfPath, pathOfKey } from '../objects/keys.ts'
+import { placeAt } from '../objects/rows.ts'
+import { decoded, versionRecords } from './formats.ts'
+import { fileOf, versionOf } from './key-versions.ts'
+import { nameOfKey, versionRows } from './sequence.ts'
+
+/** A version as an entry of the folder, for the time until it was first replaced. */
+interface Stay {
+  path: string
+  entry: Entry
+  untilMs: number
+}
+
+/** The path of the file that an entry of the bucket tree is a version of. */
+export function pathOfVersion({ item }: Entry): string | undefined {
+  const key = decoded(versionRecords, item.extension)?.key
+  return key ? pathOfKey(key).join('/') : undefined
+}
+
+export function isWithin(names: readonly string[], path: string | undefined): boolean {
+  return names.length === 0 || (path !== undefined && `${path}/`.startsWith(`${names.join('/')}/`))
+}
+
+/** By path, the version that was current at a time, at and below these names. For a directory it reads every key. */
+export async function versionsAt(
+  nodes: Nodes,
+  state: State,
+  names: readonly string[],
+  atMs: number,
+): Promise<Map<string, Entry>> {
+  const found = new Map<string, Entry>()
+  if (!state.bucket) return found
+  const search = async (directory: Directory | undefined): Promise<void> => {
+    for await (const { path, entry, untilMs } of staysIn(nodes, directory)) {
+      if (!isWithin(names, path)) return
+      if (entry.atMs <= atMs && atMs < untilMs) return void found.set(path, entry)
+    }
+  }
+  const row = names.length > 0 ? (await placeAt(nodes, state.top, names)).row : undefined
+  const own = await directoryOf(nodes, state, names)
+  if (own && !row?.below) await search(own)
+  else for await (const rows of nodes.groups(state.bucket.names)) for (const [, { below }] of rows) await search(below)
+  return found
+}
+
+export async function* staysOf(nodes: Nodes, { bucket }: State): AsyncGenerator<Stay> {
+  for await (const rows of nodes.groups(bucket?.names)) for (const [, { below }] of rows) yield* staysIn(nodes, below)
+}
+
+/** As `historyOf`. For one file it adds the versions that its row has lost. */
+export async function historyWithBucket(
+  nodes: Nodes,
+  state: State,
+  query: { most: number; names: readonly string[] },
+): Promise<Change[]> {
+  const directory = await directoryOf(nodes, state, query.names)
+  if (!directory) return await historyOf(nodes, state.top, query)
+  const own = (await placeAt(nodes, state.top, query.names)).row ? await historyOf(nodes, state.top, query) : []
+  const listed = new Set(own.map(({ cid }) => cid?.toString()))
+  const added: Change[] = []
+  for await (const { path, entry } of staysIn(nodes, directory)) {
+    const { item, atMs, dot } = entry
+    if (added.length >= query.most) break
+    if (item.type === 'file' && !listed.has(item.cid.toString()))
+      added.push({ path, what: 'changed', atMs, machine: machineOf(dot), cid: item.cid, sizeBytes: item.sizeBytes })
+  }
+  return newestFirst([...own, ...added]).slice(0, query.most)
+}
+
+async function directoryOf(nodes: Nodes, { bucket }: State, names: readonly string[]): Promise<Directory | undefined> {
+  const key = keyOfPath(names)
+  return key ? (await nodes.row(bucket?.names, nameOfKey(key)))?.below : undefined
+}
+
+async function* staysIn(nodes: Nodes, directory: Directory | undefined): AsyncGenerator<Stay> {
+  for await (const [id, { live, past }] of versionRows(nodes, directory, { withDeleted: true })) {
+    const last = live[0] ?? past[0]
+    const version = versionOf(id, last)
+    const item = version && fileOf(version)
+    if (!last || !item) continue
+    const untilMs = version.replacedMs ?? (live.length > 0 ? Number.POSITIVE_INFINITY : past[0]!.untilMs)
+    const entry = { dot: last.dot, item, atMs: version.writtenMs, isCopy: false }
+    yield { path: pathOfKey(version.key).join('/'), entry, untilMs }
+  }
+}

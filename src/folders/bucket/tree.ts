@@ -1,0 +1,96 @@
+// Writes entries into a state's bucket tree, and reads the bucket's settings from it. The tree is made of the map's rows, so it is
+// merged, replicated and expired like the files. docs/FORMATS.md has its layout.
+import { CID } from 'multiformats/cid'
+import { sameBytes } from '../../base/bytes.ts'
+import type { DirectoriesDeps } from '../map/directories.ts'
+import type { Author } from '../map/edits.ts'
+import { addEntry, endEntries, purge } from '../map/entries.ts'
+import type { Nodes } from '../map/nodes.ts'
+import { changeRows } from '../map/paths.ts'
+import type { Directory, State, StoredItem } from '../map/types.ts'
+import { type BucketSettings, decoded, settingsRecords } from './formats.ts'
+import { bucketLimits } from './limits.ts'
+
+export type FileItem = StoredItem & { type: 'file' }
+
+export interface BucketPut {
+  bucketPath: string
+  /** Undefined deletes the entry, which then stays for the folder's retention period. */
+  item: (FileItem & { extension: Uint8Array }) | undefined
+}
+
+/** Its CID is the identity CID of no bytes, which needs no block. */
+export const noContent: FileItem = {
+  type: 'file',
+  cid: CID.parse('bafkqaaa'),
+  sizeBytes: 0,
+  dagBytes: 0,
+  mode: 0,
+  mtimeMs: 0,
+}
+
+export function notePut(bucketPath: string, extension: Uint8Array | undefined): BucketPut {
+  return { bucketPath, item: extension && { ...noContent, extension } }
+}
+
+export async function noteIn(
+  nodes: Nodes,
+  directory: Directory | undefined,
+  name: string,
+): Promise<Uint8Array | undefined> {
+  return directory && (await nodes.row(directory.names, name))?.live[0]?.item.extension
+}
+
+/** The state must have form 3. Of several puts at one path the last counts. */
+export async function putInBucket(
+  deps: DirectoriesDeps,
+  state: State,
+  puts: readonly BucketPut[],
+  { writer, nowMs }: Author,
+): Promise<State> {
+  if (puts.length === 0) return state
+  const items = new Map(puts.map(({ bucketPath, item }) => [bucketPath, item]))
+  let count = state.vector.get(writer) ?? 0
+  const bucket = await changeRows({ ...deps, form: state.form }, state.bucket, items.keys(), (path, row) => {
+    const [item, present] = [items.get(path), row.live[0]?.item.extension]
+    if (item ? present && sameBytes(present, item.extension) : row.live.length === 0) return row
+    const dot = { writer, count: ++count }
+    const trimmed = row.past.length < bucketLimits.revisionsKept ? row : purge(row, state.form)
+    const ended = endEntries(trimmed, () => true, dot, nowMs)
+    return item ? addEntry(ended, { dot, item, atMs: nowMs, isCopy: false }) : ended
+  })
+  return bucket && bucket !== state.bucket
+    ? { ...state, bucket, vector: new Map(state.vector).set(writer, count) }
+    : state
+}
+
+const noSettings: BucketSettings = { versioning: undefined, hasLock: false, defaultRetention: undefined }
+
+export async function settingsOf(nodes: Nodes, { bucket }: State): Promise<BucketSettings> {
+  return decoded(settingsRecords, await noteIn(nodes, bucket, 'settings')) ?? noSettings
+}
+
+export function settingsPut(settings: BucketSettings): BucketPut {
+  return notePut('settings', settingsRecords.encode(settings))
+}
+
+/** A document is stored in pieces within the map, so a member that can list the bucket never waits for it. */
+export async function documentOf(nodes: Nodes, { bucket }: State, name: string): Promise<Uint8Array | undefined> {
+  const directory = (await nodes.row(bucket?.names, name))?.below
+  const pieces: Uint8Array[] = []
+  while (pieces.length < piecesMax) {
+    const piece = await noteIn(nodes, directory, String(pieces.length))
+    if (!piece) break
+    pieces.push(piece)
+  }
+  return pieces.length > 0 ? Buffer.concat(pieces) : undefined
+}
+
+const piecesMax = bucketLimits.documentBytesMax / bucketLimits.pieceBytes
+
+export function documentPuts(name: string, content: Uint8Array | undefined): BucketPut[] {
+  return Array.from({ length: piecesMax }, (_, at) => {
+    const piece = content?.subarray(at * bucketLimits.pieceBytes, (at + 1) * bucketLimits.pieceBytes)
+    return notePut(`${name}/${at}`, at === 0 || piece?.byteLength ? piece : undefined)
+  })
+}

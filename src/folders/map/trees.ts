@@ -1,0 +1,14 @@
+// A state has two trees of rows: the files, and what only S3 knows. Whatever keeps, fetches or expires rows must cover both.
+import type { State } from './types.ts'
+
+export const trees = ['top', 'bucket'] as const
+
+/** When the first version of either tree ended; infinite if there is none. */
+export function oldestEndMs(state: State): number {
+  return Math.min(...trees.map((tree) => state[tree]?.oldestMs ?? Number.POSITIVE_INFINITY))
+}
+
+/** The state with this bucket tree, or without one. */
+export function withBucket({ bucket: _, ...state }: State, bucket: State['bucket']): State {
+  return bucket ? { ...state, bucket } : state
+}

@@ -1,0 +1,26 @@
+// What an append-only key may write: new keys, and anything among restic's locks, which every backup creates and deletes.
+import { CoreError } from '../../core/block.ts'
+import type { KeyVersions } from '../../folders/bucket/key-versions.ts'
+import type { Nodes } from '../../folders/map/nodes.ts'
+import type { State } from '../../folders/map/types.ts'
+
+export const appendOnly = (what: string): CoreError =>
+  new CoreError('ROLE_REFUSED', `this key is append-only, and cannot ${what}`)
+
+/** Below a prefix only restic's own names count, since any directory may be called `locks`. */
+export function isResticLock(key: string): boolean {
+  return /^locks\/[^/]+$|\/locks\/[0-9a-f]{64}$/.test(key)
+}
+
+/** True if writing the key would replace a version, or take the name of a file on the disks, as `a/b` takes that of `a`. */
+export async function displaces(nodes: Nodes, { top }: State, versions: KeyVersions): Promise<boolean> {
+  const { names } = versions.place
+  const isLock = isResticLock(versions.key)
+  let directory = top
+  for (const name of isLock ? names.slice(0, -1) : names) {
+    const row = await nodes.row(directory?.names, name)
+    if (row?.live.some(({ item }) => item.type !== 'folder')) return true
+    directory = row?.below
+  }
+  return !isLock && versions.settings.versioning === 'Suspended' && (await versions.find('null'))?.isMarker === false
+}
