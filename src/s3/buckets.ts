@@ -1,11 +1,13 @@
 // Operations on buckets. A bucket is a folder of the cluster, so deleting one only moves that folder to the trash.
+
 import { codeOf } from '../base/errors.ts'
 import { childrenOf, element } from '../http/xml.ts'
+import type { DocumentName } from '../operations/served/objects.ts'
 import { acceptPrivateAcl, privateAcl } from './acl.ts'
 import type { Call, Reply } from './call.ts'
 import { dateOf, fields, owner, readDocument, resultDocument } from './documents.ts'
 import { notImplemented, S3Error } from './errors.ts'
-import { wholeNumber } from './request.ts'
+import { isSet, wholeNumber } from './request.ts'
 
 const defaultRegion = 'us-east-1'
 
@@ -26,6 +28,8 @@ export async function createBucket(call: Call): Promise<Reply> {
   const configuration = await readDocument(call.body(), 'CreateBucketConfiguration')
   for (const { name } of childrenOf(configuration))
     if (name !== 'LocationConstraint') throw notImplemented(`a bucket with ${name}`)
+  const hasLock = isSet(request.headers, 'x-amz-bucket-object-lock-enabled')
+  if (hasLock && grant.isAppendOnly) throw new S3Error('AccessDenied', 'an append-only key cannot enable Object Lock')
   const created = { headers: { location: request.hostBucket ? `/${request.hostBucket}` : request.rawPath } }
   try {
     // rclone creates a bucket before it uploads. That must work for every existing folder, whatever its name.
@@ -34,11 +38,27 @@ export async function createBucket(call: Call): Promise<Reply> {
     if (codeOf(error) !== 'FOLDER_UNKNOWN') throw error
     requireBucketName(request.bucket)
     await served.create(grant, request.bucket, { signal })
+    if (hasLock) await lockNewBucket(call)
     return created
   }
+  if (hasLock && !(await (await call.bucket('write')).settings()).hasLock)
+    throw new S3Error(
+      'BucketAlreadyOwnedByYou',
+      'the bucket exists without Object Lock; PutObjectLockConfiguration enables it',
+    )
   // Amazon's oldest region answers like this, and the others with the error.
   if ((call.region ?? defaultRegion) === defaultRegion) return created
   throw new S3Error('BucketAlreadyOwnedByYou', 'the bucket exists already')
+}
+
+async function lockNewBucket(call: Call): Promise<void> {
+  try {
+    await (await call.bucket('write')).configure({ versioning: 'Enabled', hasLock: true })
+  } catch (error) {
+    // If it cannot be removed either, a repeated request learns that it has no lock.
+    await deleteBucket(call).catch(() => {})
+    throw error
+  }
 }
 
 function requireBucketName(name: string): void {
@@ -50,8 +70,10 @@ function requireBucketName(name: string): void {
 export async function deleteBucket(call: Call): Promise<Reply> {
   const { served, grant, signal, request } = call
   const bucket = await call.bucket('write')
-  const { items } = await bucket.list({ prefix: '', delimiter: '', after: '', limit: 1 })
-  if (items.length > 0) throw new S3Error('BucketNotEmpty', 'the bucket is not empty')
+  const first = { prefix: '', delimiter: '', after: '', limit: 1 }
+  if ((await bucket.list(first)).items.length > 0) throw new S3Error('BucketNotEmpty', 'the bucket is not empty')
+  if ((await bucket.settings()).versioning && (await bucket.versions(first)).items.length > 0)
+    throw new S3Error('BucketNotEmpty', 'the bucket still has versions or delete markers')
   await served.remove(grant, request.bucket, { signal })
   // One that fails here has just ended, or expires later.
   await Promise.allSettled(call.uploads.list(bucket.folder).map((upload) => call.uploads.abort(upload)))
@@ -69,10 +91,11 @@ export async function getLocation(call: Call): Promise<Reply> {
   return { xml: resultDocument('LocationConstraint', call.region !== defaultRegion && call.region) }
 }
 
-/** Reported as never enabled: earlier versions expire by the folder's retention, and clients should not try to delete them. */
-export async function getVersioning(call: Call): Promise<Reply> {
-  await call.bucket('read')
-  return { xml: resultDocument('VersioningConfiguration') }
+export function deleteDocument(name: DocumentName): (call: Call) => Promise<Reply> {
+  return async (call) => {
+    await (await call.bucket('write')).setDocument(name, undefined)
+    return { status: 204 }
+  }
 }
 
 export async function getBucketAcl(call: Call): Promise<Reply> {

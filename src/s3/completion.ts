@@ -1,6 +1,7 @@
 // What S3 stores with an unfinished upload and its parts, and how a list of parts becomes the attributes of an object.
+
 import { hash } from 'node:crypto'
-import { exactBytes, flag, maybe, message, row, type TypeOf, word } from '../core/shapes.ts'
+import { count, exactBytes, flag, maybe, message, row, type TypeOf, word } from '../core/shapes.ts'
 import { childrenOf, type XmlElement } from '../http/xml.ts'
 import type { Upload, UploadPart } from '../operations/served/uploads.ts'
 import { type Attributes, checksumShape, checksumText, etagOf, headersShape, headersToStore } from './attributes.ts'
@@ -17,13 +18,18 @@ import {
 import { malformedXml, textsOf } from './documents.ts'
 import { S3Error } from './errors.ts'
 import { s3Limits } from './limits.ts'
+import { holdStates, lockModes, requestedLock } from './locks.ts'
 import { type S3Request, wholeNumber } from './request.ts'
+import { requestedTags, tagsShape } from './tags.ts'
 
 const refuse = (what: string): Error => new S3Error('InternalError', `a stored upload has ${what}`)
 const uploadNoteShape = row('upload', {
   headers: headersShape,
   algorithm: maybe(word('algorithm', algorithms)),
   isComposite: flag,
+  tags: maybe(tagsShape),
+  retention: maybe(row('retention', { mode: word('mode', lockModes), untilMs: count('time') })),
+  hold: maybe(word('hold', holdStates)),
 })
 export type UploadNote = TypeOf<typeof uploadNoteShape>
 export const uploadNotes = message(uploadNoteShape, { refuse })
@@ -37,7 +43,13 @@ export function uploadNoteOf({ headers }: S3Request): UploadNote {
   const isComposite = type === 'COMPOSITE'
   const isPossible = isComposite ? algorithm !== 'CRC64NVME' : type === 'FULL_OBJECT' && algorithm && isCrc(algorithm)
   if (!isPossible) throw new S3Error('InvalidRequest', 'the checksum type does not suit the checksum algorithm')
-  return { headers: headersToStore(headers), algorithm, isComposite }
+  return {
+    headers: headersToStore(headers),
+    algorithm,
+    isComposite,
+    tags: requestedTags(headers),
+    ...requestedLock(headers),
+  }
 }
 
 export interface ListedPart {

@@ -1,13 +1,15 @@
-// DeleteObject and DeleteObjects. Earlier versions cannot be deleted: they protect a folder from the holder of a key.
+// DeleteObject and DeleteObjects. What they delete stays in the folder's history.
+
+import { codeOf } from '../base/errors.ts'
 import { childrenOf, element, type Markup, textOf, type XmlElement } from '../http/xml.ts'
-import type { Bucket } from '../operations/served/objects.ts'
+import type { Bucket, DeleteMarker, ObjectInfo } from '../operations/served/objects.ts'
 import type { Call, Reply } from './call.ts'
 import { preconditionFailed, type WriteCheck, wholeSeconds, writeCheck } from './conditions.ts'
 import { exactText, fields, malformedXml, readDocument, resultDocument, textsOf } from './documents.ts'
 import { notImplemented, s3ErrorOf } from './errors.ts'
 import { s3Limits } from './limits.ts'
-import { versionIdOf } from './read.ts'
 import { checkedKey, wholeNumber } from './request.ts'
+import { asksToBypass, versionHeaders, versionIdOf } from './versions.ts'
 
 interface Deletion {
   key: string
@@ -19,14 +21,14 @@ interface Deletion {
 
 export async function deleteObject(call: Call): Promise<Reply> {
   const { key, query, headers } = call.request
-  await remove(await call.bucket('write'), {
+  const version = await remove(await call.bucket('write'), asksToBypass(call), {
     key,
     version: query.get('versionId'),
     checkEtag: writeCheck(headers),
     size: headers.get('x-amz-if-match-size'),
     modified: headers.get('x-amz-if-match-last-modified-time'),
   })
-  return { status: 204 }
+  return { status: 204, ...(version && { headers: versionHeaders(version) }) }
 }
 
 export async function deleteObjects(call: Call): Promise<Reply> {
@@ -36,11 +38,16 @@ export async function deleteObjects(call: Call): Promise<Reply> {
   if (deletions.length < 1 || deletions.length > s3Limits.deletesMax)
     throw malformedXml(`a request deletes between 1 and ${s3Limits.deletesMax} objects`)
   const isQuiet = childrenOf(document, 'Quiet').some((quiet) => textOf(quiet).trim() === 'true')
+  const bypasses = asksToBypass(call)
   const resultOf = async (deletion: Deletion): Promise<Markup | undefined> => {
     const named = fields({ Key: exactText(deletion.key), VersionId: deletion.version })
     try {
-      await remove(bucket, deletion)
-      return isQuiet ? undefined : element('Deleted', named)
+      const version = await remove(bucket, bypasses, deletion)
+      const marker =
+        version &&
+        'isDeleteMarker' in version &&
+        fields({ DeleteMarker: true, DeleteMarkerVersionId: version.versionId })
+      return isQuiet ? undefined : element('Deleted', [named, marker])
     } catch (error) {
       const { code, message, status } = s3ErrorOf(error)
       // Clients retry a failed request, but not a failed key. Deleting again is harmless.
@@ -70,16 +77,24 @@ function deletionOf(object: XmlElement): Deletion {
   }
 }
 
-async function remove(bucket: Bucket, { key, version, checkEtag, size, modified }: Deletion): Promise<void> {
+/** Returns the marker that it added, or the version that it deleted. */
+async function remove(
+  bucket: Bucket,
+  bypasses: boolean,
+  { key, version, checkEtag, size, modified }: Deletion,
+): Promise<ObjectInfo | DeleteMarker | undefined> {
   const [versionId, sizeBytes] = [versionIdOf(version), wholeNumber(size, 'the size')]
   const check: WriteCheck = (current) => {
-    if (versionId !== undefined && versionId !== current?.versionId)
-      throw notImplemented('deleting a version other than the current one')
     checkEtag?.(current)
     if (!current) return
     if (sizeBytes !== undefined && sizeBytes !== current.sizeBytes) throw preconditionFailed()
     if (modified !== undefined && wholeSeconds(Date.parse(modified)) !== wholeSeconds(current.writtenMs))
       throw preconditionFailed()
   }
-  await bucket.write({ key: checkedKey(key), object: undefined, check })
+  const write = { key: checkedKey(key), check }
+  if (versionId === undefined) return await bucket.write({ ...write, object: undefined })
+  return await bucket.deleteVersion({ ...write, versionId, bypasses }).catch((error: unknown) => {
+    if (codeOf(error) !== 'BUCKET_STATE') throw error
+    throw notImplemented('deleting an earlier version in a bucket without versioning')
+  })
 }

@@ -30,6 +30,79 @@ export async function readDocument(body: AsyncIterable<Uint8Array>, root: string
   return parsed
 }
 
+/** The same for a request that must have a body. */
+export async function readSettings(body: AsyncIterable<Uint8Array>, root: string): Promise<XmlElement> {
+  const document = await readDocument(body, root)
+  if (!document) throw malformedXml(`the body must be a ${root} document`)
+  return document
+}
+
+/** The children of an element of a configuration. Anything unexpected is refused: a misspelled filter must not select every object. */
+export class Children {
+  readonly size: number
+  readonly #parent: XmlElement
+
+  /** `names`: those that are allowed, separated by spaces. */
+  constructor(parent: XmlElement, names: string) {
+    const [children, allowed] = [childrenOf(parent), names.split(' ')]
+    const hasText = parent.children.some((child) => typeof child === 'string' && child.trim() !== '')
+    if (hasText || children.some(({ name }) => !allowed.includes(name)))
+      throw malformedXml(`${parent.name} can contain only ${allowed.join(', ')}`)
+    this.size = children.length
+    this.#parent = parent
+  }
+
+  has(name: string): boolean {
+    return childrenOf(this.#parent, name).length > 0
+  }
+
+  groups(name: string, names: string): Children[] {
+    return childrenOf(this.#parent, name).map((child) => new Children(child, names))
+  }
+
+  group(name: string, names: string): Children | undefined {
+    return single(name, this.groups(name, names))
+  }
+
+  texts(name: string): string[] {
+    return childrenOf(this.#parent, name).map((child) => {
+      if (childrenOf(child).length > 0) throw malformedXml(`${name} must contain only text`)
+      return textOf(child)
+    })
+  }
+
+  text(name: string): string | undefined {
+    return single(name, this.texts(name))
+  }
+
+  integer(name: string): number | undefined {
+    const text = this.text(name)?.trim()
+    if (text !== undefined && !/^(?!-0)-?\d{1,15}$/.test(text)) throw malformedXml(`${name} must be an integer`)
+    return text === undefined ? undefined : Number(text)
+  }
+
+  /** Throws if it is absent. */
+  word<const T extends string>(name: string, words: readonly T[]): T {
+    const word = words.find((one) => one === this.text(name)?.trim())
+    if (!word) throw malformedXml(`${name} must be ${words.join(' or ')}`)
+    return word
+  }
+}
+
+function single<T>(name: string, values: T[]): T | undefined {
+  if (values.length > 1) throw malformedXml(`${name} must appear only once`)
+  return values[0]
+}
+
+/** Undefined unless it is a time since 1970 in ISO 8601, with a time zone. */
+export function timeOf(text: string): number | undefined {
+  const [time = '', day = ''] =
+    /^(\d{4}-\d\d-\d\d)T\d\d:\d\d:\d\d(\.\d{1,9})?(Z|[+-]\d\d:\d\d)$/.exec(text.trim()) ?? []
+  const atMs = Date.parse(time)
+  // Date.parse takes 30 February for a day in March.
+  return atMs >= 0 && new Date(day).toISOString().startsWith(day) ? atMs : undefined
+}
+
 /** The texts of an element's children, by name. */
 export function textsOf(parent: XmlElement): Map<string, string> {
   const texts = new Map<string, string>()

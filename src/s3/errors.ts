@@ -14,11 +14,15 @@ const statuses = {
   InvalidAccessKeyId: 403,
   InvalidArgument: 400,
   InvalidBucketName: 400,
+  InvalidBucketState: 409,
   InvalidDigest: 400,
   InvalidPart: 400,
   InvalidPartOrder: 400,
   InvalidRange: 416,
   InvalidRequest: 400,
+  InvalidRetentionPeriod: 400,
+  InvalidStorageClass: 400,
+  InvalidTag: 400,
   InvalidURI: 400,
   KeyTooLongError: 400,
   MalformedTrailerError: 400,
@@ -29,9 +33,13 @@ const statuses = {
   MissingContentLength: 411,
   NoSuchBucket: 404,
   NoSuchKey: 404,
+  NoSuchLifecycleConfiguration: 404,
+  NoSuchObjectLockConfiguration: 404,
+  NoSuchTagSet: 404,
   NoSuchUpload: 404,
   NoSuchVersion: 404,
   NotImplemented: 501,
+  ObjectLockConfigurationNotFoundError: 404,
   PreconditionFailed: 412,
   RequestTimeTooSkewed: 403,
   ServiceUnavailable: 503,
@@ -56,9 +64,12 @@ export class S3Error extends Error {
 }
 
 export const notImplemented = (what: string): S3Error => new S3Error('NotImplemented', `${what} is not implemented`)
-export const noSuchKey = (): S3Error => new S3Error('NoSuchKey', 'the key does not exist')
+export const noSuchKey = (headers?: Record<string, string>): S3Error =>
+  new S3Error('NoSuchKey', 'the key does not exist', headers)
 
 const translations: Record<string, S3ErrorCode> = {
+  BUCKET_STATE: 'InvalidBucketState',
+  LOCK_INVALID: 'InvalidArgument',
   FOLDER_UNKNOWN: 'NoSuchBucket',
   FOLDER_EXISTS: 'BucketAlreadyOwnedByYou',
   UPLOAD_UNKNOWN: 'NoSuchUpload',

@@ -7,6 +7,9 @@ export const s3Limits = {
   partsMax: 10_000,
   partBytesMin: 5 * 1024 * 1024,
   userMetadataBytesMax: 2_048,
+  bucketTagsMax: 50,
+  ruleIdCharactersMax: 255,
+  retentionMax: { Days: 36_500, Years: 100 },
   clockSkewMs: 15 * 60_000,
   presignedMsMax: 7 * 24 * 3_600_000,
   /** What a folder stores beside a file. */

@@ -21,15 +21,16 @@ import { copiedRange } from './conditions.ts'
 import { dateOf, exactText, fields, readDocument, resultDocument } from './documents.ts'
 import { notImplemented } from './errors.ts'
 import { partNumberOf } from './request.ts'
-import { commitObject, copySource, requireLength } from './write.ts'
+import { commitObject, copySource, requireLength, requireLockable, writtenHeaders } from './write.ts'
 
 export async function createUpload(call: Call): Promise<Reply> {
   const { request, uploads } = call
   if (request.headers.has('if-match') || request.headers.has('if-none-match'))
     throw notImplemented('a condition on the creation of an upload, and not on its completion,')
   const note = uploadNoteOf(request)
-  const { folder } = await call.bucket('write')
-  const { id } = await uploads.create(folder, request.key, uploadNotes.encode(note))
+  const bucket = await call.bucket('write')
+  await requireLockable(bucket, note)
+  const { id } = await uploads.create(bucket.folder, request.key, uploadNotes.encode(note))
   const type = note.algorithm && (note.isComposite ? 'COMPOSITE' : 'FULL_OBJECT')
   const result = fields({ Bucket: request.bucket, Key: exactText(request.key), UploadId: id })
   return {
@@ -100,7 +101,7 @@ export async function completeUpload(call: Call): Promise<Reply> {
   const result = { Location: request.rawPath, Bucket: request.bucket, Key: exactText(request.key) }
   const described = fields({ ...result, ETag: etagOf(attributes), ...checksumFields(attributes) })
   return {
-    headers: { 'x-amz-version-id': object.versionId },
+    headers: await writtenHeaders(bucket, object),
     xml: resultDocument('CompleteMultipartUploadResult', described),
   }
 }
@@ -112,7 +113,8 @@ async function complete(call: Call, bucket: Bucket, listed: readonly ListedPart[
     const parts = chooseParts(listed, stored)
     const attributes = await completedAttributes(request, upload, md5OfParts(listed), parts)
     await using content = await joinParts(served, bucket.folder, parts, { signal })
-    return await commitObject(call, bucket, content, attributes)
+    const { tags, retention, hold } = uploadNotes.decode(upload.note)
+    return await commitObject(call, bucket, content, { attributes, annotations: { tags, retention, hold } })
   })
 }
 

@@ -3,7 +3,7 @@
 import mime from 'mime'
 import type { Bytes } from '../http/ranges.ts'
 import { element } from '../http/xml.ts'
-import type { Bucket, ObjectInfo } from '../operations/served/objects.ts'
+import type { ObjectInfo } from '../operations/served/objects.ts'
 import { acceptPrivateAcl, privateAcl } from './acl.ts'
 import {
   type Attributes,
@@ -20,32 +20,16 @@ import type { Call, Reply } from './call.ts'
 import { base64, checksumFieldOf, checksumHeader } from './checksums.ts'
 import { isModified, requestedRange } from './conditions.ts'
 import { dateOf, fields, resultDocument } from './documents.ts'
-import { noSuchKey, notImplemented, S3Error } from './errors.ts'
+import { notImplemented, S3Error } from './errors.ts'
+import { expiryHeader } from './lifecycle.ts'
+import { lockHeaders } from './locks.ts'
 import { headerValueOf, pageSize, partNumberOf, type S3Request, wholeNumber } from './request.ts'
-
-/** `null` is S3's version ID of the current object in a bucket without versioning. */
-export function versionIdOf(text: string | undefined): string | undefined {
-  if (text !== undefined && !/^[\w-]{1,256}$/.test(text)) throw new S3Error('InvalidArgument', 'invalid version ID')
-  return text === 'null' ? undefined : text
-}
-
-export async function findObject(bucket: Bucket, key: string, version: string | undefined): Promise<ObjectInfo> {
-  const versionId = versionIdOf(version)
-  const found = await bucket.head(key, versionId)
-  if (found && !('isDeleteMarker' in found)) return found
-  if (versionId === undefined) throw noSuchKey()
-  if (!found) throw new S3Error('NoSuchVersion', 'the version does not exist, or has expired')
-  throw new S3Error('MethodNotAllowed', 'the version is a delete marker', { 'x-amz-delete-marker': 'true' })
-}
-
-async function requestedObject(call: Call, use: 'read' | 'write' = 'read'): Promise<[ObjectInfo, Bucket]> {
-  const bucket = await call.bucket(use)
-  return [await findObject(bucket, call.request.key, call.request.query.get('versionId')), bucket]
-}
+import { requestedObject } from './versions.ts'
 
 export async function getObject(call: Call): Promise<Reply> {
   const { request, served, signal } = call
-  const [object, { folder }] = await requestedObject(call)
+  const [object, bucket] = await requestedObject(call)
+  const { folder } = bucket
   const attributes = attributesOf(object)
   const validators = { etag: etagOf(attributes), ...versionHeaders(object) }
   const described = describedBy(request, attributes)
@@ -62,6 +46,9 @@ export async function getObject(call: Call): Promise<Reply> {
     ...described,
     ...validators,
     ...(request.headers.get('x-amz-checksum-mode') === 'ENABLED' && checksumHeaders(attributes, range, part)),
+    ...lockHeaders(object),
+    ...(!request.query.has('versionId') && (await expiryHeader(bucket, object))),
+    'x-amz-tagging-count': object.tags?.length ? String(object.tags.length) : undefined,
     'accept-ranges': 'bytes',
     'content-length': String(length),
     'content-range': isPartial ? `bytes ${offset}-${offset + length - 1}/${object.sizeBytes}` : undefined,
@@ -152,12 +139,6 @@ function describeParts(
       element('Part', fields({ PartNumber: after + at + 1, Size: length, ...checksumFieldOf(checksum) })),
     ),
   ]
-}
-
-/** Tags cannot be set, but the AWS CLI asks for them before it copies a large object. */
-export async function getTagging(call: Call): Promise<Reply> {
-  await requestedObject(call)
-  return { xml: resultDocument('Tagging', element('TagSet')) }
 }
 
 export async function getObjectAcl(call: Call): Promise<Reply> {

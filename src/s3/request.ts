@@ -108,6 +108,13 @@ export function wholeNumber(text: string | undefined, name: string): number | un
   return Number(text)
 }
 
+/** The value of a boolean header; false if it is absent. */
+export function isSet(headers: ReadonlyMap<string, string>, name: string): boolean {
+  const value = headers.get(name)?.toLowerCase() ?? 'false'
+  if (value !== 'true' && value !== 'false') throw new S3Error('InvalidArgument', `${name} must be true or false`)
+  return value === 'true'
+}
+
 /** The number of items that a client asks for, within the limit of a page. */
 export function pageSize(values: ReadonlyMap<string, string>, name: string): number {
   return Math.min(wholeNumber(values.get(name), name) ?? s3Limits.pageItemsMax, s3Limits.pageItemsMax)

@@ -1,16 +1,21 @@
 // Chooses the operation of a request. Query parameters and `x-amz-` headers that are not known to be honored are refused, so that a
-// request for encryption, locks or a public ACL never seems to succeed.
+// request for encryption or a public ACL never seems to succeed.
+
 import { standardHeaders } from './attributes.ts'
 import * as buckets from './buckets.ts'
 import type { Call, Reply } from './call.ts'
 import { algorithms, checksumHeader } from './checksums.ts'
 import { deleteObject, deleteObjects } from './delete.ts'
 import { notImplemented, S3Error } from './errors.ts'
+import { getLifecycle, putLifecycle } from './lifecycle.ts'
 import { listObjects, listVersions } from './listing.ts'
+import * as locks from './locks.ts'
 import { abortUpload, completeUpload, createUpload, uploadPart } from './multipart.ts'
 import { listParts, listUploads } from './multipart-listing.ts'
-import { getAttributes, getObject, getObjectAcl, getTagging, putObjectAcl } from './read.ts'
+import { getAttributes, getObject, getObjectAcl, putObjectAcl } from './read.ts'
 import type { S3Request } from './request.ts'
+import * as tags from './tags.ts'
+import { getVersioning, putVersioning } from './versions.ts'
 import { putObject } from './write.ts'
 
 export type Operation = (call: Call) => Promise<Reply>
@@ -25,7 +30,10 @@ const routes: Record<string, readonly Route[]> = {
   'HEAD bucket': [[undefined, buckets.headBucket]],
   'GET bucket': [
     ['location', buckets.getLocation],
-    ['versioning', buckets.getVersioning],
+    ['versioning', getVersioning],
+    ['object-lock', locks.getLockConfiguration],
+    ['lifecycle', getLifecycle],
+    ['tagging', tags.getBucketTagging],
     ['acl', buckets.getBucketAcl],
     ['versions', listVersions, `${listing} max-keys key-marker version-id-marker`],
     ['uploads', listUploads, `${listing} max-uploads key-marker upload-id-marker`],
@@ -34,21 +42,34 @@ const routes: Record<string, readonly Route[]> = {
   ],
   'PUT bucket': [
     ['acl', buckets.putBucketAcl],
+    ['versioning', putVersioning],
+    ['object-lock', locks.putLockConfiguration],
+    ['lifecycle', putLifecycle],
+    ['tagging', tags.putBucketTagging],
     [undefined, buckets.createBucket],
   ],
   'POST bucket': [['delete', deleteObjects]],
-  'DELETE bucket': [[undefined, buckets.deleteBucket]],
+  'DELETE bucket': [
+    ['lifecycle', buckets.deleteDocument('lifecycle')],
+    ['tagging', buckets.deleteDocument('tagging')],
+    [undefined, buckets.deleteBucket],
+  ],
   'HEAD object': [[undefined, getObject, reading]],
   'GET object': [
     ['uploadId', listParts, 'max-parts part-number-marker encoding-type'],
     ['attributes', getAttributes, 'versionId'],
-    ['tagging', getTagging, 'versionId'],
+    ['tagging', tags.getTagging, 'versionId'],
+    ['retention', locks.getRetention, 'versionId'],
+    ['legal-hold', locks.getLegalHold, 'versionId'],
     ['acl', getObjectAcl, 'versionId'],
     [undefined, getObject, reading],
   ],
   'PUT object': [
     ['uploadId', uploadPart, 'partNumber'],
     ['acl', putObjectAcl, 'versionId'],
+    ['tagging', tags.putTagging, 'versionId'],
+    ['retention', locks.putRetention, 'versionId'],
+    ['legal-hold', locks.putLegalHold, 'versionId'],
     [undefined, putObject],
   ],
   'POST object': [
@@ -57,6 +78,7 @@ const routes: Record<string, readonly Route[]> = {
   ],
   'DELETE object': [
     ['uploadId', abortUpload],
+    ['tagging', tags.deleteTagging, 'versionId'],
     [undefined, deleteObject, 'versionId'],
   ],
 }
@@ -68,7 +90,9 @@ const knownHeaders = new Set([
   ...`api-version bypass-governance-retention checksum-algorithm checksum-mode checksum-type content-sha256 copy-source
   copy-source-if-match copy-source-if-modified-since copy-source-if-none-match copy-source-if-unmodified-since copy-source-range date
   decoded-content-length if-match-last-modified-time if-match-size max-parts metadata-directive mp-object-size object-attributes
-  optional-object-attributes part-number-marker request-payer sdk-checksum-algorithm tagging-directive te trailer user-agent`
+  optional-object-attributes part-number-marker request-payer sdk-checksum-algorithm tagging-directive te trailer user-agent
+  bucket-object-lock-enabled object-lock-legal-hold object-lock-mode object-lock-retain-until-date storage-class tagging
+  transition-default-minimum-object-size`
     .split(/\s+/)
     .map((name) => `x-amz-${name}`),
 ])
@@ -76,12 +100,13 @@ const knownHeaders = new Set([
 /** Headers of features that are missing, with the values that ask for what happens anyway. */
 const defaultValues: Record<string, readonly string[]> = {
   'x-amz-acl': ['', 'private', 'bucket-owner-full-control'],
-  'x-amz-bucket-object-lock-enabled': ['false', 'False'],
   'x-amz-object-ownership': ['BucketOwnerEnforced'],
   'x-amz-security-token': [''],
-  'x-amz-storage-class': ['', 'STANDARD'],
-  'x-amz-tagging': [''],
 }
+
+/** Clients may name any of them. Every object is stored alike, and reported as STANDARD. */
+const storageClasses =
+  /^(STANDARD|REDUCED_REDUNDANCY|STANDARD_IA|ONEZONE_IA|INTELLIGENT_TIERING|GLACIER|GLACIER_IR|DEEP_ARCHIVE)?$/
 
 const unsupportedInWrites = ['content-range', 'if-modified-since', 'if-unmodified-since']
 
@@ -99,6 +124,8 @@ export function operationOf({ method, bucket, key, query, headers }: S3Request):
   for (const [name, value] of headers)
     if (name.startsWith('x-amz-') ? !isHonored(name, value) : isWrite && unsupportedInWrites.includes(name))
       throw notImplemented(`what the header ${name} asks for`)
+  if (!storageClasses.test(headers.get('x-amz-storage-class') ?? ''))
+    throw new S3Error('InvalidStorageClass', 'the storage class is unknown')
   return operation
 }
 

@@ -6,8 +6,8 @@ import { type Claim, requireRecent, sameText, wrongSignature } from './signature
 
 /** The only query parameters that this version signs, besides the `response-` overrides. */
 const subresources = new Set(
-  `accelerate acl analytics cors delete inventory lifecycle location logging metrics notification object-lock partNumber policy
-  replication requestPayment restore select select-type tagging torrent uploadId uploads versionId versioning versions
+  `accelerate acl analytics cors delete inventory legal-hold lifecycle location logging metrics notification object-lock partNumber policy
+  replication requestPayment restore retention select select-type tagging torrent uploadId uploads versionId versioning versions
   website`.split(/\s+/),
 )
 

@@ -99,18 +99,15 @@ test('failed logins are limited, and nothing about them is logged', async () => 
 test('what is not implemented is refused and changes nothing', async () => {
   await client.send('PUT', '/main/plain', 'plain')
   for (const request of [
-    ['PUT', '/main/plain?tagging=', '<Tagging/>'],
-    ['DELETE', '/main/plain?tagging='],
     ['DELETE', '/other?policy='],
-    ['PUT', '/main?versioning=', '<VersioningConfiguration/>'],
+    ['PUT', '/main?website=', '<WebsiteConfiguration/>'],
     ['PUT', '/main/plain?acl=', '<AccessControlPolicy/>'],
     ['POST', '/main/plain?restore='],
     ['PUT', '/main/plain', 'x', { 'x-amz-acl': 'public-read' }],
     ['PUT', '/main/plain', 'x', { 'x-amz-server-side-encryption': 'AES256' }],
-    ['PUT', '/main/plain', 'x', { 'x-amz-object-lock-mode': 'COMPLIANCE' }],
     ['PUT', '/main/plain', 'x', { 'x-amz-write-offset-bytes': '5' }],
     ['PUT', '/main/plain', 'x', { 'content-range': 'bytes 0-0/5' }],
-    ['PUT', '/main/plain?x-amz-tagging=a%3Db', 'x'],
+    ['PUT', '/main/plain?x-amz-acl=public-read', 'x'],
   ])
     assert.equal(await client.outcome(...request), '501 NotImplemented', request.join(' '))
   assert.equal(await textOf('/main/plain'), 'plain')

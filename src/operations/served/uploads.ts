@@ -24,7 +24,7 @@ export const uploadLimits = {
 
 const refuse = (what: string): Error => new NodeError('HOME_INVALID', `the record of an upload has ${what}`)
 /** What the protocol adapter attached. */
-const note = bytes('note', 8_192)
+const note = bytes('note', 16_384)
 const uploadShape = row('upload', {
   id: text('ID', 64),
   folder: text('folder', 1_024),
