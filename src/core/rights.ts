@@ -47,6 +47,7 @@ const table = {
   replaceSecret: { least: 'admin', text: 'replace the secret', operation: 'rotate' },
   changeRoles: { least: 'admin', text: 'change roles', operation: 'role' },
   acceptLoss: { least: 'admin', text: 'accept a loss', operation: 'recover', option: 'acceptLoss' },
+  createAdminKey: { least: 'admin', text: 'create an admin key' },
   removeOthersKey: { least: 'admin', text: "remove another machine's key" },
   removeFolder: { least: 'admin', text: 'remove a folder', writes: /^folder-ended\//, removes: /^folder\// },
   restoreFolder: { least: 'admin', text: 'restore a folder from the trash' },

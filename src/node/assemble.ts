@@ -84,6 +84,7 @@ export interface Components extends AsyncDisposable {
   readonly members: Members
   readonly ledger: Ledger
   readonly keys: FolderKeys
+  readonly envelopes: Envelopes
   /** The sealed blocks of the store, and of what is readable. */
   readonly sealed: Record<'store' | 'readable', SealedBlocks>
   /** Other settings from now on, for pins and the vault. */
@@ -155,6 +156,7 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
     ledger,
     circles,
     keys,
+    envelopes: ports.envelopes,
     sealed,
     changePins(changed) {
       pins.change(changed)
