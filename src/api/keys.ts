@@ -7,6 +7,8 @@ const fields = {
   id: text("S3's access key ID, and WebDAV's user name"),
   folders: nullable(list(text()), 'null: all folders that are not private, and the content APIs'),
   readOnly: flag(),
+  appendOnly: optional(flag('it can add objects over S3, but not replace or delete them')),
+  admin: optional(flag('it can bypass governance mode and lift legal holds, and works only on its maker')),
   device: optional(flag('it belongs to a device that is paired with its maker, and works only there')),
   maker: text('peer ID of the machine that made it'),
   made: text('ISO 8601'),
@@ -24,6 +26,8 @@ export const keyOperations = {
     options: {
       folders: optional(list(text(), 'limit it to these folders; a private folder must be named here')),
       readOnly: optional(flag('it cannot change anything')),
+      appendOnly: fields.appendOnly,
+      admin: fields.admin,
     },
     result: object({ ...fields, secret: text("S3's secret key, WebDAV's password, and a bearer token") }),
   }),

@@ -1,7 +1,7 @@
 // What S3 stores with an unfinished upload and its parts, and how a list of parts becomes the attributes of an object.
 
 import { hash } from 'node:crypto'
-import { count, exactBytes, flag, maybe, message, row, type TypeOf, word } from '../core/shapes.ts'
+import { count, exactBytes, flag, maybe, message, row, type TypeOf, text, word } from '../core/shapes.ts'
 import { childrenOf, type XmlElement } from '../http/xml.ts'
 import type { Upload, UploadPart } from '../operations/served/uploads.ts'
 import { type Attributes, checksumShape, checksumText, etagOf, headersShape, headersToStore } from './attributes.ts'
@@ -30,6 +30,8 @@ const uploadNoteShape = row('upload', {
   tags: maybe(tagsShape),
   retention: maybe(row('retention', { mode: word('mode', lockModes), untilMs: count('time') })),
   hold: maybe(word('hold', holdStates)),
+  /** The ID of the access key that created it. */
+  creator: maybe(text('key', 64)),
 })
 export type UploadNote = TypeOf<typeof uploadNoteShape>
 export const uploadNotes = message(uploadNoteShape, { refuse })
@@ -37,7 +39,7 @@ export const partNotes = message(row('part', { md5: exactBytes('MD5', 16), check
   refuse,
 })
 
-export function uploadNoteOf({ headers }: S3Request): UploadNote {
+export function uploadNoteOf({ headers }: S3Request, creator: string): UploadNote {
   const algorithm = algorithmNamed(headers.get('x-amz-checksum-algorithm'))
   const type = headers.get('x-amz-checksum-type') ?? (algorithm === 'CRC64NVME' ? 'FULL_OBJECT' : 'COMPOSITE')
   const isComposite = type === 'COMPOSITE'
@@ -49,6 +51,7 @@ export function uploadNoteOf({ headers }: S3Request): UploadNote {
     isComposite,
     tags: requestedTags(headers),
     ...requestedLock(headers),
+    creator,
   }
 }
 

@@ -19,7 +19,7 @@ import {
 } from './completion.ts'
 import { copiedRange } from './conditions.ts'
 import { dateOf, exactText, fields, readDocument, resultDocument } from './documents.ts'
-import { notImplemented } from './errors.ts'
+import { notImplemented, S3Error } from './errors.ts'
 import { partNumberOf } from './request.ts'
 import { commitObject, copySource, requireLength, requireLockable, writtenHeaders } from './write.ts'
 
@@ -27,7 +27,7 @@ export async function createUpload(call: Call): Promise<Reply> {
   const { request, uploads } = call
   if (request.headers.has('if-match') || request.headers.has('if-none-match'))
     throw notImplemented('a condition on the creation of an upload, and not on its completion,')
-  const note = uploadNoteOf(request)
+  const note = uploadNoteOf(request, call.grant.id)
   const bucket = await call.bucket('write')
   await requireLockable(bucket, note)
   const { id } = await uploads.create(bucket.folder, request.key, uploadNotes.encode(note))
@@ -39,9 +39,11 @@ export async function createUpload(call: Call): Promise<Reply> {
   }
 }
 
-export function requestedUpload({ uploads, request }: Call, { folder }: Bucket): Upload {
+export function requestedUpload({ uploads, request, grant }: Call, { folder }: Bucket): Upload {
   const upload = uploads.find(folder, request.key, request.query.get('uploadId') ?? '')
   if (!upload) throw unknownUpload()
+  if (grant.isAppendOnly && request.method !== 'GET' && uploadNotes.decode(upload.note).creator !== grant.id)
+    throw new S3Error('AccessDenied', "this key is append-only, and cannot change another key's upload")
   return upload
 }
 

@@ -11,11 +11,17 @@ export const registerKeys: Register = (parent) => {
     flags: [
       ['--folder <name>', 'limit it to this folder; a private folder must be named; can be repeated', 'repeats'],
       ['--read-only', 'it cannot change anything'],
+      ['--append-only', 'it can add objects over S3, but not replace or delete them'],
+      ['--admin', 'it can bypass governance mode and lift legal holds, and works only on this machine'],
     ],
-    examples: ['potluck key create backup', 'potluck key create tv --folder films --read-only'],
+    examples: [
+      'potluck key create backup',
+      'potluck key create tv --folder films --read-only',
+      'potluck key create laptop --append-only',
+    ],
     action: onPeer(async ({ peer, output, signal }, [name = ''], flags) => {
-      const { folder: folders, readOnly } = flags as { folder?: string[]; readOnly?: true }
-      const made = await peer.keys.create(name, { folders, readOnly, signal })
+      const { folder: folders, readOnly, appendOnly, admin } = flags as CreateFlags
+      const made = await peer.keys.create(name, { folders, readOnly, appendOnly, admin, signal })
       await output.result(made, `ID      ${made.id}\nsecret  ${made.secret}`)
       output.say(`the key '${made.name}' is for ${scopeOf(made)}; its secret is not shown again`)
     }),
@@ -46,6 +52,9 @@ export const registerKeys: Register = (parent) => {
   })
 }
 
-function scopeOf({ folders, readOnly }: KeyInfo): string {
-  return `${folders?.join(', ') ?? 'everything that is not private'}${readOnly ? ', read-only' : ''}`
+type CreateFlags = { folder?: string[]; readOnly?: true; appendOnly?: true; admin?: true }
+
+function scopeOf({ folders, readOnly, appendOnly, admin }: KeyInfo): string {
+  const kind = (readOnly && 'read-only') || (appendOnly && 'append-only') || (admin && 'admin')
+  return `${folders?.join(', ') ?? 'everything that is not private'}${kind ? `, ${kind}` : ''}`
 }

@@ -10,7 +10,6 @@ import type { Random } from '../../base/random.ts'
 import { Turns } from '../../base/turns.ts'
 import { CoreError, sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
-import type { PeerId } from '../../core/peer.ts'
 import { requireRight } from '../../core/rights.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import { FoldersError } from '../../folders/errors.ts'
@@ -21,13 +20,16 @@ import type { Found } from '../../records/types.ts'
 import { isPrivateId } from '../../rights/statement.ts'
 import type { Operations } from '../operations.ts'
 import {
+  adminKeyContext,
   type Grant,
   grantOf,
   idOf,
   isKeyId,
   type KeyTerms,
+  type Known,
   keyLimits,
   keyPrefix,
+  onlyReads,
   type StoredKey,
   storedKeys,
 } from './record.ts'
@@ -38,13 +40,6 @@ export interface AccessKeysDeps {
   needFolders: () => AllFolders
   clock: Clock
   random: Random
-}
-
-interface Known {
-  id: string
-  key: StoredKey
-  maker: PeerId
-  atMs: number
 }
 
 export class AccessKeys implements PeerKeys {
@@ -63,12 +58,18 @@ export class AccessKeys implements PeerKeys {
     this.#deps = deps
   }
 
-  create: PeerKeys['create'] = (name, { folders, readOnly = false, ...options } = {}) =>
+  create: PeerKeys['create'] = (
+    name,
+    { folders, readOnly = false, appendOnly = false, admin = false, ...options } = {},
+  ) =>
     this.#deps.operations.run(options, (signal) =>
       this.#turns.run(async () => {
         const terms = await this.#termsOf(name, { folders, readOnly, signal })
+        const kind = kindOf({ readOnly, appendOnly, admin })
+        const { ledger, members } = this.#deps.needMember()
+        if (admin) requireRight(ledger, members.self, 'createAdminKey')
         requireRoom(await this.#names({ signal }), name)
-        return await this.#add({ ...terms, isDevice: undefined }, signal)
+        return await this.#add({ ...terms, ...kind }, signal)
       }),
     )
 
@@ -149,11 +150,12 @@ export class AccessKeys implements PeerKeys {
     return typeof grant === 'string' ? undefined : grant
   }
 
-  /** The same for a password or a bearer token. */
+  /** The same for a password or a bearer token. Only S3 tells appending from replacing, so here an append-only key is read-only. */
   async bySecret(secret: string): Promise<Grant | undefined> {
     const grant = await this.byId(idOf(secret))
     const [given, expected] = [secret, grant?.secret ?? ''].map((text) => sha256(Buffer.from(text)))
-    return timingSafeEqual(given!, expected!) ? grant : undefined
+    if (!timingSafeEqual(given!, expected!)) return undefined
+    return grant?.isAppendOnly ? { ...grant, isReadOnly: true } : grant
   }
 
   /** Calls `end` if the key stops working before the result is disposed of, so that no request outlasts a revocation. */
@@ -217,12 +219,13 @@ export class AccessKeys implements PeerKeys {
     return all
   }
 
-  #grantOf({ id, key, maker }: Known): Grant | string {
-    const { ledger, keys, members } = this.#deps.needMember()
+  #grantOf(known: Known): Grant | string {
+    const { maker } = known
+    const { ledger, keys, envelopes, members } = this.#deps.needMember()
     if (members.isForgotten(maker) || members.member(maker)?.state === 'left')
       return 'the machine that made it is no longer a member'
     if (ledger.roleOf(members.self) === 'storage') return 'this is a storage machine'
-    return grantOf({ state: ledger.state, keys, self: members.self }, id, key, maker)
+    return grantOf({ state: ledger.state, keys, envelopes, self: members.self }, known)
   }
 
   #infoOf(known: Known): KeyInfo {
@@ -234,7 +237,9 @@ export class AccessKeys implements PeerKeys {
       name: key.name,
       id,
       folders,
-      readOnly: key.isReadOnly,
+      readOnly: onlyReads(key),
+      ...(key.isAppendOnly && { appendOnly: true }),
+      ...(key.isAdmin && { admin: true }),
       maker,
       made,
       ...(key.isDevice && { device: true }),
@@ -265,12 +270,14 @@ export class AccessKeys implements PeerKeys {
     return { name, folders: named, isReadOnly: readOnly }
   }
 
-  async #add(terms: Omit<StoredKey, 'secret'>, signal: AbortSignal): Promise<KeyInfo & { secret: string }> {
-    const { records, keys, members } = this.#deps.needMember()
+  async #add(terms: KeyTerms & Partial<StoredKey>, signal: AbortSignal): Promise<KeyInfo & { secret: string }> {
+    const { records, keys, envelopes, members } = this.#deps.needMember()
     const secret = newSecret(this.#deps.random)
     let sealed: Uint8Array = Buffer.from(secret)
+    if (terms.isAdmin) sealed = envelopes.seal(members.self, sealed, adminKeyContext)
     for (const folder of terms.folders?.filter(isPrivateId) ?? []) sealed = (await keys.current(folder)).seal(sealed)
-    const [id, key] = [idOf(secret), { ...terms, secret: sealed }]
+    const id = idOf(secret)
+    const key = { isDevice: undefined, isAppendOnly: undefined, isAdmin: undefined, ...terms, secret: sealed }
     await records.put(keyPrefix + id, storedKeys.encode(key), { signal })
     return { ...this.#infoOf({ id, key, maker: members.self, atMs: this.#deps.clock.nowMs() }), secret }
   }
@@ -300,6 +307,16 @@ export class AccessKeys implements PeerKeys {
 
 const lastDateMs = 8.64e15
 const invalid = (why: string): NodeError => new NodeError('REQUEST_INVALID', why)
+
+function kindOf(
+  flags: Record<'readOnly' | 'appendOnly' | 'admin', boolean>,
+): Pick<StoredKey, 'isReadOnly' | 'isAppendOnly' | 'isAdmin'> {
+  for (const [name, value] of Object.entries(flags))
+    if (typeof value !== 'boolean') throw invalid(`${name} must be true or false`)
+  if (Object.values(flags).filter(Boolean).length > 1)
+    throw invalid('a key can be only one of read-only, append-only and admin')
+  return { isReadOnly: flags.readOnly || flags.appendOnly, isAppendOnly: flags.appendOnly, isAdmin: flags.admin }
+}
 
 function requireRoom(names: readonly string[], name: string): void {
   if (names.includes(name))

@@ -1,9 +1,11 @@
 // An access key as the cluster stores it, and what it allows. S3 signatures need the secret itself, so every machine that serves a
 // key knows it. The secret of a key for private folders is therefore encrypted with the keys of all of them.
+
 import { base32upper } from 'multiformats/bases/base32'
 import { sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
+import type { Envelopes } from '../../core/rights.ts'
 import type { FolderKey } from '../../core/sealed.ts'
 import { bytes, flag, list, map, maybe, message, type TypeOf, text } from '../../core/shapes.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -24,6 +26,7 @@ export const keyLimits = {
 } as const
 
 export const keyPrefix = 'key/'
+export const adminKeyContext: Uint8Array = Buffer.from('potluck admin key 1')
 
 const stored = map('access key', {
   name: text('name', limits.machineNameBytesMax),
@@ -32,6 +35,10 @@ const stored = map('access key', {
   folders: maybe(list('list of folders', text('folder', limits.recordKeyBytesMax), keyLimits.foldersMax)),
   isReadOnly: flag,
   isDevice: maybe(flag),
+  /** `isReadOnly` is then set too, for releases that do not know this field. */
+  isAppendOnly: maybe(flag),
+  /** The secret is encrypted to the machine that made it, beneath the keys of any private folders. */
+  isAdmin: maybe(flag),
 })
 export type StoredKey = TypeOf<typeof stored>
 /** What a key is called and what it allows. */
@@ -67,12 +74,22 @@ export function isKeyId(text: string): boolean {
 interface Rights {
   state: State
   keys: Pick<FolderKeys, 'keyFor' | 'held'>
+  envelopes: Pick<Envelopes, 'open'>
   self: PeerId
 }
 
+export interface Known {
+  id: string
+  key: StoredKey
+  maker: PeerId
+  atMs: number
+}
+
 /** The grant, or why the key does not work on this machine. */
-export function grantOf({ state, keys, self }: Rights, id: string, key: StoredKey, maker: PeerId): Grant | string {
+export function grantOf({ state, keys, envelopes, self }: Rights, known: Known): Grant | string {
+  const { id, key, maker } = known
   if ((roleIn(state, maker) ?? 'storage') === 'storage') return 'the machine that made it has lost its rights'
+  if (key.isAdmin && maker !== self) return 'an admin key works only on the machine that made it'
   let secret: Uint8Array | undefined = key.secret
   for (const folder of (key.folders ?? []).filter(isPrivateId).reverse()) {
     if (levelIn(state, folder, maker) === 'none') return 'the machine that made it no longer reads its private folder'
@@ -84,9 +101,25 @@ export function grantOf({ state, keys, self }: Rights, id: string, key: StoredKe
       return 'a former reader of its private folder knows its secret; create a new key'
     secret = used.open(secret)?.plain
   }
+  if (key.isAdmin) secret &&= envelopes.open(secret, adminKeyContext)
   const text = Buffer.from(secret ?? []).toString()
   if (idOf(text) !== id) return 'its record is damaged'
   const mayWrite = (folder: string): boolean => !isPrivateId(folder) || levelIn(state, folder, maker) === 'write'
   const folders = key.folders && new Map(key.folders.map((folder) => [folder, mayWrite(folder)]))
-  return { id, name: key.name, secret: text, isReadOnly: key.isReadOnly, folders }
+  const rights = {
+    isReadOnly: onlyReads(key),
+    isAppendOnly: key.isAppendOnly === true,
+    isAdmin: isAdmins(state, known),
+  }
+  return { id, name: key.name, secret: text, ...rights, folders }
+}
+
+export const onlyReads = (key: StoredKey): boolean => key.isReadOnly && !key.isAppendOnly
+
+/** A key has the rights of an admin only while every machine that may have read its secret is an admin. */
+export function isAdmins(state: State, { key, maker, atMs }: Known): boolean {
+  if (roleIn(state, maker) !== 'admin' || key.isReadOnly || key.isDevice) return false
+  if (key.isAdmin) return true
+  const others = [...(state.machines?.values() ?? [])].filter(({ standing }) => standing !== 'admin')
+  return !key.folders && others.every(({ standing, memberUntilMs }) => standing !== 'member' && memberUntilMs < atMs)
 }

@@ -105,6 +105,7 @@ export class ServedFolders {
     { signal }: { signal: AbortSignal },
     work: (folder: OpenFolder) => Promise<T>,
   ): Promise<T> {
+    if (grant.isAppendOnly) throw refused(onlyOverS3)
     await this.open(grant, name, 'write', { signal })
     return await this.#deps.needFolders().write(name, signal, work)
   }
@@ -118,9 +119,10 @@ export class ServedFolders {
     await this.#deps.needFolders().requireMajority(name, options)
   }
 
-  /** Moves a folder to the trash. Every member knows the secret of a key, so no key has the rights of an admin. */
+  /** Moves a folder to the trash. Where that needs an admin, no key can do it. */
   async remove(grant: Grant, name: string, { signal }: { signal: AbortSignal }): Promise<void> {
     const folder = await this.open(grant, name, 'write', { signal })
+    if (grant.isAppendOnly) throw refused('this key is append-only, and cannot remove a folder')
     if (this.#deps.needFolders().plain.guard.isRestricted || isPrivateId(folder.options.id))
       throw refused("an access key cannot remove this folder; an admin can run 'potluck folder rm'")
     await this.#deps.folders.remove(name, { signal })
@@ -165,7 +167,8 @@ function requireUse(grant: Grant, folder: string, use: Use, name: string): void 
   if (!covers(grant, folder))
     throw refused(`this key is not for the folder '${name}'; 'potluck key create --folder' makes one that is`)
   if (use === 'write' && (grant.isReadOnly || grant.folders?.get(folder) === false))
-    throw refused('this key can only read')
+    throw refused(grant.isAppendOnly && grant.isReadOnly ? onlyOverS3 : 'this key can only read')
 }
 
+const onlyOverS3 = 'this key is append-only, and can write only over S3'
 const refused = (why: string): CoreError => new CoreError('ROLE_REFUSED', why)

@@ -13,17 +13,17 @@ import { to } from '../place.js'
 import { compareNames, timeText } from '../words.js'
 
 /**
- * @typedef {{ name: string, folders?: string[] | null, readOnly: boolean }} Wish
+ * @typedef {{ name: string, folders?: string[] | null, readOnly: boolean, appendOnly?: boolean, admin?: boolean }} Wish
  * @typedef {Wish & { id: string, maker: string, made: string, device?: boolean, problem?: string }} Key
  * @typedef {Wish & { url: string, otherUrls: string[], expires: string, opens: string, selfSigned: boolean, fingerprint: string }} Pairing
  */
 
 /** @param {Wish} wish */
-export const scopeText = ({ folders, readOnly }) =>
-  `${readOnly ? 'Can read' : 'Can read and change'} ${folders?.join(', ') ?? 'everything that is not private'}`
+export const scopeText = ({ folders, readOnly, appendOnly, admin }) =>
+  `${readOnly ? 'Can read' : appendOnly ? 'Can read and add to' : admin ? 'Can administer' : 'Can read and change'} ${folders?.join(', ') ?? 'everything that is not private'}`
 
 /**
- * With `offersAll`, the folders can be left out.
+ * With `offersAll`, the folders can be left out and the key can be append-only.
  * @param {{ name?: string, offersAll?: boolean, action: string, onSubmit: (wish: Wish) => Promise<void>, children?: unknown }} props
  */
 function KeyForm({ name: suggested = '', offersAll, action, onSubmit, children }) {
@@ -34,6 +34,7 @@ function KeyForm({ name: suggested = '', offersAll, action, onSubmit, children }
   const [chosen, choose] = useState(/** @type {string[]} */ ([]))
   const [isAll, setAll] = useState(false)
   const [readOnly, setReadOnly] = useState(false)
+  const [isAppending, setAppending] = useState(false)
   useEffect(() => void ask('folder/ls').then(setKnown, sayWrong), [])
   if (!known) return html`<p class="quiet" role="status">Loading folders …</p>`
   if (known.length === 0 && !offersAll)
@@ -43,7 +44,8 @@ function KeyForm({ name: suggested = '', offersAll, action, onSubmit, children }
   const submit = async () => {
     if (name.trim() === '') throw new Error('enter a name')
     if (!isAll && chosen.length === 0) throw new Error('choose at least one folder')
-    await onSubmit({ name: name.trim(), readOnly, ...(!isAll && { folders: chosen }) })
+    const kind = { readOnly, ...(isAppending && !readOnly && { appendOnly: true }) }
+    await onSubmit({ name: name.trim(), ...kind, ...(!isAll && { folders: chosen }) })
   }
   return html`
     <form class="key-form">
@@ -63,6 +65,7 @@ function KeyForm({ name: suggested = '', offersAll, action, onSubmit, children }
         }
       </fieldset>
       <${Choice} isOn=${readOnly} set=${setReadOnly} text="Read-only" hint="It cannot upload, rename or delete" />
+      ${offersAll && !readOnly && html`<${Choice} isOn=${isAppending} set=${setAppending} text="Append-only" hint="For backups over S3: it cannot replace or delete" />`}
       ${children}
       <div class="buttons"><${Act} class="main" run=${submit}>${action}<//></div>
     </form>
