@@ -31,9 +31,8 @@ export function claimOf(request: S3Request): Claim {
 export async function authenticate(
   { keys, logins, clock }: { keys: Pick<AccessKeys, 'byId'>; logins: FailedLogins; clock: Clock },
   incoming: IncomingMessage,
-  request: S3Request,
+  claim: Claim,
 ): Promise<Caller> {
-  const claim = claimOf(request)
   claim.checkTime(clock.nowMs())
   const requireAdmitted = (): void => {
     const seconds = Math.ceil(logins.waitMs(incoming, claim.keyId) / 1000)

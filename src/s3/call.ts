@@ -27,7 +27,8 @@ export interface CallParts {
   served: ServedFolders
   uploads: Uploads
   clock: Clock
-  incoming: IncomingMessage
+  /** The body as it was sent. */
+  wire: AsyncIterable<Buffer>
   response: ServerResponse
   request: S3Request
   caller: Caller
@@ -67,7 +68,7 @@ export class Call {
   }
 
   body(options?: BodyOptions): DigestedContent {
-    return openBody(this.request, this.#parts.caller.signatures, this.#wire(), options)
+    return openBody(this.request, this.#parts.caller.signatures, this.#parts.wire, options)
   }
 
   /**
@@ -84,16 +85,15 @@ export class Call {
     let cancel = this.clock.timer(s3Limits.keepAliveMs, tick)
     return { [Symbol.dispose]: () => cancel() }
   }
+}
 
-  async *#wire(): AsyncGenerator<Buffer> {
-    const { incoming, response } = this.#parts
-    if (incoming.headers.expect?.toLowerCase() === '100-continue') response.writeContinue()
-    try {
-      // The connection must survive a refused body, to carry the error.
-      yield* incoming.iterator({ destroyOnReturn: false })
-    } catch {
-      throw new S3Error('IncompleteBody', 'the body is cut off')
-    }
+export async function* wireOf(incoming: IncomingMessage, response: ServerResponse): AsyncGenerator<Buffer> {
+  if (incoming.headers.expect?.toLowerCase() === '100-continue') response.writeContinue()
+  try {
+    // The connection must survive a refused body, to carry the error.
+    yield* incoming.iterator({ destroyOnReturn: false })
+  } catch {
+    throw new S3Error('IncompleteBody', 'the body is cut off')
   }
 }
 

@@ -10,6 +10,8 @@ export const s3Limits = {
   bucketTagsMax: 50,
   ruleIdCharactersMax: 255,
   retentionMax: { Days: 36_500, Years: 100 },
+  corsRulesMax: 100,
+  corsBytesMax: 64 * 1024,
   clockSkewMs: 15 * 60_000,
   presignedMsMax: 7 * 24 * 3_600_000,
   /** What a folder stores beside a file. */
@@ -23,6 +25,10 @@ export const s3Limits = {
   /** A chunk's header or a trailer; the longest real one has 100 bytes. */
   chunkLineBytesMax: 512,
   trailersMax: 8,
+  /** Origins or headers in one CORS rule or preflight; matching costs their product. */
+  corsValuesMax: 100,
+  /** The fields of a POST form, which are read before their sender is known. Amazon allows 20 KB. */
+  formBytesMax: 32 * 1024,
   /** Many clients read the reply only after sending their whole body, so this much of a refused one is discarded before hanging up. */
   discardedBytesMax: 64 * 1024 * 1024,
   /** Clients give up on a silent connection after 30 to 60 s. */

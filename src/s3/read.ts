@@ -53,6 +53,8 @@ export async function getObject(call: Call): Promise<Reply> {
     'content-length': String(length),
     'content-range': isPartial ? `bytes ${offset}-${offset + length - 1}/${object.sizeBytes}` : undefined,
     'x-amz-mp-parts-count': part && attributes.multipart?.count.toString(),
+    // A browser must not answer a CORS request from a reply that it cached without an origin.
+    vary: 'Origin',
     'x-content-type-options': 'nosniff',
     'x-potluck-cid': object.cid.toString(),
   }

@@ -5,6 +5,7 @@ import { standardHeaders } from './attributes.ts'
 import * as buckets from './buckets.ts'
 import type { Call, Reply } from './call.ts'
 import { algorithms, checksumHeader } from './checksums.ts'
+import { getCors, putCors } from './cors.ts'
 import { deleteObject, deleteObjects } from './delete.ts'
 import { notImplemented, S3Error } from './errors.ts'
 import { getLifecycle, putLifecycle } from './lifecycle.ts'
@@ -33,6 +34,7 @@ const routes: Record<string, readonly Route[]> = {
     ['versioning', getVersioning],
     ['object-lock', locks.getLockConfiguration],
     ['lifecycle', getLifecycle],
+    ['cors', getCors],
     ['tagging', tags.getBucketTagging],
     ['acl', buckets.getBucketAcl],
     ['versions', listVersions, `${listing} max-keys key-marker version-id-marker`],
@@ -45,12 +47,14 @@ const routes: Record<string, readonly Route[]> = {
     ['versioning', putVersioning],
     ['object-lock', locks.putLockConfiguration],
     ['lifecycle', putLifecycle],
+    ['cors', putCors],
     ['tagging', tags.putBucketTagging],
     [undefined, buckets.createBucket],
   ],
   'POST bucket': [['delete', deleteObjects]],
   'DELETE bucket': [
     ['lifecycle', buckets.deleteDocument('lifecycle')],
+    ['cors', buckets.deleteDocument('cors')],
     ['tagging', buckets.deleteDocument('tagging')],
     [undefined, buckets.deleteBucket],
   ],

@@ -8,9 +8,11 @@ import { type Exposed, FailedLogins, openExposed } from '../http/exposed.ts'
 import { dropBody } from '../http/replies.ts'
 import type { LocalPeer } from '../operations/local-peer.ts'
 import { Addressing } from './addressing.ts'
-import { authenticate } from './authenticate.ts'
-import { Call, sendError, sendReply } from './call.ts'
+import { authenticate, claimOf } from './authenticate.ts'
+import { Call, sendError, sendReply, wireOf } from './call.ts'
+import { Cors } from './cors.ts'
 import { s3ErrorOf } from './errors.ts'
+import { Form, isForm } from './form.ts'
 import { s3Limits } from './limits.ts'
 import { parseRequest } from './request.ts'
 import { operationOf } from './routes.ts'
@@ -24,6 +26,7 @@ export interface S3Options {
 
 interface ServerDeps extends Pick<LocalPeer, 'keys' | 'served' | 'uploads'> {
   addressing: Addressing
+  cors: Cors
   logins: FailedLogins
   clock: Clock
   log: Log
@@ -36,7 +39,16 @@ export function openS3(
 ): Promise<Exposed> {
   const { keys, served, uploads, settings } = peer
   const addressing = new Addressing(() => peer.settings)
-  const deps = { keys, served, uploads, addressing, log, clock, logins: new FailedLogins(clock) }
+  const deps = {
+    keys,
+    served,
+    uploads,
+    addressing,
+    cors: new Cors(peer, clock),
+    log,
+    clock,
+    logins: new FailedLogins(clock),
+  }
   return openExposed((incoming, response) => void respond(deps, incoming, response).catch(() => response.destroy()), {
     address,
     what: 'S3',
@@ -48,32 +60,54 @@ export function openS3(
 }
 
 async function respond(deps: ServerDeps, incoming: IncomingMessage, response: ServerResponse): Promise<void> {
-  const { served, uploads, addressing, clock, log } = deps
+  const wire = wireOf(incoming, response)
   const gone = new AbortController()
   response.once('close', () => {
     if (!response.writableFinished) gone.abort(new NodeError('CLIENT_GONE', 'the client closed the connection'))
   })
   try {
-    const request = parseRequest(incoming.method ?? '', incoming.url ?? '', incoming.rawHeaders, (host) =>
-      addressing.bucketOf(host),
-    )
-    const caller = await authenticate(deps, incoming, request)
-    using _revocation = deps.keys.onRevoked(caller.grant.id, () => response.destroy())
-    const operation = operationOf(request)
-    await served.run(gone, async (signal) => {
-      await addressing.requireUnambiguous(request, () => served.names(caller.grant, { signal }))
-      const reply = await operation(new Call({ served, uploads, clock, incoming, response, request, caller, signal }))
-      await sendReply(response, reply, signal)
-    })
+    await answer(deps, { incoming, response, wire }, gone)
   } catch (error) {
     if (gone.signal.aborted) return
     const failure = s3ErrorOf(error)
     // URLs and headers are never logged: they contain signatures.
-    if (failure.code === 'InternalError') log.warn(`an S3 ${incoming.method} request failed: ${failure.message}`)
+    if (failure.code === 'InternalError') deps.log.warn(`an S3 ${incoming.method} request failed: ${failure.message}`)
     sendError(response, failure)
   }
+  // A form can be refused between two of its parts.
+  await wire.return(undefined)
   if (!incoming.readableEnded) discardBody(incoming)
 }
+
+async function answer(
+  deps: ServerDeps,
+  { incoming, response, wire }: { incoming: IncomingMessage; response: ServerResponse; wire: AsyncIterable<Buffer> },
+  gone: AbortController,
+): Promise<void> {
+  const { served, uploads, addressing, cors, clock } = deps
+  const sent = parseRequest(incoming.method ?? '', incoming.url ?? '', incoming.rawHeaders, (host) =>
+    addressing.bucketOf(host),
+  )
+  if (sent.method === 'OPTIONS')
+    return await served.run(gone, async (signal) =>
+      sendReply(response, await cors.preflight(incoming, sent, signal), signal),
+    )
+  if (sent.headers.has('origin')) await served.run(gone, (signal) => cors.allow(response, sent, undefined, signal))
+  const form = isForm(sent) ? new Form(sent, wire) : undefined
+  const { claim, request, content } = form ? await form.read() : { claim: claimOf(sent), request: sent, content: wire }
+  const caller = await authenticate(deps, incoming, claim)
+  using _revocation = deps.keys.onRevoked(caller.grant.id, () => response.destroy())
+  await served.run(gone, async (signal) => {
+    await addressing.requireUnambiguous(sent, () => served.names(caller.grant, { signal }))
+    await cors.allow(response, sent, caller.grant, signal)
+    const call = new Call({ served, uploads, clock, wire: content, response, request, caller, signal })
+    const reply = await (form ? form.store(call, originOf(incoming)) : operationOf(request)(call))
+    await sendReply(response, reply, signal)
+  })
+}
+
+const originOf = ({ socket, headers }: IncomingMessage): string =>
+  `${'encrypted' in socket ? 'https' : 'http'}://${headers.host}`
 
 function discardBody(incoming: IncomingMessage): void {
   let leftBytes = s3Limits.discardedBytesMax

@@ -16,6 +16,8 @@ export interface Claim {
 }
 
 export const algorithmV4 = 'AWS4-HMAC-SHA256'
+/** Captures the key ID, the scope, its day and its region. */
+export const credentialPattern = /^([^/]+)\/((\d{8})\/([^/]{0,64})\/s3\/aws4_request)$/
 const emptyHash = hash('sha256', '')
 
 interface Fields {
@@ -63,7 +65,7 @@ function claimOf(
   malformed: 'AuthorizationHeaderMalformed' | 'AuthorizationQueryParametersError',
   { credential = '', signedHeaders, signature, date = '', lifetimeMs }: Fields,
 ): Claim {
-  const [, keyId, scope, day, region] = /^([^/]+)\/((\d{8})\/([^/]{0,64})\/s3\/aws4_request)$/.exec(credential) ?? []
+  const [, keyId, scope, day, region] = credentialPattern.exec(credential) ?? []
   if (!keyId || !scope || !signedHeaders || !signature)
     throw new S3Error(malformed, 'a credential for s3, the signed headers and a signature are required')
   const isDate = /^\d{8}T\d{6}Z$/.test(date)
@@ -121,7 +123,11 @@ export class Signer {
   }
 
   sign(kind: string, text: string): string {
-    return createHmac('sha256', this.#key).update(`${algorithmV4}${kind}\n${this.#dateAndScope}\n${text}`).digest('hex')
+    return this.signText(`${algorithmV4}${kind}\n${this.#dateAndScope}\n${text}`)
+  }
+
+  signText(text: string): string {
+    return createHmac('sha256', this.#key).update(text).digest('hex')
   }
 
   signRequest({ method, query, headers, sentHeaders }: S3Request, path: string, names: readonly string[]): string {

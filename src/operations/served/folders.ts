@@ -84,6 +84,14 @@ export class ServedFolders {
     return isPrivate ? ids.length > 0 && ids.every((id) => covers(grant, id)) : covers(grant, name)
   }
 
+  /** A folder that is open here already, if the key can read it or, without a key, if it is plain. Asks no other machine. */
+  ifOpen(grant: Grant | undefined, name: string): OpenFolder | undefined {
+    const folder = this.#deps.needFolders().get(name)
+    if (!folder) return undefined
+    const { options } = folder
+    return covers({ folders: grant?.folders }, isPrivateId(options.id) ? options.id : options.name) ? folder : undefined
+  }
+
   /** Throws FOLDER_UNKNOWN, FOLDER_PAUSED, UPGRADE_NEEDED, and ROLE_REFUSED if the key or this machine may not use it so. */
   async open(grant: Grant, name: string, use: Use, { signal }: { signal: AbortSignal }): Promise<OpenFolder> {
     const folders = this.#deps.needFolders()
@@ -158,7 +166,7 @@ export class ServedFolders {
 }
 
 /** `folder`: the ID of a private folder, or the name of a plain one. */
-export function covers({ folders }: Grant, folder: string): boolean {
+export function covers({ folders }: Pick<Grant, 'folders'>, folder: string): boolean {
   return folders ? folders.has(folder) : !isPrivateId(folder)
 }
 

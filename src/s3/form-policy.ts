@@ -1,0 +1,114 @@
+// The signed policy of a POST form: who signed it, and which fields and sizes it allows.
+import { createHmac } from 'node:crypto'
+import { timeOf } from './documents.ts'
+import { S3Error } from './errors.ts'
+import { algorithmV4, type Claim, credentialPattern, Signer, sameText, wrongSignature } from './signature-v4.ts'
+
+/** By lowercase name. */
+export type FormFields = ReadonlyMap<string, string>
+
+export interface Policy {
+  expiresMs: number
+  conditions: { name: string; value: string; isPrefix: boolean }[]
+  bytesMin: number
+  bytesMax: number
+}
+
+const invalid = (why: string): S3Error => new S3Error('InvalidPolicyDocument', why)
+const denied = (why: string): S3Error => new S3Error('AccessDenied', why)
+
+/** Fields that need no condition. A checksum can only make an upload fail. */
+const unconditioned = /^(policy|signature|awsaccesskeyid|x-amz-signature|x-amz-checksum-.*|x-ignore-.*)$/
+
+export function policyOf(encoded: string): Policy {
+  const { expiration, conditions } = parsed(encoded) ?? {}
+  const expiresMs = typeof expiration === 'string' ? timeOf(expiration) : undefined
+  if (expiresMs === undefined || !Array.isArray(conditions))
+    throw invalid('a policy needs an expiration in ISO 8601 and a list of conditions')
+  const policy: Policy = { expiresMs, conditions: [], bytesMin: 0, bytesMax: Infinity }
+  for (const [operator, first, second] of conditions.flatMap(triplesOf)) {
+    const kind = typeof operator === 'string' ? operator.toLowerCase() : ''
+    if (kind === 'content-length-range') {
+      policy.bytesMin = Math.max(policy.bytesMin, sizeOf(first))
+      policy.bytesMax = Math.min(policy.bytesMax, sizeOf(second))
+      continue
+    }
+    if (
+      !['eq', 'starts-with'].includes(kind) ||
+      typeof first !== 'string' ||
+      first[0] !== '$' ||
+      typeof second !== 'string'
+    )
+      throw invalid('a condition compares a $field with a string by eq or starts-with')
+    policy.conditions.push({ name: first.slice(1).toLowerCase(), value: second, isPrefix: kind !== 'eq' })
+  }
+  return policy
+}
+
+function parsed(encoded: string): { expiration?: unknown; conditions?: unknown } | null {
+  try {
+    const bytes = Buffer.from(atob(encoded), 'latin1')
+    // Policies may escape a dollar sign, which JSON does not allow.
+    return JSON.parse(bytes.toString().replace(/\\./g, (pair) => (pair === '\\$' ? '$' : pair)))
+  } catch {
+    throw invalid('the policy must be JSON in base64')
+  }
+}
+
+function triplesOf(condition: unknown): unknown[][] {
+  if (Array.isArray(condition) && condition.length === 3) return [condition]
+  const pairs = typeof condition === 'object' && !Array.isArray(condition) ? Object.entries(condition ?? {}) : []
+  if (pairs.length === 0) throw invalid('a condition is an object with a field, or a list of three values')
+  return pairs.map(([name, value]) => ['eq', `$${name}`, value])
+}
+
+function sizeOf(value: unknown): number {
+  if (typeof value === 'object' || !/^\d{1,20}$/.test(String(value)))
+    throw invalid('content-length-range needs two whole numbers')
+  return Number(value)
+}
+
+/** Every condition must hold, and every field must have a condition. */
+export function requireAllowed({ conditions }: Policy, fields: FormFields): void {
+  for (const { name, value, isPrefix } of conditions) {
+    const given = fields.get(name) ?? ''
+    // Browsers use the last of several content types.
+    const each = name === 'content-type' ? given.split(',').map((type) => type.trim()) : [given]
+    if (isPrefix ? !each.every((one) => one.startsWith(value)) : given !== value)
+      throw denied(`the field '${name}' does not meet the policy`)
+  }
+  const named = new Set(conditions.map(({ name }) => name))
+  for (const name of fields.keys())
+    if (!named.has(name) && !unconditioned.test(name))
+      throw denied(`the policy has no condition on the field '${name}'`)
+}
+
+export function requiredField(fields: FormFields, name: string): string {
+  const value = fields.get(name)
+  if (!value) throw new S3Error('InvalidArgument', `the form needs the field '${name}' before its file`)
+  return value
+}
+
+export function formClaim(fields: FormFields, { expiresMs }: Policy): Claim {
+  const isV4 = fields.has('x-amz-algorithm')
+  const signature = requiredField(fields, isV4 ? 'x-amz-signature' : 'signature')
+  const credential = requiredField(fields, isV4 ? 'x-amz-credential' : 'awsaccesskeyid')
+  const [, keyId = credential, scope, , region] = (isV4 && credentialPattern.exec(credential)) || []
+  if (isV4 && (!scope || fields.get('x-amz-algorithm') !== algorithmV4))
+    throw new S3Error('InvalidArgument', `the form needs the algorithm ${algorithmV4} and a credential for s3`)
+  const policy = requiredField(fields, 'policy')
+  return {
+    keyId,
+    region,
+    checkTime(nowMs) {
+      if (nowMs > expiresMs) throw denied('the policy has expired')
+    },
+    verify(secret) {
+      const expected = scope
+        ? new Signer(secret, '', scope).signText(policy)
+        : createHmac('sha1', secret).update(policy).digest('base64')
+      if (!sameText(expected, signature)) throw wrongSignature()
+      return undefined
+    },
+  }
+}
