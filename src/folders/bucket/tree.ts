@@ -1,12 +1,13 @@
 // Writes entries into a state's bucket tree, and reads the bucket's settings from it. The tree is made of the map's rows, so it is
 // merged, replicated and expired like the files. docs/FORMATS.md has its layout.
-import { CID } from 'multiformats/cid'
+
 import { sameBytes } from '../../base/bytes.ts'
 import type { DirectoriesDeps } from '../map/directories.ts'
 import type { Author } from '../map/edits.ts'
 import { addEntry, endEntries, purge } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
 import { changeRows } from '../map/paths.ts'
+import { noBytes } from '../map/trees.ts'
 import type { Directory, State, StoredItem } from '../map/types.ts'
 import { type BucketSettings, decoded, settingsRecords } from './formats.ts'
 import { bucketLimits } from './limits.ts'
@@ -19,10 +20,9 @@ export interface BucketPut {
   item: (FileItem & { extension: Uint8Array }) | undefined
 }
 
-/** Its CID is the identity CID of no bytes, which needs no block. */
 export const noContent: FileItem = {
   type: 'file',
-  cid: CID.parse('bafkqaaa'),
+  cid: noBytes,
   sizeBytes: 0,
   dagBytes: 0,
   mode: 0,
@@ -51,7 +51,8 @@ export async function putInBucket(
   if (puts.length === 0) return state
   const items = new Map(puts.map(({ bucketPath, item }) => [bucketPath, item]))
   let count = state.vector.get(writer) ?? 0
-  const bucket = await changeRows({ ...deps, form: state.form }, state.bucket, items.keys(), (path, row) => {
+  const updating = { ...deps, form: state.form, isBucketTree: true }
+  const bucket = await changeRows(updating, state.bucket, items.keys(), (path, row) => {
     const [item, present] = [items.get(path), row.live[0]?.item.extension]
     if (item ? present && sameBytes(present, item.extension) : row.live.length === 0) return row
     const dot = { writer, count: ++count }

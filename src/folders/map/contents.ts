@@ -4,11 +4,10 @@ import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Breaks } from '../../base/breaks.ts'
 import { staysOf } from '../bucket/past.ts'
-import { noContent } from '../bucket/tree.ts'
 import type { Nodes } from './nodes.ts'
 import { rowsAt } from './paths.ts'
 import { snapshotsOf } from './snapshots.ts'
-import { trees } from './trees.ts'
+import { noBytes, trees } from './trees.ts'
 import type { Directory, Entry, Row, State } from './types.ts'
 
 /** Each may come several times. Throws what the reader of the nodes throws. */
@@ -32,7 +31,7 @@ async function* contentsBelow(
 
 function contentsOf({ live, past }: Row): CID[] {
   return [...live, ...past].flatMap(({ item }) =>
-    item.type === 'folder' || item.cid.equals(noContent.cid) ? [] : [item.cid],
+    item.type === 'folder' || item.cid.equals(noBytes) ? [] : [item.cid],
   )
 }
 

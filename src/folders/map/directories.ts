@@ -10,6 +10,7 @@ import type { Nodes } from './nodes.ts'
 import { isEntangled, type Tree } from './related.ts'
 import { candidatesOf, type Shown, shownIn } from './shown.ts'
 import { emptySummary, mergeSummaries, summarize, summaryAfter } from './summary.ts'
+import { noBytes } from './trees.ts'
 import type { Difference, Directory, Form, NamedRow, Row } from './types.ts'
 
 export interface DirectoriesDeps {
@@ -20,6 +21,8 @@ export interface DirectoriesDeps {
 
 export interface UpdateDeps extends DirectoriesDeps {
   form: Form
+  /** Nobody reads that tree as UnixFS, so its directories get `noBytes` as their picture. */
+  isBucketTree?: boolean
 }
 
 const laterProfile: Profile = {
@@ -93,6 +96,7 @@ export class DirectoryUpdate {
     this.#totals = addTotals(addTotals(this.#totals, removed, -1), added, 1)
     this.#removed = mergeSummaries(this.#removed, summarize(removed))
     this.#added = mergeSummaries(this.#added, summarize(added))
+    if (this.#deps.isBucketTree) return
     for await (const some of nodes.related.changes(before, this.#tree(), [batch]))
       for (const [name, , shown] of some) this.#links.set(name, shown && (await linkTo(this.#deps, shown)))
   }
@@ -103,7 +107,8 @@ export class DirectoryUpdate {
 
   /** Undefined if the UnixFS directory has to be built from the rows. */
   async #patch(names: CID): Promise<Part | undefined> {
-    const { nodes, form } = this.#deps
+    const { nodes, form, isBucketTree } = this.#deps
+    if (isBucketTree) return { cid: noBytes, tsize: 0, sizeBytes: 0 }
     const deps = { profile: profiles[form], reader: { get: (cid: CID) => nodes.getLocal(cid) }, writer: nodes }
     if (!this.#original) return await putDirectory(deps, [...this.#links.values()].filter(isDefined))
     if (this.#isSaturated || (await nodes.count(names)) <= mapLimits.rebuiltRowsMax) return undefined

@@ -31,7 +31,12 @@ export async function joinStates(deps: JoinDeps, one: State, other: State): Prom
   const isAhead = includes(one, other) && !includes(other, one) && oldestEndMs(own) >= forgottenMs
   const joining = { ...deps, form, isAhead, forgottenMs, isKnown, seen: new Seen() }
   const join = (tree: (typeof trees)[number]): Promise<Directory | undefined> =>
-    joinDirectories(joining, { ...one, directory: own[tree] }, { ...other, directory: other[tree] }, 0)
+    joinDirectories(
+      { ...joining, isBucketTree: tree === 'bucket' },
+      { ...one, directory: own[tree] },
+      { ...other, directory: other[tree] },
+      0,
+    )
   const bucket = (own.bucket ?? other.bucket) && (await join('bucket'))
   return {
     form,
@@ -79,7 +84,8 @@ export async function forgetVersions(
   if (state.forgottenMs >= beforeMs) return state
   const forgetting = { ...deps, form: state.form, isKnown }
   const top = await forgetIn(forgetting, state.top, beforeMs)
-  return withBucket({ ...state, forgottenMs: beforeMs, top }, await forgetIn(forgetting, state.bucket, beforeMs))
+  const bucket = await forgetIn({ ...forgetting, isBucketTree: true }, state.bucket, beforeMs)
+  return withBucket({ ...state, forgottenMs: beforeMs, top }, bucket)
 }
 
 async function forgetIn(

@@ -177,7 +177,7 @@ export async function purgeState(
     if (last.item.type === 'file' && last.item.sizeBytes > 0) deleted++
     return purge(row, state.form)
   }
-  const bucket = await changeBelow(updating, state.bucket, [], forgetDeleted, hasVersions)
+  const bucket = await changeBelow({ ...updating, isBucketTree: true }, state.bucket, [], forgetDeleted, hasVersions)
   const isSame = purged === 0 && bucket === state.bucket
   // Most versions that S3 has deleted are versions of files too.
   return { state: isSame ? state : withBucket({ ...state, top }, bucket), purged: Math.max(purged, deleted) }

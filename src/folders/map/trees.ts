@@ -1,5 +1,9 @@
 // A state has two trees of rows: the files, and what only S3 knows. Whatever keeps, fetches or expires rows must cover both.
+import { CID } from 'multiformats/cid'
 import type { State } from './types.ts'
+
+/** An identity CID, which needs no block. */
+export const noBytes: CID = CID.parse('bafkqaaa')
 
 export const trees = ['top', 'bucket'] as const
 
