@@ -14,13 +14,14 @@ test('bench growth measures every row', { skip }, async (context) => {
   const directory = await mkdtemp(join(tmpdir(), 'potluck-bench-'))
   context.after(() => rm(directory, { recursive: true, force: true }))
   const common = { ...tiny, directory, signal: context.signal }
-  const { figures } = await benchGrowth({ ...common, scales: [100], rows: ['edit', 'start', 'add'] })
+  const { figures } = await benchGrowth({ ...common, scales: [100], rows: ['edit', 'start', 'add', 'locked'] })
   const value = (what: string) => figures.find((figure) => figure.what === what)!.values[0]!
   assert.ok(figures.every(({ values }) => values.length === 1 && values[0]! >= 0))
   for (const name of ['edit', 'edit beside conflicts']) {
     assert.ok(value(`${name}: sent`) >= 20, 'the edited file goes to two peers')
     assert.ok(value(`${name}: read from files`) >= 10 && value(`${name}: written to files`) >= 20)
   }
+  assert.ok(value('locked write in a series: sent') >= 8, 'each object goes to two peers')
   assert.ok(value('start and scan: private memory') > 10)
   assert.ok(value('add on 3 peers: as separate paths') > 0)
   assert.ok(value('add on 3 peers: CPU time per path and peer') > 0)

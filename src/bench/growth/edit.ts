@@ -121,7 +121,7 @@ async function measureEdits(name: string, cluster: Cluster, options: RowOptions)
 }
 
 /** The periodic rehash of the files and the compaction of groups read much, whether or not anything is edited. */
-function untilIdle(machines: Machine[], { signal, say }: RowOptions): Promise<void> {
+export function untilIdle(machines: Machine[], { signal, say }: RowOptions): Promise<void> {
   const reading = async () => {
     const usages = await usageDuring(machines, () => sleep(systemClock, restMs, signal))
     const readBytes = sum(usages.map((usage) => usage.readBytes))

@@ -9,6 +9,7 @@ import { machine } from '../report.ts'
 import { measureAdd } from './add-paths.ts'
 import { measureDeepPath, measureNewFile } from './arrivals.ts'
 import { measureEdit } from './edit.ts'
+import { measureLocked } from './locked.ts'
 import { measureCollection, measureStart } from './one-peer.ts'
 import type { Measurement, RowOptions } from './rows.ts'
 
@@ -19,6 +20,7 @@ const rows = {
   add: measureAdd,
   file: measureNewFile,
   deep: measureDeepPath,
+  locked: measureLocked,
 }
 type Row = keyof typeof rows
 const allScales = [1, 10, 100]

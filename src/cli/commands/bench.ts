@@ -51,7 +51,10 @@ export const registerBench: Register = (parent) =>
       ['--budget <size>', 'repair: bytes per second that each member may copy while clients read (default 20MB)'],
       ['--folders <count>', 'idle: number of folders (default 8)'],
       ['--period <time>', 'idle: length of the rest and of each run (default 2m)'],
-      ['--rows <names>', 'growth: any of edit,start,gc,add,file,deep; s3: any of small,large,listing (default: all)'],
+      [
+        '--rows <names>',
+        'growth: any of edit,start,gc,add,file,deep,locked; s3: any of small,large,listing (default: all)',
+      ],
       ['--scales <numbers>', 'growth: any of 1,10,100 (default: all)'],
       ['--conflicts <count>', 'growth: conflicts beside which the edit is repeated; 0 skips that (default 10000)'],
       ['--private', 'growth: use a private folder for edit, file and deep'],
