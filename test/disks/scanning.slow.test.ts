@@ -51,7 +51,9 @@ lab('finding changes', {}, (scenario) => {
     { on: everyDisk },
     async ({ a, b, share, synced }) => {
       const files = await share('mkdir d; echo 1 | tee edited Note > d/gone', 'receive')
-      await b.sh('echo mine > edited; echo extra > added; rm -r d; mv Note n; mv n note')
+      await b.sh('echo mine > edited; echo extra > added; rm d/gone; mv Note n; mv n note')
+      // FUSE keeps a deleted file under a hidden name while a peer reads it.
+      await eventually(() => b.sh('rmdir d'))
       const expected = ['added added', 'added note', 'changed edited', 'deleted Note', 'deleted d', 'deleted d/gone']
       await eventually(async () =>
         assert.deepEqual(

@@ -58,11 +58,12 @@ export class Root {
    * False if a folder, which may be a disk's, is another one than it was, and has nothing of what was there. Disks get other
    * numbers when a machine starts, and a copy is as good.
    */
-  async isSame(path: string, before: Pick<Seen, 'mark'> | undefined, now: Seen): Promise<boolean> {
+  async isSame(path: string, before: Pick<Seen, 'mark' | 'device'> | undefined, now: Seen): Promise<boolean> {
     const isWeak = now.mark !== '' && now.isMarkWeak === true
     if (before?.mark === now.mark && ((now.mark !== '' && !isWeak) || this.#sure.has(path))) return true
     this.#sure.delete(path)
-    const hasKnown = await this.#hasKnown(path, { byName: isWeak })
+    const looksSame = before?.mark === now.mark && before.device === now.device
+    const hasKnown = await this.#hasKnown(path, { byName: isWeak, looksSame })
     if (!hasKnown && !(now.isMarkWeak && (await this.#hasRenamed(path)))) return false
     this.#sure.add(path)
     return true
@@ -83,8 +84,11 @@ export class Root {
     this.#sure.delete(path)
   }
 
-  /** True if a file is there that was, or nothing is missing. Folders say little: many disks have some of the same names. */
-  async #hasKnown(top: string, { byName }: { byName: boolean }): Promise<boolean> {
+  /**
+   * True if a file is there that was, or nothing is missing. Folders say little: many disks have some of the same names. With
+   * `looksSame`, missing ones count only if files were known too; otherwise removing the last empty ones would pause it for good.
+   */
+  async #hasKnown(top: string, { byName, looksSame }: { byName: boolean; looksSame: boolean }): Promise<boolean> {
     const folders = [top]
     let [looked, missing] = [0, 0]
     for (let folder = folders.pop(); folder !== undefined; folder = folders.pop())
@@ -97,7 +101,15 @@ export class Root {
         else if (now && seen.kind !== 'folder' && isAlike(seen, now)) return true
         else if (!(byName && now)) missing++
       }
-    return missing === 0
+    return missing === 0 || (looksSame && this.#hadOnlyFolders(top))
+  }
+
+  #hadOnlyFolders(top: string): boolean {
+    const folders = [top]
+    for (const folder of folders)
+      for (const { path, seen, isMount } of this.#memory.in(folder))
+        if (seen.kind !== 'folder' || isMount || folders.push(path) > lookedFor) return false
+    return true
   }
 
   /** True if a known file is there after it, or a directory above it, was renamed in place. */

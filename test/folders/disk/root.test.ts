@@ -33,3 +33,22 @@ test('one memory card is told from another by what lies on it, whenever one has 
   there.set('/card/a', fileOf(1))
   await root.require()
 })
+
+test('a disk without birth times is recognized after its last empty directory was removed', async () => {
+  const top = { ...card, mark: '7', isMarkWeak: true }
+  const isAccepted = async (now: Seen, known: Record<string, Seen>) => {
+    const look = async (path: string) => (path === '/card' ? now : undefined)
+    const files = { look, list: async () => ({ names: [] }), lookAll: async () => [] } as UserFiles
+    const memory = new Memory(new MemoryTable(), 'id')
+    const item = { type: 'folder', mode: 0o755 } as const
+    const rows = Object.entries(known).map(([path, seen]) => ({
+      known: { path, tag: 'tag', item, seen, isMount: false },
+    }))
+    await memory.write([{ opening: top }, ...rows])
+    return await new Root({ files, memory }, '/card').require().then(Boolean, () => false)
+  }
+  assert.equal(await isAccepted(top, { a: top, 'a/b': top }), true)
+  assert.equal(await isAccepted(top, { a: top, 'a/b': fileOf(1) }), false)
+  assert.equal(await isAccepted({ ...top, device: 3 }, { a: top }), false)
+  assert.equal(await isAccepted({ ...top, mark: '8' }, { a: top }), false)
+})
