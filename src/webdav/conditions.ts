@@ -4,12 +4,8 @@ import type { Call } from './call.ts'
 import { holds, tokensIn } from './if-header.ts'
 import type { Change } from './locks.ts'
 import { Refusal, refusalOf } from './refusal.ts'
-import { etagOf, modifiedOf, placeOf, type Resource } from './resources.ts'
-
-export interface Validators {
-  etag: string
-  modified: Date
-}
+import { etagOf, placeOf, type Resource } from './resources.ts'
+import { type Validators, validatorsOf } from './validators.ts'
 
 /** The status of a request whose condition fails, in the order of RFC 9110, section 13.2.2. Pure. */
 export function failedCondition(
@@ -20,11 +16,18 @@ export function failedCondition(
   const matches = (list: string, { isWeak }: { isWeak: boolean }): boolean =>
     current !== undefined &&
     list.split(/\s*,\s*/).some((tag) => tag === '*' || tag === current.etag || (isWeak && tag === `W/${current.etag}`))
-  // A missing or malformed date is NaN, with which every comparison is false.
-  const newerMs = (date = ''): number => Number(current?.modified) - Date.parse(date)
+  const since = (date = ''): 'same' | 'changed' | undefined => {
+    const dateMs = Date.parse(date)
+    if (!current || Number.isNaN(dateMs)) return undefined
+    // A writer may have its date from a listing.
+    if (dateMs === Number(current.modified) || (!isRead && dateMs === Number(current.fileTime))) return 'same'
+    // A date from before the write may be that of a version which is no longer kept.
+    return dateMs >= Math.max(Number(current.modified), Number(current.written)) ? 'same' : 'changed'
+  }
   const { 'if-match': match, 'if-none-match': noneMatch } = headers
-  if (match === undefined ? newerMs(headers['if-unmodified-since']) > 0 : !matches(match, { isWeak: false })) return 412
-  if (noneMatch === undefined) return isRead && newerMs(headers['if-modified-since']) <= 0 ? 304 : undefined
+  if (match === undefined ? since(headers['if-unmodified-since']) === 'changed' : !matches(match, { isWeak: false }))
+    return 412
+  if (noneMatch === undefined) return isRead && since(headers['if-modified-since']) === 'same' ? 304 : undefined
   if (!matches(noneMatch, { isWeak: true })) return undefined
   return isRead ? 304 : 412
 }
@@ -32,8 +35,7 @@ export function failedCondition(
 /** Throws 412, or 304 for a GET or HEAD. `resource` is that of the request. */
 export async function requireConditions(call: Call, resource: Resource): Promise<void> {
   if (call.lists.length > 0 && !(await ifHolds(call, resource))) throw new Refusal(412, 'the If header does not hold')
-  const { entry } = resource
-  const current = entry && { etag: etagOf(entry), modified: modifiedOf(entry) }
+  const current = resource.entry && (await validatorsOf(resource))
   const { headers, method } = call.request
   const status = failedCondition(headers, current, method === 'GET' || method === 'HEAD')
   if (status)

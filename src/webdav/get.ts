@@ -1,10 +1,12 @@
 // GET and HEAD, with ranges. Only the blocks that hold the requested bytes are fetched.
+
 import mime from 'mime'
 import { rangeOf } from '../http/ranges.ts'
 import type { Call } from './call.ts'
 import { requireConditions } from './conditions.ts'
 import { Refusal } from './refusal.ts'
-import { etagOf, modifiedOf, requireEntry } from './resources.ts'
+import { requireEntry } from './resources.ts'
+import { validatorsOf } from './validators.ts'
 
 export function mediaTypeOf(name: string): string {
   return (name.includes('.') && mime.getType(name)) || 'application/octet-stream'
@@ -16,7 +18,8 @@ export async function get(call: Call): Promise<void> {
   const resource = await call.locate('read')
   const entry = requireEntry(resource)
   await requireConditions(call, resource)
-  const validators = { etag: etagOf(entry), 'last-modified': modifiedOf(entry).toUTCString() }
+  const { etag, modified } = await validatorsOf(resource)
+  const validators = { etag, 'last-modified': modified.toUTCString() }
   if (entry.item.type !== 'file') return describeCollection(call, validators)
   const { cid, sizeBytes } = entry.item
   const ifRange = call.header('if-range')

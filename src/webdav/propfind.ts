@@ -47,7 +47,8 @@ async function sendResponses(call: Call, query: Query, all: AsyncIterable<Descri
 }
 
 function listsEntries(call: Call, isCollection: boolean): boolean {
-  const depth = call.depth('0', '1', 'infinity')
+  // RFC 4918 suggests infinity, which is refused. Clients that send no Depth only ask whether a directory exists, or list it.
+  const depth = call.header('depth') === undefined ? '1' : call.depth('0', '1', 'infinity')
   if (isCollection && depth === 'infinity')
     throw new Refusal(403, 'the Depth must be 0 or 1', { condition: element('D:propfind-finite-depth') })
   return isCollection && depth === '1'

@@ -63,9 +63,13 @@ export function etagOf({ item, below }: Entry): string {
   return `"${item.type === 'folder' ? (below?.names ?? 'empty') : item.cid}"`
 }
 
-/** In whole seconds, as in HTTP. */
 export function modifiedOf({ item, below, entries }: Entry): Date {
   const atMs = item.type === 'file' ? item.mtimeMs : Math.max(below?.latestMs ?? 0, ...entries.map((one) => one.atMs))
+  return httpDate(atMs)
+}
+
+/** In whole seconds. */
+export function httpDate(atMs: number): Date {
   return new Date(Math.min(Math.floor(atMs / 1000) * 1000, lastMs))
 }
 

@@ -100,6 +100,29 @@ test('a file keeps its bytes and time, with ranges and conditions', async () => 
     assert.equal(await dav.status(method, '/f/a.svg', given), status, JSON.stringify(given))
 })
 
+test('content with an earlier time is modified for caches, and keeps its time in listings', async () => {
+  const dates = []
+  for (const [content, seconds] of [
+    ['old', 1e9],
+    ['new', 1.1e9],
+    ['old', 1e9],
+    ['other', 1e9],
+  ]) {
+    await dav.send('PUT', '/f/dated', { 'x-oc-mtime': seconds }, content)
+    const date = (await dav.send('HEAD', '/f/dated')).headers['last-modified']
+    for (const cached of dates) {
+      assert.ok(Date.parse(date) > Date.parse(cached))
+      assert.equal((await dav.send('GET', '/f/dated', { 'if-modified-since': cached })).text, content)
+    }
+    assert.equal(await dav.status('GET', '/f/dated', { 'if-modified-since': date }), 304)
+    assert.equal(Date.parse((await list('/f/dated'))['/f/dated'].getlastmodified), seconds * 1000)
+    dates.push(date)
+  }
+  await peer.folders.purge('f', 'dated')
+  assert.equal(await dav.status('GET', '/f/dated', { 'if-modified-since': dates[1] }), 200)
+  assert.equal(await dav.status('PUT', '/f/dated', { 'if-unmodified-since': dates[1] }), 412)
+})
+
 test('a PUT that is partial, damaged, cut off or too large stores nothing', async () => {
   await putDirectly('f', 'kept', 'old')
   for (const [given, status] of [
@@ -256,7 +279,8 @@ test('what Windows and Finder ask for is answered, and reaches the disk', async 
   assert.ok(Number((await list('/', '0', quota))['/']['quota-available-bytes']) <= 64 * MiB)
   assert.equal(await dav.status('GET', '/disk/.metadata_never_index', { 'user-agent': 'WebDAVFS/3.0.0' }), 200)
   assert.equal(await dav.status('GET', '/disk/.metadata_never_index'), 404)
-  assert.match((await dav.send('PROPFIND', '/disk/')).text, /propfind-finite-depth/)
+  assert.match((await dav.send('PROPFIND', '/disk/', { depth: 'infinity' })).text, /propfind-finite-depth/)
+  assert.deepEqual(propertiesIn(await dav.send('PROPFIND', '/f/')), await list('/f/'))
   assert.equal(await dav.status('PROPFIND', '/disk/', { depth: 0 }, ' '.repeat(MiB)), 413)
 })
 
