@@ -1,5 +1,6 @@
 // Linearizable writes to a folder. Waiting changes are applied to a draft of the state, which no other machine merges. Its new blocks
 // are staged on a majority, and a compare-and-set of the register commits it. Only then does it become the folder's state.
+
 import type { CID } from 'multiformats/cid'
 import { abortable, withDeadline } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
@@ -33,6 +34,7 @@ import {
   withoutSettled,
 } from './register.ts'
 import { type Read, readRegister, type WriteOptions, writeRegister } from './register-record.ts'
+import { type SpaceNeed, spaceNeedOf } from './reserve.ts'
 import { nodesSince, type StagersDeps, stageOnMajority } from './stagers.ts'
 
 export interface CommitterDeps extends OrderedViewDeps, Omit<StagersDeps, 'records'> {
@@ -77,7 +79,7 @@ export class Committer {
       await this.view.sync(signal)
       await change.decide(this.#folder.state.state)
       const blocks = await this.#folder.replication.set.blocksOf([content.cid], { signal })
-      staged = await this.#stage(blocks, content.sizeBytes, signal)
+      staged = await this.#stage(blocks, spaceNeedOf([change]), signal)
     }
     const done = Promise.withResolvers<State>()
     this.#waiting.push({ change, staged, signal, done })
@@ -230,9 +232,9 @@ export class Committer {
       ...(areFew ? await Promise.all(nodes.map((cid) => state.nodes.getLocal(cid))) : nodes),
       draft.block,
     ]
-    const contentBytes = small.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
+    const need = spaceNeedOf(changes.flatMap(({ change, staged }) => (staged ? [] : [change])))
     const [own] = await Promise.all([
-      this.#stage(blocks, contentBytes, signal, draft.stored),
+      this.#stage(blocks, need, signal, draft.stored),
       this.#deps.requireCurrent(this.#folder, signal).catch(unavailable),
     ])
     const staged = [...changes.flatMap((one) => one.staged ?? []), own]
@@ -296,7 +298,7 @@ export class Committer {
 
   async #stage(
     blocks: readonly (CID | Block)[],
-    contentBytes: number,
+    need: SpaceNeed,
     signal: AbortSignal,
     storing?: Promise<unknown>,
   ): Promise<Staged> {
@@ -308,7 +310,7 @@ export class Committer {
     const stored = Promise.all([storing, listed.stored])
     const { staging: count, voters } = this.#majority()
     const wanted = { count, voters, sizeBytes: listed.sizeBytes, holders: set.holders(), stored, signal }
-    const stagers = await stageOnMajority(this.#deps, { ...listed, id: this.view.id, contentBytes }, wanted)
+    const stagers = await stageOnMajority(this.#deps, { ...listed, ...need, id: this.view.id }, wanted)
     return { ...listed, stagers }
   }
 

@@ -178,7 +178,8 @@ function shortage(
   absenceAdvice: string,
 ): Error {
   const needs = `a write must be stored on ${count} ${count === 1 ? 'machine' : 'machines'}`
-  const advice = "try again in a moment, raise 'capacity', or shorten 'folder set --keep'"
+  const advice =
+    "deleted and replaced objects keep their space until an admin runs 'potluck folder purge BUCKET .'; or raise 'capacity'"
   if (refusals[0]) return new PinsError('NO_ROOM', `${needs}, and too few have room: ${refusals[0]}; ${advice}`)
   const why = `${needs}, and too few that give space can be reached${failures[0] ? `: ${failures[0]}` : ''}; ${absenceAdvice}`
   return new PinsError('COPIES_UNAVAILABLE', why, { retryable: true })

@@ -1,5 +1,6 @@
 // Keeps the blocks of recent commits, for this machine and for others. Groups take about a second to prove a change, so a commit is
 // acknowledged once a majority has staged it. A manifest is kept for as long as the folder's register lists it.
+
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { sameBytes } from '../../base/bytes.ts'
@@ -10,7 +11,7 @@ import type { StepResult, Worker } from '../../base/worker.ts'
 import { Block, keyOfBlock } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { BlockStore, Fetcher, Lease, Membership } from '../../core/ports.ts'
+import type { BlockStore, Fetcher, HeldBytes, Lease, Membership } from '../../core/ports.ts'
 import { bytes, cid, count, flag, list, maybe, message, row, sentence, type TypeOf, text } from '../../core/shapes.ts'
 import { formatSize } from '../../core/units.ts'
 import { hasAllListed } from '../../pins/pool.ts'
@@ -19,6 +20,7 @@ import { FoldersError } from '../errors.ts'
 import { commitLimits, commitTimes } from './limits.ts'
 import { manifestsIn, type Register, registerPrefix } from './register.ts'
 import { mentions, type RegisterDeps, readRegister } from './register-record.ts'
+import { reserveIn } from './reserve.ts'
 
 export const stagingProtocol = '/potluck/staging/1'
 
@@ -33,6 +35,7 @@ const request = row('request', {
     row('block', { cid: cid('CID'), bytes: bytes('block', limits.blockBytesMax) }),
     commitLimits.pushedBlocksMax,
   ),
+  mayUseReserve: flag,
 })
 export type StageRequest = TypeOf<typeof request>
 
@@ -47,7 +50,7 @@ export const stageAnswers = message(
 )
 
 export interface StagingDeps extends RegisterDeps {
-  store: BlockStore & { readonly pins: Pick<GcRoots, 'keep' | 'kept' | 'names'> }
+  store: BlockStore & Pick<HeldBytes, 'heldBytes'> & { readonly pins: Pick<GcRoots, 'keep' | 'kept' | 'names'> }
   fetcher: Fetcher
   membership: Membership
   /** What this machine can still take of a folder. */
@@ -115,7 +118,8 @@ export class Staging implements Worker, Disposable {
     const { store, fetcher, membership } = this.#deps
     const { manifests, contentBytes } = asked
     const roomBytes = contentBytes > 0 ? await this.#roomFor(asked) : 0
-    const leftBytes = Math.max(0, roomBytes - this.#takenBytes())
+    const reserveBytes = asked.mayUseReserve ? 0 : reserveIn((store.heldBytes ?? 0) + roomBytes)
+    const leftBytes = Math.max(0, roomBytes - reserveBytes - this.#takenBytes())
     if (contentBytes > leftBytes) return `it needs ${formatSize(contentBytes - leftBytes)} more than is free`
     this.#comingBytes += contentBytes
     try {

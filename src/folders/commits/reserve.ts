@@ -1,0 +1,25 @@
+// The space that ordinary objects leave free. A backup program has to write before it can read or delete: restic needs a lock for
+// `restore`, and a new index too for `prune`. Pure.
+import type { Change } from './changes.ts'
+import { commitLimits } from './limits.ts'
+
+export interface SpaceNeed {
+  contentBytes: number
+  mayUseReserve: boolean
+}
+
+/** `spaceBytes`: what a machine holds and can still take. */
+export function reserveIn(spaceBytes: number): number {
+  return Math.min(commitLimits.reserveBytesMax, Math.floor(spaceBytes * commitLimits.reservePart))
+}
+
+/** A lock counts as a change of the map alone, because pins and other folders may have taken the reserve. */
+export function spaceNeedOf(changes: readonly Pick<Change, 'key' | 'content'>[]): SpaceNeed {
+  const counted = changes
+    .map(({ key, content }) => ({ directory: key.split('/').at(-2), bytes: content?.sizeBytes ?? 0 }))
+    .filter(({ directory, bytes }) => bytes > (directory === 'locks' ? commitLimits.lockBytesMax : 0))
+  return {
+    contentBytes: counted.reduce((sum, { bytes }) => sum + bytes, 0),
+    mayUseReserve: counted.every(({ directory }) => directory === 'index'),
+  }
+}
