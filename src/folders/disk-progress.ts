@@ -1,4 +1,5 @@
 // How far a folder's directory has followed its state, and what it still has to do.
+
 import type { CID } from 'multiformats/cid'
 import type { Breaks } from '../base/breaks.ts'
 import { codeOf } from '../base/errors.ts'
@@ -6,6 +7,7 @@ import { limits } from '../core/limits.ts'
 import { wantedAfterEdits } from './map/differences.ts'
 import type { Nodes } from './map/nodes.ts'
 import type { State } from './map/types.ts'
+import { isMarker } from './objects/markers.ts'
 import type { StateRoots } from './state-roots.ts'
 import type { Changes, ChangesOptions, Wanted } from './types.ts'
 
@@ -63,7 +65,7 @@ export class DiskProgress {
         await breaks.due({ signal })
         // It may be there, and all the rest not.
         this.noteEdited(wanted.path)
-        yield wanted
+        yield isMarker(wanted.path, wanted.item) ? { path: wanted.path, item: undefined, tag: undefined } : wanted
       }
     } catch (error) {
       // Nobody repairs a state that has been superseded. The next pass does without it.

@@ -1,5 +1,6 @@
 // A state that this machine has made and stored, but that is not the folder's state yet. It has a writer of its own, so one that is
 // abandoned leaves no gap in the dots of any other.
+
 import { Block, codecs } from '../core/block.ts'
 import type { BlockWriter } from '../core/ports.ts'
 import { type BucketPut, putInBucket } from './bucket/tree.ts'
@@ -9,6 +10,7 @@ import { upgradeState } from './map/join.ts'
 import type { Nodes } from './map/nodes.ts'
 import { type Put, putState } from './map/put.ts'
 import type { State } from './map/types.ts'
+import { withoutEmptied } from './objects/markers.ts'
 
 export type DraftPut = Put | BucketPut
 
@@ -32,12 +34,8 @@ export async function makeDraft(
   onMade?: OnMade,
 ): Promise<Draft> {
   const upgraded = puts.length > 0 ? await upgradeState(deps, base) : base
-  const withFiles = await putState(
-    deps,
-    upgraded,
-    puts.filter((put) => 'names' in put),
-    author,
-  )
+  const files = puts.filter((put) => 'names' in put)
+  const withFiles = await withoutEmptied(deps, await putState(deps, upgraded, files, author), files, author)
   const changed = await putInBucket(
     deps,
     withFiles,

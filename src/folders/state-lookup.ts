@@ -1,4 +1,5 @@
 // What a disk looks up in the shared state before it reports anything: the folder's ignore files, and the versions a path has had.
+
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import { sentenceOf } from '../base/errors.ts'
@@ -13,7 +14,9 @@ import type { Nodes } from './map/nodes.ts'
 import { mayBeCopyName, shownIn } from './map/shown.ts'
 import { parseTag, tagOf } from './map/tags.ts'
 import type { Directory, Entry, Row, State, Version } from './map/types.ts'
-import type { FolderState, Item, PathVersion, SharedLookup, SharedRuleFile } from './types.ts'
+import { markerName } from './objects/keys.ts'
+import { isMarker } from './objects/markers.ts'
+import type { Edit, FolderState, Item, PathVersion, SharedLookup, SharedRuleFile } from './types.ts'
 
 type Source = Pick<FolderState, 'reader' | 'bring'> & { readonly nodes: Nodes; readonly state: State }
 
@@ -101,6 +104,17 @@ export class StateLookup implements SharedLookup {
       return [...shown, ...rowNames(name).flatMap((row) => versionsOf(row, rows.get(row), name))]
     }
     return new Map(names.map((name) => [name, versions(name)]))
+  }
+
+  async markerDeletions(directories: readonly string[]): Promise<Edit[]> {
+    const { nodes, state } = this.#source
+    const shown = await nodes.shownAtAll(
+      state.top,
+      directories.map((path) => `${path}/${markerName}`),
+    )
+    return [...shown].flatMap(([path, one]) =>
+      isMarker(path, one.item) ? [{ path, before: tagOf(one), now: undefined }] : [],
+    )
   }
 
   hasSeen(tag: string): boolean {

@@ -127,6 +127,8 @@ export interface SharedLookup {
   untilListed(options: Abortable): Promise<void>
   /** The retained versions of some names in a directory, newest first. */
   versionsIn(directory: string, names: readonly string[]): Promise<Map<string, PathVersion[]>>
+  /** The edits that delete the S3 markers of these directories. No disk has those, and they would bring a directory back. */
+  markerDeletions(directories: readonly string[]): Promise<Edit[]>
   /** True if the state includes the writes that a tag names, even if they were replaced since. */
   hasSeen(tag: string): boolean
 }

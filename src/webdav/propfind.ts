@@ -1,5 +1,7 @@
 // PROPFIND. The answer is written while the directory is read, so its size does not matter.
+
 import { Breaks } from '../base/breaks.ts'
+import { isMarkerIn } from '../folders/objects/markers.ts'
 import { childrenOf, element, type XmlElement, xmlDeclaration } from '../http/xml.ts'
 import { type Call, dav, xmlType } from './call.ts'
 import { requireConditions } from './conditions.ts'
@@ -92,5 +94,5 @@ async function* inFolder(call: Call, wantsQuota: boolean): AsyncGenerator<Descri
   yield describe([], own)
   if (!isListed) return
   for await (const child of entriesIn(resource.folder, own.below))
-    if (child.item.type !== 'link') yield describe([child.name], child)
+    if (child.item.type !== 'link' && !isMarkerIn(resource.names, child)) yield describe([child.name], child)
 }

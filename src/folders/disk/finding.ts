@@ -9,7 +9,7 @@ import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
 import { discardingWriter } from '../../files/add/add.ts'
 import { Lanes } from '../../files/lanes.ts'
-import { type Edit, type FolderMode, type FolderState, unappliedKinds } from '../types.ts'
+import { type Edit, type FolderMode, type FolderState, type SharedLookup, unappliedKinds } from '../types.ts'
 import type { Damage } from './damage.ts'
 import { databaseOf } from './databases.ts'
 import { isRacy, isSameContent, isSameItem, isSameLook, isUntouched } from './decide.ts'
@@ -33,6 +33,7 @@ import { hasOtherInode, Walk, type WalkDeps, type WalkOptions } from './walk.ts'
 
 export interface FindingDeps extends WalkDeps, ReadingDeps {
   state: FolderState
+  shared?: SharedLookup | undefined
   store: DiskStore
   mode: FolderMode
   writer: string
@@ -258,7 +259,7 @@ export class Finding {
       } else differing.push(one)
     }
     const edited = await this.#deps.rolledBack.screen(read, differing, changes)
-    const edits = [...this.#editsOf(edited, renamed), ...(await this.#journals.editsFor(edited))]
+    const edits = [...this.#editsOf(edited, renamed), ...(await this.#editsBeside(edited))]
     // What seemed to be gone may have been on a disk that was just taken away.
     await root.require()
     this.reported += edits.length
@@ -297,6 +298,15 @@ export class Finding {
       return { path: looked.path, before, now: item, copyOfMs, from: old && { path: old.path, tag: old.tag! } }
     })
     return [...edits, ...parents]
+  }
+
+  /** Of entries that no disk has. */
+  async #editsBeside(edited: readonly Read[]): Promise<Edit[]> {
+    const gone = edited
+      .filter(({ looked, item }) => looked.known?.item.type === 'folder' && item?.type !== 'folder')
+      .flatMap(({ looked }) => (this.#isSharedParent(looked) ? [] : [looked.path]))
+    const markers = gone.length > 0 ? await this.#deps.shared?.markerDeletions(gone) : undefined
+    return [...(await this.#journals.editsFor(edited)), ...(markers ?? [])]
   }
 
   /** Adds to `changes` what becomes of the holds on these paths. */

@@ -39,7 +39,7 @@ export interface PartsDeps extends DiskDeps {
 }
 
 /** The parts that finding and writing share. */
-export interface Shared extends PartsDeps, Pick<DiskOptions, 'mode'> {
+export interface Shared extends PartsDeps, Pick<DiskOptions, 'mode' | 'shared'> {
   writer: string
   memory: Memory
   root: Root
@@ -79,6 +79,7 @@ export function sharedParts(deps: PartsDeps, options: DiskOptions, memory: Memor
   const selectionMoves = new SelectionMoves({ ...parts, looking }, options.keeper)
   return {
     ...parts,
+    shared,
     looking,
     selectionMoves,
     rolledBack: new RolledBack(parts),

@@ -6,6 +6,8 @@ const mark = '=s3='
 /** Begins a directory that holds the first part of a long segment. */
 const longMark = '=s3+'
 const partBytes = 240
+/** The last name in the path of a key that ends in a slash. */
+export const markerName: string = mark
 
 export function pathOfKey(key: string): string[] {
   return key.split('/').flatMap((segment) => {

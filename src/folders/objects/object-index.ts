@@ -1,5 +1,6 @@
 // The keys of a folder's objects in byte order. The map is ordered by hash, so listings read this table instead. It follows the state by
 // the differences from the state that it has indexed, and can be dropped and built again at any time.
+
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -13,10 +14,11 @@ import type { GcRoots } from '../../store/gc-roots.ts'
 import { changedKeys, infoOf, KeyVersions } from '../bucket/key-versions.ts'
 import { FoldersError } from '../errors.ts'
 import { mapLimits } from '../map/limits.ts'
-import type { Directory, State } from '../map/types.ts'
+import type { Directory, Row, State } from '../map/types.ts'
 import type { OpenFolder } from '../open-folder.ts'
 import { readState } from '../state.ts'
-import { keyOfPath } from './keys.ts'
+import { keyOfPath, markerName } from './keys.ts'
+import { impliedMarker } from './markers.ts'
 import { type ObjectInfo, objectIn } from './rows.ts'
 
 const keyBytesMax = 64 * 1024
@@ -48,6 +50,8 @@ export interface Indexed {
 }
 
 export const indexRootPrefix = 'object-index/'
+/** Absent from the indexes of earlier releases, which lack empty directories. */
+const revisionRow = 'revision/2'
 type Roots = Pick<GcRoots, 'keep' | 'kept' | 'names'>
 
 export class ObjectIndex {
@@ -62,12 +66,17 @@ export class ObjectIndex {
   }
 
   get isCurrent(): boolean {
-    return this.#root('done')?.toString() === this.#folder.state.cid?.toString()
+    return !this.#isOutdated && this.#root('done')?.toString() === this.#folder.state.cid?.toString()
+  }
+
+  get #isOutdated(): boolean {
+    return !this.#table.get(revisionRow) && this.#root('done') !== undefined
   }
 
   /** Resolves once it has the state of the moment of the call, or a later one. */
   update(options: Abortable): Promise<void> {
     return this.#turns.run(async () => {
+      if (this.#isOutdated) await clearIndex(this.#table, this.#folder.store.pins, this.#folder.options.id)
       try {
         await this.#follow(options)
       } catch (error) {
@@ -104,7 +113,7 @@ export class ObjectIndex {
       if (!next || done?.equals(next)) continue
       await keep('next', next)
       const [before, now] = await Promise.all([done, next].map((root) => root && readState(store, root, options)))
-      const batch: TableOperation[] = []
+      const batch: TableOperation[] = done ? [] : [{ put: revisionRow, value: Uint8Array.of(1) }]
       for await (const operation of this.#allChanges(before, now!)) {
         options.signal?.throwIfAborted()
         if (batch.push(operation) === limits.tableBatchMax) await this.#table.write(batch.splice(0))
@@ -125,8 +134,7 @@ export class ObjectIndex {
       // A version that becomes current again keeps its date.
       const { current } = await KeyVersions.of(nodes, now, key)
       const object = current && (infoOf(current) as ObjectInfo)
-      if (object)
-        yield { put: `live/${row}`, value: entries.encode({ key, object: { ...object, cid: object.cid.bytes } }) }
+      if (object) yield putOf(object)
     }
   }
 
@@ -138,12 +146,15 @@ export class ObjectIndex {
     for await (const some of this.#folder.state.nodes.differences(before?.names, now?.names))
       for (const [name, one, other] of some) {
         const names = [...above, name]
+        // A stored marker may replace an implied one, or the reverse.
+        const [went, came] = [one, other].map((row) => markerOf(names, row))
+        if (went && !came) yield { delete: `live/${rowOf(went.key)}` }
         if (one?.below || other?.below) yield* this.#changes(one?.below, other?.below, names)
+        if (came) yield putOf(came)
         const key = keyOfPath(names)
         if (key === undefined || key.length > keyBytesMax) continue
         const [row, object] = [rowOf(key), objectIn(key, other)]
-        if (object)
-          yield { put: `live/${row}`, value: entries.encode({ key, object: { ...object, cid: object.cid.bytes } }) }
+        if (object) yield putOf(object)
         else if (one?.live.length) yield { delete: `live/${row}` }
         if (other?.past.length) yield { put: `past/${row}`, value: entries.encode({ key, object: undefined }) }
         else if (one?.past.length) yield { delete: `past/${row}` }
@@ -157,6 +168,17 @@ export class ObjectIndex {
   #rootName(name: 'next' | 'done'): string {
     return `${indexRootPrefix}${this.#folder.options.id}/${name}`
   }
+}
+
+function putOf({ key, cid, ...rest }: ObjectInfo): TableOperation {
+  return { put: `live/${rowOf(key)}`, value: entries.encode({ key, object: { ...rest, cid: cid.bytes } }) }
+}
+
+/** The object that an empty directory implies. */
+function markerOf(names: readonly string[], directory: Row | undefined): ObjectInfo | undefined {
+  const row = impliedMarker(directory)
+  const key = row && keyOfPath([...names, markerName])
+  return key && key.length <= keyBytesMax ? objectIn(key, row) : undefined
 }
 
 /** `table`: the part of one folder. The roots go last, so that an interrupted removal is noticed and repeated. */

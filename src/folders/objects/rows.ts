@@ -10,6 +10,8 @@ import type { Put } from '../map/put.ts'
 import { candidatesOf, type Shown } from '../map/shown.ts'
 import { tagOf } from '../map/tags.ts'
 import type { Directory, Entry, Row, StoredItem } from '../map/types.ts'
+import { markerName } from './keys.ts'
+import { emptyDirectoryIn, impliedMarker } from './markers.ts'
 
 export interface ObjectInfo {
   readonly key: string
@@ -37,12 +39,21 @@ export interface Place {
   readonly names: readonly string[]
   readonly directory: Directory | undefined
   readonly row: Row | undefined
+  /** The tag of the empty directory that implies this row, which the map does not have. */
+  readonly impliedBy?: string
 }
 
 export async function placeAt(nodes: Nodes, top: Directory | undefined, names: readonly string[]): Promise<Place> {
   let directory = top
-  for (const name of names.slice(0, -1)) directory = (await nodes.row(directory?.names, name))?.below
-  return { names, directory, row: await nodes.row(directory?.names, names.at(-1)!) }
+  let parent: Row | undefined
+  for (const name of names.slice(0, -1)) {
+    parent = await nodes.row(directory?.names, name)
+    directory = parent?.below
+  }
+  const row = await nodes.row(directory?.names, names.at(-1)!)
+  const implied = names.at(-1) === markerName && impliedMarker(parent, row)
+  if (!implied) return { names, directory, row }
+  return { names, directory, row: implied, impliedBy: tagOf({ entries: emptyDirectoryIn(parent), row: names.at(-2)! }) }
 }
 
 export function objectIn(key: string, row: Row | undefined): ObjectInfo | undefined {
@@ -67,9 +78,10 @@ export function versionsIn(key: string, row: Row | undefined): (ObjectInfo | Del
 /** Without an item they delete the object. */
 export async function putsFor(
   nodes: Nodes,
-  { names, directory, row }: Place,
+  { names, directory, row, impliedBy }: Place,
   item: StoredItem | undefined,
 ): Promise<Put[]> {
+  if (impliedBy) return [item ? { names, item, before: null } : { names: names.slice(0, -1), item, before: impliedBy }]
   const name = names.at(-1)!
   const [first, ...others] = filesIn(name, row)
   const stored = item?.type === 'file' && first ? { ...item, mode: modeAfter(first.item) } : item

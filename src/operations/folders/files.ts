@@ -23,6 +23,7 @@ import { originalOf } from '../../folders/map/conflict-names.ts'
 import { fileTimeOf } from '../../folders/map/dates.ts'
 import { listShown } from '../../folders/map/put.ts'
 import { planMove, requireDepth, requireParents } from '../../folders/move.ts'
+import { isMarkerIn } from '../../folders/objects/markers.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { Item } from '../../folders/types.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -63,7 +64,7 @@ export function folderFiles(deps: FolderFilesDeps, listings: Listings): Methods 
         if (!found)
           throw at ? new FoldersError('FOLDER_PATH_UNKNOWN', `'${file}' is a file, not a directory`) : unknownPath(file)
         // One after the other: of a hundred thousand, all else would wait.
-        for (const shown of found) yield entryOf(shown)
+        for (const shown of found) if (!isMarkerIn(names, shown)) yield entryOf(shown)
       }),
     put: (name, file, content, options = {}) =>
       operations.run(options, (signal) => putFile(deps, [name, file, content, { ...options, signal }])),

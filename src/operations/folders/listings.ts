@@ -1,10 +1,12 @@
 // Directory listings by name, cached and updated from the differences between states. Paging through a large directory, or
 // uploading into it, therefore reads it only once.
+
 import type { FolderEntry } from '../../api/folder-files.ts'
 import { Lru } from '../../base/lru.ts'
 import type { Nodes } from '../../folders/map/nodes.ts'
 import { type Shown, shownIn } from '../../folders/map/shown.ts'
 import type { Directory } from '../../folders/map/types.ts'
+import { isMarkerIn } from '../../folders/objects/markers.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { fileLimits } from './limits.ts'
 
@@ -26,23 +28,33 @@ export class Listings {
     const key = [options.id, ...names].join('/')
     const before = this.#cached.get(key)
     // The blocks of the earlier state may have been collected.
-    const updated = before && (await update(nodes, before, directory).catch(() => undefined))
+    const updated = before && (await update(nodes, before, directory, names).catch(() => undefined))
     const entries =
-      updated ?? new Map(shownIn(await nodes.rows(directory.names)).map((shown) => [shown.name, entryOf(shown)]))
+      updated ??
+      new Map(
+        shownIn(await nodes.rows(directory.names))
+          .filter((shown) => !isMarkerIn(names, shown))
+          .map((shown) => [shown.name, entryOf(shown)]),
+      )
     this.#cached.set(key, { directory, entries })
     return { entries, version: directory.names.toString() }
   }
 }
 
 /** Undefined if there are conflict copies, whose names depend on other rows. */
-async function update(nodes: Nodes, before: Listing, directory: Directory): Promise<Entries | undefined> {
+async function update(
+  nodes: Nodes,
+  before: Listing,
+  directory: Directory,
+  names: readonly string[],
+): Promise<Entries | undefined> {
   if (before.directory.names.equals(directory.names)) return before.entries
   if (before.directory.odd + directory.odd > 0) return undefined
   const entries = new Map(before.entries)
   for await (const differences of nodes.differences(before.directory.names, directory.names))
     for (const [name, , row] of differences) {
       const [shown] = row ? shownIn([[name, row]]) : []
-      if (shown) entries.set(name, entryOf(shown))
+      if (shown && !isMarkerIn(names, shown)) entries.set(name, entryOf(shown))
       else entries.delete(name)
     }
   return entries

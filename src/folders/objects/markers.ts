@@ -1,0 +1,64 @@
+// Directory markers: empty objects whose key ends in a slash. One that is put through S3 is an empty file in its directory, which disks
+// and listings leave out. An empty directory that was made in another way implies one.
+import { Block, codecs } from '../../core/block.ts'
+import type { DirectoriesDeps } from '../map/directories.ts'
+import type { Author } from '../map/edits.ts'
+import { emptyRow } from '../map/entries.ts'
+import { type Put, putState } from '../map/put.ts'
+import { tagOf } from '../map/tags.ts'
+import type { Entry, Row, State } from '../map/types.ts'
+import type { Item } from '../types.ts'
+import { markerName } from './keys.ts'
+
+const noContent = { cid: Block.of(codecs.raw, new Uint8Array()).cid, sizeBytes: 0, dagBytes: 0 }
+
+/** An object with content stays a visible file, whatever its key. */
+export function isMarker(path: string, item: Item | undefined): boolean {
+  return item?.type === 'file' && item.sizeBytes === 0 && path.endsWith(`/${markerName}`)
+}
+
+/** The same for an entry of the directory at `names`. */
+export function isMarkerIn(names: readonly string[], { name, item }: { name: string; item: Item }): boolean {
+  return name === markerName && isMarker([...names, name].join('/'), item)
+}
+
+/** The writes that made the row a directory, if that is empty. */
+export function emptyDirectoryIn(row: Row | undefined): Entry[] {
+  return !row || row.below?.items ? [] : row.live.filter(({ item }) => item.type === 'folder')
+}
+
+/** The row of the marker that a directory implies, if it does. `stored`: the row that the map has for the marker. */
+export function impliedMarker(directory: Row | undefined, stored: Row = emptyRow): Row | undefined {
+  const [entry] = emptyDirectoryIn(directory)
+  if (!entry) return undefined
+  return { ...stored, live: [{ ...entry, item: { type: 'file', ...noContent, mode: 0o644, mtimeMs: entry.atMs } }] }
+}
+
+/**
+ * Removes the directories that these puts have emptied, which would appear as markers that nobody has put. No single deletion of
+ * a commit can tell whether it is the last one.
+ */
+export async function withoutEmptied(
+  deps: DirectoriesDeps,
+  state: State,
+  puts: readonly Put[],
+  author: Author,
+): Promise<State> {
+  const above = new Set<string>()
+  for (const { names, item } of puts)
+    for (let length = 1; !item && length < names.length; length++) above.add(names.slice(0, length).join('/'))
+  if (above.size === 0) return state
+  const shown = await deps.nodes.shownAtAll(state.top, [...above])
+  const goneBelow = new Map<string, number>()
+  const removals: Put[] = []
+  // A directory comes after those in it.
+  for (const [path, one] of [...shown].sort(([a], [b]) => b.length - a.length)) {
+    const gone = goneBelow.get(path) ?? 0
+    if (one.item.type !== 'folder' || (one.below?.items ?? 0) > gone) continue
+    const names = path.split('/')
+    const parent = names.slice(0, -1).join('/')
+    goneBelow.set(parent, (goneBelow.get(parent) ?? 0) + gone + 1)
+    removals.push({ names, item: undefined, before: tagOf(one) })
+  }
+  return removals.length > 0 ? await putState(deps, state, removals, author) : state
+}
