@@ -8,6 +8,7 @@ import { CoreError } from '../core/block.ts'
 import { requireName } from '../records/names.ts'
 import type { Conversions } from './conversion/conversions.ts'
 import type { Definition } from './definitions.ts'
+import type { EndOptions } from './ended.ts'
 import { FoldersError, unknownFolder } from './errors.ts'
 import type { Folders } from './folders.ts'
 import type { ShareOptions } from './folders-deps.ts'
@@ -76,7 +77,7 @@ export class AllFolders implements AsyncDisposable {
     return await route.folders.setRetention(route.name, change, options)
   }
 
-  async end(name: string, options: Abortable = {}): Promise<void> {
+  async end(name: string, options: EndOptions = {}): Promise<void> {
     const route = await this.#writable(name, options)
     const open = route.private ? undefined : this.plain.get(name)
     if (open && this.conversions.obstacleOf(open.options.id)) throw beingConverted(name)

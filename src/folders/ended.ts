@@ -20,6 +20,10 @@ export interface EndedDeps {
   clock: Clock
 }
 
+export type EndOptions = Abortable & Partial<Pick<Ended, 'sparedMs'>>
+
+export const restorableMs = ({ sparedMs = 0 }: Ended): number => sparedMs + times.trashMs
+
 export class EndedFolders {
   readonly #deps: EndedDeps
   readonly #guard: FolderGuard
@@ -30,7 +34,7 @@ export class EndedFolders {
   }
 
   /** Before it ends, since machines take back what they said of it then. */
-  async add({ name, ids, keepMs }: Definition, options: Abortable): Promise<void> {
+  async add({ name, ids, keepMs }: Definition, { sparedMs, ...options }: EndOptions): Promise<void> {
     const { records, store, clock } = this.#deps
     const states = new Set<string>()
     for (const id of ids) {
@@ -39,16 +43,26 @@ export class EndedFolders {
         if (state) states.add(state.toString())
     }
     const atMs = Math.max(0, Math.round(clock.nowMs()))
-    if (states.size > 0) await records.setEnded({ name, ids, keepMs, atMs, states: [...states] }, options)
+    if (states.size > 0) await records.setEnded({ name, ids, keepMs, atMs, states: [...states], sparedMs }, options)
     if (this.#guard.hasRoles) for (const id of ids) await this.#deps.pins.history.releaseFolder(id, options)
+  }
+
+  /** Moves the spared folders of this name to the trash now, and returns their IDs. */
+  async stopSparing(name: string, options: Abortable): Promise<string[]> {
+    const { records, clock } = this.#deps
+    const spared = (await this.list(options)).filter((one) => one.name === name.normalize('NFC') && one.sparedMs)
+    const atMs = Math.max(0, Math.round(clock.nowMs()))
+    for (const one of spared) await records.setEnded({ ...one, atMs, sparedMs: undefined }, options)
+    return spared.flatMap(({ ids }) => ids)
   }
 
   /** Those that can be brought back, the last one first. */
   async list(options: Abortable): Promise<Ended[]> {
     const { records, pins } = this.#deps
     const all = await records.ended(options)
-    const expiredMs = pins.passed.expiredBeforeMs(times.trashMs)
-    return all.filter(({ atMs }) => atMs > expiredMs).sort((a, b) => b.atMs - a.atMs)
+    return all
+      .filter((one) => one.atMs > pins.passed.expiredBeforeMs(restorableMs(one)))
+      .sort((a, b) => b.atMs - a.atMs)
   }
 
   /** It can be opened again. No machine does that by itself: other things may be at its path by now. Throws FOLDER_EXISTS and ROLE_REFUSED. */

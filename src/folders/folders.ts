@@ -10,7 +10,7 @@ import { runWorkers, WorkerLoop } from '../base/worker.ts'
 import type { TableOperation } from '../core/ports.ts'
 import { type Definition, replacedBySharing } from './definitions.ts'
 import { type Relocation, setRelocation } from './disk/closed-index.ts'
-import { EndedFolders } from './ended.ts'
+import { EndedFolders, type EndOptions } from './ended.ts'
 import { FoldersError, unknownFolder } from './errors.ts'
 import { FolderNames } from './folder-names.ts'
 import type { FoldersDeps, ShareOptions } from './folders-deps.ts'
@@ -245,19 +245,20 @@ export class Folders implements AsyncDisposable {
   }
 
   /** No machine keeps it in step any more; the files stay on all. Throws FOLDER_UNKNOWN and ROLE_REFUSED. */
-  async end(name: string, { signal }: Abortable = {}): Promise<void> {
+  async end(name: string, { signal, sparedMs }: EndOptions = {}): Promise<void> {
     this.guard.requireRight('removeFolder')
     const { records } = this.#deps
     const wasWithdrawn = await this.names.drop(name)
     const known = wasWithdrawn ? undefined : await records.get(name, { signal })
-    if ((!known || known.isEnded) && !this.get(name) && !wasWithdrawn) throw unknownFolder(name)
+    const ids = known && !known.isEnded ? known.ids : await this.ended.stopSparing(name, { signal })
+    if (ids.length === 0 && !this.get(name) && !wasWithdrawn) throw unknownFolder(name)
     if (known && !known.isEnded) {
-      await this.ended.add(known, { signal })
+      await this.ended.add(known, { signal, sparedMs })
       await records.end(name, { signal })
     }
     if (this.get(name)) return await this.close(name, { hasEnded: true })
     // Perhaps nobody has it open, and members keep copies.
-    await this.#deps.table.write((known?.ids ?? []).map((id) => nowLeft(this.#deps.clock, { id, name }, true)))
+    await this.#deps.table.write(ids.map((id) => nowLeft(this.#deps.clock, { id, name }, true)))
     this.#left.look()
   }
 

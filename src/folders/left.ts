@@ -6,6 +6,7 @@ import { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
+import { lazy } from '../base/lazy.ts'
 import type { Log } from '../base/log.ts'
 import type { Turns } from '../base/turns.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
@@ -17,9 +18,10 @@ import { times } from '../core/times.ts'
 import { isSubject } from '../pins/safety/verdict.ts'
 import type { Pins } from '../pins/types.ts'
 import { closedIndex } from './disk/closed-index.ts'
+import { restorableMs } from './ended.ts'
 import { invalid } from './errors.ts'
 import { includes } from './map/join.ts'
-import type { FolderRecords } from './records.ts'
+import type { Ended, FolderRecords } from './records.ts'
 import { releaseIntentKeys } from './release-intent.ts'
 import { compactionKey } from './replication/hooks.ts'
 import { retentionKey } from './retention.ts'
@@ -104,10 +106,11 @@ export class LeftFolders implements Worker {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { table, log } = this.#deps
+    const { table, records, log } = this.#deps
+    const allEnded = lazy(() => records.ended({ signal }))
     let isDone = true
     for (const one of leftFolders(table)) {
-      await this.#letGo(one, { signal }).catch((error: unknown) => {
+      await this.#letGo(one, allEnded, { signal }).catch((error: unknown) => {
         signal.throwIfAborted()
         isDone = false
         log.debug(`what is kept of the closed folder ${one.name} stays for now: ${sentenceOf(error)}`)
@@ -116,11 +119,17 @@ export class LeftFolders implements Worker {
     return { next: 'later', delayMs: isDone ? times.folderLeftEveryMs : times.folderHeadsEveryMs }
   }
 
-  async #letGo({ id, name, atMs, hasEnded: hadEnded }: Left, options: Abortable): Promise<void> {
+  async #letGo(
+    { id, name, atMs, hasEnded: hadEnded }: Left,
+    allEnded: () => Promise<Ended[]>,
+    options: Abortable,
+  ): Promise<void> {
     const { records, pins, table } = this.#deps
     // It may have been brought back since, and ended once more.
     const hasEnded = hadEnded && (await records.lacksId(name, id, options))
     if (hasEnded === undefined) return
+    const ended = hasEnded ? (await allEnded()).find(({ ids }) => ids.includes(id)) : undefined
+    if (ended?.sparedMs && ended.atMs > pins.passed.expiredBeforeMs(ended.sparedMs)) return
     if (hasEnded) {
       const pinned = await records.pinned(id, options)
       for (const cid of pinned) await pins.unpin(CID.parse(cid), { ...options, isAutomatic: true })
@@ -129,8 +138,7 @@ export class LeftFolders implements Worker {
     } else await this.#turns.run(async () => table.get(prefix + id) && (await pins.pool.resign(id, options)))
     const expiredMs = pins.passed.expiredBeforeMs(times.trashMs)
     if (atMs > expiredMs) return
-    const ended = hasEnded ? (await records.ended(options)).find(({ ids }) => ids.includes(id)) : undefined
-    if (ended && ended.atMs > expiredMs) return
+    if (ended && ended.atMs > pins.passed.expiredBeforeMs(restorableMs(ended))) return
     const { rights = equalRights, membership } = this.#deps
     if (ended && may(rights, membership.self, 'removeFolder')) await records.forgetEnded(ended, options)
     if (!hasEnded && !(await this.#isElsewhere(id, name, options))) return

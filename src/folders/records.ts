@@ -70,6 +70,8 @@ const ended = map('ended folder', {
   atMs: count('time', lastDateMs - times.trashMs),
   /** The last ones that any machine had. */
   states,
+  /** How long it keeps its copies before its time in the trash begins. */
+  sparedMs: maybe(count('time')),
 })
 export type Ended = TypeOf<typeof ended>
 const endings = message(ended, { bytesMax: limits.recordValueBytesMax, refuse: invalid })

@@ -4,10 +4,11 @@
 import type { Peer } from '../api/operations.ts'
 import type { PinInfo } from '../api/pins.ts'
 import { shellWord } from '../base/shell-word.ts'
-import { times } from '../core/times.ts'
+import { restorableMs } from '../folders/ended.ts'
 import type { Ended } from '../folders/records.ts'
 import type { Online } from '../node/online.ts'
 import { rootOf } from './content.ts'
+import { timeOf } from './folders/history.ts'
 import { requireUnnamed } from './names.ts'
 import type { Operations } from './operations.ts'
 import { keptByNobody, listPins, type PinningDeps, restorePin, unpinContent } from './pins.ts'
@@ -38,7 +39,7 @@ export function peerTrash({
     pinList: ({ removed, ...options } = {}) =>
       operations.stream(options, async function* (signal) {
         const ended = (removed && (await folders()?.list({ signal }))) || []
-        for (const one of ended) yield { ...asPin(one), expires: new Date(one.atMs + times.trashMs).toISOString() }
+        for (const one of ended) yield { ...asPin(one), expires: timeOf(one.atMs + restorableMs(one)) }
         const states = new Set(ended.flatMap(({ states }) => states))
         for await (const pin of listPins(pinning(), { removed, signal })) if (!states.has(pin.cid)) yield pin
       }),

@@ -141,3 +141,27 @@ test("an append-only key adds objects and removes restic's locks, and does nothi
   await a.delete('locks/1')
   assert.deepEqual([await a.keys(), await a.text('x')], [['keep', 'photos/locks/gate.jpg', 'x'], 'first'])
 })
+
+test('a bucket that a key has deleted is restorable for its retention period, unless an admin removes it', async () => {
+  using home = await householdOf({ folders: 0 })
+  const [{ peer }] = home
+  const trash = async () =>
+    (await home.call(Array.fromAsync(peer.pinList({ removed: true })))).map(({ label }) => label).sort()
+  let thenMs = 0
+  for (const name of ['removed', 'left', 'restored']) {
+    await home.call(peer.folders.create(name))
+    thenMs = (await clientOf(home, 0, name).put('x', name)).writtenMs
+    await clientOf(home, 0, name).delete('x')
+    await home.call(peer.served.run({}, (signal) => peer.served.remove(grant, name, { signal })))
+  }
+  await home.call(home[1].peer.folders.remove('removed'))
+  await home.run(5 * minuteMs)
+  for (const days of [10, 10]) await pass(home, days)
+  for (const { peer } of home) await home.call(peer.gc())
+  assert.deepEqual(await trash(), ['left', 'restored'])
+  await home.call(peer.pinRestore('restored'))
+  await home.call(peer.folders.restore('restored', thenMs + 1))
+  assert.equal(await clientOf(home, 1, 'restored').text('x'), 'restored')
+  for (const days of [11, 8]) await pass(home, days)
+  assert.deepEqual(await trash(), [])
+})

@@ -10,6 +10,7 @@ import { addStream } from '../../files/add/add.ts'
 import { type ReadOptions, readFile } from '../../files/read/read.ts'
 import { defaultProfile } from '../../files/unixfs/profiles.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
+import { oldestEndMs } from '../../folders/map/trees.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { Online } from '../../node/online.ts'
 import { isPrivateId } from '../../rights/statement.ts'
@@ -24,7 +25,7 @@ import type { Buckets, Ingested, Use } from './objects.ts'
 export interface ServedFoldersDeps {
   operations: Operations
   reading: Reading
-  folders: Pick<PeerFolders, 'create' | 'remove'>
+  folders: Pick<PeerFolders, 'create'>
   needFolders: () => AllFolders
   needOnline: () => Online
   collectSoon: () => void
@@ -133,7 +134,10 @@ export class ServedFolders {
     if (grant.isAppendOnly) throw refused('this key is append-only, and cannot remove a folder')
     if (this.#deps.needFolders().plain.guard.isRestricted || isPrivateId(folder.options.id))
       throw refused("an access key cannot remove this folder; an admin can run 'potluck folder rm'")
-    await this.#deps.folders.remove(name, { signal })
+    // The trash is shorter than most retention periods, and a full machine empties it.
+    const hasVersions = Number.isFinite(oldestEndMs(folder.state.state)) || folder.state.state.snapshots
+    const sparedMs = hasVersions ? Math.min(folder.retention.keepMs, Number.MAX_SAFE_INTEGER) : undefined
+    await this.#deps.needFolders().end(name, { signal, sparedMs })
   }
 
   /** Stores bytes durably with the CID that a shared directory gives them. If `content` throws, nothing is kept. */
