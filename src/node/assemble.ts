@@ -47,6 +47,8 @@ export interface Ports extends ClusterPorts {
     /** What this peer holds for the cluster, and promises to hold. */
     pins: Table
   }
+  /** What it keeps because of locks, also after it has left the cluster. */
+  lockTable?: Table
   linksOf: LinksOf
   /** Hubs to ask over HTTP; none in a simulation. */
   hubs?: HubIndex
@@ -68,6 +70,8 @@ export interface Settings extends ClusterOptions {
   concurrency: number
   /** What is unpinned can be restored for so long; default: not at all. */
   trashMs?: number
+  /** The longest lock that it enforces. */
+  lockMaxMs?: number | undefined
   /** A fixed group size, for simulations. */
   groupBytes?: number | undefined
   /** Bytes per second for that; undefined: as many as nobody else wants. */

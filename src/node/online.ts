@@ -150,6 +150,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
         measure: async (cid, { reader = store, signal } = {}) => (await measureDag(reader, cid, { signal })).dagBytes,
         ...space,
         tables: tablesOf(store),
+        lockTable: store.table('locks'),
       },
       {
         ...config,
@@ -258,6 +259,7 @@ function keepingOf(config: Config) {
     capacity: config.capacity,
     graceMs: config['repair.grace'],
     sleepMs: config['repair.sleep'],
+    lockMaxMs: config['lock.max'],
     concurrency: config['repair.concurrency'],
   }
 }

@@ -8,6 +8,7 @@ import type { AnswerCall, Broadcast, Fetcher } from '../core/ports.ts'
 import { prefixed } from '../core/prefixed.ts'
 import type { SealedBlocks } from '../folders/private/sealed-blocks.ts'
 import { vaultPrefix } from '../home/tables.ts'
+import { lockRootPrefix } from '../pins/locks/locks.ts'
 import { openPins } from '../pins/pins.ts'
 import type { NamedRoots, PinsDeps, PinsSettings, Roots } from '../pins/ports.ts'
 import type { Pins } from '../pins/types.ts'
@@ -27,7 +28,7 @@ export interface Vault {
 }
 
 type VaultDeps = Omit<ClusterPorts, 'rules'> &
-  Pick<PinsDeps, 'store' | 'readable' | 'linksOf' | 'measure' | 'onLetGo' | 'diskFreeBytes'> & {
+  Pick<PinsDeps, 'store' | 'readable' | 'linksOf' | 'measure' | 'onLetGo' | 'diskFreeBytes' | 'lockTable'> & {
     ledger: Ledger
     circle: Circle
     fetcher: Fetcher
@@ -59,7 +60,8 @@ export class VaultOpener implements AsyncDisposable {
 
   static async open(deps: VaultDeps, settings: VaultSettings): Promise<VaultOpener> {
     const opener = new VaultOpener(deps, settings)
-    if (!deps.ledger.isEmpty) await opener.need()
+    // Locks outlast the membership, and only an open vault ends them.
+    if (!deps.ledger.isEmpty || deps.store.pins.names(prefix + lockRootPrefix).length > 0) await opener.need()
     // Left over from a cluster that this machine has left.
     else for (const name of deps.store.pins.names(prefix)) await deps.store.pins.keep(name, undefined)
     return opener
@@ -111,6 +113,7 @@ export class VaultOpener implements AsyncDisposable {
           roots: noRoots,
           ...stores,
           table: prefixed(tables.members, `${prefix}pins/`),
+          lockTable: this.#deps.lockTable && prefixed(this.#deps.lockTable, prefix),
           standby: (peer) => ledger.roleOf(peer) === 'storage',
         },
         { ...this.#settings, copies: ownersMax },

@@ -4,8 +4,9 @@ import { partitionOf } from '../core/keyspace.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import { times } from '../core/times.ts'
+import { hasNewNotice, type Notice } from './locks/notices.ts'
 import type { HolderProgress } from './messages.ts'
-import type { Pin } from './pin.ts'
+import { decodePin, type Pin } from './pin.ts'
 
 /** What one member said last. */
 export interface HolderAnswer extends HolderProgress {
@@ -22,6 +23,8 @@ export interface HolderAnswer extends HolderProgress {
   awaitsProof?: boolean
   /** It has proven an earlier revision. */
   hadEarlier?: boolean
+  /** The locks in the last request that it has answered. */
+  toldLocks?: readonly Notice[]
 }
 
 export interface DrivenPin {
@@ -60,10 +63,19 @@ export function countOn(driven: DrivenPin, peer: PeerId): void {
   if (driven.released.has(peer)) driven.released = new Set([...driven.released].filter((other) => other !== peer))
 }
 
-export function noteAnswer(driven: DrivenPin, peer: PeerId, given: HolderProgress, nowMs: number): void {
+/** `asked`: the record in the request, if this answers one. */
+export function noteAnswer(
+  driven: DrivenPin,
+  peer: PeerId,
+  given: HolderProgress,
+  nowMs: number,
+  asked?: Uint8Array,
+): void {
   const { group, cid, proven } = driven.pin
   const before = driven.answers.get(peer)
-  const isOutdated = group !== undefined && given.state === 'held' && given.root !== cid
+  const toldLocks = group?.locks && asked ? decodePin(asked).group?.locks : before?.toldLocks
+  const isUntold = given.state === 'held' && hasNewNotice(group?.locks, toldLocks)
+  const isOutdated = isUntold || (group !== undefined && given.state === 'held' && given.root !== cid)
   const progress: HolderProgress = isOutdated ? { ...given, state: 'fetching' } : given
   const isUnaudited = before?.state === 'held' ? before.awaitsProof : before !== undefined || !proven?.includes(peer)
   // Whoever says that it has more than there is has all there is.
@@ -73,7 +85,8 @@ export function noteAnswer(driven: DrivenPin, peer: PeerId, given: HolderProgres
   driven.answers.set(peer, {
     ...progress,
     doneBytes,
-    atMs: nowMs,
+    ...(toldLocks && { toldLocks }),
+    atMs: isUntold ? Number.NEGATIVE_INFINITY : nowMs,
     bytesPerSecond: progress.state === 'fetching' && bytes > 0 && seconds > 0 ? bytes / seconds : 0,
     advancedAtMs: before?.state === progress.state && bytes <= 0 ? before.advancedAtMs : nowMs,
     provenAtMs: before?.state === 'held' ? before.provenAtMs : nowMs,
@@ -84,6 +97,11 @@ export function noteAnswer(driven: DrivenPin, peer: PeerId, given: HolderProgres
       hadEarlier: before?.hadEarlier === true,
     }),
   })
+}
+
+/** A copy counts only once its holder has heard of the group's locks, so a new one is treated like a new manifest. */
+export function isRevised(before: Pin, { cid, group }: Pin): boolean {
+  return group !== undefined && (before.cid !== cid || hasNewNotice(group.locks, before.group?.locks))
 }
 
 /** The group has another manifest: what members said about the last one counts no longer, and they are asked again. */

@@ -19,6 +19,7 @@ import {
   type DrivenPin,
   excuse,
   isConfirmed,
+  isRevised,
   isWorthAsking,
   newDriven,
   noteAnswer,
@@ -96,13 +97,12 @@ export class DriverWorker implements Worker {
   /** A record that this peer keeps, as it is now. */
   follow(record: PinRecord): void {
     const { key, context, siblings } = record
-    const pin = pinOf(record)
+    const [pin, known] = [pinOf(record), this.#pins.get(key)]
     if (!pin) return void this.#forget(key)
-    const known = this.#pins.get(key)
     const isSplit = siblings.length > 1
     // Who was told before that it need not hold it is told again when it ends, and may be asked again before.
     if (known && known.pin.wishes.length + pin.wishes.length > 0) known.released = new Set()
-    if (pin.group && known && known.pin.cid !== pin.cid) noteRevision(known, this.#deps.clock.monotonicMs())
+    if (known && isRevised(known.pin, pin)) noteRevision(known, this.#deps.clock.monotonicMs())
     if (known) Object.assign(known, { pin, context, isSplit, settledAtMs: undefined })
     else this.#pins.set(key, newDriven(key, { pin, context, isSplit }))
     this.#nextEndMs = Math.min(this.#nextEndMs, firstEndOf(pin))

@@ -8,6 +8,7 @@ import type { Worker } from '../base/worker.ts'
 import type { Block } from '../core/block.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { BlockStore, DagOptions, Table } from '../core/ports.ts'
+import type { Term } from './locks/notices.ts'
 import type { Parts } from './safety/tolerance.ts'
 import type { GroupState } from './safety/verdict.ts'
 
@@ -161,6 +162,8 @@ export interface ReplicatedFolder {
   refresh(signal: AbortSignal): Promise<void>
 }
 
+export type StateLock = Term & { sizeBytes: number }
+
 /** What needs the folder's formats or records. */
 export interface FolderHooks {
   /** Where the progress of compaction is stored. */
@@ -172,6 +175,13 @@ export interface FolderHooks {
     holders(options: Abortable): Promise<PeerId[]>
     hasPins(options: Abortable): Promise<boolean>
     release(options: Abortable): Promise<void>
+  }
+  readonly locks: {
+    /** False if a state certainly has no locks. It reads nothing. */
+    mayHave(state: OpaqueState): boolean
+    stateAt(root: CID, options: Abortable): Promise<OpaqueState>
+    /** The locks that only `now` has, also those that have run out. It reads what differs, and fetches nothing. */
+    since(before: OpaqueState | undefined, now: OpaqueState, options: Abortable): AsyncIterable<StateLock>
   }
   copies(): number
   /** Identifies a state in a manifest. */

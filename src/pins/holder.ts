@@ -141,8 +141,12 @@ export class HolderWorker implements Worker {
     }
     // Whoever drives it may name another until it is known how much of it is here.
     if (!isSure) Object.assign(held, { isFull: true, why: refusal?.why ?? 'it looks how much of it is here already' })
-    // A disk that takes no news may hold the content all the same.
-    await holdings.heard(held, pin).catch((error: unknown) => log.debug(`${key} was not noted: ${sentenceOf(error)}`))
+    // A disk that takes no news may hold the content all the same, but must be told of a lock again.
+    let isUnlocked = false
+    await holdings.heard(held, pin).catch((error: unknown) => {
+      isUnlocked = pin.group?.locks !== undefined
+      log.debug(`${key} was not noted: ${sentenceOf(error)}`)
+    })
     Object.assign(held, { others, from, askedAtMs: clock.monotonicMs() })
     // It may be asked to several times before it has been audited anew.
     if (again && clock.monotonicMs() - held.readAtMs > times.rereadLeastMs) {
@@ -153,7 +157,7 @@ export class HolderWorker implements Worker {
     if (pin.group && pin.group.rewrites > rewrites)
       this.#fetching.get(held)?.abort(new Error('the group was rewritten'))
     if (!held.isHeld) this.wake()
-    return this.#progressOf(held)
+    return isUnlocked && held.isHeld ? { ...progressOf(held), state: 'fetching' } : this.#progressOf(held)
   }
 
   /** While a loss is being checked no copy is claimed. The driver asks again. */

@@ -12,31 +12,17 @@ import { type Custody, type Leaving, leavingOf, type Move } from './custody/cust
 import { groupPrefix, isGroupKey } from './group-keys.ts'
 import { type HeldPin, newHeld } from './held-pin.ts'
 import { countHeld, decodeHeld, encodeHeld, type HeldTotals, type Removal } from './held-rows.ts'
+import { after, type HoldingsDeps, heldPrefix, ownPrefix, partialSuffix, recheckRow } from './holdings-layout.ts'
+import type { Locks } from './locks/locks.ts'
 import { deletePendingWish, type PendingWish, pendingWishes, putPendingWish } from './pending-wish.ts'
 import { cidOfKey, decodePin, encodePin, mergePins, type Pin, pinPrefix } from './pin.ts'
 import type { NamedRoots, Roots } from './ports.ts'
-
-const heldPrefix = 'held/'
-const ownPrefix = 'kept/'
-const recheckRow = 'doubted'
-/** The code point after the slash. */
-const after = (prefix: string) => `${prefix.slice(0, -1)}0`
-
-/** A group's key names the root of its last complete revision. With this suffix, any key names a partly fetched root. */
-const partialSuffix = '/partial'
-
-interface HoldingsDeps {
-  table: Table
-  roots: Roots
-  named: NamedRoots
-  self: PeerId
-  custody?: Custody | undefined
-}
 
 export class Holdings {
   readonly #named: NamedRoots
   readonly #self: PeerId
   readonly #custody: Custody | undefined
+  readonly #locks: Locks | undefined
   readonly #table: Table
   readonly #roots: Roots
   readonly #held = new Map<string, HeldPin>()
@@ -56,6 +42,7 @@ export class Holdings {
     this.#named = deps.named
     this.#self = deps.self
     this.#custody = deps.custody
+    this.#locks = deps.locks
     for (const [row, bytes] of this.#table.range({ from: heldPrefix, to: after(heldPrefix) })) {
       const key = row.slice(heldPrefix.length)
       const held = decodeHeld(deps, key, bytes, this.#table.get(ownPrefix + key) !== undefined)
@@ -162,6 +149,7 @@ export class Holdings {
     if (held.pin.group)
       await this.#rootTurns.run(key, () => this.#replaceRoot(held, root, root, { drops: key + partialSuffix }))
     else await this.keepRoot(key, root).then(() => this.#dropPartial(key))
+    if (held.pin.group?.locks) await this.#lock(held, root.equals(held.cid) ? held.pin : pin)
     if (this.#custody?.tracks(key)) await this.#custody.observe(key, pin, { isComplete: true })
     if (this.#held.get(key) !== held) return await this.#letGoOf(key, root, leavingOf(held))
     if (held.pin.group) this.#change(held, { verified: root, wasHeld: true })
@@ -210,6 +198,7 @@ export class Holdings {
       })
       Object.assign(held, { failures: 0, retryAtMs: 0, why: held.isFull ? held.why : undefined })
     }
+    if (pin.group?.locks) await this.#lock(held, pin)
     if (this.#custody?.tracks(held.key)) await this.#custody.observe(held.key, pin)
     // Until the new revision is complete, the row describes the last one.
     if (isNew && (held.isHeld || !held.verified)) await this.#write(held)
@@ -357,6 +346,14 @@ export class Holdings {
     const keep = (): Promise<void> => this.#named.keep(key, root, how)
     const before = this.#custody?.isActive && this.#named.kept(key)
     return before ? this.#custody!.beforeReplace({ ...leavingOf(held), key, root: before }, next).then(keep) : keep()
+  }
+
+  /** Applies a record's locks to the last complete manifest. */
+  #lock({ key, isPreferred }: HeldPin, pin: Pin): Promise<void> {
+    return this.#rootTurns.run(key, async () => {
+      const root = this.#named.kept(key)
+      if (root) await this.#locks?.keep({ key, pin, root, isHeld: !isPreferred })
+    })
   }
 
   async #dropPartial(key: string): Promise<void> {

@@ -5,6 +5,7 @@ import type { CID } from 'multiformats/cid'
 import type { Scope } from '../base/scope.ts'
 import type { Worker } from '../base/worker.ts'
 import type { BlockStore, Calls } from '../core/ports.ts'
+import { prefixed } from '../core/prefixed.ts'
 import { equalRights, type Rights } from '../core/rights.ts'
 import { AuditWorker } from './audit.ts'
 import { ClusterTime } from './cluster-time.ts'
@@ -12,15 +13,15 @@ import { Custody } from './custody/custody.ts'
 import { History } from './custody/history.ts'
 import { CustodySweeper } from './custody/sweeper.ts'
 import { DriverWorker } from './driver.ts'
-
 import { tellDrivers } from './driver-report.ts'
 import { groupPrefix } from './group-keys.ts'
 import { Groups } from './groups/groups.ts'
 import { LocalGroups } from './groups/local-groups.ts'
 import { PinSets } from './groups/pin-sets.ts'
-
 import { HolderWorker } from './holder.ts'
 import { Holdings } from './holdings.ts'
+import { lockTimes } from './locks/limits.ts'
+import { Locks } from './locks/locks.ts'
 import { OwnCopies } from './own-copies.ts'
 import { Peers } from './peers.ts'
 import { pinPrefix } from './pin.ts'
@@ -39,6 +40,7 @@ export interface Parts extends PinsDeps {
   readable: BlockStore
   rights: Rights
   custody: Custody
+  locks: Locks
   history: History
   presence: Presence
   time: ClusterTime
@@ -71,8 +73,11 @@ export async function openParts(
   const time = new ClusterTime(clock)
   const presence = new Presence(deps, options)
   const custody = await Custody.open({ rights, table, named, store, clock })
-  const holdings = await Holdings.open({ table, roots, named, self, custody })
-  const room = new Room({ store, holdings, custody, diskFreeBytes, collect: onLetGo }, options)
+  const { lockTable = prefixed(table, 'locks/') } = deps
+  const lockMaxMs = options.lockMaxMs ?? lockTimes.foreverMs
+  const locks: Locks = await Locks.open({ table: lockTable, named, store, clock, passed: () => passed }, lockMaxMs)
+  const holdings = await Holdings.open({ table, roots, named, self, custody, locks })
+  const room = new Room({ store, holdings, custody, locks, diskFreeBytes, collect: onLetGo }, options)
   scope.defer(store.countHeld(() => room.count()))
   let calls: Calls | undefined
   const peers: Peers = new Peers({
@@ -87,7 +92,7 @@ export async function openParts(
   scope.defer(() => passed.store().catch(() => {}))
   scope.defer(() => custody.journal.storePresence().catch(() => {}))
   const shared = { self, readable, onLetGo, time, passed, presence, holdings, room, peers, upgrades, rights, custody }
-  const common = { ...deps, ...shared }
+  const common = { ...deps, ...shared, locks }
   const driver: DriverWorker = new DriverWorker(common, options)
   const holder = new HolderWorker({ ...common, tell: (told) => tellDrivers(common, driver, told) }, options)
   const groups = new Groups({ ...common, driver, release: (keys) => reconciler.release(keys) }, options)
@@ -112,7 +117,7 @@ export async function openParts(
     local,
     pinSets,
     ownCopies,
-    scope.use(new CustodySweeper({ ...common, trashMs })),
+    scope.use(new CustodySweeper({ ...common, groups, trashMs })),
   ]
   const parts = { ...common, driver, holder, reconciler, groups, local, pinSets, pool, history, options, workers }
   connect(parts, scope)

@@ -271,8 +271,9 @@ class OpenPins implements Pins {
     return this.#parts.peers.ask(peer, { kind: 'used' }, 'noted', options)
   }
 
-  change({ copies, capacity, graceMs, sleepMs, concurrency }: Parameters<Pins['change']>[0]): void {
-    const { driver, room, presence, holder } = this.#parts
+  change({ copies, capacity, graceMs, sleepMs, concurrency, lockMaxMs }: Parameters<Pins['change']>[0]): void {
+    const { driver, room, presence, holder, locks } = this.#parts
+    locks.maxMs = lockMaxMs ?? locks.maxMs
     driver.copies = copies
     if (room.capacity !== capacity) room.capacity = capacity
     presence.change({ graceMs, sleepMs })

@@ -22,6 +22,8 @@ import { SealedIndex, type SealedIndexDeps } from './groups/sealed-index.ts'
 import type { SetBuilder, SetOptions } from './groups/set-builder.ts'
 import type { UpkeepDeps } from './groups/upkeep.ts'
 import type { HolderWorker } from './holder.ts'
+import { announcedRow } from './locks/formats.ts'
+import type { Locks } from './locks/locks.ts'
 import { encodePin, type GroupPin, isTrash, isWanted, type Pin } from './pin.ts'
 import type { NamedRoots } from './ports.ts'
 import type { Sealing } from './sealing.ts'
@@ -30,6 +32,7 @@ import type { Upgrades } from './upgrades.ts'
 
 export interface PoolDeps extends Omit<UpkeepDeps, 'hooks'> {
   named: NamedRoots
+  locks: Locks
   fetcher: Fetcher
   holder: HolderWorker
   pinSets: PinSets
@@ -40,12 +43,15 @@ export class Pool {
   /** Which members have a block or a copy, and which are here. */
   readonly groups: Pick<Groups, 'probe' | 'states' | 'areJustified' | 'reachable' | 'isAway'>
   readonly upgrades: Upgrades
+  /** What this machine keeps because of locks. */
+  readonly locks: Pick<Locks, 'now' | 'maxMs' | 'sets' | 'states' | 'entries'>
   readonly #deps: PoolDeps
 
   constructor(deps: PoolDeps) {
     this.#deps = deps
     this.groups = deps.groups
     this.upgrades = deps.upgrades
+    this.locks = deps.locks
   }
 
   /** The pool as the readers of one private folder use it. */
@@ -121,7 +127,7 @@ export class Pool {
   /** Drops the manifests of a folder, and what was kept with them. */
   async forget(set: string): Promise<void> {
     const { local, table } = this.#deps
-    await table.write([{ delete: coveredRow(set) }])
+    await table.write([{ delete: coveredRow(set) }, { delete: announcedRow(set) }])
     for (const key of local.keys(prefixOfSet(set))) await local.drop(key)
   }
 

@@ -102,6 +102,8 @@ export interface PinsDeps extends ActivityDeps {
   openCalls(options: { protocol: string; answer: AnswerCall }): Promise<Calls>
   /** What this peer holds, and promises to hold. */
   table: Table
+  /** Its locks, which stay when it leaves the cluster. Default: a part of `table`. */
+  lockTable?: Table | undefined
   /** Something here is not needed any more, and may be collected. */
   onLetGo(): void
   clock: Clock
@@ -122,6 +124,8 @@ export interface PinsSettings {
   concurrency: number
   /** What is removed, or ends by itself, can be restored for so long; default: not at all. */
   trashMs?: number | undefined
+  /** The longest lock that this peer enforces; default: any. */
+  lockMaxMs?: number | undefined
   /** A fixed group size, for simulations. Default: derived from the capacities of the members. */
   groupBytes?: number | undefined
 }

@@ -13,6 +13,7 @@ export interface RoomDeps {
   store: HeldBytes
   holdings: Pick<Holdings, 'all' | 'heldBytes' | 'brokenBytes' | 'isRechecking' | 'rootsOf'>
   custody?: Pick<Custody, 'heldRoots'>
+  locks?: Pick<Custody, 'heldRoots'>
   /** Of the disk that has the store; absent where it has no limit. */
   diskFreeBytes?: (() => Promise<number>) | undefined
   /** Has the store collected soon. */
@@ -193,6 +194,7 @@ export class Room {
     for (const one of holdings.all())
       if (!one.isPreferred) for (const root of holdings.rootsOf(one)) held.add(nameOf(root))
     for (const root of this.#deps.custody?.heldRoots() ?? []) held.add(nameOf(root))
+    for (const root of this.#deps.locks?.heldRoots() ?? []) held.add(nameOf(root))
     return {
       isHeld: (root) => held.has(nameOf(root)),
       done: () => {

@@ -85,11 +85,11 @@ async function ask(
       const question = { kind: 'hold', pins: part.map(({ request }) => request) } as const
       const { progress } = await peers.ask(peer, question, 'progress', { signal })
       outcome.asked.push({ peer, answered: true })
-      for (const [index, { driven }] of part.entries()) {
+      for (const [index, { driven, request }] of part.entries()) {
         const one = progress[index]
         if (!one) continue
         const before = driven.answers.get(peer)
-        noteAnswer(driven, peer, one, clock.monotonicMs())
+        noteAnswer(driven, peer, one, clock.monotonicMs(), request.pin)
         if (one.state !== before?.state) outcome.changed.add(driven.key)
         else if (isWorthAsking(before, clock.monotonicMs())) outcome.refused.add(driven.key)
         else if (one.doneBytes !== before.doneBytes) outcome.isMoving = true

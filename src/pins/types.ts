@@ -109,7 +109,9 @@ export interface Pins extends AsyncDisposable {
   /** Throws UPGRADE_NEEDED, naming the feature and the members that run a release without groups. */
   requireUpgraded(feature: string, options?: Abortable): Promise<void>
   /** Other settings from now on. */
-  change(settings: Pick<PinsSettings, 'copies' | 'capacity' | 'graceMs' | 'sleepMs' | 'concurrency'>): void
+  change(
+    settings: Pick<PinsSettings, 'copies' | 'capacity' | 'graceMs' | 'sleepMs' | 'concurrency' | 'lockMaxMs'>,
+  ): void
   /** Blocks of this peer have rotted or gone, and are fetched again. Resolves once the copies that they broke count no more. */
   mend(): Promise<void>
   /** Bytes that this peer holds and that others, who shall hold them instead, have not confirmed yet. */

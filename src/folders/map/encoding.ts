@@ -174,7 +174,7 @@ const label: Shape<string> = {
 const snapshot = { dot, label, atMs: count('time'), top: directory }
 const files = count('number of files')
 const snapshotEntry: Shape<SnapshotEntry> = rows('snapshot', 'kind', {
-  named: snapshot,
+  named: { ...snapshot, lockedUntilMs: maybe(count('time')) },
   monthly: snapshot,
   yearly: snapshot,
   massChange: { ...snapshot, loss: row('loss', { deleted: files, rewritten: files, added: files, machine: writer }) },

@@ -115,6 +115,8 @@ export type Snapshot = {
   readonly label: string
   readonly atMs: number
   readonly top: Directory
+  /** Only of a named one: nobody can remove it before then. By the same clock as `atMs`. */
+  readonly lockedUntilMs?: number | undefined
 } & ({ readonly kind: 'named' | 'monthly' | 'yearly' } | { readonly kind: 'massChange'; readonly loss: Loss })
 
 /** Numbers of files, and the machine that changed most of them. */

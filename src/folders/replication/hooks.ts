@@ -1,10 +1,13 @@
 // Answers the questions of replication that need a folder's map or records.
 // src/pins/folder-set.ts documents them.
 import { CID } from 'multiformats/cid'
+import { discardingWriter } from '../../files/add/add.ts'
 import type { FolderHooks } from '../../pins/folder-set.ts'
+import { mayHaveLocks, stateLocksSince } from '../locks/state-locks.ts'
 import { contentsSince } from '../map/contents.ts'
 import { decodeState, encodeState } from '../map/encoding.ts'
 import { includes } from '../map/join.ts'
+import { Nodes } from '../map/nodes.ts'
 import { idOf, withEntries, withoutEntries } from '../map/snapshots.ts'
 import { withBucket } from '../map/trees.ts'
 import type { State } from '../map/types.ts'
@@ -33,6 +36,12 @@ export function hooksOf(folder: OwningFolder, deps: ReplicationDeps): FolderHook
       async release(options) {
         for (const id of folder.ids) await releaseStatePins(folder, deps, id, options)
       },
+    },
+    locks: {
+      mayHave: mayHaveLocks,
+      stateAt: (root, options) => readState(store, root, options),
+      since: (before: State | undefined, now: State, options) =>
+        stateLocksSince(new Nodes({ reader: store, writer: discardingWriter }, options), before, now),
     },
     copies,
     basisOf: (state: State) => encodeState({ ...withBucket(withEntries(state, []), undefined), top: undefined }),

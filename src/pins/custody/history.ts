@@ -1,5 +1,5 @@
 // Custody as the rest of the program uses it: admins write releases and periods, and ask the holders what they have kept.
-// Nothing is written or asked in a cluster without roles.
+// Nothing is written or asked in a cluster without roles, except to release locks.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -10,6 +10,8 @@ import { may, type Rights, type Role } from '../../core/rights.ts'
 import { isOfPin } from '../group-keys.ts'
 import type { Groups } from '../groups/groups.ts'
 import { groupLimits } from '../groups/limits.ts'
+import { lockReleasePrefix, lockReleases } from '../locks/formats.ts'
+import { isReleasableMode, lastSerial } from '../locks/notices.ts'
 import type { Answer, Request } from '../messages.ts'
 import type { Peers } from '../peers.ts'
 import { type GroupPin, type Pin, pinKey } from '../pin.ts'
@@ -91,6 +93,22 @@ export class History {
         ? { ...this.#ending(pin, 0), wishes: undefined, rank: rankOf(pin), root: pin.cid }
         : 'keep'
     })
+  }
+
+  /** Ends the governance locks and holds that these records have. Holders accept it only from an admin. */
+  async releaseLocks(
+    groups: ReadonlyMap<string, GroupPin>,
+    { isReplaced, ...options }: Abortable & { isReplaced: boolean },
+  ): Promise<void> {
+    await eachOf(groups, groupLimits.writesAtOnce, async ([key, { group }]) => {
+      const value = lockReleases.encode({ serial: lastSerial(group.locks), isReplaced })
+      if (group.locks?.some(isReleasableMode)) await this.#write(lockReleasePrefix + key, value, options)
+    })
+  }
+
+  /** The same for all groups of a folder that has none any more. */
+  async releaseAllLocks(set: string, options: Abortable): Promise<void> {
+    await this.releaseLocks(await this.#deps.groups.list(set, options), { ...options, isReplaced: false })
   }
 
   /** Releases a folder's groups for the time when they leave the trash. */

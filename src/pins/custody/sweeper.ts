@@ -1,5 +1,5 @@
 // Ends custody: frees roots and snapshots whose period has passed by this machine's clock, or that an admin has released.
-// It sends nothing in a cluster that has never had a restricted role.
+// It sends nothing in a cluster that has never had a restricted role or a lock.
 
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -10,6 +10,7 @@ import type { Table } from '../../core/ports.ts'
 import type { Rights } from '../../core/rights.ts'
 import { isGroupKey, isOfPin, setOfKey } from '../group-keys.ts'
 import type { Holdings } from '../holdings.ts'
+import { LockExpiry, type LockExpiryDeps } from '../locks/expiry.ts'
 import type { PinRecords } from '../ports.ts'
 import type { Presence } from '../presence.ts'
 import type { Room } from '../room.ts'
@@ -29,7 +30,7 @@ import {
 import { custodyTimes } from './limits.ts'
 import { folderPeriodMs, isReleased, valuesOf } from './rules.ts'
 
-interface SweeperDeps extends ActivityDeps {
+interface SweeperDeps extends ActivityDeps, LockExpiryDeps {
   custody: Custody
   holdings: Holdings
   room: Room
@@ -51,12 +52,14 @@ export class CustodySweeper implements Worker, Disposable {
   readonly #deps: SweeperDeps
   readonly #due = new Set<string>()
   readonly #stops: (() => void)[]
+  readonly #locks: LockExpiry
   #isWatching = false
   #sweptAtMs = Number.NEGATIVE_INFINITY
   #wake = (): void => {}
 
   constructor(deps: SweeperDeps) {
     this.#deps = deps
+    this.#locks = new LockExpiry(deps, () => this.#wake())
     deps.custody.onChange = (key) => this.#checkSoon(key)
     const onRights = (): void => {
       this.#sweptAtMs = Number.NEGATIVE_INFINITY
@@ -76,14 +79,16 @@ export class CustodySweeper implements Worker, Disposable {
 
   [Symbol.dispose](): void {
     for (const stop of this.#stops) stop()
+    this.#locks[Symbol.dispose]()
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { custody, rights, presence, clock, log, activity } = this.#deps
-    if (!rights.hasRoles) return { next: 'later', delayMs: custodyTimes.sweepMs }
+    const { custody, rights, presence, clock, log, activity, locks } = this.#deps
+    const isIdle = activity?.isIdle === true
+    const locksMs = locks.groups.size > 0 ? await this.#locks.sweep({ isIdle, signal }) : Number.POSITIVE_INFINITY
+    if (!rights.hasRoles) return { next: 'later', delayMs: Math.min(locksMs, custodyTimes.sweepMs) }
     this.#watch()
     const nowMs = wholeMs(clock.nowMs())
-    const isIdle = activity?.isIdle === true
     if (custody.isActive && presence.counted.seen > 1) await custody.journal.notePresence(nowMs, { isIdle })
     if (!isIdle && Math.abs(nowMs - this.#sweptAtMs) >= custodyTimes.sweepMs) {
       await this.#observeAll()
@@ -101,7 +106,7 @@ export class CustodySweeper implements Worker, Disposable {
         log.debug(`the custody of ${key} was not checked: ${sentenceOf(error)}`)
       })
     }
-    return { next: 'later', delayMs: custodyTimes.presenceMs }
+    return { next: 'later', delayMs: Math.min(locksMs, custodyTimes.presenceMs) }
   }
 
   #checkSoon(key: string): void {

@@ -21,6 +21,8 @@ export interface Cover extends Omit<Append, 'kind' | 'subject'> {
   isLatest: () => boolean
   /** Told of appended blocks that are only in the user's files. */
   onReferenced?: (key: string, entries: readonly Entry[]) => void
+  /** Runs when all blocks are in groups, before the state counts as covered. */
+  onGrouped?: (() => Promise<void>) | undefined
 }
 
 /** True if all of the state is in groups now; it is then the set's covered state. */
@@ -69,6 +71,7 @@ class Coverage {
     if (isRootDue) this.#batches.index.entries.push(entryOf(root, rootBytes))
     await this.#flush('index', isRootDue ? root : undefined)
     if (this.#hasGap || this.#isBlind || !set.groupOf(root)) return false
+    if (this.#how.onGrouped) await this.#how.onGrouped()
     await set.setCovered(root)
     return true
   }

@@ -210,7 +210,11 @@ export class Grouping implements Worker {
 
   #coverOf(cid: CID, state: OpaqueState, role: Cover['role'], signal: AbortSignal): Cover {
     const { options, others, state: shared } = this.#folder
+    const announces = this.#folder.access === 'write' && this.#deps.hooks.locks.mayHave(state)
+    const announce = (): Promise<void> =>
+      this.#upkeep.locks.announce(cid, state, { isAuthor: role !== 'check', signal })
     return {
+      onGrouped: announces ? announce : undefined,
       role,
       signal,
       label: options.name,

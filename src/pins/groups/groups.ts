@@ -109,9 +109,14 @@ export class Groups {
     return after
   }
 
-  /** Adds what this peer knows of a group to its record. */
-  async publish(key: string, ours: GroupPin, options: Abortable = {}): Promise<GroupPin> {
-    const merge = (pin: Pin | undefined): Pin => (pin ? { ...mergePins(pin, ours), holders: pin.holders } : ours)
+  /** Adds what this peer knows of a group to its record. `change` is applied to the result. */
+  async publish(
+    key: string,
+    ours: GroupPin,
+    { change = (pin) => pin, ...options }: Abortable & { change?: (pin: GroupPin) => GroupPin } = {},
+  ): Promise<GroupPin> {
+    const merge = (pin: Pin | undefined): Pin =>
+      change(pin ? ({ ...mergePins(pin, ours), holders: pin.holders } as GroupPin) : ours)
     return (await this.update(key, merge, options)) as GroupPin
   }
 

@@ -14,6 +14,8 @@ import { bytes, flag, message, row } from '../../core/shapes.ts'
 import type { Copy, Custody } from '../custody/custody.ts'
 import { PinsError } from '../errors.ts'
 import { isOfPin } from '../group-keys.ts'
+import type { Locks } from '../locks/locks.ts'
+import type { Notice } from '../locks/notices.ts'
 import { decodePinOf, encodePin, type GroupPin, isWanted } from '../pin.ts'
 import type { NamedRoots } from '../ports.ts'
 import { byHolders } from '../safety/deletion.ts'
@@ -21,6 +23,7 @@ import type { GroupState } from '../safety/verdict.ts'
 import type { Groups } from './groups.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import { readManifest } from './manifest.ts'
+import { withNotices } from './record.ts'
 
 export interface LocalGroup {
   pin: GroupPin
@@ -35,6 +38,7 @@ export interface LocalGroupsDeps {
   named: NamedRoots
   readable: Pick<BlockStore, 'has'>
   custody: Custody
+  locks: Locks
   onLetGo: () => void
   clock: Clock
 }
@@ -109,12 +113,25 @@ export class LocalGroups implements Worker {
     await this.#turns.run(key, async () => {
       const before = this.#all.get(key)
       const group = { pin, isMine: flags.isMine, isPending: flags.isPending ?? before?.isPending ?? false }
-      const { custody } = this.#deps
+      const { custody, locks } = this.#deps
+      if (hasUnprovenLocks(before) && !(flags.isPending && pin.group.rewrites === 0))
+        await locks.keep(copyOf(key, before!))
       if (this.#needsCustody(key)) await custody.beforeReplace(copyOf(key, before!), CID.parse(pin.cid))
       if (flags.isPending && custody.tracks(key)) await custody.observe(key, pin)
       await this.#write(key, group)
       this.#remember(key, group)
       if (flags.isPending) this.#writtenBytes += Math.max(0, pin.sizeBytes - (before?.pin.sizeBytes ?? 0))
+    })
+  }
+
+  /** Until holders have proven a group, its locks are enforced here. */
+  addNotices(key: string, notices: readonly Notice[]): Promise<void> {
+    return this.#turns.run(key, async () => {
+      const before = this.#all.get(key)
+      if (!before?.isPending) return
+      const group = { ...before, pin: withNotices(before.pin, notices) }
+      await this.#write(key, group)
+      this.#remember(key, group)
     })
   }
 
@@ -187,6 +204,8 @@ export class LocalGroups implements Worker {
     return this.#turns.run(key, async () => {
       if (this.#all.get(key) !== checked) return
       if (isOfPin(key)) return await this.#drop(key)
+      if (hasUnprovenLocks(checked) && (record.wishes.length === 0 || record.cid !== checked.pin.cid))
+        await this.#deps.locks.keep(copyOf(key, checked))
       if (this.#needsCustody(key)) {
         const [{ custody }, copy] = [this.#deps, copyOf(key, checked)]
         await (record.wishes.length > 0 ? custody.beforeReplace(copy, CID.parse(record.cid)) : custody.keep(copy))
@@ -199,6 +218,7 @@ export class LocalGroups implements Worker {
 
   async #drop(key: string): Promise<void> {
     if (!this.#all.has(key)) return
+    if (hasUnprovenLocks(this.#all.get(key))) await this.#deps.locks.keep(copyOf(key, this.#all.get(key)!))
     if (this.#needsCustody(key)) await this.#deps.custody.keep(copyOf(key, this.#all.get(key)!))
     await Promise.all([
       this.#deps.table.write([{ delete: prefix + key }]),
@@ -226,6 +246,10 @@ export class LocalGroups implements Worker {
     if (group.isPending) this.#askSoon(key)
     else this.#pending.delete(key)
   }
+}
+
+function hasUnprovenLocks(local: LocalGroup | undefined): boolean {
+  return local?.isPending === true && local.pin.group.locks !== undefined
 }
 
 function copyOf(key: string, { pin }: LocalGroup): Copy {

@@ -2,8 +2,9 @@
 // edit updates a record and creates none. Pure; concurrent values merge to the same result everywhere.
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { count, list, maybe, peerId, row, type TypeOf, text, word } from '../../core/shapes.ts'
+import { count, list, maybe, peerId, row, type Shape, type TypeOf, text, word } from '../../core/shapes.ts'
 import type { Kind } from '../../core/walk.ts'
+import { mergeNotices, type Notice, notices } from '../locks/notices.ts'
 import { groupLimits } from './limits.ts'
 
 const members = list('list of members', peerId, limits.membersMax)
@@ -36,7 +37,7 @@ export const groupSet = row('set', {
 })
 export type GroupSet = TypeOf<typeof groupSet>
 
-export const group = row('group', {
+const groupFields = {
   kind: word<Kind>('kind of group', ['data', 'index']),
   /** Number of appends. Only the machine that created the group appends to it. */
   revision: count('revision'),
@@ -53,8 +54,21 @@ export const group = row('group', {
   /** Of a complete pin; with the subject it restores the pin's record if that is lost. */
   set: maybe(groupSet),
   placement,
-})
-export type Group = TypeOf<typeof group>
+}
+const unlocked = row('group', groupFields)
+const locked = row('group', { ...groupFields, locks: notices })
+const unlockedWidth = Object.keys(groupFields).length
+export type Group = TypeOf<typeof unlocked> & { readonly locks?: readonly Notice[] }
+
+/** A group without locks has the bytes that it had in earlier releases. */
+export const group: Shape<Group> = {
+  pack: (value) => (value.locks ? locked.pack({ ...value, locks: value.locks }) : unlocked.pack(value)),
+  read: (packed, refuse) => (Array.isArray(packed) && packed[unlockedWidth] ? locked : unlocked).read(packed, refuse),
+}
+
+export function withNotices<T extends { group: Group }>(pin: T, more: readonly Notice[]): T {
+  return more.length === 0 ? pin : { ...pin, group: { ...pin.group, locks: mergeNotices(pin.group.locks, more) } }
+}
 
 /** The wish that keeps the groups of an add until its pin is written. */
 export const stagedWishId = 'staged'
@@ -82,6 +96,7 @@ export function mergeGroups(a: Revised, b: Revised): Group {
     ...(order >= 0 ? a : b).group,
     set: laterSet(a.group.set, b.group.set),
     placement: isOursLater ? ours : theirs,
+    ...((a.group.locks ?? b.group.locks) && { locks: mergeNotices(a.group.locks, b.group.locks) }),
   }
 }
 

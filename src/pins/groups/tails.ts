@@ -6,9 +6,10 @@ import type { Clock } from '../../base/clock.ts'
 import { ClockJumps } from '../../base/clock-jumps.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Kind } from '../../core/walk.ts'
+import { inForce } from '../locks/notices.ts'
 import { type GroupPin, isWanted } from '../pin.ts'
 import { groupLimits, groupTimes } from './limits.ts'
-import type { Placement } from './record.ts'
+import { type Placement, withNotices } from './record.ts'
 import type { SetBuilderDeps } from './set-builder.ts'
 
 type TailsDeps = Pick<SetBuilderDeps, 'local' | 'groups' | 'self' | 'random'> & { clock: Clock }
@@ -86,5 +87,15 @@ export async function newGroup(
   const counts = { revision: 0, rewrites: 0, blocks: 0, missing: 0, retired: 0 }
   const group = { kind, ...counts, subject: undefined, set: undefined, placement: await placement(holding) }
   const wish = { id: wishId, by: self, copies: 1, expiresMs: undefined, offload: false }
-  return { cid: '', sizeBytes: 0, wishes: [wish], ended: [], holders: [], group }
+  const pin: GroupPin = { cid: '', sizeBytes: 0, wishes: [wish], ended: [], holders: [], group }
+  // A later holder needs a state to read locked data, and the one that was locked may have left the groups by then.
+  const inherited = kind === 'index' ? [...records.values()].map((one) => inForce(one.group.locks)) : []
+  return inherited.reduce(
+    (sum, some) =>
+      withNotices(
+        sum,
+        some.map((one) => ({ ...one, serial: 0, revision: 0 })),
+      ),
+    pin,
+  )
 }

@@ -7,15 +7,15 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import { count, flag, message, row, type TypeOf } from '../../core/shapes.ts'
 import { times } from '../../core/times.ts'
-import type { History } from '../custody/history.ts'
 import { PinsError } from '../errors.ts'
-import type { FolderHooks, OpaqueState, ReplicatedFolder } from '../folder-set.ts'
+import type { OpaqueState, ReplicatedFolder } from '../folder-set.ts'
 import { setOfKey } from '../group-keys.ts'
+import { type AnnouncerDeps, LockAnnouncer } from '../locks/announcer.ts'
 import { type GroupPin, isTrash } from '../pin.ts'
 import type { Presence } from '../presence.ts'
 import type { Upgrades } from '../upgrades.ts'
 import { groupLimits, groupTimes } from './limits.ts'
-import type { LiveSet, LiveSetDeps } from './live-set.ts'
+import type { LiveSet } from './live-set.ts'
 import { declareMissing, isSettled, isStuck, releaseRetired, retireUnused } from './maintenance.ts'
 
 const compaction = row('compaction', {
@@ -32,20 +32,19 @@ const rows = message(compaction, {
   refuse: (what) => new PinsError('PIN_INVALID', `the disk gave ${what} for a compaction`),
 })
 
-export interface UpkeepDeps extends LiveSetDeps {
-  hooks: FolderHooks
+export interface UpkeepDeps extends AnnouncerDeps {
   membership: Membership
   presence: Presence
   upgrades: Upgrades
-  history: History
 }
 
 export class Upkeep {
+  readonly locks: LockAnnouncer
   readonly #folder: ReplicatedFolder
   readonly #deps: UpkeepDeps
   readonly #set: LiveSet
   /** Monotonic times at which each kind of work is due. */
-  readonly #dueMs = { recover: 0, probe: 0, inspect: 0, compact: 0, legacy: 0 }
+  readonly #dueMs = { recover: 0, probe: 0, inspect: 0, compact: 0, legacy: 0, locks: 0 }
   /** By key, the manifest with retired blocks that was seen, and the monotonic time since when. */
   readonly #retired = new Map<string, { cid: string; sinceMs: number }>()
   /** By key, the manifest whose subject this machine's state includes. */
@@ -67,6 +66,7 @@ export class Upkeep {
     this.#folder = folder
     this.#deps = deps
     this.#set = set
+    this.locks = new LockAnnouncer(deps, set, folder.options.id)
     set.onNoted = (key, { cid, proven, wishes }, isNewVersion) => {
       if (isNewVersion) folder.activity?.note()
       if (proven?.length && wishes.length > 0) this.#proven.set(key, cid)
@@ -142,15 +142,25 @@ export class Upkeep {
     }
     // Read together with the state, which must be at least as new as the purge.
     const purgeMs = this.#deps.hooks.purge.dueMs
-    const { cid } = this.#folder.state
+    const { cid, state } = this.#folder.state
     if (!cid || !this.#set.covered?.equals(cid) || !this.#set.isCurrent) return groupTimes.maintainMs
     if (isKeeper && nowMs >= this.#dueMs.legacy) await this.#endLegacy(signal)
     if (this.#followsPurge(purgeMs) || (nowMs >= this.#dueMs.compact && this.#isCompactionDue(isKeeper))) {
       await this.#compact(cid, purgeMs, signal)
       return groupTimes.retiredMs
     }
+    if (this.locks.mayReview(purgeMs !== undefined)) await this.#reviewLocks(state, purgeMs !== undefined, signal)
     if (purgeMs !== undefined) await this.#releaseCustody(purgeMs, signal)
     return await this.#releaseRetired(isKeeper, signal)
+  }
+
+  /** A manifest keeps its retired blocks too, so the remaining locks are announced once those have gone. */
+  async #reviewLocks(state: OpaqueState, isPurging: boolean, signal: AbortSignal): Promise<void> {
+    const nowMs = this.#deps.clock.monotonicMs()
+    if ((!isPurging && nowMs < this.#dueMs.locks) || this.#set.records.values().some(({ group }) => group.retired > 0))
+      return
+    this.#dueMs.locks = nowMs + this.#pauseMs()
+    await this.locks.review(state, { signal })
   }
 
   /** The first attempt does not wait for the pause between compactions, which can be longer than the intent lasts. */
@@ -279,6 +289,7 @@ export class Upkeep {
     const blocks = await retireUnused(this.#set, root, { includes: isIncluded, mayDeduplicate, signal })
     if (blocks === undefined) return
     this.#compactedAppends = appends
+    this.locks.isReviewDue = true
     if (!isSkipped) this.#compactedPurgeMs = purgeMs
     // Groups with news that this machine has not merged are left for a later pass, soon at first and then daily.
     const isDue = isSkipped

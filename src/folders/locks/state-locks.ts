@@ -1,0 +1,40 @@
+// The locks in a folder's state: those of its snapshots and of its bucket's versions.
+// This is what a machine refuses by; src/pins/locks keeps the data if another machine does not refuse.
+import type { StateLock } from '../../pins/folder-set.ts'
+import { lockTimes } from '../../pins/locks/limits.ts'
+import type { Term } from '../../pins/locks/notices.ts'
+import type { Now } from '../../pins/locks/rules.ts'
+import { locksSince } from '../bucket/locks.ts'
+import type { Nodes } from '../map/nodes.ts'
+import { idOf, snapshotsOf } from '../map/snapshots.ts'
+import type { Snapshot, State } from '../map/types.ts'
+
+export function lockOf({ atMs, lockedUntilMs: untilMs, top }: Snapshot): StateLock | undefined {
+  if (untilMs === undefined) return undefined
+  return { mode: 'compliance', forMs: Math.max(0, untilMs - atMs), untilMs, sizeBytes: top.bytes }
+}
+
+export function mayHaveLocks(state: State): boolean {
+  return state.bucket !== undefined || snapshotsOf(state).some(lockOf)
+}
+
+/** The locks that only `now` has, also those that have run out. */
+export async function* stateLocksSince(nodes: Nodes, before: State | undefined, now: State): AsyncGenerator<StateLock> {
+  const known = new Set(before?.snapshots?.map(idOf))
+  yield* snapshotsOf(now).flatMap((one) => (known.has(idOf(one)) ? [] : (lockOf(one) ?? [])))
+  for await (const { retention, isHeld, sizeBytes } of locksSince(nodes, before?.bucket, now.bucket)) {
+    if (isHeld) yield { mode: 'hold', forMs: lockTimes.foreverMs, untilMs: 0, sizeBytes }
+    if (!retention) continue
+    const mode = retention.mode === 'COMPLIANCE' ? 'compliance' : 'governance'
+    yield { mode, forMs: Math.max(0, retention.untilMs - retention.sinceMs), untilMs: retention.untilMs, sizeBytes }
+  }
+}
+
+/** By this machine's `lock.max`. A hold has no date. With 0 nothing is in force, whatever dates a lock claims. */
+export function isInForce({ mode, forMs, untilMs }: Term, { wallMs, maxMs }: Pick<Now, 'wallMs' | 'maxMs'>): boolean {
+  return maxMs > 0 && (mode === 'hold' || wallMs < untilMs - Math.max(0, forMs - maxMs))
+}
+
+export function untilText({ mode, untilMs }: Term): string {
+  return mode === 'hold' ? 'by a legal hold' : `until ${new Date(Math.min(untilMs, 8.64e15)).toISOString()}`
+}

@@ -1,0 +1,111 @@
+// Ends the locks of this machine: those that have run out by its proven time or its `lock.max`, and the governance locks and holds
+// that an admin has released. It runs as part of the custody sweeper.
+import type { Clock } from '../../base/clock.ts'
+import type { Rights } from '../../core/rights.ts'
+import { wholeMs } from '../custody/formats.ts'
+import { custodyTimes } from '../custody/limits.ts'
+import { valuesOf } from '../custody/rules.ts'
+import type { Groups } from '../groups/groups.ts'
+import { withNotices } from '../groups/record.ts'
+import type { Holdings } from '../holdings.ts'
+import type { PinRecords } from '../ports.ts'
+import type { Room } from '../room.ts'
+import type { PassedTime } from '../time/proven-time.ts'
+import { type LockedGroup, type LockRelease, lockReleasePrefix, lockReleases, type Seen } from './formats.ts'
+import type { Locks } from './locks.ts'
+import { idOfNotice, inForce, isReleasableMode } from './notices.ts'
+import { isReleased, remainingMs } from './rules.ts'
+
+export interface LockExpiryDeps {
+  locks: Locks
+  holdings: Holdings
+  groups: Groups
+  room: Room
+  rights: Rights
+  records: PinRecords
+  passed: PassedTime
+  clock: Clock
+}
+
+export class LockExpiry implements Disposable {
+  readonly #deps: LockExpiryDeps
+  readonly #wake: () => void
+  readonly #releases = new Map<string, LockRelease[]>()
+  #readAtMs = Number.NEGATIVE_INFINITY
+  #stop: (() => void) | undefined
+
+  constructor(deps: LockExpiryDeps, wake: () => void) {
+    this.#deps = deps
+    this.#wake = wake
+    deps.locks.onChange = wake
+  }
+
+  [Symbol.dispose](): void {
+    this.#stop?.()
+  }
+
+  /** Returns when the next lock ends. */
+  async sweep({ isIdle, signal }: { isIdle: boolean; signal: AbortSignal }): Promise<number> {
+    const { locks, room, clock } = this.#deps
+    if (!isIdle && clock.monotonicMs() - this.#readAtMs >= custodyTimes.sweepMs) {
+      this.#readAtMs = clock.monotonicMs()
+      this.#releases.clear()
+    }
+    let nextMs = Number.POSITIVE_INFINITY
+    for (const [key, { kept }] of [...locks.groups]) {
+      const releases = kept.some(({ notice }) => isReleasableMode(notice)) ? await this.#releasesOf(key, signal) : []
+      if (await locks.revise(key, (group) => this.#swept(key, group, releases))) {
+        room.letGo()
+        room.collect()
+      }
+      await this.#markOver(key, signal).catch(() => signal.throwIfAborted())
+      const { now } = locks
+      for (const one of locks.groups.get(key)?.kept ?? []) nextMs = Math.min(nextMs, remainingMs(one, now))
+    }
+    return Math.max(1_000, nextMs)
+  }
+
+  #swept(key: string, group: LockedGroup, releases: readonly LockRelease[]): LockedGroup | undefined {
+    const { locks, holdings, passed } = this.#deps
+    const [{ now }, isHolder] = [locks, holdings.get(key) !== undefined]
+    const kept = group.kept.filter(
+      (one) => remainingMs(one, now) > 0 && !releases.some((release) => isReleased(release, one, group, isHolder)),
+    )
+    if (kept.length === 0 && !isHolder) return undefined
+    // A later stamp was made during a gap that no other clock has confirmed, or before the count began again.
+    const stampMs = wholeMs(passed.elapsedAtMostMs)
+    const isAhead = ({ sinceMs }: Seen): boolean => sinceMs > stampMs + 1
+    if (kept.length === group.kept.length && ![...kept, ...group.seen].some(isAhead)) return group
+    const stamped = <T extends Seen>(one: T): T => (isAhead(one) ? { ...one, sinceMs: stampMs } : one)
+    return { ...group, kept: kept.map(stamped), seen: group.seen.map(stamped) }
+  }
+
+  /** Spares later holders the notices that have run their full period here. */
+  async #markOver(key: string, signal: AbortSignal): Promise<void> {
+    const { locks, holdings, groups } = this.#deps
+    const [held, now] = [holdings.get(key), { ...locks.now, maxMs: Number.POSITIVE_INFINITY }]
+    const open = new Set(inForce(held?.pin.group?.locks).map(idOfNotice))
+    const over = (locks.groups.get(key)?.seen ?? []).flatMap((one) =>
+      open.has(idOfNotice(one.notice)) && remainingMs(one, now) <= 0 ? { ...one.notice, isOver: true } : [],
+    )
+    if (!held || over.length === 0) return
+    await groups.updateAll([key], (pin) => withNotices(pin, over), { signal })
+    if (holdings.get(key) === held)
+      await holdings.heard(held, withNotices({ ...held.pin, group: held.pin.group! }, over))
+  }
+
+  async #releasesOf(key: string, signal: AbortSignal): Promise<LockRelease[]> {
+    const { records, rights } = this.#deps
+    this.#stop ??= records.watch(lockReleasePrefix, (record) => {
+      this.#releases.delete(record.key.slice(lockReleasePrefix.length))
+      this.#wake()
+    })
+    const known = this.#releases.get(key)
+    if (known) return known
+    const found: LockRelease[] = []
+    this.#releases.set(key, found)
+    const record = await records.get(lockReleasePrefix + key, { signal }).catch(() => void signal.throwIfAborted())
+    if (record) found.push(...valuesOf(record, lockReleases, rights))
+    return found
+  }
+}

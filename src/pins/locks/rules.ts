@@ -1,0 +1,47 @@
+// A holder's decisions about locks: when one has run out, when a release ends it, and which manifests are merged.
+// Pure.
+import { wholeMs } from '../custody/formats.ts'
+import type { Kept, LockedGroup, LockRelease, Seen } from './formats.ts'
+import { isReleasableMode, joinNotices, slackOf } from './notices.ts'
+
+export interface Now {
+  /** The measure of passed time. */
+  elapsedMs: number
+  wallMs: number
+  /** The setting `lock.max`. */
+  maxMs: number
+}
+
+/** Zero or less once the lock has run out. */
+export function remainingMs({ notice, sinceMs }: Seen, { elapsedMs, wallMs, maxMs }: Now): number {
+  const ageMs = Math.max(0, elapsedMs - sinceMs)
+  const askedMs = Math.max(notice.forMs - ageMs, notice.untilMs - wallMs) + slackOf(notice.forMs)
+  return Math.min(askedMs, maxMs + slackOf(maxMs) - ageMs)
+}
+
+export function isCapped({ notice }: Seen, maxMs: number): boolean {
+  return notice.mode !== 'hold' && notice.forMs > maxMs + slackOf(maxMs)
+}
+
+/** A machine that still holds the group waits for the notice that replaces the released ones. */
+export function isReleased(release: LockRelease, { notice }: Kept, { seen }: LockedGroup, isHolder: boolean): boolean {
+  const hasNext = seen.some((one) => isReleasableMode(one.notice) && one.notice.serial > release.serial)
+  return isReleasableMode(notice) && notice.serial <= release.serial && (!release.isReplaced || !isHolder || hasNext)
+}
+
+/** What stands for both once their manifests are united. */
+export function joinKept(a: Kept, b: Kept): Kept {
+  const [notice, sinceMs] = [joinNotices(a.notice, b.notice), Math.max(a.sinceMs, b.sinceMs)]
+  const extraOf = (one: Kept): number =>
+    one.extraMs + Math.max(sinceMs + notice.forMs - one.sinceMs - one.notice.forMs, notice.untilMs - one.notice.untilMs)
+  return { ...b, notice, sinceMs, isHeld: a.isHeld || b.isHeld, extraMs: wholeMs(Math.max(extraOf(a), extraOf(b))) }
+}
+
+/** The neighbors whose merging lengthens a lock least. Earlier merges count, or the oldest might never end. */
+export function closestPair(kept: readonly Kept[]): [Kept, Kept] | undefined {
+  const pairs = [...Map.groupBy(kept, ({ notice }) => notice.mode).values()].flatMap((some) =>
+    some.slice(1).map((one, at): [Kept, Kept] => [some[at]!, one]),
+  )
+  const costs = pairs.map((pair) => joinKept(...pair).extraMs)
+  return pairs[costs.indexOf(Math.min(...costs))]
+}
