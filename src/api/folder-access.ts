@@ -3,7 +3,7 @@
 import type { PeerId } from '../core/peer.ts'
 import { byName } from './folder-files.ts'
 import { operation, positional } from './operation.ts'
-import { count, flag, list, type ObjectOf, object, optional, path, text, word } from './schema.ts'
+import { count, flag, list, type ObjectOf, object, optional, path, quantity, text, word } from './schema.ts'
 
 export const readers = list(
   object({
@@ -69,6 +69,9 @@ export const accessOperations = {
     options: {
       from: text('host, host:port or multiaddr of a machine that holds the folder'),
       name: optional(text('default: the name that the folder had')),
+      atMs: optional(
+        quantity('past', 'take the locked state that the holder had at this time, in milliseconds since 1970'),
+      ),
     },
     result: object({ ...recoveredFields, key: text('the recovery key of the new folder') }),
   }),

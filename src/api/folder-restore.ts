@@ -19,6 +19,7 @@ const restored = object({
   path: text('location of the restored content; a REF if the folder has no directory here'),
   files: count('number of files restored or removed'),
   note: optional(text('why it is not on this disk yet')),
+  lockedAt: optional(text('ISO 8601: it comes from a locked state or snapshot of this time that this machine keeps')),
   changes: optional(
     list(object({ path: text(), change: word(['added', 'changed', 'deleted']) }), 'of a dry run; at most 10,000'),
   ),
@@ -49,6 +50,7 @@ export const restoreOperation = operation({
     undo: optional(
       flag("restore what the file's last change replaced, whatever the clocks said; otherwise use `atMs`"),
     ),
+    locked: optional(flag('with `output`: use only what this machine keeps because of locks')),
     dryRun: optional(flag('only report what would change')),
     skipUnavailable: optional(flag('restore the other files if no machine that is here has some of the versions')),
   },

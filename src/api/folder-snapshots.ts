@@ -2,7 +2,7 @@
 // Restoring and comparing are options of `folder/restore` and `folder/diff`.
 import { byName } from './folder-files.ts'
 import { operation, positional } from './operation.ts'
-import { count, flag, list, object, optional, type TypeOf, text, word } from './schema.ts'
+import { count, flag, list, object, optional, quantity, type TypeOf, text, word } from './schema.ts'
 
 const local = optional(flag('only this machine keeps it, because a member is outdated or the folder has too many'))
 
@@ -17,6 +17,7 @@ const snapshot = object({
   files: count(),
   size: count('bytes of its files; it takes only the space of what differs from the folder'),
   cid: text('CID of its content'),
+  lockedUntil: optional(text('ISO 8601: nobody can remove it before then')),
   local,
 })
 export type SnapshotInfo = TypeOf<typeof snapshot>
@@ -34,6 +35,34 @@ const massChange = object({
 })
 export type MassChange = TypeOf<typeof massChange>
 
+const lockedFields = {
+  size: count('bytes that this machine keeps because of locks, at least'),
+  until: optional(text('ISO 8601: when this machine frees the last of them, at the earliest')),
+  hold: optional(flag('some are under a legal hold, which has no date')),
+  capped: optional(flag("this machine's `lock.max` is shorter than a lock, and ends it early")),
+}
+export const lockedData = object(lockedFields, 'what this machine keeps of the folder because of locks')
+export type LockedData = TypeOf<typeof lockedData>
+
+export const lockedFolder = object({
+  id: text('can be used in place of the name'),
+  name: optional(text('absent for a private folder that this machine cannot read')),
+  ...lockedFields,
+  snapshots: optional(list(snapshot, 'with a folder given: its locked snapshots')),
+  states: optional(
+    list(
+      object({
+        label: text('restores it, as that of a snapshot would'),
+        at: text('ISO 8601: when it arrived here'),
+        files: optional(count()),
+        size: optional(count()),
+      }),
+      'with a folder given: its last 10,000 locked states, oldest first',
+    ),
+  ),
+})
+export type LockedFolderInfo = TypeOf<typeof lockedFolder>
+
 export const scheduleOptions = {
   keepMonthly: optional(count('how many monthly snapshots are kept; at most 120')),
   keepYearly: optional(count('how many yearly snapshots are kept; at most 100')),
@@ -42,6 +71,7 @@ export const scheduleOptions = {
 export const snapshotsStatus = {
   ...scheduleOptions,
   snapshots: optional(count('the number of snapshots, if there are any')),
+  locked: optional(lockedData),
   massChanges: optional(
     list(massChange, 'mass deletions and rewrites that were neither undone nor dismissed, oldest first'),
   ),
@@ -60,7 +90,20 @@ export const snapshotOperations = {
     summary: 'Keep the present state of a folder until an admin removes it',
     allows: 'write',
     positional: byLabel,
+    options: {
+      lockMs: optional(quantity('future', 'nobody can remove it before this time, in milliseconds since 1970')),
+    },
     result: snapshot,
+  }),
+  locks: operation({
+    path: 'folder/locks',
+    summary: 'List what this machine keeps because of locks, also of folders that have been removed',
+    allows: 'read',
+    positional: positional<[name: string | undefined]>({
+      name: optional(text('name or ID of a folder; default: all')),
+    }),
+    gives: 'many',
+    result: lockedFolder,
   }),
   snapshots: operation({
     path: 'folder/snapshot/ls',

@@ -3,7 +3,7 @@
 import type { PeerId } from '../core/peer.ts'
 import { recoveredFields } from './folder-access.ts'
 import { operation, positional } from './operation.ts'
-import { count, flag, list, object, optional, path, type TypeOf, text, word } from './schema.ts'
+import { count, flag, list, object, optional, path, quantity, type TypeOf, text, word } from './schema.ts'
 
 const state = word(
   ['active', 'unconfirmed', 'revoked'],
@@ -107,7 +107,12 @@ export const kitOperations = {
       key,
       path: path('each folder gets a directory with its name in this one; existing files are merged in'),
     }),
-    options: { from },
+    options: {
+      from,
+      atMs: optional(
+        quantity('past', 'take the locked state that the holder had at this time, in milliseconds since 1970'),
+      ),
+    },
     result: restored,
   }),
 }

@@ -4,6 +4,7 @@ import type { PeerId } from '../core/peer.ts'
 import { problem } from './alerts.ts'
 import { addresses } from './content.ts'
 import { ui } from './devices.ts'
+import { lockedFolder } from './folder-snapshots.ts'
 import { offSite } from './off-site.ts'
 import { operation, positional } from './operation.ts'
 import { cause, lostFields, type PinInfo, type PreviewInfo, pin, preview } from './pins.ts'
@@ -99,6 +100,7 @@ export const peerStatus = object({
   name: optional(text('machine name')),
   safety: optional(checked),
   offSite: optional(offSite),
+  locked: optional(list(lockedFolder, 'what this machine keeps because of locks')),
   addresses: optional(addresses()),
   reachability: optional(reachability),
   network: optional(word(['private', 'open'])),

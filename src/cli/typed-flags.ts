@@ -34,7 +34,12 @@ export function pastFlag(output: Messages, flag: string, text: string): number {
 /** Milliseconds since 1970 of `--expires`; undefined for no expiry. Throws TIME_INVALID. */
 export function expiresFlag(output: Messages | undefined, value: unknown): number | undefined {
   if (value === undefined || /^(never|forever)$/i.test(String(value))) return undefined
-  const atMs = parseMoment(String(value), 'future', systemClock.nowMs())
-  if (output) warn(output, '--expires', momentWarning(String(value)))
+  return futureFlag(output, '--expires', String(value))
+}
+
+/** Milliseconds since 1970 of a duration from now, or a date. Throws TIME_INVALID. */
+export function futureFlag(output: Messages | undefined, flag: string, text: string): number {
+  const atMs = parseMoment(text, 'future', systemClock.nowMs())
+  if (output) warn(output, flag, momentWarning(text))
   return atMs
 }

@@ -81,6 +81,7 @@ export class AllFolders implements AsyncDisposable {
     const route = await this.#writable(name, options)
     const open = route.private ? undefined : this.plain.get(name)
     if (open && this.conversions.obstacleOf(open.options.id)) throw beingConverted(name)
+    await route.folders.history.requireUnlocked(route.name, options)
     await route.folders.end(route.name, options)
   }
 

@@ -1,4 +1,4 @@
-// Purging a folder's versions, and finding the holders' snapshots against which an admin's restore checks them.
+// Purging a folder's versions, checking its locks, and finding the holders' snapshots against which an admin's restore checks them.
 // map/tampering.ts decides which rows were tampered with.
 
 import type { CID } from 'multiformats/cid'
@@ -7,8 +7,11 @@ import { sentenceOf } from '../base/errors.ts'
 import type { Snapshot } from '../pins/custody/formats.ts'
 import { type Source, sources } from '../pins/custody/history.ts'
 import { parseCid } from '../pins/custody/rules.ts'
+import { isReleasableMode } from '../pins/locks/notices.ts'
+import { FoldersError } from './errors.ts'
 import type { FolderGuard } from './guard.ts'
 import { folderLimits } from './limits.ts'
+import { isInForce, mayHaveLocks, stateLocksSince, untilText } from './locks/state-locks.ts'
 import { fetchMap } from './map/fetch.ts'
 import { changesIn } from './map/history.ts'
 import { includes } from './map/join.ts'
@@ -17,9 +20,12 @@ import type { State } from './map/types.ts'
 import type { OpenFolder, OpenFolderDeps } from './open-folder.ts'
 import { ReleaseIntent } from './release-intent.ts'
 import { readState } from './state.ts'
+import type { FolderHandle, ViewOptions } from './views.ts'
 
 interface Folders {
   readonly guard: FolderGuard
+  get(name: string): OpenFolder | undefined
+  read(name: string, signal: AbortSignal, options: ViewOptions): Promise<FolderHandle>
   write<T>(name: string, signal: AbortSignal, change: (folder: OpenFolder) => Promise<T>): Promise<T>
 }
 
@@ -45,6 +51,29 @@ export class FolderHistory {
       if (guard.hasRoles) await new ReleaseIntent(this.#deps, options.id).setDue()
       return purged
     })
+  }
+
+  /** Precedes the end of a folder, and releases the locks that have been lifted. Throws ROLE_REFUSED and LOCKED. */
+  async requireUnlocked(name: string, { signal = new AbortController().signal }: Abortable): Promise<void> {
+    const { pins, records } = this.#deps
+    this.#folders.guard.requireRight('removeFolder')
+    if (pins.pool.locks.maxMs === 0) return
+    const open = this.#folders.get(name)
+    const ids = open?.ids ?? (await records.get(name, { signal }))?.ids ?? []
+    const announced = await Promise.all(ids.map((id) => pins.pool.hasNotices(id, { signal })))
+    if (!announced.includes(true) && !(open && mayHaveLocks(open.state.state))) return
+    using handle = await this.#folders.read(name, signal, { isKnown: async ({ options }) => options.isPaused === true })
+    const [{ nodes, state }, { now }] = [handle.folder.state, pins.pool.locks]
+    let mayRelease = true
+    for await (const lock of stateLocksSince(nodes, undefined, state)) {
+      mayRelease &&= !isReleasableMode(lock)
+      if (isInForce(lock, now))
+        throw new FoldersError(
+          'LOCKED',
+          `the folder '${name}' has data that is locked ${untilText(lock)}; see 'potluck folder locks'`,
+        )
+    }
+    if (mayRelease) for (const id of ids) await pins.history.releaseAllLocks(id, { signal })
   }
 
   /** What the holders saw of a folder at a time. Undefined unless this is an admin, and some holder has a snapshot. */

@@ -27,6 +27,11 @@ export const folderLimits = {
   copiesPollMs: 250,
   /** It gives up when no copies have been in progress for this long. */
   copiesStalledMs: 15_000,
+  /** How long a locked state may take to reach a holder, and how long a command waits for its lock to be announced. */
+  lockedStateLagMs: 60_000,
+  lockAnnouncedMs: 15_000,
+  /** Locked states in a listing. */
+  lockedStatesListed: 10_000,
   /** How long after an admin's purge a compaction still releases custody. Later, the state may include a member's damage. */
   releaseIntentMs: 3_600_000,
   /** How much later than its write a change may reach the holders, with the difference between their clocks. */

@@ -64,9 +64,14 @@ export class FolderReplication implements AsyncDisposable {
   }
 
   /** Other machines can fetch the state of a private folder only from its groups. */
-  async untilFetchable(signal: AbortSignal): Promise<void> {
+  untilFetchable(signal: AbortSignal): Promise<void> {
+    return this.set.isSealed ? this.untilGrouped(signal) : Promise.resolve()
+  }
+
+  /** The locks of the state have been announced by then. */
+  async untilGrouped(signal: AbortSignal): Promise<void> {
     const { cid } = this.#folder.state
-    if (!this.set.isSealed || !cid || this.set.covered?.equals(cid)) return
+    if (!cid || this.set.covered?.equals(cid)) return
     const { promise, resolve } = Promise.withResolvers<void>()
     using _listening = {
       [Symbol.dispose]: this.set.onCovered(() => void (this.set.covered?.equals(this.#folder.state.cid) && resolve())),

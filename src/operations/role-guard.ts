@@ -14,7 +14,7 @@ import type { Reading } from './reading.ts'
 const storageOperations = new Set([
   ...['status', 'doctor', 'config', 'stop', 'ui', 'events', 'gc', 'verify', 'overview.space', 'overview.settings'],
   ...['overview.risk', 'overview.setup', 'alerts.test', 'service.status', 'service.install', 'service.remove'],
-  ...['disks.add', 'disks.list', 'disks.remove'],
+  ...['disks.add', 'disks.list', 'disks.remove', 'folders.locks'],
   ...['peers', 'connect', 'members', 'machines', 'join', 'joinPreview', 'leave', 'wait'],
 ])
 
@@ -51,6 +51,8 @@ function guard(owner: object, path: readonly string[], gives: Gives, { home, onl
       if (applies && ledger && members?.standing === 'member') requireRight(ledger, members.self, action)
     }
     if (!isStorage || storageOperations.has(name)) return method(...given)
+    // An admin must not be able to hide locked data by making its holder a storage machine.
+    if (name === 'folders.restore' && (given[2] as { locked?: unknown } | undefined)?.locked) return method(...given)
     if (emptyOnStorage.has(name)) return []
     throw storageRefusal()
   }

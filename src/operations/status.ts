@@ -12,6 +12,7 @@ import type { Online, OnlineDeps } from '../node/online.ts'
 import { certificateCheck } from './certificate-check.ts'
 
 import { diagnose, type OnlineFacts } from './doctor.ts'
+import { lockedHere } from './folders/locked.ts'
 import type { PageLinks } from './page-links.ts'
 import { presenceCheck } from './presence/advice.ts'
 import { presenceFacts } from './presence/facts.ts'
@@ -64,6 +65,7 @@ async function statusOf(
     ...safety.folders.flatMap(({ name, lost }) => (lost ? [{ name, ...lost }] : [])),
     ...(safety.lost ?? []),
   ]
+  const locked = lockedHere(components)
   return {
     running: true,
     peerId: host.network.self,
@@ -89,6 +91,7 @@ async function statusOf(
     partitionsToHandOver,
     ...(replicas && { replicas: { ...replicas, bytesToHandOver: components.pins.bytesToHandOver() }, waiting }),
     ...(lost.length > 0 && { lost }),
+    ...(locked.length > 0 && { locked }),
     bytesSent,
     bytesReceived,
     workers: [...loops, ...(components.vault()?.loops ?? [])].map((loop) => loop.status()),

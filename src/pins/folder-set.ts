@@ -32,6 +32,8 @@ export interface FolderSet extends StoredSet {
   readonly worker: Worker
   /** False while members of an earlier release could not drive or hold the first groups. */
   readonly isActive: boolean
+  /** True if the known records of its groups announce a lock. */
+  readonly hasNotices: boolean
   /** True for a private folder. */
   readonly isSealed: boolean
   /** The local store, and blocks that are only in the user's files. */

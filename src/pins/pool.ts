@@ -24,6 +24,7 @@ import type { UpkeepDeps } from './groups/upkeep.ts'
 import type { HolderWorker } from './holder.ts'
 import { announcedRow } from './locks/formats.ts'
 import type { Locks } from './locks/locks.ts'
+import { inForce } from './locks/notices.ts'
 import { encodePin, type GroupPin, isTrash, isWanted, type Pin } from './pin.ts'
 import type { NamedRoots } from './ports.ts'
 import type { Sealing } from './sealing.ts'
@@ -101,6 +102,12 @@ export class Pool {
     return (await this.#deps.groups.list(set, options)).values().some(({ wishes }) => wishes.length > 0)
   }
 
+  /** True if the records that can be reached announce a lock. */
+  async hasNotices(set: string, options: Abortable): Promise<boolean> {
+    const all = await this.#deps.groups.list(set, options).catch(() => void options.signal?.throwIfAborted())
+    return all?.values().some(({ group }) => inForce(group.locks).length > 0) === true
+  }
+
   async restore(set: string, options: Abortable): Promise<void> {
     await this.#change(set, (pin) => (isTrash(pin) ? restored(pin, this.#deps.time.nowMs()) : pin), options)
   }
@@ -148,10 +155,13 @@ export class Pool {
     return { groups: found, keyIds: [...keyIds].filter(Boolean) }
   }
 
-  /** Passes on every block of a set that some member can give, and returns how many live ones none can. `isLast`: in its group. */
+  /**
+   * Passes on every block of a set that some member can give, and returns how many live ones none can. `isLast`: in its group.
+   * `lockedMs`: it is a locked state, which arrived then.
+   */
   async readAll(
     id: string,
-    take: (bytes: Uint8Array, isLast: boolean) => Promise<void>,
+    take: (bytes: Uint8Array, isLast: boolean, lockedMs?: number) => Promise<void>,
     options: Abortable,
   ): Promise<number> {
     const { groups, named, readable, fetcher, random } = this.#deps
@@ -188,7 +198,24 @@ export class Pool {
       // Holders need not keep retired blocks.
       absentCount += contents ? contents.live.filter(({ cid }) => absent.has(cid)).length : 1
     }
+    await this.#readLocked(id, sent, take, options)
     return absentCount
+  }
+
+  async #readLocked(
+    id: string,
+    sent: BlockIndex,
+    take: Parameters<Pool['readAll']>[1],
+    options: Abortable,
+  ): Promise<void> {
+    const pass = async (cid: CID, lockedMs?: number): Promise<void> => {
+      const block = await this.#deps.readable.get(cid, options).catch(() => void options.signal?.throwIfAborted())
+      sent.set(cid)
+      if (block) await take(block.bytes, false, lockedMs)
+    }
+    for await (const entries of this.locks.entries(id))
+      for (const { cid } of entries) if (!sent.has(cid)) await pass(cid)
+    for (const { subject, seenMs } of this.locks.states(id)) await pass(subject, seenMs)
   }
 
   async #change(set: string, change: (pin: GroupPin) => Pin, options: Abortable): Promise<void> {

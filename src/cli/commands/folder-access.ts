@@ -8,6 +8,7 @@ import { FilesError } from '../../files/errors.ts'
 import { NodeError } from '../../home/errors.ts'
 import { lossReasons } from '../../operations/folders/recovered-text.ts'
 import { define, onPeer, type Register } from '../define.ts'
+import { pastFlag } from '../typed-flags.ts'
 import { count } from './folder-versions.ts'
 
 export const keyAdvice = (name: string): string =>
@@ -77,12 +78,20 @@ const registerRecover: Register = (folder) =>
     flags: [
       ['--from <address>', 'host, host:port or multiaddr of a machine that holds the folder; required'],
       ['--name <name>', 'name of the new folder (default: the name that it had)'],
+      ['--at <time>', 'take the locked state that the holder had at this time'],
     ],
     examples: ['potluck folder recover potluckkey1-… ~/photos --from 192.168.1.20'],
     action: onPeer(async ({ peer, output, signal }, [key = '', path = ''], flags) => {
       const { from, name } = flags as { from?: string; name?: string }
       if (from === undefined) throw new NodeError('REQUEST_INVALID', 'say where the folder is held: --from ADDRESS')
-      const got = await peer.folders.recover(key, resolve(path), { from, name, signal, onProgress: output.progress })
+      const atMs = flags.at === undefined ? undefined : pastFlag(output, '--at', String(flags.at))
+      const got = await peer.folders.recover(key, resolve(path), {
+        atMs,
+        from,
+        name,
+        signal,
+        onProgress: output.progress,
+      })
       const changed = got.changed ? `, last changed ${got.changed.slice(0, 16).replace('T', ' ')} UTC` : ''
       await output.result(
         got,

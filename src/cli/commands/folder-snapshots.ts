@@ -1,12 +1,14 @@
-// `potluck folder snapshot`, `snapshots` and `dismiss`, and the lines of `folder status` about snapshots and mass changes.
+// `potluck folder snapshot`, `snapshots`, `locks` and `dismiss`, and the lines of `folder status` about snapshots and mass changes.
 // `folder restore` and `folder diff` accept the labels.
-import type { SnapshotInfo } from '../../api/folder-snapshots.ts'
+import type { LockedData, LockedFolderInfo, SnapshotInfo } from '../../api/folder-snapshots.ts'
 import type { FolderInfo } from '../../api/folders.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { formatSize } from '../../core/units.ts'
+import { NodeError } from '../../home/errors.ts'
 import { massChangeText } from '../../operations/folders/mass-change-text.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
+import { futureFlag } from '../typed-flags.ts'
 import { count, shownTime } from './folder-versions.ts'
 
 export const registerFolderSnapshots: Register = (folder) => {
@@ -14,18 +16,25 @@ export const registerFolderSnapshots: Register = (folder) => {
     name: 'snapshot',
     args: '<name> <label>',
     summary: 'keep the present state of a folder until an admin removes it',
-    flags: [['--remove', 'remove the snapshot permanently, on all machines']],
+    flags: [
+      ['--lock <time>', 'nobody can remove it for this long or until this date, not even an admin'],
+      ['--remove', 'remove the snapshot permanently, on all machines'],
+    ],
     examples: [
       'potluck folder snapshot photos before-cleanup',
+      'potluck folder snapshot photos 2026-final --lock 365d',
       'potluck folder restore photos --snapshot before-cleanup',
       'potluck folder snapshot photos before-cleanup --remove',
     ],
     action: onPeer(async ({ peer, output, signal }, [name = '', label = ''], flags) => {
+      if (flags.remove && flags.lock !== undefined)
+        throw new NodeError('REQUEST_INVALID', 'give either --lock or --remove')
       if (flags.remove) {
         const result = await peer.folders.removeSnapshot(name, label, { signal })
         return await output.result(result, oneLine(`${result.name}  snapshot ${result.removed.join(', ')} removed`))
       }
-      const taken = await peer.folders.snapshot(name, label, { signal })
+      const lockMs = flags.lock === undefined ? undefined : futureFlag(output, '--lock', String(flags.lock))
+      const taken = await peer.folders.snapshot(name, label, { lockMs, signal })
       await output.result(taken, snapshotLine(taken))
       output.say(`to go back to it: potluck folder restore ${shellWord(name)} --snapshot ${shellWord(taken.label)}`)
     }),
@@ -41,6 +50,7 @@ export const registerFolderSnapshots: Register = (folder) => {
       if (all.length === 0) output.say(`no snapshots; to take one: potluck folder snapshot ${shellWord(name)} LABEL`)
     }),
   })
+  registerLocks(folder)
   define(folder, {
     name: 'dismiss',
     args: '<name> [label]',
@@ -54,9 +64,50 @@ export const registerFolderSnapshots: Register = (folder) => {
   })
 }
 
-function snapshotLine({ label, at, machine, files, size, local }: SnapshotInfo): string {
+const statesShown = 20
+
+const registerLocks: Register = (folder) =>
+  define(folder, {
+    name: 'locks',
+    args: '[name]',
+    summary: 'list what this machine keeps because of locks, also of folders that have been removed',
+    examples: [
+      'potluck folder locks',
+      'potluck folder locks backups',
+      'potluck folder restore backups --locked --at 2d -o /tmp/backups',
+    ],
+    action: onPeer(async ({ peer, output, signal }, [name]) => {
+      const all = await Array.fromAsync(peer.folders.locks(name, { signal }))
+      for (const one of all) {
+        const { snapshots = [], states = [] } = one
+        const details = [...snapshots.map(snapshotLine), ...states.slice(-statesShown).map(stateLine)]
+        const head = oneLine(`${one.name ?? '(private)'}  ${one.id}  ${lockedText(one)}`)
+        await output.result(one, [head, ...details].join('\n  '))
+        if (states.length > statesShown)
+          output.say(`and ${count(states.length - statesShown, 'earlier state')}; --json lists them`)
+      }
+      if (all.length === 0)
+        output.say(`nothing ${name === undefined ? '' : 'of that folder '}is locked on this machine`)
+    }),
+  })
+
+function stateLine({ label, at, files, size = 0 }: NonNullable<LockedFolderInfo['states']>[number]): string {
+  return `${label}  ${shownTime(Date.parse(at))}${files === undefined ? '' : `  ${count(files, 'file')}, ${formatSize(size)}`}`
+}
+
+function lockedText({ size, until, hold, capped }: LockedData): string {
+  const ends = [...(until ? [`until ${shownTime(Date.parse(until))}`] : []), ...(hold ? ['by a legal hold'] : [])]
+  return `${formatSize(size)} locked here ${ends.join(' and ')}${capped ? "; this machine's lock.max ends a longer lock early" : ''}`
+}
+
+export function lockedLines(locked: readonly LockedFolderInfo[] = []): string[] {
+  return locked.map((one) => oneLine(`${one.name ?? 'a private folder'}: ${lockedText(one)}`))
+}
+
+function snapshotLine({ label, at, machine, files, size, local, lockedUntil }: SnapshotInfo): string {
   const content = `${count(files, 'file')}, ${formatSize(size)}${local ? '  (only on this machine)' : ''}`
-  return oneLine(`${label}  ${shownTime(Date.parse(at))}  ${machine}  ${content}`)
+  const lock = lockedUntil ? `  locked until ${shownTime(Date.parse(lockedUntil))}` : ''
+  return oneLine(`${label}  ${shownTime(Date.parse(at))}  ${machine}  ${content}${lock}`)
 }
 
 export function massChangeLines(name: string, { massChanges = [] }: Pick<FolderInfo, 'massChanges'>): string[] {
@@ -69,11 +120,14 @@ export function massChangeLines(name: string, { massChanges = [] }: Pick<FolderI
   ])
 }
 
-export function snapshotLines(status: Pick<FolderInfo, 'snapshots' | 'keepMonthly' | 'keepYearly'>): string[] {
+export function snapshotLines(
+  status: Pick<FolderInfo, 'locked' | 'snapshots' | 'keepMonthly' | 'keepYearly'>,
+): string[] {
   const isScheduled = status.keepMonthly || status.keepYearly
   const parts = [
     ...(status.snapshots ? [count(status.snapshots, 'snapshot')] : []),
     ...(isScheduled ? [scheduleText(status)] : []),
+    ...(status.locked ? [lockedText(status.locked)] : []),
   ]
   return parts.length > 0 ? [`  ${parts.join('; ')}`] : []
 }

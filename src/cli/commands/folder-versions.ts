@@ -21,6 +21,7 @@ interface Flags {
   snapshot?: string
   output?: string
   deletedOnly?: boolean
+  locked?: boolean
   dryRun?: boolean
   skipUnavailable?: boolean
 }
@@ -66,6 +67,10 @@ export const registerVersions: Register = (folder) => {
         output.say(
           `the snapshot ${label} still has earlier content of it; to remove that: potluck folder snapshot ${shellWord(name)} ${shellWord(label)} --remove`,
         )
+      if (purged.objectVersions)
+        output.say('versions that S3 lists stay until a client or a lifecycle rule deletes them')
+      if (purged.locked)
+        output.say("what the folder had when a lock was set stays until that lock ends; see 'potluck folder locks'")
       output.say(
         'each machine drops them at its next collection, and files that it had moved aside after ten minutes to a week',
       )
@@ -83,6 +88,7 @@ const registerRestore: Register = (folder) =>
       snapshotFlag,
       ['--deleted-only', 'only bring back deleted files, and leave all others as they are'],
       ['-o, --output <path>', 'restore to this path and leave the folder unchanged'],
+      ['--locked', 'with -o: use only what this machine keeps because of locks'],
       ['--dry-run', 'list what would change, and change nothing'],
       ['--skip-unavailable', 'restore the other files if no machine that is here has some of the versions'],
     ],
@@ -95,7 +101,9 @@ const registerRestore: Register = (folder) =>
     ],
     async action(context, [name = '', file], flags) {
       const { output: out, signal } = context
-      const { at, snapshot: label, output, deletedOnly, dryRun, skipUnavailable } = flags as Flags
+      const { at, snapshot: label, output, deletedOnly, dryRun, skipUnavailable, locked } = flags as Flags
+      if (locked && (at ?? label) === undefined)
+        throw new NodeError('REQUEST_INVALID', '--locked needs --at or --snapshot')
       await using peer = await context.runningPeer()
       const isLast = (at ?? label) === undefined
       const { atMs, snapshot } = isLast
@@ -103,7 +111,7 @@ const registerRestore: Register = (folder) =>
         : await pointInHistory({ peer, output: out, signal }, name, ['--at', at], label)
       const target = output === undefined ? undefined : resolve(output)
       const undeletes = (deletedOnly || (isLast && file === undefined)) && { deletedOnly: true }
-      const options = { file, snapshot, output: target, ...undeletes, dryRun, skipUnavailable, signal }
+      const options = { file, snapshot, output: target, ...undeletes, dryRun, skipUnavailable, locked, signal }
       const undo = (isLast && file !== undefined) || undefined
       const restored = await peer.folders.restore(name, atMs, { ...options, undo }).catch((error: unknown) => {
         if (!undo || codeOf(error) !== 'PEER_OUTDATED') throw error
@@ -125,7 +133,7 @@ const gapTexts = {
 }
 const pathsShown = 20
 
-function notesOn({ note, gaps, unavailable }: RestoredFolder): string[] {
+function notesOn({ note, lockedAt, gaps, unavailable }: RestoredFolder): string[] {
   const lacking = (unavailable?.paths ?? []).map((path) => `${oneLine(path)}: no machine that is here has that version`)
   const uncertain = (gaps?.listed ?? []).map(
     ({ path, why, restored }) =>
@@ -136,6 +144,7 @@ function notesOn({ note, gaps, unavailable }: RestoredFolder): string[] {
   return [
     ...shown,
     ...(more > 0 ? [`and ${count(more, 'more file')}; --json lists them`] : []),
+    ...(lockedAt ? [`it comes from what was locked on this machine at ${shownTime(Date.parse(lockedAt))}`] : []),
     ...(note ? [note] : []),
   ]
 }

@@ -12,6 +12,7 @@ import { silentAddresses } from '../../operations/kits/silent.ts'
 import { agrees } from '../agree.ts'
 import { define, type OnPeer, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
+import { pastFlag } from '../typed-flags.ts'
 import { count } from './folder-versions.ts'
 
 const fromFlag: [string, string] = [
@@ -109,14 +110,15 @@ const registerRestore: Register = (kit) =>
     name: 'restore',
     args: '<key> <dir...>',
     summary: 'bring back each folder of a kit as DIR/NAME, with its versions and settings',
-    flags: [fromFlag],
+    flags: [fromFlag, ['--at <time>', 'take the locked state that the holder had at this time']],
     examples: ['potluck kit restore potluckkit1-… ~/restored', 'potluck kit restore potluckkit1-… ~ --from 192.0.2.7'],
-    action: onPeer(async ({ peer, output, signal }, words, { from }) => {
+    action: onPeer(async ({ peer, output, signal }, words, { from, at }) => {
       // The lines of a key may be pasted without quotes.
       const [key, directory] = [words.slice(0, -1).join(' '), words.at(-1)!]
       // An empty argument, as an unset variable gives, must not name the working directory.
       if (directory === '') throw new NodeError('REQUEST_INVALID', 'the directory cannot be empty')
-      const options = { from: from as string | undefined, signal, onProgress: output.progress }
+      const atMs = at === undefined ? undefined : pastFlag(output, '--at', String(at))
+      const options = { atMs, from: from as string | undefined, signal, onProgress: output.progress }
       const got = await peer.kits.restore(
         await agreedKey({ peer, output, signal }, key),
         resolve(expandPath(directory)),

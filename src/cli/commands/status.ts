@@ -7,6 +7,7 @@ import { waitingText } from '../../operations/safety.ts'
 import { define, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { pinPage, previewText } from '../pin-text.ts'
+import { lockedLines } from './folder-snapshots.ts'
 
 export const registerStatus: Register = (parent) =>
   define(parent, {
@@ -69,6 +70,7 @@ export function shortText(status: Status): string {
     ...(status.leaving ? ["this machine is leaving the cluster; 'potluck leave' finishes that"] : []),
     ...(members > 0 ? [machines] : []),
     `${status.name} ${given ?? `has stored ${formatSize(store.bytes)}`}`,
+    ...lockedLines(status.locked),
     ...(reachability ? [reachability.why] : []),
     "more: 'potluck doctor', 'potluck status --verbose'",
   ].join('\n')
@@ -107,6 +109,7 @@ function longText(status: Status): string {
     ...(status.troubles ?? []),
     ...offSiteLines({ offSite: status.offSite }, Number.POSITIVE_INFINITY),
     ...(status.notices ?? []),
+    ...lockedLines(status.locked),
     ...(status.replicas ? [replicasLine(status.replicas)] : []),
     ...(status.waiting && status.waiting.pins > 0 ? [waitingText(status.waiting)] : []),
     `sent ${formatSize(status.bytesSent ?? 0)}, received ${formatSize(status.bytesReceived ?? 0)}`,

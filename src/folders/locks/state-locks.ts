@@ -1,5 +1,6 @@
 // The locks in a folder's state: those of its snapshots and of its bucket's versions.
 // This is what a machine refuses by; src/pins/locks keeps the data if another machine does not refuse.
+import { lastDateMs } from '../../core/units.ts'
 import type { StateLock } from '../../pins/folder-set.ts'
 import { lockTimes } from '../../pins/locks/limits.ts'
 import type { Term } from '../../pins/locks/notices.ts'
@@ -35,6 +36,19 @@ export function isInForce({ mode, forMs, untilMs }: Term, { wallMs, maxMs }: Pic
   return maxMs > 0 && (mode === 'hold' || wallMs < untilMs - Math.max(0, forMs - maxMs))
 }
 
+/** True if `now` lacks a compliance lock in force that `before` had. No honest machine removes or shortens one. */
+export async function hasBrokenLock(nodes: Nodes, before: State, now: State, when: Now): Promise<boolean> {
+  const extended = Map.groupBy(await Array.fromAsync(stateLocksSince(nodes, before, now)), ({ sizeBytes }) => sizeBytes)
+  for await (const lock of stateLocksSince(nodes, now, before)) {
+    if (lock.mode !== 'compliance' || !isInForce(lock, when)) continue
+    const others = extended.get(lock.sizeBytes) ?? []
+    const at = others.findIndex(({ mode, untilMs }) => mode === lock.mode && untilMs >= lock.untilMs)
+    if (at < 0) return true
+    others.splice(at, 1)
+  }
+  return false
+}
+
 export function untilText({ mode, untilMs }: Term): string {
-  return mode === 'hold' ? 'by a legal hold' : `until ${new Date(Math.min(untilMs, 8.64e15)).toISOString()}`
+  return mode === 'hold' ? 'by a legal hold' : `until ${new Date(Math.min(untilMs, lastDateMs)).toISOString()}`
 }

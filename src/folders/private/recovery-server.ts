@@ -54,7 +54,8 @@ export async function serveKit(deps: RecoveryServerDeps, channel: Channel, accep
   for (const { bytes } of statements) await send(channel, { kind: 'statement', statement: bytes })
   for (const id of ids) {
     if (opened.has(id)) await sendRecords(deps, channel, id, options)
-    await send(channel, { kind: 'holding', folder: id, ...(await pins.pool.survey(id, options)) })
+    const hasLocks = pins.pool.locks.sets().some(({ set }) => set === id)
+    await send(channel, { kind: 'holding', folder: id, hasLocks, ...(await pins.pool.survey(id, options)) })
   }
   await send(channel, { kind: 'end', absent: 0 })
 }
@@ -74,8 +75,13 @@ async function sendFolder(deps: RecoveryServerDeps, channel: Channel, id: string
   }
   await sendRecords(deps, channel, id, options)
   // Of a block that the visitor cannot open it gets the label, from which it learns that something is missing.
-  const sendBlock = (bytes: Uint8Array, isLast: boolean): Promise<void> =>
-    send(channel, { kind: 'block', sealed: keyIds.has(keyIdIn(bytes)) ? bytes : bytes.subarray(0, labelBytes), isLast })
+  const sendBlock = (bytes: Uint8Array, isLast: boolean, lockedMs?: number): Promise<void> =>
+    send(channel, {
+      kind: 'block',
+      sealed: keyIds.has(keyIdIn(bytes)) ? bytes : bytes.subarray(0, labelBytes),
+      isLast,
+      lockedMs,
+    })
   await send(channel, { kind: 'end', absent: await deps.pins.pool.readAll(id, sendBlock, options) })
 }
 

@@ -33,8 +33,8 @@ const frame = rows('frame', 'kind', {
   /** Its definition and settings, and the heads of its writers. Release 0.2.0 sends only the first two lists. */
   records: { definitions: sealedRecords, retentions: sealedRecords, reads: maybe(sealedRecords), isRemoved: flag },
   head: { head: row('head', { peer: peerId, sealed: sealedRecord }) },
-  /** `isLast`: the last of its group, which is a state if the group has one. */
-  block: { sealed: bytes('block', limits.blockBytesMax), isLast: flag },
+  /** `isLast`: the last of its group, which is a state if the group has one. `lockedMs`: a locked state that arrived then. */
+  block: { sealed: bytes('block', limits.blockBytesMax), isLast: flag, lockedMs: maybe(count('time')) },
   end: { absent: count('number of blocks') },
   /** A survey has the whole ledger, and then for each folder its records, its heads and this summary of its groups. */
   statement: { statement: bytes('statement', ledgerLimits.statementBytesMax) },
@@ -46,6 +46,7 @@ const frame = rows('frame', 'kind', {
       2 ** 16,
     ),
     keyIds: list('list of keys', text('key ID', 32), ledgerLimits.statementsMax),
+    hasLocks: flag,
   },
 })
 export type RecoveryFrame = TypeOf<typeof frame>

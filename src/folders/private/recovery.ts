@@ -7,6 +7,7 @@ import { sameBytes } from '../../base/bytes.ts'
 import { Block, codecs } from '../../core/block.ts'
 import type { Reporting } from '../../core/progress.ts'
 import { keyIdIn, plainCid } from '../../core/sealed.ts'
+import { lastDateMs } from '../../core/units.ts'
 import { walkBlocks } from '../../core/walk.ts'
 import type { KeyRing } from '../../rights/keys.ts'
 import { decodeStatement, folderIdOf } from '../../rights/statement.ts'
@@ -34,6 +35,8 @@ export interface Source extends Abortable, Reporting {
   records: RecoveredRecords
   /** The IDs of keys whose blocks are no part of the folder. Only a visitor that has the ledger can tell. */
   rejected?: ReadonlySet<string>
+  /** Takes the locked state that a holder had at this time, in place of the newest. */
+  atMs?: number | undefined
   /** One for each holder, the best first. Each passes its stream to `receive`. */
   holders: ((receive: (next: NextFrame) => Promise<void>) => Promise<void>)[]
 }
@@ -136,6 +139,7 @@ class Download {
   readonly #store: PrivateFolder['store']
   /** The states that end a group. */
   readonly #lasts = new Map<string, CID>()
+  readonly #lockedStates: { root: CID; seenMs: number }[] = []
   #doneBytes = 0
   #altered = 0
   #locked = 0
@@ -162,11 +166,18 @@ class Download {
         failure ??= error
         continue
       }
+      if (this.#source.atMs !== undefined) {
+        const roots = (await this.#statesAt(this.#source.atMs)).map(({ root }) => root)
+        if (roots.length > 0) return { roots, behind: [], altered: this.#altered, isLocked: false }
+        failure = this.#nothingLocked()
+        continue
+      }
       const found = await this.#states()
       result = { found, behind: await this.#behind(found) }
       if (found.length > 0 && result.behind.length + this.#absent === 0 && this.#altered === alteredBefore) break
     }
     if (!result) throw failure
+    if (result.found.length === 0 && this.#lockedStates.length > 0) throw this.#nothingLocked()
     // A head is published again without any change, so one that does not open proves nothing by itself.
     const isLocked = this.#locked > 0 || records.hasLockedSettings || (records.hasLockedHead && this.#absent > 0)
     const isEmpty = records.isDefined && !records.hasFiles && this.#doneBytes + this.#absent + this.#altered === 0
@@ -200,6 +211,8 @@ class Download {
       await writer.put(Block.known(plainCid(opened.digest), opened.plain), { signal })
       const last = frame.isLast && plainCid(opened.digest, codecs.dagCbor)
       if (last) this.#lasts.set(`${last}`, last)
+      if (frame.lockedMs !== undefined)
+        this.#lockedStates.push({ root: plainCid(opened.digest, codecs.dagCbor), seenMs: frame.lockedMs })
       this.#doneBytes += opened.plain.byteLength
       onProgress?.({ phase: 'fetching', done: this.#doneBytes, unit: 'bytes', note: name })
     }
@@ -211,7 +224,30 @@ class Download {
     const published = await this.#complete(states)
     // The last changes of a writer may not have reached this holder. Its groups then end with an earlier state.
     const isWhole = published.length > 0 && published.length === states.length && !hasLockedHead
-    const all = isWhole ? published : [...published, ...(await this.#complete(this.#lasts.values()))]
+    return this.#latest(isWhole ? published : [...published, ...(await this.#complete(this.#lasts.values()))])
+  }
+
+  async #statesAt(atMs: number): Promise<Found[]> {
+    const earlier = this.#lockedStates.filter(({ seenMs }) => seenMs <= atMs).sort((a, b) => b.seenMs - a.seenMs)
+    const found: Found[] = []
+    for (const { root } of earlier) {
+      const state = await this.#stateAt(root)
+      if (state && !found.some((one) => includes(one.state, state))) found.push(...(await this.#complete([root])))
+    }
+    return this.#latest(found)
+  }
+
+  #nothingLocked(): FoldersError {
+    const all = this.#lockedStates.map(({ seenMs }) => Math.min(seenMs, lastDateMs)).sort((a, b) => a - b)
+    const [first, last] = [all[0], all.at(-1)].map((ms) => new Date(ms ?? 0).toISOString())
+    const why =
+      all.length > 0
+        ? `choose one of the holder's locked states with --at, from ${first} to ${last}`
+        : 'the holder has no locked state'
+    return new FoldersError('RECOVERY_INCOMPLETE', `nothing was recovered: ${why}`)
+  }
+
+  #latest(all: Found[]): Found[] {
     const writes = ({ vector }: State): number => vector.values().reduce((sum, count) => sum + count, 0)
     all.sort((a, b) => writes(b.state) - writes(a.state))
     const isNew = ({ state }: Found, at: number): boolean =>

@@ -41,7 +41,8 @@ export function listed(snapshots: readonly Snapshot[]): Listed[] {
   const inOrder = snapshots.toSorted((a, b) => a.atMs - b.atMs || compareTexts(idOf(a), idOf(b)))
   const same = Map.groupBy(
     inOrder,
-    ({ kind, label, atMs, top }) => `${top.picture} ${kind === 'massChange' ? atMs : label}`,
+    ({ kind, label, atMs, top, lockedUntilMs }) =>
+      `${top.picture} ${lockedUntilMs} ${kind === 'massChange' ? atMs : label}`,
   )
   const all = Array.from(same.values(), (some) => ({ snapshot: some[0]!, ids: some.map(idOf) }))
   const byLabel = Map.groupBy(all, ({ snapshot }) => snapshot.label)

@@ -27,7 +27,7 @@ export class SnapshotParts implements AsyncDisposable {
       const lacks = withoutEntries(state, new Set(other.snapshots?.map(idOf))).snapshots
       // The other machine may know of a removal whose news was missed here.
       if (lacks && includes(other, state)) this.upkeep.wake()
-      return withoutEntries(other, this.snapshots.removals.removed)
+      return this.snapshots.withoutRemoved(other)
     }
   }
 

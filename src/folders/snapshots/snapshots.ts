@@ -3,7 +3,9 @@
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
 import { equalRights, requireRight } from '../../core/rights.ts'
+import { describeDuration } from '../../core/units.ts'
 import { FoldersError } from '../errors.ts'
+import { isInForce, lockOf, untilText } from '../locks/state-locks.ts'
 import { fetchMap } from '../map/fetch.ts'
 import { upgradeState } from '../map/join.ts'
 import { type Put, putState } from '../map/put.ts'
@@ -43,7 +45,22 @@ export class FolderSnapshots {
   }
 
   get #current(): State {
-    return withoutEntries(this.#folder.state.state, this.removals.removed)
+    return this.withoutRemoved(this.#folder.state.state)
+  }
+
+  /** The removal of a locked snapshot takes effect only when its lock has ended. */
+  withoutRemoved(state: State): State {
+    const locked = new Set(
+      snapshotsOf(state)
+        .filter((one) => this.isLocked(one))
+        .map(idOf),
+    )
+    return withoutEntries(state, locked.size > 0 ? this.removals.removed.difference(locked) : this.removals.removed)
+  }
+
+  isLocked(snapshot: Snapshot): boolean {
+    const lock = lockOf(snapshot)
+    return lock !== undefined && isInForce(lock, this.#deps.pins.pool.locks.now)
   }
 
   /** Oldest first. */
@@ -68,9 +85,10 @@ export class FolderSnapshots {
     await this.#applyRemovals(options)
   }
 
-  /** Throws SNAPSHOT_INVALID, SNAPSHOT_EXISTS and UPGRADE_NEEDED. */
-  async take(typed: string, options: Abortable): Promise<Kept> {
+  /** Throws SNAPSHOT_INVALID, SNAPSHOT_EXISTS, LOCK_INVALID and UPGRADE_NEEDED. */
+  async take(typed: string, { lockedUntilMs, ...options }: Abortable & Pick<Snapshot, 'lockedUntilMs'>): Promise<Kept> {
     const label = parseLabel(typed)
+    if (lockedUntilMs !== undefined) this.#requireLockable(lockedUntilMs)
     const check = (state: State): void => {
       const named = listed(snapshotsOf(state)).filter(({ snapshot }) => snapshot.kind === 'named')
       if (named.some(({ snapshot }) => snapshot.label === label))
@@ -88,7 +106,14 @@ export class FolderSnapshots {
     await this.#folder.state.update(async ({ nodes }, state, author) => {
       check(state)
       const top = (await withoutVersions({ nodes, form: state.form }, state.top))!
-      return addSnapshotEntry(state, author, (dot) => ({ kind: 'named', dot, label, atMs: author.nowMs, top }))
+      return addSnapshotEntry(state, author, (dot) => ({
+        kind: 'named',
+        dot,
+        label,
+        atMs: author.nowMs,
+        top,
+        lockedUntilMs,
+      }))
     }, options)
     return findListed(await this.list(), label)
   }
@@ -139,13 +164,16 @@ export class FolderSnapshots {
     }, options)
   }
 
-  /** Throws ROLE_REFUSED unless all are local, and what writing a record throws. */
+  /** Throws ROLE_REFUSED unless all are local, LOCKED, and what writing a record throws. */
   async remove(some: readonly Listed[], options: Abortable): Promise<void> {
     const local = await this.local.snapshots()
     const ids = new Set(some.flatMap(({ ids }) => ids))
     const shared = [...ids.difference(new Set(local.map(idOf)))]
     if (shared.length > 0) {
       this.#requireRight('removeSnapshot')
+      for (const { name, snapshot } of some)
+        if (this.isLocked(snapshot))
+          throw new FoldersError('LOCKED', `the snapshot '${name}' is locked ${untilText(lockOf(snapshot)!)}`)
       const dismissedMs = some.some(isMassChange) ? Math.max(0, Math.round(this.#deps.clock.nowMs())) : undefined
       await this.removals.add(shared, { ...options, dismissedMs })
       await this.#applyRemovals(options)
@@ -200,8 +228,7 @@ export class FolderSnapshots {
 
   async #applyRemovals(options: Abortable): Promise<void> {
     const { state: shared } = this.#folder
-    if (this.#current !== shared.state)
-      await shared.update(async (_, state) => withoutEntries(state, this.removals.removed), options)
+    if (this.#current !== shared.state) await shared.update(async (_, state) => this.withoutRemoved(state), options)
   }
 
   /** False if some member is outdated. */
@@ -213,6 +240,17 @@ export class FolderSnapshots {
       if (codeOf(error) === 'UPGRADE_NEEDED') return false
       throw error
     }
+  }
+
+  #requireLockable(untilMs: number): void {
+    const [forMs, { maxMs }] = [untilMs - this.#deps.clock.nowMs(), this.#deps.pins.pool.locks]
+    if (!Number.isSafeInteger(untilMs) || forMs <= 0)
+      throw new FoldersError('LOCK_INVALID', 'a lock must end at a time in the future')
+    if (forMs > maxMs)
+      throw new FoldersError(
+        'LOCK_INVALID',
+        `this machine accepts locks of at most ${describeDuration(maxMs)}; 'potluck config lock.max TIME' on each machine changes that`,
+      )
   }
 
   #requireRight(action: 'removeSnapshot' | 'lowerSchedule'): void {

@@ -3,6 +3,7 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
+import type { Pool } from '../../pins/pool.ts'
 import type { PassedTime } from '../../pins/time/proven-time.ts'
 import type { MergeGaps } from '../head-subscriber.ts'
 import type { OpenFolderOptions } from '../open-options.ts'
@@ -13,7 +14,7 @@ import type { RemovalsDeps } from './removals.ts'
 
 export interface SnapshotsDeps extends RemovalsDeps {
   store: StateDeps['store']
-  pins: { passed: PassedTime }
+  pins: { passed: PassedTime; pool: Pick<Pool, 'locks'> }
   clock: Clock
   random: Random
   log: Log

@@ -24,7 +24,7 @@ import { memberNamed } from '../../node/membership.ts'
 import type { Environment, Online } from '../../node/online.ts'
 import { recoveryIdentityOf } from '../../node/recovery.ts'
 import { KeyRing } from '../../rights/keys.ts'
-import { requireFlag } from './arguments.ts'
+import { requireFlag, requireTime } from './arguments.ts'
 import type { FolderFilesDeps } from './files.ts'
 import { outdatedReasons, writtenOut } from './recovered.ts'
 import { lossReasons, recoveredText } from './recovered-text.ts'
@@ -131,8 +131,9 @@ function machineNamed(
 async function recover(
   deps: AccessDeps,
   given: { key: string; path: string; from: string; name: string | undefined },
-  options: NonNullable<Parameters<PeerFolders['key']>[1]>,
+  options: NonNullable<Parameters<PeerFolders['key']>[1]> & { atMs?: number | undefined },
 ): ReturnType<PeerFolders['recover']> {
+  if (options.atMs !== undefined) requireTime('atMs', options.atMs)
   const { needFolders, needOnline, environment, clock } = deps
   const key = parseRecoveryKey(String(given.key))
   if (!given.from)

@@ -39,6 +39,8 @@ import { folderFiles } from './files.ts'
 import { changeOf, folderHistory, timeOf } from './history.ts'
 import { Listings } from './listings.ts'
 import { localOptions, readSelection, selectionIn, withDirectory } from './local-options.ts'
+import { folderLocks } from './lock-list.ts'
+import { lockedOf } from './locked.ts'
 import { type MakePrivateDeps, makePrivate, requireConversionOptions } from './make-private.ts'
 import { folderMerge } from './merge.ts'
 import { type FolderReadsDeps, folderReads } from './reads.ts'
@@ -193,6 +195,7 @@ function folderMethods(deps: Deps): PeerFolders {
           yield disk ? { ...status, disk: await onDisk(folder, status.extra, signal) } : status
         }
       }),
+    locks: folderLocks(deps),
     merge: folderMerge(deps),
     ...folderHistory(deps),
     ...folderSnapshots(deps),
@@ -286,6 +289,7 @@ async function fullStatusOf(
     ...(await spaceOf(folder, { measures, signal })),
     ...(folder.access !== 'none' && { replication }),
     ...access,
+    ...lockedOf(deps.needOnline().components, folder.ids),
     ...(converting && { converting }),
     ...(converting && folder.isKnown === false && { why: 'changes are shared again once it is private here' }),
   }

@@ -3,7 +3,6 @@
 
 import type { FolderChange } from '../../api/folders.ts'
 import type { PeerFolders } from '../../api/operations.ts'
-import type { Random } from '../../base/random.ts'
 import { limits } from '../../core/limits.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import { historyWithBucket } from '../../folders/bucket/past.ts'
@@ -11,19 +10,15 @@ import type { Change } from '../../folders/map/changes.ts'
 import { changedSince } from '../../folders/map/history.ts'
 import { changedSinceSnapshot } from '../../folders/snapshots/compare.ts'
 import { NodeError } from '../../home/errors.ts'
-import { requireTimeOrSnapshot } from './arguments.ts'
+import { requireFlag, requireTimeOrSnapshot } from './arguments.ts'
 import type { FolderFilesDeps } from './files.ts'
-import { restoreInPlace, restoreTo } from './restore.ts'
+import { type LockedDeps, lockedOf, restoreCopy } from './locked.ts'
+import { restoreInPlace } from './restore.ts'
 
-export function folderHistory({
-  random,
-  clock,
-  operations,
-  needFolders,
-}: Pick<FolderFilesDeps, 'operations' | 'needFolders' | 'clock'> & { random: Random }): Pick<
-  PeerFolders,
-  'versions' | 'diff' | 'restore' | 'purge'
-> {
+export function folderHistory(
+  deps: Pick<FolderFilesDeps, 'operations' | 'needFolders' | 'clock'> & LockedDeps,
+): Pick<PeerFolders, 'versions' | 'diff' | 'restore' | 'purge'> {
+  const { clock, operations, needFolders } = deps
   return {
     versions: (name, file, { most = limits.folderVersionsShown, ...options } = {}) =>
       operations.stream(options, async function* (signal) {
@@ -47,19 +42,26 @@ export function folderHistory({
       operations.run(options, async (signal) => {
         requireTimeOrSnapshot('atMs', atMs, options.snapshot)
         const request = { ...options, names: namesOf(file), atMs: atMs ?? 0, signal }
+        requireFlag('locked', options.locked)
+        if (options.locked && output === undefined)
+          throw new NodeError('REQUEST_INVALID', '--locked writes a copy; say where with -o')
         if (output === undefined) return await restoreInPlace({ folders: needFolders(), clock }, name, request)
         if (request.dryRun || request.skipUnavailable)
           throw new NodeError(
             'REQUEST_INVALID',
             '--dry-run and --skip-unavailable are for restoring in place, without -o',
           )
-        return await restoreTo({ folders: needFolders(), random }, name, { ...request, output })
+        return await restoreCopy(deps, name, { ...request, output })
       }),
     purge: (name, file, options = {}) =>
       operations.run(options, async (signal) => {
         const versions = await needFolders().history.purge(name, namesOf(file), signal)
         const snapshots = await snapshotsAfterPurge(needFolders(), name, namesOf(file), signal)
-        return { name, file, versions, ...(snapshots.length > 0 && { snapshots }) }
+        const folder = needFolders().get(name)
+        const isLocked =
+          folder && (folder.replication.set.hasNotices || lockedOf(deps.needOnline().components, folder.ids).locked)
+        const left = { ...(isLocked && { locked: true }), ...(folder?.state.state.bucket && { objectVersions: true }) }
+        return { name, file, versions, ...(snapshots.length > 0 && { snapshots }), ...left }
       }),
   }
 }

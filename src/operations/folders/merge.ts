@@ -16,6 +16,7 @@ export function folderMerge({ operations, needFolders }: FolderFilesDeps): PeerF
       using target = await folders.read(folderName(into), signal)
       const both = [source.folder, target.folder] as const
       requireMergeable(...both)
+      await folders.plain.history.requireUnlocked(source.folder.options.name, { signal })
       await target.folder.state.requireUpgraded('merging folders', { signal })
       const [from, to] = [source.folder.options, target.folder.options]
       const periods = both.map(({ retention }) => retention.keepMs)

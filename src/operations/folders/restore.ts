@@ -9,6 +9,7 @@ import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
 import { limits } from '../../core/limits.ts'
+import type { BlockReader } from '../../core/ports.ts'
 import { FilesError } from '../../files/errors.ts'
 import { incompleteFiles } from '../../files/read/incomplete.ts'
 import { resolvePath } from '../../files/read/resolve.ts'
@@ -18,6 +19,7 @@ import { FoldersError } from '../../folders/errors.ts'
 import type { ChangeOptions } from '../../folders/ignore/protection.ts'
 import { folderLimits } from '../../folders/limits.ts'
 import { attributesBelow } from '../../folders/map/attributes.ts'
+import type { Nodes } from '../../folders/map/nodes.ts'
 import { destinationsOf } from '../../folders/map/renames.ts'
 import type { RestoreOptions, RestoreStep } from '../../folders/map/restore.ts'
 import type { Directory, Dot, Entry, Version } from '../../folders/map/types.ts'
@@ -80,24 +82,35 @@ export async function restoreTo(
   name: string,
   request: RestoreRequest & { output: string },
 ): Promise<RestoredFolder> {
-  const { names, atMs, output, signal } = request
+  const { names, atMs, signal } = request
   using handle = await folders.read(name, signal)
   const { state } = handle.folder
   const steps: RestoreStep[] = []
   const allows = (step: RestoreStep): boolean => !step.gap || steps.push(step) > 0
-  const write = async (top: Directory): Promise<{ path: string; files: number }> => {
-    const { reader, nodes } = state
-    const { cid } = await resolvePath(reader, { root: top.picture, path: names }, { signal })
-    await state.bring(cid, { signal })
-    const asItWas = { preserveMode: true, preserveMtime: true, attributesAt: attributesBelow(nodes, top, names) }
-    return await writeTo({ reader, random }, cid, output, { ...asItWas, signal }).catch((error: unknown) => {
-      if (codeOf(error) !== 'TARGET_EXISTS') throw error
-      throw new FilesError('TARGET_EXISTS', `'${output}' has other content already; choose a new path for -o`)
-    })
-  }
+  const source = { reader: state.reader, nodes: state.nodes, random, bring: (cid: CID) => state.bring(cid, { signal }) }
+  const write = (top: Directory): ReturnType<typeof writeDirectory> => writeDirectory(source, top, request)
   const how = { ...(await optionsOf(folders, handle.folder, request)), deletedOnly: false, omitsUnknown: true, allows }
   const { path, files } = await (how.source ? write(how.source) : state.picture(names, atMs, write, how))
   return { name, path, files, ...gapsOf(steps) }
+}
+
+export async function writeDirectory(
+  {
+    reader,
+    nodes,
+    random,
+    bring,
+  }: { reader: BlockReader; nodes: Nodes; random: Random; bring?: (cid: CID) => Promise<void> },
+  top: Directory,
+  { names, output, signal }: Pick<RestoreRequest, 'names' | 'signal'> & { output: string },
+): Promise<{ path: string; files: number }> {
+  const { cid } = await resolvePath(reader, { root: top.picture, path: names }, { signal })
+  await bring?.(cid)
+  const asItWas = { preserveMode: true, preserveMtime: true, attributesAt: attributesBelow(nodes, top, names) }
+  return await writeTo({ reader, random }, cid, output, { ...asItWas, signal }).catch((error: unknown) => {
+    if (codeOf(error) !== 'TARGET_EXISTS') throw error
+    throw new FilesError('TARGET_EXISTS', `'${output}' has other content already; choose a new path for -o`)
+  })
 }
 
 async function optionsOf(
@@ -160,7 +173,7 @@ async function plan(
   return { report: { files, changes: listed(changes), ...gapsOf(steps), ...lacking }, skipped }
 }
 
-function gapsOf(steps: readonly RestoreStep[]): Pick<Report, 'gaps'> {
+export function gapsOf(steps: readonly RestoreStep[]): Pick<Report, 'gaps'> {
   const gaps = steps.flatMap(({ path, gap, isKnown, isFile }) =>
     gap && isFile ? [{ path, why: gap, restored: isKnown }] : [],
   )

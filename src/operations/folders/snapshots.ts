@@ -3,10 +3,11 @@
 import type { MassChange, SnapshotInfo } from '../../api/folder-snapshots.ts'
 import type { FolderInfo } from '../../api/folders.ts'
 import type { PeerFolders } from '../../api/operations.ts'
-import type { Abortable } from '../../base/abort.ts'
+import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
+import { folderLimits } from '../../folders/limits.ts'
 import { machineOf } from '../../folders/map/entries.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { findListed, parseLabel } from '../../folders/snapshots/labels.ts'
@@ -22,7 +23,8 @@ type Schedule = Pick<FolderInfo, 'keepMonthly' | 'keepYearly'>
 export function folderSnapshots({
   operations,
   needFolders,
-}: Pick<FolderFilesDeps, 'operations' | 'needFolders'>): Pick<
+  clock,
+}: Pick<FolderFilesDeps, 'clock' | 'operations' | 'needFolders'>): Pick<
   PeerFolders,
   'snapshot' | 'snapshots' | 'removeSnapshot' | 'dismiss'
 > {
@@ -39,13 +41,18 @@ export function folderSnapshots({
     return isLocal ? await work(open) : await needFolders().write(name, signal, work)
   }
   return {
-    snapshot: (name, label, options = {}) =>
+    snapshot: (name, label, { lockMs, ...options } = {}) =>
       operations.run(options, async (signal) => {
         parseLabel(label)
-        return await needFolders().write(name, signal, async (folder) => {
+        const lockedUntilMs = lockMs === undefined ? undefined : Number(lockMs)
+        const { folder, taken } = await needFolders().write(name, signal, async (folder) => {
           await catchUp(folder, signal)
-          return shownSnapshot(await folder.kept.snapshots.take(label, { signal }))
+          return { folder, taken: await folder.kept.snapshots.take(label, { lockedUntilMs, signal }) }
         })
+        const announced = (signal: AbortSignal): Promise<void> => folder.replication.untilGrouped(signal)
+        if (lockMs !== undefined)
+          await withDeadline(clock, folderLimits.lockAnnouncedMs, 'locking', announced, { signal }).catch(() => {})
+        return shownSnapshot(taken)
       }),
     snapshots: (name, options = {}) =>
       operations.stream(options, async function* (signal) {
@@ -144,7 +151,20 @@ export async function massChangesOf({ kept, options }: OpenFolder, { signal }: A
   return (await kept.reports.current({ signal })).map(shown)
 }
 
-function shownSnapshot({ name, snapshot: { kind, atMs, dot, top }, isLocal }: Kept): SnapshotInfo {
+export function shownSnapshot({
+  name,
+  snapshot: { kind, atMs, dot, top, lockedUntilMs },
+  isLocal,
+}: Kept): SnapshotInfo {
   const content = { files: top.files, size: top.bytes, cid: top.picture.toString() }
-  return { label: name, kind, at: timeOf(atMs), machine: machineOf(dot), ...content, ...(isLocal && { local: true }) }
+  const lock = lockedUntilMs !== undefined && { lockedUntil: timeOf(lockedUntilMs) }
+  return {
+    label: name,
+    kind,
+    at: timeOf(atMs),
+    machine: machineOf(dot),
+    ...content,
+    ...lock,
+    ...(isLocal && { local: true }),
+  }
 }

@@ -31,13 +31,15 @@ export interface Contents {
   others: number
 }
 
-export function contentsOf(survey: Survey, nowMs: number): Contents {
+/** `isLockedOnly`: the folders of which a holder has locked states, even if they have been removed. */
+export function contentsOf(survey: Survey, nowMs: number, { isLockedOnly = false } = {}): Contents {
   const { state, statements, ring, answers } = survey
   const found: Omit<KitFolder, 'directory'>[] = []
   const [unknown, locked]: [string[], boolean[]] = [[], []]
   for (const [at, statement] of statements.entries()) {
     const id = folderIdOf(statement)
     if (statement.content.kind !== 'share' || !state.folders.has(id)) continue
+    if (isLockedOnly && !answers.some(({ folders }) => folders.get(id)?.hasLocks)) continue
     const name = ring.nameOf(id)
     const hasGroups = answers.some(({ folders }) => folders.get(id)?.groups.length)
     if (name === undefined) {
@@ -46,7 +48,7 @@ export function contentsOf(survey: Survey, nowMs: number): Contents {
     }
     const folder = folderOf(survey, id, name)
     const { isDefined, isRemoved } = folder.records
-    if (isDefined || (hasGroups && !isRemoved)) found.push(folder)
+    if (isLockedOnly || isDefined || (hasGroups && !isRemoved)) found.push(folder)
     // Later the record of its removal may have been deleted.
     else if (!isRemoved && nowMs - statement.atMs < times.removalsKeptMs) unknown.push(name)
   }
@@ -57,6 +59,7 @@ export function contentsOf(survey: Survey, nowMs: number): Contents {
   return {
     folders: found.map((folder, at) => ({ ...folder, directory: directories[at]! })),
     problems: [
+      ...(isLockedOnly && found.length === 0 ? ['the holders that answered have no locked states'] : []),
       ...absent.map((name) => `${name}: the holders that answered have nothing of it`),
       ...(owed > 0
         ? [`the kit has no key for ${owed === 1 ? 'a newer private folder' : `${owed} newer private folders`}`]

@@ -1,4 +1,5 @@
 // Using a kit: the drill, which only asks the holders, and the restore, which recovers each folder as a recovery key does.
+
 import { join } from 'node:path'
 import type { KitChecked, KitRestored } from '../../api/kits.ts'
 import type { LongOptions } from '../../api/operation.ts'
@@ -16,6 +17,7 @@ import type { OnlineDeps } from '../../node/online.ts'
 import { foldersAwaiting, isOrphaned } from '../../rights/kits.ts'
 import { isPrivateId } from '../../rights/statement.ts'
 import { type AccessDeps, ownRecoveryKey } from '../folders/access.ts'
+import { requireTime } from '../folders/arguments.ts'
 import { outdatedReasons, writtenOut } from '../folders/recovered.ts'
 import { lossReasons, recoveredText } from '../folders/recovered-text.ts'
 import { type Contents, contentsOf, type KitFolder } from './contents.ts'
@@ -26,7 +28,7 @@ export interface KitsDeps extends AccessDeps, Pick<OnlineDeps, 'home' | 'flags'>
   config: () => Config
 }
 
-type Options = LongOptions & { from?: string | undefined }
+type Options = Pick<Source, 'atMs'> & LongOptions & { from?: string | undefined }
 
 /** More than `kit create` writes. */
 const addressesMax = 64
@@ -34,7 +36,7 @@ const addressesMax = 64
 async function visit(
   deps: KitsDeps,
   typed: string,
-  { from, signal, onProgress }: Options,
+  { atMs, from, signal, onProgress }: Options,
 ): Promise<{ id: string; visiting: Visiting; survey: Survey; contents: Contents }> {
   const { environment, needOnline, clock } = deps
   const key = parseKitKey(String(typed))
@@ -55,7 +57,12 @@ async function visit(
         ". The kit also has addresses at the rendezvous, which is off here: see 'potluck config rendezvous'"
     throw error
   })
-  return { id: key.id, visiting, survey, contents: contentsOf(survey, clock.nowMs()) }
+  return {
+    id: key.id,
+    visiting,
+    survey,
+    contents: contentsOf(survey, clock.nowMs(), { isLockedOnly: atMs !== undefined }),
+  }
 }
 
 /** Undefined unless the user has set it. */
@@ -105,6 +112,7 @@ async function uncoveredBy(
 export async function restoreKit(deps: KitsDeps, key: string, path: string, options: Options): Promise<KitRestored> {
   const { needOnline, placeOf, clock } = deps
   if (typeof path !== 'string' || path === '') throw new NodeError('REQUEST_INVALID', 'say into which directory')
+  if (options.atMs !== undefined) requireTime('atMs', options.atMs)
   const parent = await placeOf(path)
   await needOnline().components.pins.pool.upgrades.requireRoles('a private folder', options)
   const { id, visiting, survey, contents } = await visit(deps, key, options)
@@ -123,7 +131,7 @@ export async function restoreKit(deps: KitsDeps, key: string, path: string, opti
           ask(visiting, { address, folder: folder.id }, receive),
     )
     try {
-      const source = { ...folder, ring: survey.ring, holders, signal: options.signal, onProgress }
+      const source = { ...folder, ring: survey.ring, holders, atMs: options.atMs, signal: options.signal, onProgress }
       const recovered = await recoverFolder(deps.needFolders(), source, await placeFor(deps, folder, parent, options))
       await ownRecoveryKey(needOnline(), recovered.folder.options.id)
       const got = await writtenOut(recovered, { ...options, clock })

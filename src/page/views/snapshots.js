@@ -41,10 +41,10 @@ export function Snapshots({ name, folder, isReadOnly }) {
     show(undefined)
     reload()
   }
-  const row = (/** @type {SnapshotInfo} */ { label: snapshot, at, files, size, local }) => html`
+  const row = (/** @type {SnapshotInfo} */ { label: snapshot, at, files, size, local, lockedUntil }) => html`
     <li key=${snapshot}>
       <div class="snapshot">
-        <span class="name"><bdi>${snapshot}</bdi><small>${timeText(at)}, ${counted(files, 'file')}, ${sizeText(size)}${local && ', only on this machine'}</small></span>
+        <span class="name"><bdi>${snapshot}</bdi><small>${timeText(at)}, ${counted(files, 'file')}, ${sizeText(size)}${local && ', only on this machine'}${lockedUntil && `, locked until ${new Date(lockedUntil).toLocaleString()}`}</small></span>
         <div class="buttons">
           <button onClick=${() => show({ View: Changes, snapshot })}>${isReadOnly ? 'Compare' : 'Compare and restore'} …</button>
           <button class="danger" disabled=${!isAdmin && !local} onClick=${() => show({ View: Removal, snapshot })}>Remove …</button>

@@ -20,6 +20,7 @@ import type {
   ProvenOptions,
   ReplicatedFolder,
 } from '../folder-set.ts'
+import { inForce } from '../locks/notices.ts'
 import { copiesOf, type GroupPin } from '../pin.ts'
 import { byOtherHolders } from '../safety/deletion.ts'
 import { type Parts, spreadOf, zonesIn } from '../safety/tolerance.ts'
@@ -70,6 +71,10 @@ export class FolderGroups extends LiveSet implements FolderSet {
 
   get isActive(): boolean {
     return this.worker.isActive
+  }
+
+  get hasNotices(): boolean {
+    return this.records.values().some(({ group }) => inForce(group.locks).length > 0)
   }
 
   onCovered(listener: () => void): () => void {

@@ -88,6 +88,7 @@ const rows: Record<string, Row> = {
   'folders.snapshot': ['members', ({ own }) => [own, 'kept']],
   'folders.snapshots': ['members', folder],
   'folders.removeSnapshot': ['admins', ({ own }) => [own, 'kept']],
+  'folders.locks': ['all', () => [undefined]],
   'folders.dismiss': ['members', folder],
   'folders.delete': ['members', ({ own }) => [own, 'b']],
   'folders.restore': ['members', ({ own }) => [own, Date.now()], 'FOLDER_PATH_UNKNOWN'],

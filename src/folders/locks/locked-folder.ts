@@ -1,0 +1,163 @@
+// Reads a folder from the states that this machine keeps because of locks. It uses no record, head or name of the cluster, so it
+// also works when those are gone or forged, and on a machine that has been forgotten.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { lazy } from '../../base/lazy.ts'
+import { Block, codecs, impliedBytes, isSealed, keyOfBlock } from '../../core/block.ts'
+import type { BlockReader, BlockStore, Fetcher } from '../../core/ports.ts'
+import { plainCid } from '../../core/sealed.ts'
+import type { LockedState } from '../../pins/locks/locks.ts'
+import type { Pool } from '../../pins/pool.ts'
+import type { KeyRing } from '../../rights/keys.ts'
+import { isPrivateId } from '../../rights/statement.ts'
+import { FoldersError } from '../errors.ts'
+import { folderLimits } from '../limits.ts'
+import { decodeState } from '../map/encoding.ts'
+import { includes, joinStates } from '../map/join.ts'
+import { Nodes } from '../map/nodes.ts'
+import { type Restoring, restoreState } from '../map/restore.ts'
+import { idOf, snapshotsOf } from '../map/snapshots.ts'
+import type { Directory, Snapshot, State } from '../map/types.ts'
+import { type Listed, listed } from '../snapshots/labels.ts'
+import { lockOf } from './state-locks.ts'
+
+export interface LockedFolderDeps {
+  pool: Pool
+  /** Of a private folder: its sealed blocks. */
+  readable: Pick<BlockStore, 'get'>
+  fetcher: Fetcher
+  keys: Pick<KeyRing, 'keyFor'>
+}
+
+export interface Seen {
+  state: State
+  /** When it arrived, by this machine's clock. */
+  seenMs: number
+}
+
+export const labelOfState = ({ subject }: LockedState): string => `@${subject.toString().slice(-12)}`
+
+export class LockedFolder implements BlockReader {
+  readonly id: string
+  readonly nodes: Nodes
+  /** Oldest first. */
+  readonly states: readonly LockedState[]
+  readonly #deps: LockedFolderDeps
+  readonly #options: Abortable
+  /** Made by merging and restoring. They stay in memory, since those of a private folder must not reach the store. */
+  readonly #made = new Map<string, Block>()
+  readonly #names = lazy(() => this.#readNames())
+
+  constructor(deps: LockedFolderDeps, id: string, options: Abortable) {
+    this.#deps = deps
+    this.#options = options
+    this.id = id
+    this.states = deps.pool.locks.states(id)
+    const put = async (block: Block): Promise<void> => void this.#made.set(keyOfBlock(block.cid), block)
+    this.nodes = new Nodes({ reader: this, writer: { put } }, options)
+  }
+
+  /** Throws VERSION_UNAVAILABLE. */
+  async get(cid: CID): Promise<Block> {
+    const known = impliedBytes(cid) ?? this.#made.get(keyOfBlock(cid))?.bytes
+    if (known) return Block.known(cid, known)
+    for (const name of isPrivateId(this.id) ? ((await this.#names()).get(keyOfBlock(cid)) ?? []) : [cid]) {
+      const block = await this.#open(name, cid.code)
+      if (block && keyOfBlock(block.cid) === keyOfBlock(cid)) return Block.known(cid, block.bytes)
+    }
+    const why = 'this machine does not have all of that state; try a later time, or another holder'
+    throw new FoldersError('VERSION_UNAVAILABLE', why)
+  }
+
+  /** Undefined if it is no state, or this machine lacks it or its key. */
+  async read({ subject, seenMs }: LockedState): Promise<Seen | undefined> {
+    const block = await this.#open(subject, codecs.dagCbor)
+    try {
+      return block && { state: decodeState(block.bytes), seenMs }
+    } catch {
+      return undefined
+    }
+  }
+
+  /** The locked snapshots of all its states. */
+  async snapshots(): Promise<Listed[]> {
+    const found = new Map<string, Snapshot>()
+    for (const one of this.states)
+      for (const snapshot of snapshotsOf((await this.read(one))?.state ?? {}))
+        if (lockOf(snapshot)) found.set(idOf(snapshot), snapshot)
+    return listed([...found.values()])
+  }
+
+  /** What had arrived by a time, or else the first that arrived. Later states may be forged, whatever dates they claim. */
+  async at(atMs: number): Promise<Seen | undefined> {
+    const lagMs = folderLimits.lockedStateLagMs
+    const cutMs = Math.max(atMs, this.states[0]?.seenMs ?? 0)
+    const found: Seen[] = []
+    for (const some of Map.groupBy(this.states, ({ key }) => key).values()) {
+      const newest = await this.#newest(some.filter(({ seenMs }) => seenMs <= cutMs))
+      if (newest) found.push(newest)
+    }
+    // The last writes before the time may still have been on their way.
+    const changedMs = ({ state }: Seen): number => state.top?.latestMs ?? 0
+    for (const one of this.states.filter(({ seenMs }) => seenMs > cutMs && seenMs <= cutMs + lagMs)) {
+      const next = await this.read(one)
+      if (next && changedMs(next) > cutMs && found.length > 0) break
+      if (next && found.every((earlier) => changedMs(earlier) < changedMs(next))) found.push(next)
+    }
+    const latest = found.filter(
+      (one) => !found.some(({ state }) => includes(state, one.state) && !includes(one.state, state)),
+    )
+    let [joined, ...others] = latest.sort((a, b) => a.seenMs - b.seenMs)
+    for (const { state, seenMs } of others)
+      if (!includes(joined!.state, state)) joined = { state: await joinStates(this, joined!.state, state), seenMs }
+    return joined
+  }
+
+  /** A state that arrived after the time is taken back to it by its versions. */
+  async contentAt(
+    { state, seenMs }: Seen,
+    names: readonly string[],
+    how: Pick<Restoring, 'allows'> & { atMs: number },
+  ): Promise<Directory | undefined> {
+    if (seenMs <= how.atMs || (state.top?.latestMs ?? 0) <= how.atMs) return state.top
+    const restoring = { ...how, omitsUnknown: true, nowMs: seenMs, writer: 'locked' }
+    return (await restoreState(this, state, names, restoring)).state.top
+  }
+
+  async #newest(some: readonly LockedState[]): Promise<Seen | undefined> {
+    for (const one of some.toReversed()) {
+      const seen = await this.read(one)
+      if (seen) return seen
+    }
+    return undefined
+  }
+
+  /** The plaintext of a block that this machine or another member has. */
+  async #open(name: CID, code: number): Promise<Block | undefined> {
+    const { readable, keys } = this.#deps
+    const block = await readable.get(name, this.#options).catch(() => this.#fetch(name))
+    if (!block || !isSealed(name)) return block
+    const opened = keys.keyFor(this.id, block.bytes)?.open(block.bytes)
+    return opened && Block.known(plainCid(opened.digest, code), opened.plain)
+  }
+
+  async #fetch(name: CID): Promise<Block | undefined> {
+    const [{ pool, fetcher }, options] = [this.#deps, this.#options]
+    options.signal?.throwIfAborted()
+    if ((await pool.groups.probe([name], options)).absent.length > 0) return undefined
+    await using session = fetcher.session(name, undefined, { ...options, hints: pool.groups.reachable() })
+    return await session.get(name, options).catch(() => void options.signal?.throwIfAborted())
+  }
+
+  /** By plaintext block, the sealed ones that the kept manifests list for it. */
+  async #readNames(): Promise<Map<string, CID[]>> {
+    const names = new Map<string, CID[]>()
+    for await (const entries of this.#deps.pool.locks.entries(this.id))
+      for (const { cid, label } of entries) {
+        const digest = label && this.#deps.keys.keyFor(this.id, label)?.digestIn(label)
+        const key = digest && keyOfBlock(plainCid(digest))
+        if (key && !names.get(key)?.some((known) => known.equals(cid))) names.set(key, [...(names.get(key) ?? []), cid])
+      }
+    return names
+  }
+}
