@@ -77,6 +77,10 @@ const presets = {
       'storage machines see nothing of a converted folder',
     ],
   },
+  locks: {
+    ...{ seed: 4, peers: 3, steps: 12 },
+    checkers: ['each holder alone can read what is locked', 'locks end'],
+  },
   rights: {
     ...{ seed: 1, peers: 5, steps: 20 },
     checkers: [

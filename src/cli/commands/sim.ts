@@ -14,28 +14,30 @@ import { networkFlags, simNetwork } from './sim-network.ts'
 import { scaleFlags, simScale } from './sim-scale.ts'
 import { simSweep, sweepFlags } from './sim-sweep.ts'
 
+const wholePeer = ['peer', 'folders', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights', 'kits']
+
 export const registerSim: Register = (parent) =>
   define(parent, {
     name: 'sim',
     args: '<name>',
     summary:
-      "run a simulation: 'peer', 'records', 'pins', 'folders', 'disks', 'history', 'household', 'pool', 'conversion', 'rights' or 'kits' (check guarantees under injected faults), 'members' (traffic by cluster size), 'network' (hundreds of real peers with churn), 'lookup' (routing among ten million nodes), 'sweep' (announcing a million CIDs), 'scale' (cost per member in clusters of up to 1,000) or 'groups' (cost of 100 TB on 50 members)",
+      "run a simulation: 'peer', 'records', 'pins', 'folders', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights' or 'kits' (check guarantees under injected faults), 'members' (traffic by cluster size), 'network' (hundreds of real peers with churn), 'lookup' (routing among ten million nodes), 'sweep' (announcing a million CIDs), 'scale' (cost per member in clusters of up to 1,000) or 'groups' (cost of 100 TB on 50 members)",
     flags: [
       [
         '--seeds <count>',
-        'peer, records, pins, folders, disks, history, household, pool, conversion, rights, kits: number of runs, each with a different seed (default 100, or 1 with --seed)',
+        'peer, records, pins, folders, disks, history, household, pool, conversion, locks, rights, kits: number of runs, each with a different seed (default 100, or 1 with --seed)',
       ],
       [
         '--seed <number>',
-        'peer, records, pins, folders, disks, history, household, pool, conversion, rights, kits, network, lookup, sweep, scale, groups: first seed; a failed run prints its seed (default 1)',
+        'peer, records, pins, folders, disks, history, household, pool, conversion, locks, rights, kits, network, lookup, sweep, scale, groups: first seed; a failed run prints its seed (default 1)',
       ],
       [
         '--peers <count>',
-        'peer, records, pins, folders, disks, history, household, pool, conversion, rights, kits: initial number of peers (default 5; peer, history, household, conversion, kits: 4; rights: 6; disks: 3)',
+        'peer, records, pins, folders, disks, history, household, pool, conversion, locks, rights, kits: initial number of peers (default 5; peer, history, household, conversion, kits: 4; rights: 6; disks, locks: 3)',
       ],
       [
         '--steps <count>',
-        'peer, records, pins, folders, disks, history, household, pool, conversion, rights, kits: client operations per run (default 200; pool, disks: 60; rights: 40; kits: 16; peer, history, conversion: 30; household: 6, which are the days of its year that are lived)',
+        'peer, records, pins, folders, disks, history, household, pool, conversion, locks, rights, kits: client operations per run (default 200; pool, disks: 60; rights: 40; kits: 16; locks: 12; peer, history, conversion: 30; household: 6, which are the days of its year that are lived)',
       ],
       [
         '--members <counts>',
@@ -67,10 +69,7 @@ export const registerSim: Register = (parent) =>
       countBuffersAsHeap()
       if (name === 'records') await simRecords(output, signal, flags)
       else if (name === 'pins') await simPins(output, signal, flags)
-      else if (
-        ['peer', 'folders', 'disks', 'history', 'household', 'pool', 'conversion', 'rights', 'kits'].includes(name)
-      )
-        await simPeers(name as PresetName, output, signal, flags)
+      else if (wholePeer.includes(name)) await simPeers(name as PresetName, output, signal, flags)
       else if (name === 'members') await simMembers(output, signal, flags)
       else if (name === 'network') await simNetwork(output, signal, flags)
       else if (name === 'lookup') await simLookup(output, signal, flags)
@@ -80,7 +79,7 @@ export const registerSim: Register = (parent) =>
       else
         throw new NodeError(
           'REQUEST_INVALID',
-          `there is no simulation '${name}'; there are 'peer', 'records', 'pins', 'folders', 'disks', 'history', 'household', 'pool', 'conversion', 'rights', 'kits', 'members', 'network', 'lookup', 'sweep', 'scale' and 'groups'`,
+          `there is no simulation '${name}'; there are 'peer', 'records', 'pins', 'folders', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights', 'kits', 'members', 'network', 'lookup', 'sweep', 'scale' and 'groups'`,
         )
     },
   })

@@ -6,6 +6,7 @@ import { checkDisks, checkReports } from '../folders/ending.ts'
 import { checkRestores, checkVersions } from '../history/checks.ts'
 import type { Judged } from '../judged.ts'
 import { checkFire } from '../kits/fire.ts'
+import { checkAttack } from '../locks/attack.ts'
 import { PoolEnding } from '../pool/ending.ts'
 import { RightsEnding } from '../rights/ending.ts'
 import { checkVerdicts } from './verdicts.ts'
@@ -42,7 +43,8 @@ export const checks: Record<'healed' | 'running' | 'atRest' | 'last', Record<str
     restores: ({ versions }, judged) => versions && checkRestores(versions, judged),
     objects: async ({ bucket }, judged) => bucket && checkObjects(await bucket.readEverywhere(), judged),
     kits: ({ kits }) => kits?.checkKeys(),
-    // It destroys machines, so it comes last.
+    // They destroy machines, so they come last.
+    attack: ({ locks }, judged) => locks && checkAttack(locks, judged),
     fire: ({ kits }, judged) => kits && checkFire(kits, judged),
   },
 }

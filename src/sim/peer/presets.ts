@@ -124,6 +124,14 @@ export const presets = {
       conversion: { roles: ['whole', 'whole', 'lean', 'bare', 'holder'], storageMachines: pick(random, [0, 1, 1]) },
     }),
   },
+  locks: {
+    ...{ peers: 3, steps: 12, peersMin: 3, bugs: [] },
+    shapeOf: (random) => ({
+      ...{ ...paceOf(random), trouble: 'still', faultEverySteps: 4 },
+      locks: { kind: pick(random, ['bucket', 'bucket', 'plain', 'private'] as const), hasRoles: random.unit() < 0.3 },
+      faults: ['jumpYears', 'jumpYears', 'jumpYears', 'jumpYears', 'passDays', 'passDays', 'cutPowerInWrite'],
+    }),
+  },
   // Two admins and a member, besides the storage machines.
   rights: {
     ...{ peers: 6, steps: 40, peersMin: 5, bugs: rightsBugs },

@@ -1,6 +1,7 @@
 // The simulator of the whole peer. Machines run the real assembly, and users call its operations while faults strike. Then all is
 // healed, the cluster must come to rest, and the checks compare what it says with its disks.
 import { type Random, seededRandom } from '../../base/random.ts'
+import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
 import { custodyTimes } from '../../pins/custody/limits.ts'
 import type { MachinePorts } from '../cluster.ts'
@@ -85,7 +86,12 @@ class PeerModel extends Model<PeerProgram, Operation> {
     const { household } = this.#world
     const how = { isStorage: ticket !== undefined }
     return PeerProgram.start(ports, {
-      ...{ ticket, bug: bug && bugNamed(bug), settings: household?.settingsOf(peer) },
+      ...{
+        ticket,
+        ...(this.#world.locks && { copies: limits.copiesMax }),
+        bug: bug && bugNamed(bug),
+        settings: household?.settingsOf(peer),
+      },
       doors: this.#world.kits?.doors,
       onAlert: household && ((alert) => household.alerts.receive(peer, alert)),
       disks: workloads.flatMap(({ machines }) => machines?.start(ports, peer.disk.blocks, how).disk ?? []),

@@ -33,6 +33,8 @@ export interface Shape {
   conversion?: { roles: readonly Role[]; storageMachines: number }
   /** A folder that is used through S3's commits. */
   bucket?: true
+  /** Locked objects or snapshots, and a hostile admin at the end. */
+  locks?: { kind: 'bucket' | 'plain' | 'private'; hasRoles: boolean }
   /** A NAS and machines that sleep, for a year. Each step is a day. */
   household?: { copies: number }
   /** A folder whose versions are recorded and restored, and a name, on machines that may be rolled back. */

@@ -6,6 +6,7 @@ import { DisksWorkload } from '../folders/workload.ts'
 import { HistoryWorkload } from '../history/workload.ts'
 import { HouseholdWorkload } from '../household/workload.ts'
 import { KitsWorkload } from '../kits/workload.ts'
+import { LocksWorkload } from '../locks/workload.ts'
 import { PoolWorkload } from '../pool/workload.ts'
 import { fork } from '../random.ts'
 import { RightsWorkload } from '../rights/workload.ts'
@@ -16,6 +17,7 @@ export interface World extends Stage {
   faults: Faults<PeerProgram>
   rights: RightsWorkload | undefined
   kits: KitsWorkload | undefined
+  locks: LocksWorkload | undefined
   pool: PoolWorkload | undefined
   disks: DisksWorkload | undefined
   bucket: BucketWorkload | undefined
@@ -37,6 +39,7 @@ export function worldOf(stage: Stage, faults: World['faults']): World {
     versions: shape.history && new HistoryWorkload(own(), shape.history),
     household: shape.household && new HouseholdWorkload(own(), shape.household),
     conversion: shape.conversion && new ConversionWorkload(own(), shape.conversion),
+    locks: shape.locks && new LocksWorkload(own(), shape.locks),
   }
   users.workloads.push(...Object.values(workloads).filter((workload) => workload !== undefined))
   return { ...own(), ...workloads, faults }
