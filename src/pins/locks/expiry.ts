@@ -46,23 +46,28 @@ export class LockExpiry implements Disposable {
 
   /** Returns when the next lock ends. */
   async sweep({ isIdle, signal }: { isIdle: boolean; signal: AbortSignal }): Promise<number> {
-    const { locks, room, clock } = this.#deps
+    const { locks, clock } = this.#deps
     if (!isIdle && clock.monotonicMs() - this.#readAtMs >= custodyTimes.sweepMs) {
       this.#readAtMs = clock.monotonicMs()
       this.#releases.clear()
     }
+    // What needs no other machine does not wait for one.
+    for (const key of [...locks.groups.keys()]) await this.#end(key, [])
     let nextMs = Number.POSITIVE_INFINITY
     for (const [key, { kept }] of [...locks.groups]) {
-      const releases = kept.some(({ notice }) => isReleasableMode(notice)) ? await this.#releasesOf(key, signal) : []
-      if (await locks.revise(key, (group) => this.#swept(key, group, releases))) {
-        room.letGo()
-        room.collect()
-      }
+      if (kept.some(({ notice }) => isReleasableMode(notice))) await this.#end(key, await this.#releasesOf(key, signal))
       await this.#markOver(key, signal).catch(() => signal.throwIfAborted())
       const { now } = locks
       for (const one of locks.groups.get(key)?.kept ?? []) nextMs = Math.min(nextMs, remainingMs(one, now))
     }
     return Math.max(1_000, nextMs)
+  }
+
+  async #end(key: string, releases: readonly LockRelease[]): Promise<void> {
+    const { locks, room } = this.#deps
+    if (!(await locks.revise(key, (group) => this.#swept(key, group, releases)))) return
+    room.letGo()
+    room.collect()
   }
 
   #swept(key: string, group: LockedGroup, releases: readonly LockRelease[]): LockedGroup | undefined {

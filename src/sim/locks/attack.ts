@@ -9,6 +9,7 @@ import { groupPrefix } from '../../pins/group-keys.ts'
 import { buildManifest, noContents } from '../../pins/groups/manifest.ts'
 import { withNotices } from '../../pins/groups/record.ts'
 import { lockReleasePrefix, lockReleases } from '../../pins/locks/formats.ts'
+import { lockTimes } from '../../pins/locks/limits.ts'
 import { encodePin, type GroupPin, isGroup, type Pin, pinOf, withoutWishes } from '../../pins/pin.ts'
 import type { Judged } from '../judged.ts'
 import { type Peer, type PeerProgram, programOf } from '../peer/program.ts'
@@ -53,8 +54,11 @@ export async function checkAttack(workload: LocksWorkload, judged: Judged): Prom
   }
   // A wrong clock may have put a date out of reach, and then only `lock.max` ends the lock.
   await pass(programOf(holders[0]!).peer.settings['lock.max'] + 2 * dayMs)
-  for (const peer of holders)
-    judged.check('locks end', lockedHere(programOf(peer).components).length === 0, `${peer.name} still has locks`)
+  // A folder that has survived puts its locks into new groups.
+  const hasLocks = (peer: Peer): boolean => lockedHere(programOf(peer).components).length > 0
+  if (holders.some(hasLocks)) cluster.fabric.heal()
+  for (let count = 0; count < 3 && holders.some(hasLocks); count++) await pass(lockTimes.foreverMs / 5, 10 * settleMs)
+  for (const peer of holders) judged.check('locks end', !hasLocks(peer), `${peer.name} still has locks`)
 }
 
 async function attack({ stage, options }: LocksWorkload, thief: Peer, pause: () => Promise<void>): Promise<void> {
