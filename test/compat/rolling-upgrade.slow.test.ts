@@ -41,6 +41,7 @@ describe(`upgrading a cluster of ${commit}`, { skip: (await lacksRelease(commit)
   test("a member's home opens whole after a kill", () => upgradeAlone(ben, 'SIGKILL', checkReader))
   test('it works beside an old admin and an old storage machine', () => checkCluster('first'))
   test('each reads a private folder that the other shares', checkNewPrivateFolders)
+  test('the old release lets an append-only key only read', checkAppendOnly)
   test("a storage machine's home opens whole", () => upgradeAlone(carl, 'SIGTERM', checkStorage))
   test('it holds what an old and a new writer store', () => checkCluster('second'))
   test("the admin's home opens whole", () => upgradeAlone(anna, 'SIGTERM', checkReader))
@@ -198,6 +199,12 @@ async function checkNewPrivateFolders() {
   await share('letters', ben, anna, { isPrivate: true })
   await share('taxes', anna, ben, { isPrivate: true })
   for (const folder of ['letters', 'taxes']) await untilProven(folder, 3)
+}
+
+async function checkAppendOnly() {
+  const client = s3(anna, await ben.api.keys.create('laptop', { appendOnly: true }))
+  await eventually('anna knows the key', async () => assert.equal(await client.outcome('HEAD', '/bucket/a//b'), '200'))
+  assert.equal(await client.outcome('DELETE', '/bucket/a//b'), '403 AccessDenied')
 }
 
 async function checkAccess() {
