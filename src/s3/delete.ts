@@ -93,7 +93,9 @@ async function remove(
   }
   const write = { key: checkedKey(key), check }
   if (versionId === undefined) return await bucket.write({ ...write, object: undefined })
-  return await bucket.deleteVersion({ ...write, versionId, bypasses }).catch((error: unknown) => {
+  return await bucket.deleteVersion({ ...write, versionId, bypasses }).catch(async (error: unknown) => {
+    // An ID is never used again, so a conditional deletion of a version can be repeated.
+    if (codeOf(error) === 'NoSuchKey' && versionId !== 'null' && !(await bucket.head(key, versionId))) return undefined
     if (codeOf(error) !== 'BUCKET_STATE') throw error
     throw notImplemented('deleting an earlier version in a bucket without versioning')
   })

@@ -51,6 +51,7 @@ test('a marker hides an object, and a bucket is deleted only after its versions'
   assert.deepEqual(deleted.all('DeleteMarkerVersionId'), [marker])
   assert.equal(`${(await client.send('GET', '/versions/a')).body}`, 'before')
   await expect(client, [
+    ['204', 'DELETE', `/versions/a?versionId=${second}`, '', { 'if-match': '*' }],
     ['204', 'DELETE', '/versions/a?versionId=null'],
     ['204', 'DELETE', '/versions'],
     ['200', 'PUT', '/versions'],
