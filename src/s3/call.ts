@@ -111,10 +111,15 @@ export async function sendReply(response: ServerResponse, reply: Reply, signal: 
   response.end()
 }
 
-export function sendError(response: ServerResponse, { status, headers, code, message }: S3Error): void {
+export function sendError(
+  response: ServerResponse,
+  { status, headers, code, message }: S3Error,
+  requestId: string,
+): void {
   // Only a reply that `keepAlive` has begun is chunked. Within an object's bytes, an error can only break the connection.
   if (response.headersSent && !response.chunkedEncoding) return void response.destroy()
-  sendDocument(response, { status, headers, xml: element('Error', fields({ Code: code, Message: message })) })
+  const xml = element('Error', fields({ Code: code, Message: message, RequestId: requestId }))
+  sendDocument(response, { status, headers: { ...headers, 'x-amz-request-id': requestId }, xml })
 }
 
 function sendDocument(response: ServerResponse, reply: Reply): void {

@@ -3,6 +3,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { type Clock, systemClock } from '../base/clock.ts'
 import { type Log, silentLog } from '../base/log.ts'
+import { systemRandom } from '../base/random.ts'
 import { NodeError } from '../home/errors.ts'
 import { type Exposed, FailedLogins, openExposed } from '../http/exposed.ts'
 import { dropBody } from '../http/replies.ts'
@@ -70,9 +71,11 @@ async function respond(deps: ServerDeps, incoming: IncomingMessage, response: Se
   } catch (error) {
     if (gone.signal.aborted) return
     const failure = s3ErrorOf(error)
+    const id = Buffer.from(systemRandom.bytes(8)).toString('hex')
     // URLs and headers are never logged: they contain signatures.
-    if (failure.code === 'InternalError') deps.log.warn(`an S3 ${incoming.method} request failed: ${failure.message}`)
-    sendError(response, failure)
+    if (failure.code === 'InternalError')
+      deps.log.warn(`an S3 ${incoming.method} request failed: ${failure.message} (request ${id})`)
+    sendError(response, failure, id)
   }
   // A form can be refused between two of its parts.
   await wire.return(undefined)

@@ -52,9 +52,10 @@ test('without the ID of its key, a preflight opens no folder and takes a private
   const key = await peer.keys.create('diary', { folders: ['diary'] })
   assert.equal(await new Client({ address, ...key }).outcome('PUT', '/diary?cors=', cors), '200')
   const { mock } = context.mock.method(peer.served, 'open')
-  const { body } = await preflight('/missing/a')
-  assert.deepEqual([(await preflight('/diary/a')).body, mock.callCount()], [body, 0])
-  assert.deepEqual((await preflight(`/diary/a?AWSAccessKeyId=${id}`)).body, body)
+  const refusalOf = async (target) => `${(await preflight(target)).body}`.replace(/<RequestId>\w+/, '')
+  const missing = await refusalOf('/missing/a')
+  assert.deepEqual([await refusalOf('/diary/a'), mock.callCount()], [missing, 0])
+  assert.equal(await refusalOf(`/diary/a?AWSAccessKeyId=${id}`), missing)
   assert.equal((await preflight(`/diary/a?AWSAccessKeyId=${key.id}`)).outcome, '200')
 })
 
