@@ -12,7 +12,7 @@ import { changedSinceSnapshot } from '../../folders/snapshots/compare.ts'
 import { NodeError } from '../../home/errors.ts'
 import { requireFlag, requireTimeOrSnapshot } from './arguments.ts'
 import type { FolderFilesDeps } from './files.ts'
-import { type LockedDeps, lockedOf, restoreCopy } from './locked.ts'
+import { type LockedDeps, restoreCopy } from './locked.ts'
 import { restoreInPlace } from './restore.ts'
 
 export function folderHistory(
@@ -58,8 +58,7 @@ export function folderHistory(
         const versions = await needFolders().history.purge(name, namesOf(file), signal)
         const snapshots = await snapshotsAfterPurge(needFolders(), name, namesOf(file), signal)
         const folder = needFolders().get(name)
-        const isLocked =
-          folder && (folder.replication.set.hasNotices || lockedOf(deps.needOnline().components, folder.ids).locked)
+        const isLocked = folder?.replication.set.hasNotices
         const left = { ...(isLocked && { locked: true }), ...(folder?.state.state.bucket && { objectVersions: true }) }
         return { name, file, versions, ...(snapshots.length > 0 && { snapshots }), ...left }
       }),
