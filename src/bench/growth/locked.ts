@@ -2,6 +2,7 @@
 // are proven, for one write alone and for each of a series.
 import { join } from 'node:path'
 import { sleep, systemClock } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
 import { median } from '../report.ts'
 import { untilIdle } from './edit.ts'
 import { Machine, type Usage, usageDuring } from './machine.ts'
@@ -25,9 +26,14 @@ export async function measureLocked(options: RowOptions): Promise<Measurement[]>
     line ??= (await machine.ask({ do: 'invite' })).line
   }
   await writer.ask({ do: 'createLocked' })
-  say(`writing ${files} locked versions`)
-  for (let left = files; left > 0; left -= fillBatch)
-    await writer.ask({ do: 'putObjects', count: Math.min(left, fillBatch) })
+  for (let done = 0; done < files; done += fillBatch) {
+    if (done % 10_000 === 0) say(`${done} of ${files} locked versions are written`)
+    const fill = (): Promise<unknown> => writer.ask({ do: 'putObjects', count: Math.min(files - done, fillBatch) })
+    await fill().catch((error: unknown) => {
+      say(`repeating some writes, as an S3 client would: ${sentenceOf(error)}`)
+      return fill()
+    })
+  }
   await writer.ask({ do: 'wait' })
   for (const machine of machines) await machine.ask({ do: 'gc' })
   const write = async (count: number): Promise<void> => {
