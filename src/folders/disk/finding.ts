@@ -259,7 +259,7 @@ export class Finding {
       } else differing.push(one)
     }
     const edited = await this.#deps.rolledBack.screen(read, differing, changes)
-    const edits = [...this.#editsOf(edited, renamed), ...(await this.#editsBeside(edited))]
+    const edits = [...this.#editsOf(edited, renamed), ...(await this.#editsBeside(edited, renamed))]
     // What seemed to be gone may have been on a disk that was just taken away.
     await root.require()
     this.reported += edits.length
@@ -300,11 +300,12 @@ export class Finding {
     return [...edits, ...parents]
   }
 
-  /** Of entries that no disk has. */
-  async #editsBeside(edited: readonly Read[]): Promise<Edit[]> {
+  /** Of entries that no disk has. The marker of a renamed directory follows it, like any entry that this disk lacks. */
+  async #editsBeside(edited: readonly Read[], renamed: ReadonlyMap<string, Origin>): Promise<Edit[]> {
+    const moved = new Set(this.#deps.mode === 'both' ? renamed.values().map(({ known }) => known.path) : [])
     const gone = edited
       .filter(({ looked, item }) => looked.known?.item.type === 'folder' && item?.type !== 'folder')
-      .flatMap(({ looked }) => (this.#isSharedParent(looked) ? [] : [looked.path]))
+      .flatMap(({ looked }) => (this.#isSharedParent(looked) || moved.has(looked.path) ? [] : [looked.path]))
     const markers = gone.length > 0 ? await this.#deps.shared?.markerDeletions(gone) : undefined
     return [...(await this.#journals.editsFor(edited)), ...(markers ?? [])]
   }
