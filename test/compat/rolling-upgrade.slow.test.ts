@@ -205,6 +205,7 @@ async function checkAppendOnly() {
   const client = s3(anna, await ben.api.keys.create('laptop', { appendOnly: true }))
   await eventually('anna knows the key', async () => assert.equal(await client.outcome('HEAD', '/bucket/a//b'), '200'))
   assert.equal(await client.outcome('DELETE', '/bucket/a//b'), '403 AccessDenied')
+  await anna.api.keys.remove('laptop')
 }
 
 async function checkAccess() {
