@@ -167,7 +167,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   if (folders) scope.use(folders)
   const shared = { ...deps, ...space, components, settings: () => inForce }
   const { objects, loops: objectLoops = [] } = folders ? await openObjects({ ...shared, folders }, scope) : {}
-  scope.defer(offerRecovery(host, components))
+  scope.defer(offerRecovery(host, components, () => inForce['lock.rescue']))
   const table = store.table(clusterTables.members)
   scope.defer(host.onOwnCopy((place) => components.members.meetCopy(place)))
   const { workers, ...secrets } = await openClusterSecrets({ ...deps, components, table }, config, scope)

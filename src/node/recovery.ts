@@ -22,7 +22,11 @@ export function recoveryIdentityOf(key: RecoveryKey): PeerId {
 }
 
 /** Returns the way to stop. */
-export function offerRecovery({ door }: Pick<Host, 'door'>, { ledger, openVault }: Components): () => void {
+export function offerRecovery(
+  { door }: Pick<Host, 'door'>,
+  { ledger, openVault }: Components,
+  rescues: () => boolean,
+): () => void {
   const services = [
     {
       name: recoveryService,
@@ -35,7 +39,8 @@ export function offerRecovery({ door }: Pick<Host, 'door'>, { ledger, openVault 
   const update = (): void => {
     for (const { name, serve, isNeeded } of services) {
       if (closers.has(name) || !isNeeded()) continue
-      const handler: DoorHandler = async (channel, accept) => serve({ ...(await openVault()), ledger }, channel, accept)
+      const handler: DoorHandler = async (channel, accept) =>
+        serve({ ...(await openVault()), ledger, rescues: rescues() }, channel, accept)
       closers.set(name, door.handle(name, handler))
     }
   }

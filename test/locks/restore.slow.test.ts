@@ -4,6 +4,14 @@ import { test } from 'node:test'
 import { open } from '../private/readers.ts'
 import { Cluster, eventually, settle } from '../twins/cluster.ts'
 
+async function untilLocked(friend) {
+  await eventually('the storage machine has a locked state', async () => {
+    const [{ id, name } = {}] = (await friend.peer.status()).locked ?? []
+    assert.equal(name, undefined)
+    return id && (await Array.fromAsync(friend.peer.folders.locks(id)))[0].states.length > 0
+  })
+}
+
 test('a revoked reader, a recovery key and a kit each bring back what was locked', async () => {
   await using machines = new Cluster()
   const laptop = await machines.start('laptop')
@@ -17,11 +25,7 @@ test('a revoked reader, a recovery key and a kit each bring back what was locked
   const [kit, { key }] = [await laptop.peer.kits.create(), await folders.key('diary')]
   await folders.snapshot('diary', 'kept', { lockMs: Date.now() + 86_400_000 })
   await settle([laptop, reader], { folder: 'diary' })
-  await eventually('the storage machine has a locked state', async () => {
-    const [{ id, name } = {}] = (await friend.peer.status()).locked ?? []
-    assert.equal(name, undefined)
-    return id && (await Array.fromAsync(friend.peer.folders.locks(id)))[0].states.length > 0
-  })
+  await untilLocked(friend)
   assert.ok((await reader.folder('diary')).locked.size > 0)
   const atMs = Date.now()
 
@@ -46,6 +50,45 @@ test('a revoked reader, a recovery key and a kit each bring back what was locked
   await fresh.peer.folders.recover(key, fresh.at('by-key'), { from, name: 'by-key', atMs })
   await fresh.peer.kits.restore(kit.key, fresh.at('by-kit'), { from, atMs })
   assert.deepEqual([fresh.readAll('by-key'), fresh.readAll('by-kit/diary')], [files, files])
+})
+
+test("a kit and a key that a thief has revoked get locked folders once the holder's user allows it", async () => {
+  await using machines = new Cluster()
+  const laptop = await machines.start('laptop')
+  const friend = await machines.invite(laptop, 'friend', { role: 'storage' })
+  const reader = await machines.invite(laptop, 'reader', { role: 'member' })
+  const [{ folders, kits }, files, keys] = [laptop.peer, { 'note.txt': 'the note' }, {}]
+  for (const name of ['locked', 'other']) {
+    laptop.writeAll(name, files)
+    await folders.share(laptop.at(name), { private: true })
+    await folders.grant(name, reader.id)
+    await open(reader, name, files)
+    keys[name] = (await reader.peer.folders.key(name)).key
+  }
+  const kit = await kits.create()
+  await folders.snapshot('locked', 'kept', { lockMs: Date.now() + 86_400_000 })
+  await settle([laptop, reader], { folder: 'locked' })
+  await untilLocked(friend)
+  const [fresh, [from]] = [await machines.start('fresh'), (await friend.peer.status()).addresses]
+  const at = { from, atMs: Date.now() }
+  for (const name of ['locked', 'other']) await folders.revoke(name, reader.id)
+  await kits.revoke(kit.id)
+  await eventually('the holder has heard of it', () =>
+    fresh.peer.kits.check(kit.key, { from }).then(
+      () => false,
+      ({ code }) => code === 'RECOVERY_REFUSED',
+    ),
+  )
+  await Promise.all([laptop.stop(), reader.stop()])
+
+  const byKey = (name) => fresh.peer.folders.recover(keys[name], fresh.at('by-key'), { ...at, name: 'by-key' })
+  const byKit = () => fresh.peer.kits.restore(kit.key, fresh.at('by-kit'), at)
+  for (const attempt of [byKit, () => byKey('locked')]) await assert.rejects(attempt, /lock\.rescue/)
+  await friend.peer.config('lock.rescue', 'true')
+  await assert.rejects(byKey('other'), { code: 'RECOVERY_REFUSED' })
+  await byKey('locked')
+  await byKit()
+  assert.deepEqual([fresh.readAll('by-key'), fresh.readAll('by-kit')], [files, { 'locked/note.txt': 'the note' }])
 })
 
 test('a machine that leaves its cluster keeps its locks', async () => {

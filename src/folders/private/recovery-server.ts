@@ -17,6 +17,13 @@ export interface RecoveryServerDeps {
   ledger: Ledger
   records: Records
   pins: Pins
+  /** The setting `lock.rescue`. Only this machine's user can tell whether the owner or a thief has revoked a key. */
+  rescues: boolean
+}
+
+/** The folders that a revoked key may still fetch. */
+function rescuedBy({ pins, rescues }: RecoveryServerDeps): string[] {
+  return rescues ? pins.pool.locks.sets().map(({ set }) => set) : []
 }
 
 function send(channel: Channel, frame: RecoveryFrame): Promise<void> {
@@ -30,7 +37,7 @@ export async function serveRecovery(deps: RecoveryServerDeps, channel: Channel, 
   const [id, folder] = [...folders].find(([, { recovery }]) => recovery.has(channel.peer)) ?? []
   if (!id || !folder) return await send(channel, { kind: 'refused', isRevoked: false })
   // The key of a lost machine stays valid: that is what it is for.
-  if (folder.readers.get(folder.recovery.get(channel.peer)!)?.level === 'none')
+  if (folder.readers.get(folder.recovery.get(channel.peer)!)?.level === 'none' && !rescuedBy(deps).includes(id))
     return await send(channel, { kind: 'refused', isRevoked: true })
   accept()
   await sendFolder(deps, channel, id)
@@ -45,8 +52,10 @@ export async function serveKit(deps: RecoveryServerDeps, channel: Channel, accep
   // The ID decides, since another member can name the same key in a kit of its own, and revoke that.
   const [, kit] =
     ledger.state.kits.entries().find(([id, { key }]) => key === channel.peer && kitIdOf(id) === kitId) ?? []
-  if (!kit || kit.isRevoked) return await send(channel, { kind: 'refused', isRevoked: kit !== undefined })
-  const [statements, ids] = [ledger.all(), [...ledger.state.folders.keys()]]
+  const ids = kit?.isRevoked ? rescuedBy(deps) : [...ledger.state.folders.keys()]
+  if (!kit || (kit.isRevoked && ids.length === 0))
+    return await send(channel, { kind: 'refused', isRevoked: kit !== undefined })
+  const statements = ledger.all()
   const opened = foldersOpenedBy(statements, channel.peer).intersection(new Set(ids))
   if (folder !== undefined && !opened.has(folder)) return await send(channel, { kind: 'refused', isRevoked: false })
   accept()

@@ -56,12 +56,14 @@ export const lockedText = 'the holders have newer changes that this key does not
 /** In the table of a recovered folder: the ID that it had before. */
 const sourceRow = 'recovered-from'
 
+export const rescueText = "For locked data, run 'potluck config lock.rescue true' on its holder, and add --at"
+
 /** Reads a stream up to its keys. Throws RECOVERY_REFUSED, FOLDER_INVALID, and what the channel throws. */
 export async function sourceOf(next: NextFrame, key: RecoveryKey, ring: KeyRing): Promise<Source> {
   const first = await next()
   if (first.kind === 'refused') {
     const why = first.isRevoked
-      ? 'the machine that printed this recovery key was revoked, and the key with it'
+      ? `the machine that printed this recovery key was revoked, and the key with it. ${rescueText}`
       : 'that machine holds no folder for this recovery key; try the address of another holder'
     throw new FoldersError('RECOVERY_REFUSED', why)
   }

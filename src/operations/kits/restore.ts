@@ -45,6 +45,7 @@ async function visit(
   const addresses = [...new Set(underSetting(all, await chosenRendezvous(deps)))]
   const visiting = {
     kit: key.id,
+    isLockedOnly: atMs !== undefined,
     visitor: environment.visitor(deps, seedOf(key)),
     signer: needOnline().host.signer,
     clock,
@@ -61,7 +62,7 @@ async function visit(
     id: key.id,
     visiting,
     survey,
-    contents: contentsOf(survey, clock.nowMs(), { isLockedOnly: atMs !== undefined }),
+    contents: contentsOf(survey, clock.nowMs(), visiting),
   }
 }
 

@@ -10,6 +10,7 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Channel, Signer } from '../../core/ports.ts'
 import { FoldersError, invalid } from '../../folders/errors.ts'
 import type { KitKey } from '../../folders/private/kit-key.ts'
+import { rescueText } from '../../folders/private/recovery.ts'
 import {
   framesOf,
   kitRequests,
@@ -33,6 +34,8 @@ export interface Visiting extends Abortable {
   visitor: Visitor
   signer: Pick<Signer, 'verify'>
   clock: Clock
+  /** It asks for locked states, which a holder may give to a revoked kit. */
+  isLockedOnly?: boolean
 }
 
 /** What one holder says about one folder. `frames`: its records and heads. */
@@ -97,12 +100,12 @@ export async function surveyHolders(visiting: Visiting, key: KitKey, addresses: 
   })
   // Whoever still serves it has not heard of that.
   const revoked = failures.find((error) => error instanceof RevokedError)
-  if (revoked) throw revoked
+  if (revoked && (!visiting.isLockedOnly || answers.length === 0)) throw revoked
   if (answers.length === 0) throw unanswered(failures, holders)
   const graph = new Graph()
   for (const { statements } of answers) for (const statement of statements) graph.add(statement)
   const [kit, statements] = [kitIn(graph.state, key), graph.statements()]
-  if (!kit || kit.isRevoked) throw new RevokedError()
+  if (!kit || (kit.isRevoked && !visiting.isLockedOnly)) throw new RevokedError()
   const ring = new KeyRing(visiting.visitor.identity, visiting.visitor.envelopes)
   ring.read(statements)
   return { kit, state: graph.state, statements, ring, answers, holders }
@@ -110,7 +113,7 @@ export async function surveyHolders(visiting: Visiting, key: KitKey, addresses: 
 
 class RevokedError extends FoldersError {
   constructor() {
-    super('RECOVERY_REFUSED', 'this kit was revoked; use a newer kit, or the recovery key of a folder')
+    super('RECOVERY_REFUSED', `this kit was revoked; use a newer kit, or the recovery key of a folder. ${rescueText}`)
   }
 }
 

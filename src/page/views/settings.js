@@ -39,6 +39,7 @@ const groups = [
       copies: 'Machines that keep each thing',
       'offsite.except': 'Folders that need no off-site copy',
       'lock.max': 'Longest lock',
+      'lock.rescue': 'Give locked folders to revoked kits',
       'repair.grace': 'Wait for a machine that is away',
       'repair.sleep': 'Wait for a machine that sleeps',
       'repair.rate': 'Speed of fetching copies',
