@@ -139,3 +139,16 @@ test('a write announces its lock only to the groups that it changes', async () =
   assert.ok(before.size > 10)
   assert.equal(nas.program().recordVersions.filter((one) => !before.has(one)).length, 2)
 })
+
+test('a folder that is made private keeps its locks', async () => {
+  using world = await lockWorld(2)
+  const [admin, holder] = world
+  await admin.put('photo')
+  await admin.ask('snapshot', 'kept', { lockMs: admin.nowMs() + 20 * dayMs })
+  await world.pass(0, 10_000)
+  await admin.ask('set', { private: true })
+  await world.pass()
+  assert.equal(holder.locked().length, 2)
+  assert.equal(await holder.readLocked('photo', { snapshot: 'kept' }), 'photo')
+  await assert.rejects(admin.ask('remove'), { code: 'LOCKED' })
+})

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { lockLimits } from '../../src/pins/locks/limits.ts'
-import { lockModes, mergeNotices, outlasts, suffices } from '../../src/pins/locks/notices.ts'
+import { inherited, lockModes, mergeNotices, outlasts, suffices } from '../../src/pins/locks/notices.ts'
 import { isReleased, remainingMs } from '../../src/pins/locks/rules.ts'
 
 const small = fc.nat(1_000)
@@ -32,3 +32,6 @@ test('a release ends no compliance lock, and no later one', () =>
     const isEnded = isReleased({ serial, isReplaced: false }, { notice: one }, { seen: [] }, true)
     assert.equal(isEnded, one.mode !== 'compliance' && one.serial <= serial)
   }))
+
+test('a notice is inherited only once', () =>
+  check(notices, small, (all, nowMs) => assert.deepEqual(inherited(inherited(all, nowMs), nowMs), [])))

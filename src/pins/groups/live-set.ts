@@ -227,7 +227,7 @@ export class LiveSet implements StoredSet {
     const basis = (await sealing?.sealBytes(how.basis)) ?? how.basis
     const sizeOf = ({ sizeBytes }: Entry): number => (section === 'live' ? sizeBytes : 0)
     const tail = await this.#tails.find(kind, sizeOf(entries[0]!), { signal })
-    const before = tail ? this.records.get(tail)! : await newGroup(this.records, self, how)
+    const before = tail ? this.records.get(tail)! : await newGroup(this.records, this.deps, how)
     const key = tail ?? prefixOfSet(this.#id) + Buffer.from(random.bytes(9)).toString('base64url')
     let [count, sizeBytes] = [0, before.sizeBytes]
     while (count < Math.min(entries.length, groupLimits.blocksMax - before.group.blocks)) {

@@ -6,7 +6,7 @@ import type { Clock } from '../../base/clock.ts'
 import { ClockJumps } from '../../base/clock-jumps.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Kind } from '../../core/walk.ts'
-import { inForce } from '../locks/notices.ts'
+import { inherited } from '../locks/notices.ts'
 import { type GroupPin, isWanted } from '../pin.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import { type Placement, withNotices } from './record.ts'
@@ -77,7 +77,7 @@ const wishId = 'folder'
 
 export async function newGroup(
   records: ReadonlyMap<string, GroupPin>,
-  self: PeerId,
+  { self, clock }: Pick<TailsDeps, 'self' | 'clock'>,
   { kind, placement }: { kind: Kind; placement: (holding: ReadonlySet<PeerId>) => Promise<Placement> },
 ): Promise<GroupPin> {
   // The newest groups have not been placed yet, and say where they will go.
@@ -89,13 +89,6 @@ export async function newGroup(
   const wish = { id: wishId, by: self, copies: 1, expiresMs: undefined, offload: false }
   const pin: GroupPin = { cid: '', sizeBytes: 0, wishes: [wish], ended: [], holders: [], group }
   // A later holder needs a state to read locked data, and the one that was locked may have left the groups by then.
-  const inherited = kind === 'index' ? [...records.values()].map((one) => inForce(one.group.locks)) : []
-  return inherited.reduce(
-    (sum, some) =>
-      withNotices(
-        sum,
-        some.map((one) => ({ ...one, serial: 0, revision: 0 })),
-      ),
-    pin,
-  )
+  const others = kind === 'index' ? [...records.values()] : []
+  return others.reduce((sum, { group }) => withNotices(sum, inherited(group.locks, clock.nowMs())), pin)
 }

@@ -61,6 +61,14 @@ export function suffices(given: Term, ageMs: number, term: Term): boolean {
   return given.mode === term.mode && isLongEnough && term.untilMs <= given.untilMs + slackMs
 }
 
+/** What remains of a group's own notices, for a new group. Passing inherited ones on would never end. */
+export function inherited(all: readonly Notice[] | undefined, nowMs: number): Notice[] {
+  return inForce(all).flatMap((one) => {
+    const forMs = one.untilMs > nowMs ? Math.min(one.forMs, Math.ceil(one.untilMs - nowMs)) : one.forMs
+    return one.serial > 0 ? { ...one, forMs, serial: 0, revision: 0 } : []
+  })
+}
+
 export function hasNewNotice(now: readonly Notice[] | undefined, before: readonly Notice[] = []): boolean {
   return inForce(now).some((one) => !before.some((old) => idOfNotice(old) === idOfNotice(one)))
 }
