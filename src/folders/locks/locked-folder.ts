@@ -91,10 +91,10 @@ export class LockedFolder implements BlockReader {
   /** What had arrived by a time, or else the first that arrived. Later states may be forged, whatever dates they claim. */
   async at(atMs: number): Promise<Seen | undefined> {
     const lagMs = folderLimits.lockedStateLagMs
-    const cutMs = Math.max(atMs, this.states[0]?.seenMs ?? 0)
+    const cutMs = Math.max(atMs, (await this.#firstReadable(this.states))?.seenMs ?? 0)
     const found: Seen[] = []
     for (const some of Map.groupBy(this.states, ({ key }) => key).values()) {
-      const newest = await this.#newest(some.filter(({ seenMs }) => seenMs <= cutMs))
+      const newest = await this.#firstReadable(some.filter(({ seenMs }) => seenMs <= cutMs).reverse())
       if (newest) found.push(newest)
     }
     // The last writes before the time may still have been on their way.
@@ -119,13 +119,15 @@ export class LockedFolder implements BlockReader {
     names: readonly string[],
     how: Pick<Restoring, 'allows'> & { atMs: number },
   ): Promise<Directory | undefined> {
-    if (seenMs <= how.atMs || (state.top?.latestMs ?? 0) <= how.atMs) return state.top
+    // A purge or expiry takes the time of a deletion out of `latestMs`, while the bucket tree still has the version.
+    const isUnchanged = !state.bucket && (state.top?.latestMs ?? 0) <= how.atMs
+    if (seenMs <= how.atMs || isUnchanged) return state.top
     const restoring = { ...how, omitsUnknown: true, nowMs: seenMs, writer: 'locked' }
     return (await restoreState(this, state, names, restoring)).state.top
   }
 
-  async #newest(some: readonly LockedState[]): Promise<Seen | undefined> {
-    for (const one of some.toReversed()) {
+  async #firstReadable(some: readonly LockedState[]): Promise<Seen | undefined> {
+    for (const one of some) {
       const seen = await this.read(one)
       if (seen) return seen
     }

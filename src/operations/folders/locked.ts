@@ -171,7 +171,11 @@ async function restoreLocked(
   request: Request,
 ): Promise<RestoredFolder> {
   const { folder, top, seenMs, steps } = await lockedContent(kept, name, request)
-  if (!top?.files) throw new FoldersError('FOLDER_PATH_UNKNOWN', `'${name}' had no files then`)
+  if (!top?.files) {
+    const advice =
+      'for deleted files, use --locked --at with a time at which they existed, even one before the first locked state'
+    throw new FoldersError('FOLDER_PATH_UNKNOWN', `'${name}' had no files then; ${advice}`)
+  }
   const { path, files } = await writeDirectory({ reader: folder, nodes: folder.nodes, random }, top, request)
   return { name, path, files, lockedAt: dateOf(seenMs), ...gapsOf(steps) }
 }
