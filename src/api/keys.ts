@@ -9,6 +9,7 @@ const fields = {
   readOnly: flag(),
   appendOnly: optional(flag('it can add objects over S3, but not replace or delete them')),
   admin: optional(flag('it can bypass governance mode and lift legal holds, and works only on its maker')),
+  countsAsAdmin: optional(flag('it can bypass governance mode and lift legal holds now, with or without `admin`')),
   device: optional(flag('it belongs to a device that is paired with its maker, and works only there')),
   maker: text('peer ID of the machine that made it'),
   made: text('ISO 8601'),

@@ -4,6 +4,7 @@ import { after, test } from 'node:test'
 import { serveDevices } from '../../src/http/devices/serve.ts'
 import { content } from '../devices/phone.ts'
 import { findingsOf, noBrowser, phone, Viewer } from './browser.ts'
+import { driverOf } from './driver.ts'
 
 const viewer = noBrowser ? undefined! : await Viewer.open()
 after(() => viewer?.[Symbol.asyncDispose]())
@@ -83,6 +84,7 @@ test('an access key shows its secret once, with the addresses that it is for', {
   await page.getByRole('button', { name: 'Create a key' }).click()
   await page.getByLabel('Name', { exact: true }).fill('backup')
   await page.getByLabel('Everything that is not private').check()
+  await driverOf(page, 'devices').check('key-form')
   await page.getByRole('button', { name: 'Create the key' }).click()
   const secret = await page.getByLabel('Secret', { exact: true }).inputValue()
   assert.equal((await viewer.peer.keys.bySecret(secret))?.name, 'backup')
@@ -90,5 +92,7 @@ test('an access key shows its secret once, with the addresses that it is for', {
   assert.deepEqual(await findingsOf(page), [])
   await page.getByRole('button', { name: 'Done' }).click()
   await page.getByRole('button', { name: 'Revoke backup' }).waitFor()
+  await page.getByText("Counts as an admin's key").waitFor()
+  await driverOf(page, 'devices').check('keys')
   assert.deepEqual([await findingsOf(page), errors], [[], []])
 })

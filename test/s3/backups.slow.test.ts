@@ -181,5 +181,7 @@ test('beside a member only an admin key bypasses, and only its maker can use it'
       [false, undefined],
     ],
   )
+  const marked = (await Array.fromAsync(keys.list())).filter((one) => one.countsAsAdmin).map(({ id }) => id)
+  assert.deepEqual([plain.countsAsAdmin, marked.includes(plain.id), marked.includes(admin.id)], [true, false, true])
   await assert.rejects(ben.peer.keys.create('bens', { admin: true }), { code: 'ROLE_REFUSED' })
 })

@@ -33,10 +33,9 @@ export const registerKeys: Register = (parent) => {
     action: onPeer(async ({ peer, output, signal }) => {
       for await (const one of peer.keys.list({ signal })) {
         const problem = one.problem ? `  (does not work here: ${one.problem})` : ''
-        await output.result(
-          one,
-          `${one.name}  ${one.id}  ${scopeOf(one)}${one.device ? '  (paired device)' : ''}${problem}`,
-        )
+        const line = `${one.name}  ${one.id}  ${scopeOf(one)}${one.device ? '  (paired device)' : ''}${problem}`
+        const isMarked = one.countsAsAdmin && !one.admin && process.stdout.isTTY
+        await output.result(one, isMarked ? `${line}  (counts as an admin's key)` : line)
       }
     }),
   })

@@ -240,6 +240,7 @@ export class AccessKeys implements PeerKeys {
       readOnly: onlyReads(key),
       ...(key.isAppendOnly && { appendOnly: true }),
       ...(key.isAdmin && { admin: true }),
+      ...(typeof grant !== 'string' && grant.isAdmin && !key.isDevice && { countsAsAdmin: true }),
       maker,
       made,
       ...(key.isDevice && { device: true }),

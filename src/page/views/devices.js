@@ -78,6 +78,7 @@ function Keys({ keys, label, onRevoke }) {
               <span class="name">
                 ${one.name}
                 <small>${scopeText(one)}</small>
+                ${one.countsAsAdmin && html`<small>Counts as an admin's key: it can bypass governance mode and lift legal holds</small>`}
                 ${!one.device && html`<small>${one.id}</small>`}
                 <small>${one.device ? 'Paired' : 'Created'} ${dateText(one.made)}${where(one)}</small>
                 ${one.problem && html`<small class="wrong">Does not work here: ${one.problem}</small>`}

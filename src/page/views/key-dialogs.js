@@ -14,7 +14,7 @@ import { compareNames, timeText } from '../words.js'
 
 /**
  * @typedef {{ name: string, folders?: string[] | null, readOnly: boolean, appendOnly?: boolean, admin?: boolean }} Wish
- * @typedef {Wish & { id: string, maker: string, made: string, device?: boolean, problem?: string }} Key
+ * @typedef {Wish & { id: string, maker: string, made: string, device?: boolean, countsAsAdmin?: boolean, problem?: string }} Key
  * @typedef {Wish & { url: string, otherUrls: string[], expires: string, opens: string, selfSigned: boolean, fingerprint: string }} Pairing
  */
 
