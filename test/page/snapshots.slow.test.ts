@@ -4,6 +4,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { findingsOf, noBrowser, Viewer } from './browser.ts'
+import { driverOf } from './driver.ts'
 
 test('snapshots and mass changes', { skip: noBrowser }, async () => {
   await using viewer = await Viewer.open()
@@ -55,5 +56,21 @@ test('snapshots and mass changes', { skip: noBrowser }, async () => {
     (await Array.fromAsync(viewer.peer.folders.snapshots('notes'))).map(({ kind }) => kind),
     ['monthly', 'massChange'],
   )
+
+  const { check } = driverOf(page, 'snapshots')
+  await page.getByLabel('Take a snapshot').fill('final')
+  await press('Take and lock')
+  await page.getByRole('dialog').getByLabel('Days').fill('2')
+  await check('locking')
+  await press('Lock it')
+  const locked = page.getByRole('listitem').filter({ hasText: 'locked until' })
+  await locked.waitFor()
+  await page.getByRole('dialog').waitFor({ state: 'detached' })
+  assert.equal(await locked.getByRole('button', { name: 'Remove' }).count(), 0)
+  await check('locked')
+  const { at, lockedUntil } = (await Array.fromAsync(viewer.peer.folders.snapshots('notes'))).find(
+    ({ label }) => label === 'final',
+  )
+  assert.equal(Math.round((Date.parse(lockedUntil) - Date.parse(at)) / 86_400_000), 2)
   assert.deepEqual(errors, [])
 })

@@ -18,6 +18,8 @@ import { counted, sizeText } from '../words.js'
 const rowsMost = 200
 const timeText = (/** @type {string} */ at) =>
   new Date(at).toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'short' })
+const dayMs = 86_400_000
+const isLocked = (/** @type {string | undefined} */ until) => until !== undefined && Date.parse(until) > Date.now()
 const stay = (/** @type {Event} */ event) => event.preventDefault()
 
 /** @param {(value: string) => void} set */
@@ -31,8 +33,8 @@ export function Snapshots({ name, folder, isReadOnly }) {
   const [shown, show] = useState(/** @type {{ View: Function, snapshot: string } | undefined} */ (undefined))
   const { isAdmin } = useRole()
   useEffect(reload, [folder?.snapshots])
-  const take = async () => {
-    const taken = await ask('folder/snapshot', { name, label: label.trim() })
+  const take = async (/** @type {number | undefined} */ lockMs) => {
+    const taken = await ask('folder/snapshot', { name, label: label.trim(), lockMs })
     setLabel('')
     reload()
     say(`Snapshot ${taken.label} is kept`)
@@ -44,10 +46,10 @@ export function Snapshots({ name, folder, isReadOnly }) {
   const row = (/** @type {SnapshotInfo} */ { label: snapshot, at, files, size, local, lockedUntil }) => html`
     <li key=${snapshot}>
       <div class="snapshot">
-        <span class="name"><bdi>${snapshot}</bdi><small>${timeText(at)}, ${counted(files, 'file')}, ${sizeText(size)}${local && ', only on this machine'}${lockedUntil && `, locked until ${new Date(lockedUntil).toLocaleString()}`}</small></span>
+        <span class="name"><bdi>${snapshot}</bdi><small>${timeText(at)}, ${counted(files, 'file')}, ${sizeText(size)}${local && ', only on this machine'}${lockedUntil && `, ${isLocked(lockedUntil) ? 'locked until' : 'lock ended'} ${timeText(lockedUntil)}`}</small></span>
         <div class="buttons">
           <button onClick=${() => show({ View: Changes, snapshot })}>${isReadOnly ? 'Compare' : 'Compare and restore'} …</button>
-          <button class="danger" disabled=${!isAdmin && !local} onClick=${() => show({ View: Removal, snapshot })}>Remove …</button>
+          ${!isLocked(lockedUntil) && html`<button class="danger" disabled=${!isAdmin && !local} onClick=${() => show({ View: Removal, snapshot })}>Remove …</button>`}
         </div>
       </div>
     </li>`
@@ -57,14 +59,15 @@ export function Snapshots({ name, folder, isReadOnly }) {
       <p class="quiet">It keeps the folder as it is now until an admin removes it, and takes only the space of what changes later.</p>
       <div class="buttons">
         <input id="snapshot-label" type="text" placeholder="Label, such as before-cleanup" value=${label} onInput=${typing(setLabel)} />
-        <${Act} class="main" disabled=${label.trim() === ''} run=${take}>Take snapshot<//>
+        <${Act} class="main" disabled=${label.trim() === ''} run=${() => take(undefined)}>Take snapshot<//>
+        <button type="button" disabled=${label.trim() === ''} onClick=${() => show({ View: Locking, snapshot: label.trim() })}>Take and lock …</button>
       </div>
     </form>
     ${error && html`<p class="banner care"><${Message} text=${error.message} /></p>`}
     ${all?.length === 0 && html`<p class="quiet">This folder has no snapshots yet.</p>`}
     ${all && all.length > 0 && html`<ul class="card rows list">${all.toReversed().map(row)}</ul><${AdminOnly} action="remove a snapshot or lower the schedule" />`}
     ${folder && html`<${Schedule} key=${`${folder.keepMonthly} ${folder.keepYearly}`} ...${folder} />`}
-    ${shown && html`<${shown.View} name=${name} snapshot=${shown.snapshot} isReadOnly=${isReadOnly} onClose=${close} />`}
+    ${shown && html`<${shown.View} name=${name} snapshot=${shown.snapshot} isReadOnly=${isReadOnly} take=${take} onClose=${close} />`}
   `
 }
 
@@ -123,6 +126,25 @@ function Changes({ name, snapshot, deletedOnly = false, isReadOnly, onClose }) {
         ${!isReadOnly && html`<${Act} class="main" disabled=${!changes?.length} run=${() => restore(undefined)}>Restore all<//>`}
         <button onClick=${onClose}>Close</button>
       </div>
+    <//>
+  `
+}
+
+/** @param {Chosen & { take: (lockMs: number) => Promise<void> }} props */
+function Locking({ snapshot, take, onClose }) {
+  const [days, setDays] = useState('30')
+  const isValid = /^[1-9]\d{0,4}$/.test(days)
+  const untilMs = () => Date.now() + Number(days) * dayMs
+  const lock = async () => {
+    await take(untilMs())
+    onClose()
+  }
+  return html`
+    <${Dialog} title=${`Take and lock ${snapshot}?`} onClose=${onClose}>
+      <p>Nobody can remove the snapshot or its folder until the lock ends, not even an admin. The lock also keeps the folder's earlier versions, and cannot be shortened.</p>
+      <label>Days<input type="text" inputmode="numeric" value=${days} onInput=${typing(setDays)} /></label>
+      <p class="quiet" role="status">${isValid ? `The lock ends ${timeText(new Date(untilMs()).toISOString())}.` : 'Enter a whole number of days.'}</p>
+      <div class="buttons"><${Act} class="danger" disabled=${!isValid} run=${lock}>Lock it<//><button onClick=${onClose}>Cancel</button></div>
     <//>
   `
 }
