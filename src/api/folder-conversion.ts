@@ -24,6 +24,7 @@ export const converted = object({
   readers: list(text<PeerId>(), 'the machines that read it; they have seen it unencrypted'),
   affected: list(affected),
   unasked: list(text<PeerId>(), 'machines that are away, whose links are not known'),
+  locked: optional(flag('the folder has locks: holders keep its unencrypted copies until they end')),
 })
 export type Converted = TypeOf<typeof converted>
 

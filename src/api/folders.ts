@@ -361,6 +361,7 @@ export const folderOperations = {
       file: text(),
       versions: count('number of versions deleted'),
       snapshots: optional(list(text(), 'snapshots that still have earlier content of the path')),
+      lockedSnapshots: optional(list(text(), 'those of them that a lock prevents from being removed')),
       locked: optional(flag('the folder has locks: holders keep what it had when they were set, until they end')),
       objectVersions: optional(flag('the folder has had S3 versioning, whose versions only S3 deletes')),
     }),

@@ -9,6 +9,8 @@ import { NodeError } from '../../home/errors.ts'
 import type { Output } from '../output.ts'
 import { keyAdvice } from './folder-access.ts'
 
+const lockedText = "its unencrypted copies stay on their holders until its locks end; see 'potluck folder locks'"
+
 function affectedLine({ kind, name, peerId }: Affected): string {
   if (kind === 'link')
     return `  the link to ${JSON.stringify(name)} on ${peerId} goes on showing it to anybody who has the URL, later files included`
@@ -21,8 +23,12 @@ export async function confirmPrivate(
   name: string,
 ): Promise<boolean> {
   const { conversion } = await folders.set(name, { private: true, dryRun: true, signal })
-  if (!conversion?.affected.length) return false
-  const listed = [`if ${name} is made private:`, ...conversion.affected.map(affectedLine)].join('\n')
+  if (!conversion?.affected.length && !conversion?.locked) return false
+  const listed = [
+    `if ${name} is made private:`,
+    ...conversion.affected.map(affectedLine),
+    ...(conversion.locked ? [`  ${lockedText}`] : []),
+  ].join('\n')
   if (!process.stdin.isTTY || !process.stderr.isTTY)
     throw new NodeError('CONFIRMATION_NEEDED', `${listed}\nthere is no terminal to ask on; add --yes to go on`)
   output.warn(listed)
@@ -57,7 +63,9 @@ export function sayConverted(
     'the members have already seen its plaintext: making it private cannot take back what they have read or saved',
   )
   output.say(
-    `its unencrypted copies are deleted once the encrypted ones are proven; see 'potluck folder status ${shellWord(name)}'`,
+    conversion.locked
+      ? lockedText
+      : `its unencrypted copies are deleted once the encrypted ones are proven; see 'potluck folder status ${shellWord(name)}'`,
   )
   if (!isListed) for (const one of affected) output.say(affectedLine(one).trim())
   if (affected.some(({ kind }) => kind === 'key' || kind === 'device'))

@@ -65,10 +65,12 @@ export const registerVersions: Register = (folder) => {
       await output.result(purged, `${purged.file}  ${count(purged.versions, 'version')} purged`)
       for (const label of purged.snapshots ?? [])
         output.say(
-          `the snapshot ${label} still has earlier content of it; to remove that: potluck folder snapshot ${shellWord(name)} ${shellWord(label)} --remove`,
+          purged.lockedSnapshots?.includes(label)
+            ? `the snapshot ${label} still has earlier content of it, and cannot be removed until its lock ends`
+            : `the snapshot ${label} still has earlier content of it; to remove that: potluck folder snapshot ${shellWord(name)} ${shellWord(label)} --remove`,
         )
       if (purged.objectVersions)
-        output.say('versions that S3 lists stay until a client or a lifecycle rule deletes them')
+        output.say('the versions that S3 lists were not purged: only an S3 client or a lifecycle rule deletes those')
       if (purged.locked)
         output.say("what the folder had when a lock was set stays until that lock ends; see 'potluck folder locks'")
       output.say(

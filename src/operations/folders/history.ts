@@ -60,7 +60,7 @@ export function folderHistory(
         const folder = needFolders().get(name)
         const isLocked = folder?.replication.set.hasNotices
         const left = { ...(isLocked && { locked: true }), ...(folder?.state.state.bucket && { objectVersions: true }) }
-        return { name, file, versions, ...(snapshots.length > 0 && { snapshots }), ...left }
+        return { name, file, versions, ...snapshots, ...left }
       }),
   }
 }
@@ -71,11 +71,15 @@ async function snapshotsAfterPurge(
   name: string,
   names: readonly string[],
   signal: AbortSignal,
-): Promise<string[]> {
-  if (folders.get(name)?.kept.snapshots.isEmpty !== false) return []
+): Promise<{ snapshots?: string[]; lockedSnapshots?: string[] }> {
+  if (folders.get(name)?.kept.snapshots.isEmpty !== false) return {}
   return await folders.write(name, signal, async ({ kept }) => {
     await kept.reports.dismissWithin(names, { signal })
-    return await kept.snapshots.holding(names, { signal })
+    const snapshots = await kept.snapshots.holding(names, { signal })
+    const lockedSnapshots = (await kept.snapshots.list())
+      .filter((one) => snapshots.includes(one.name) && kept.snapshots.isLocked(one.snapshot))
+      .map((one) => one.name)
+    return { ...(snapshots.length > 0 && { snapshots }), ...(lockedSnapshots.length > 0 && { lockedSnapshots }) }
   })
 }
 

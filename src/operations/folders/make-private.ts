@@ -10,15 +10,18 @@ import type { Reporting } from '../../core/progress.ts'
 import { times } from '../../core/times.ts'
 import { walkBlocks } from '../../core/walk.ts'
 import { FoldersError } from '../../folders/errors.ts'
+import { isInForce, stateLocksSince } from '../../folders/locks/state-locks.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { readersOf } from '../../folders/private/access.ts'
 import { NodeError } from '../../home/errors.ts'
+import type { Components } from '../../node/assemble.ts'
 import { catchUp } from '../../node/catch-up.ts'
 import { linksAt, type PlainLink } from '../../node/link-lists.ts'
 import type { OnlineDeps } from '../../node/online.ts'
 import { plainLinks } from '../links/plain-links.ts'
 import { type AccessDeps, ownRecoveryKey } from './access.ts'
 import { requireFlag } from './arguments.ts'
+import { lockedOf } from './locked.ts'
 
 export interface MakePrivateDeps extends AccessDeps, Pick<OnlineDeps, 'store' | 'linksOf'> {
   keys: Pick<PeerKeys, 'list'>
@@ -57,7 +60,10 @@ export async function makePrivate(deps: MakePrivateDeps, name: string, options: 
   using handle = await folders.read(name, signal)
   await online.components.pins.pool.upgrades.requireConversion('making a folder private', { signal })
   const { readers } = folders.conversions
-  const found = await affectedBy(deps, handle.folder, readers, signal)
+  const found = {
+    ...(await affectedBy(deps, handle.folder, readers, signal)),
+    ...((await hasLocks(online.components, handle.folder)) && { locked: true }),
+  }
   if (options.dryRun) return { changed: false, readers, ...found }
   if (found.affected.length > 0 && !options.yes) {
     const listed = found.affected.map(({ kind, name }) => `the ${kind} '${name}'`).join(', ')
@@ -71,6 +77,14 @@ export async function makePrivate(deps: MakePrivateDeps, name: string, options: 
   })
   await ownRecoveryKey(online, id)
   return { changed: true, readers: readersIn(id), ...found }
+}
+
+/** The state also shows the locks that only other machines hold. */
+async function hasLocks(components: Components, { ids, state }: OpenFolder): Promise<boolean> {
+  if (lockedOf(components, ids).locked) return true
+  for await (const lock of stateLocksSince(state.nodes, undefined, state.state))
+    if (isInForce(lock, components.pins.pool.locks.now)) return true
+  return false
 }
 
 async function untilMoved({ needFolders, clock }: MakePrivateDeps, id: string, options: Options): Promise<void> {

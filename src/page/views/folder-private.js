@@ -68,6 +68,7 @@ export function MakePrivateDialog({ name, onClose }) {
       </p>
       ${error && html`<p class="wrong" role="alert">${sentence(error.message)}</p>`}
       ${value && html`<p>It will be read by ${names(readers)}. They have already seen it unencrypted, which cannot be taken back.</p>`}
+      ${value?.conversion.locked && html`<p class="banner care">Its unencrypted copies stay on their holders until its locks end.</p>`}
       ${affected.map(
         ({ kind, name, peerId = '' }) => html`
           <p class="banner care">
