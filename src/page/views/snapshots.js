@@ -2,6 +2,7 @@
 // which offers the same for the state before it.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
+import { nowMs } from '../clock.js'
 import { Act } from '../parts/act.js'
 import { useAnswer } from '../parts/answer.js'
 import { Dialog } from '../parts/dialog.js'
@@ -19,7 +20,7 @@ const rowsMost = 200
 const timeText = (/** @type {string} */ at) =>
   new Date(at).toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'short' })
 const dayMs = 86_400_000
-const isLocked = (/** @type {string | undefined} */ until) => until !== undefined && Date.parse(until) > Date.now()
+const isLocked = (/** @type {string | undefined} */ until) => until !== undefined && Date.parse(until) > nowMs()
 const stay = (/** @type {Event} */ event) => event.preventDefault()
 
 /** @param {(value: string) => void} set */
@@ -134,7 +135,7 @@ function Changes({ name, snapshot, deletedOnly = false, isReadOnly, onClose }) {
 function Locking({ snapshot, take, onClose }) {
   const [days, setDays] = useState('30')
   const isValid = /^[1-9]\d{0,4}$/.test(days)
-  const untilMs = () => Date.now() + Number(days) * dayMs
+  const untilMs = () => nowMs() + Number(days) * dayMs
   const lock = async () => {
     await take(untilMs())
     onClose()
