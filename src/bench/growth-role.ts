@@ -1,6 +1,5 @@
 // One peer of `bench growth`, in a process of its own. It performs the operations that its parent asks for and reports its
 // counters. Replies are small whatever the size of the folder, so that they add nothing to the measured bytes.
-import { randomBytes } from 'node:crypto'
 import { subscribe } from 'node:diagnostics_channel'
 import type { Socket } from 'node:net'
 import { buffer } from 'node:stream/consumers'
@@ -10,8 +9,8 @@ import { Home } from '../home/home.ts'
 import { countBuffersAsHeap } from '../node/heap.ts'
 import type { LocalPeer } from '../operations/local-peer.ts'
 import { openPeer } from '../operations/open.ts'
-import type { Bucket } from '../operations/served/objects.ts'
 import { Store } from '../store/open.ts'
+import { fillLocked, putLocked } from './growth/locked-bucket.ts'
 import { answerParent } from './role.ts'
 
 export type GrowthCommand =
@@ -20,8 +19,8 @@ export type GrowthCommand =
   /** Every member may read a private folder. */
   | { do: 'share'; path: string; name?: string; isPrivate?: boolean | undefined }
   | { do: 'useSkippingClock'; zeroMs: number }
-  | { do: 'createLocked' }
-  | { do: 'putObjects'; count: number }
+  | { do: 'fillLocked'; count: number }
+  | { do: 'putLocked' }
   | { do: 'read' | 'put'; file: string }
   | {
       do: 'invite' | 'stop' | 'pause' | 'resume' | 'status' | 'storedBytes' | 'gc' | 'counters' | 'wait' | 'skipToBatch'
@@ -50,7 +49,6 @@ export interface GrowthAnswer {
 
 const name = 'growth'
 const flags = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
-const defaultRetention = { mode: 'COMPLIANCE', unit: 'Days', count: 30 } as const
 const sockets = new Set<Socket>()
 let collections = 0
 let peer: LocalPeer
@@ -100,11 +98,10 @@ async function perform(command: GrowthCommand): Promise<GrowthAnswer | undefined
       return void (await peer.add(command.path, { pin: false }))
     case 'put':
       return void (await peer.folders.put(name, command.file, new Blob(['x']).stream()))
-    case 'createLocked':
-      await peer.folders.create(name)
-      return await inBucket((bucket) => bucket.configure({ versioning: 'Enabled', hasLock: true, defaultRetention }))
-    case 'putObjects':
-      return await inBucket((bucket) => Promise.all(Array.from({ length: command.count }, () => putObject(bucket))))
+    case 'fillLocked':
+      return void (await fillLocked(peer, command.count))
+    case 'putLocked':
+      return void (await putLocked(peer))
     case 'read':
       return { digest: Buffer.from(sha256(await buffer(peer.cat(`${name}/${command.file}`)))).toString('hex') }
     case 'status':
@@ -116,22 +113,6 @@ async function perform(command: GrowthCommand): Promise<GrowthAnswer | undefined
     case 'counters':
       return counters()
   }
-}
-
-async function inBucket(work: (bucket: Bucket) => Promise<unknown>): Promise<undefined> {
-  const grant = { id: '', name, secret: '', isReadOnly: false, folders: undefined }
-  await peer.served.run(
-    {},
-    async (signal) => await work(await peer.served.buckets.open(grant, name, 'write', { signal })),
-  )
-}
-
-/** Under a key like restic's, with an extension of the size of an MD5 and a few headers. */
-async function putObject(bucket: Bucket): Promise<void> {
-  const id = randomBytes(32).toString('hex')
-  await using content = await peer.served.ingest(bucket.folder, new Blob([randomBytes(4_096)]).stream(), {})
-  const object = { content, mtimeMs: 1, extension: Buffer.from(id) }
-  await bucket.write({ key: `data/${id.slice(0, 2)}/${id}`, object })
 }
 
 async function status(): Promise<GrowthAnswer> {

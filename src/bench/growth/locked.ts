@@ -2,13 +2,12 @@
 // are proven, for one write alone and for each of a series.
 import { join } from 'node:path'
 import { sleep, systemClock } from '../../base/clock.ts'
-import { sentenceOf } from '../../base/errors.ts'
 import { median } from '../report.ts'
 import { untilIdle } from './edit.ts'
 import { Machine, type Usage, usageDuring } from './machine.ts'
 import type { Measurement, RowOptions } from './rows.ts'
 
-const [seriesLength, fillBatch, afterMs] = [100, 1_000, 3_000]
+const [seriesLength, afterMs] = [100, 3_000]
 const costs = [
   ['sent', 'kB', ({ sentBytes }: Usage): number => sentBytes / 1e3],
   ['written to files', 'kB', ({ writtenBytes }: Usage): number => writtenBytes / 1e3],
@@ -25,19 +24,12 @@ export async function measureLocked(options: RowOptions): Promise<Measurement[]>
     await machine.ask({ do: 'start', home: join(directory, `home-${at}`), line })
     line ??= (await machine.ask({ do: 'invite' })).line
   }
-  await writer.ask({ do: 'createLocked' })
-  for (let done = 0; done < files; done += fillBatch) {
-    if (done % 10_000 === 0) say(`${done} of ${files} locked versions are written`)
-    const fill = (): Promise<unknown> => writer.ask({ do: 'putObjects', count: Math.min(files - done, fillBatch) })
-    await fill().catch((error: unknown) => {
-      say(`repeating some writes, as an S3 client would: ${sentenceOf(error)}`)
-      return fill()
-    })
-  }
-  await writer.ask({ do: 'wait' })
+  say(`storing ${files} locked versions`)
+  await writer.ask({ do: 'fillLocked', count: files })
+  say('writing beside them')
   for (const machine of machines) await machine.ask({ do: 'gc' })
   const write = async (count: number): Promise<void> => {
-    for (let at = 0; at < count; at++) await writer.ask({ do: 'putObjects', count: 1 })
+    for (let at = 0; at < count; at++) await writer.ask({ do: 'putLocked' })
     await writer.ask({ do: 'wait' })
     await sleep(systemClock, afterMs, signal)
   }
