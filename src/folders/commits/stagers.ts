@@ -179,7 +179,7 @@ function shortage(
 ): Error {
   const needs = `a write must be stored on ${count} ${count === 1 ? 'machine' : 'machines'}`
   const advice =
-    "deleted and replaced objects keep their space until an admin runs 'potluck folder purge BUCKET .'; or raise 'capacity'"
+    "deleted and replaced objects keep their space until an admin runs 'potluck folder purge BUCKET .' (for a deleted bucket, 'potluck pin restore BUCKET' first); or raise 'capacity'"
   if (refusals[0]) return new PinsError('NO_ROOM', `${needs}, and too few have room: ${refusals[0]}; ${advice}`)
   const why = `${needs}, and too few that give space can be reached${failures[0] ? `: ${failures[0]}` : ''}; ${absenceAdvice}`
   return new PinsError('COPIES_UNAVAILABLE', why, { retryable: true })
