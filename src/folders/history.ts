@@ -8,12 +8,12 @@ import type { Snapshot } from '../pins/custody/formats.ts'
 import { type Source, sources } from '../pins/custody/history.ts'
 import { parseCid } from '../pins/custody/rules.ts'
 import { isReleasableMode } from '../pins/locks/notices.ts'
+import { historyWithBucket } from './bucket/past.ts'
 import { FoldersError } from './errors.ts'
 import type { FolderGuard } from './guard.ts'
 import { folderLimits } from './limits.ts'
 import { isInForce, mayHaveLocks, stateLocksSince, untilText } from './locks/state-locks.ts'
 import { fetchMap } from './map/fetch.ts'
-import { changesIn } from './map/history.ts'
 import { includes } from './map/join.ts'
 import type { Evidence } from './map/tampering.ts'
 import type { State } from './map/types.ts'
@@ -46,7 +46,7 @@ export class FolderHistory {
     const { guard } = this.#folders
     guard.requireRight('purgeVersions')
     return await this.#folders.write(name, signal, async ({ state, options }) => {
-      await changesIn(state.nodes, state.state.top, { most: 1, names })
+      await historyWithBucket(state.nodes, state.state, { most: 1, names })
       const purged = await state.purge(names, { signal })
       if (guard.hasRoles) await new ReleaseIntent(this.#deps, options.id).setDue()
       return purged

@@ -34,6 +34,11 @@ function parseWriter(identity: Identity, writer: string): { run: string; kind: s
   return parts ? { run: parts[1] ?? '', kind: parts[2]! } : undefined
 }
 
+/** Of any machine. */
+export function isCommit({ writer }: Dot): boolean {
+  return /~[\w-]{8}(=[\w-]{6})?s(-\d+)?$/.test(writer)
+}
+
 export function isOwnWriter(identity: Identity, writer: string): boolean {
   return parseWriter(identity, writer) !== undefined
 }

@@ -9,7 +9,7 @@ import { dayMs } from '../../src/folders/bucket/limits.ts'
 import { annotated, protectionOf, unannotated } from '../../src/folders/bucket/lock-rules.ts'
 import { historyWithBucket } from '../../src/folders/bucket/past.ts'
 import { idFor, pathOfId } from '../../src/folders/bucket/sequence.ts'
-import { documentOf, documentPuts, settingsPut } from '../../src/folders/bucket/tree.ts'
+import { documentOf, documentPuts, settingsPuts } from '../../src/folders/bucket/tree.ts'
 import { makeDraft } from '../../src/folders/draft.ts'
 import { contentsSince } from '../../src/folders/map/contents.ts'
 import { decodeState, encodeState } from '../../src/folders/map/encoding.ts'
@@ -32,23 +32,21 @@ class Folder {
   state = { ...emptyState, form: 3 }
   nowMs = 1e12
 
-  async commit(plan) {
+  async commit(plan, writer = 'a~12345678s') {
     this.nowMs += 10
     const puts = await plan(await this.versions())
-    this.state = decodeState(
-      (await makeDraft(this, this.state, puts, { writer: 'a~s', nowMs: this.nowMs })).block.bytes,
-    )
+    this.state = decodeState((await makeDraft(this, this.state, puts, { writer, nowMs: this.nowMs })).block.bytes)
   }
 
   versions = () => KeyVersions.of(this.nodes, this.state, key)
   all = async (after) => await Array.fromAsync((await this.versions()).all(after))
-  set = (versioning) => this.commit(() => [settingsPut({ versioning, hasLock: false })])
+  set = (versioning) => this.commit(() => settingsPuts({ versioning, hasLock: false }))
   write = (size) => this.commit((versions) => versions.add(size ? fileOf(size) : undefined, unannotated, this.nowMs))
   sizeIn = async ({ top }) => (await this.nodes.shownAt(top, names))?.item.sizeBytes ?? 0
 
-  async sizeAt(atMs, below = []) {
+  async sizeAt(atMs, below = [], how = {}) {
     return await this.sizeIn(
-      (await restoreState(this, this.state, below, { atMs, nowMs: this.nowMs, writer: 'a~r' })).state,
+      (await restoreState(this, this.state, below, { ...how, atMs, nowMs: this.nowMs, writer: 'a~r' })).state,
     )
   }
 
@@ -100,8 +98,8 @@ test('versions follow the specification through edits on disks, purges and expir
             versions.update({ ...(await found(versions)), tags: model[pick].tags }),
           )
         } else if (kind === 'disk' && isStored && (pick > 0 || model[0]?.size)) {
-          await folder.commit(() => [{ names, item: pick > 0 ? fileOf(size) : undefined }])
-          model.unshift({ size: pick > 0 ? size : 0, isNull: model.length === 0, tags: [] })
+          await folder.commit(() => [{ names, item: pick > 0 ? fileOf(size) : undefined }], 'a~1')
+          model.unshift({ size: pick > 0 ? size : 0, isNull: false, tags: [] })
           isStored = false
         } else if (kind === 'Enabled' || kind === 'Suspended') {
           await folder.set(kind)
@@ -168,6 +166,35 @@ test('a deleted version has a whole retention period from its deletion, unless i
     await free()
     assert.equal(await has(), false)
   }
+})
+
+test('changes on a disk are versions whose IDs stay, also of an object from before versioning', async () => {
+  const folder = new Folder()
+  const listed = async () => (await folder.all()).map(({ id, isNull, content }) => [content.sizeBytes, isNull || id])
+  for (const size of [1, 2]) await folder.commit(() => [{ names, item: fileOf(size) }], 'a~1')
+  await folder.set('Enabled')
+  let before = await listed()
+  assert.deepEqual(before, [[2, true]])
+  for (const size of [3, 4, 0]) {
+    await folder.commit(() => [{ names, item: size ? fileOf(size) : undefined }], 'a~1')
+    const [latest, ...rest] = await listed()
+    assert.deepEqual([latest[0], rest], [size, before])
+    before = [latest, ...rest]
+  }
+  assert.equal((await folder.all(before[1][1])).length, 2)
+  for (; before.length > 0; before.shift()) {
+    await folder.commit((versions) => versions.remove(versions.latest))
+    assert.deepEqual(await listed(), before.slice(1))
+  }
+})
+
+test('undoing the deletion of all versions brings back the newest', async () => {
+  const folder = new Folder()
+  await folder.set('Enabled')
+  for (const size of [1, 2, 3]) await folder.write(size)
+  for (const _ of [3, 2, 1]) await folder.commit((versions) => versions.remove(versions.latest))
+  assert.equal(await folder.sizeAt(folder.nowMs - 1, [], { deletedOnly: true }), 3)
+  assert.equal(await folder.sizeAt(folder.nowMs - 1), 1)
 })
 
 test('the paths of versions sort as their numbers do', () => {

@@ -5,7 +5,7 @@ import { systemClock } from '../../base/clock.ts'
 import { Block, codecs } from '../../core/block.ts'
 import { KeyVersions } from '../../folders/bucket/key-versions.ts'
 import { dayMs } from '../../folders/bucket/limits.ts'
-import { noContent, settingsPut } from '../../folders/bucket/tree.ts'
+import { noContent, settingsPuts } from '../../folders/bucket/tree.ts'
 import type { DraftPut } from '../../folders/draft.ts'
 import type { LocalPeer } from '../../operations/local-peer.ts'
 import type { Bucket } from '../../operations/served/objects.ts'
@@ -33,7 +33,7 @@ export async function fillLocked(peer: LocalPeer, count: number): Promise<void> 
     using lease = store.lease('a benchmark')
     await using writer = store.writer(lease)
     await state.requireForm3('versioning')
-    await change([settingsPut({ versioning: 'Enabled', hasLock: true, defaultRetention })])
+    await change(settingsPuts({ versioning: 'Enabled', hasLock: true, defaultRetention }))
     const empty = state.state
     for (let left = count; left > 0; left -= batchSize) {
       const blocks = Array.from({ length: Math.min(left, batchSize) }, () =>

@@ -1,14 +1,16 @@
 // The versions of one key in one state, as S3 sees them, and the puts that change them. The folder's file always is the latest one.
-// If a disk or another protocol has changed that file, it *implies* a version or a delete marker, which the next change stores.
+// If a disk or another protocol has changed that file, its row *implies* versions and a delete marker, which the next change stores.
 import { sha256Text } from '../../core/block.ts'
 import type { DraftPut } from '../draft.ts'
+import { emptyRow, isSuspect } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
 import type { Directory, Entry, State } from '../map/types.ts'
 import { pathOfKey } from '../objects/keys.ts'
 import { type DeleteMarker, type ObjectInfo, objectIn, type Place, placeAt, putsFor } from '../objects/rows.ts'
+import { isCommit } from '../writers.ts'
 import { type BucketSettings, decoded, tagRecords, type VersionRecord, versionRecords } from './formats.ts'
-import { idFor, isId, nameOfKey, numberOf, pathOfId, versionRows } from './sequence.ts'
-import { type BucketPut, type FileItem, noContent, noteIn, notePut, settingsOf } from './tree.ts'
+import { idFor, isId, isSameId, nameOfKey, numberOf, pathOfId, versionRows } from './sequence.ts'
+import { type BucketPut, type FileItem, noContent, noteIn, notePut, settingsOf, versionedSinceMs } from './tree.ts'
 
 export interface KeyVersion extends VersionRecord {
   readonly id: string
@@ -50,7 +52,8 @@ export class KeyVersions {
   #directory: Directory | undefined
   /** The newest stored version, if `latest` is implied. */
   #displaced: KeyVersion | undefined
-  #isImplied = true
+  /** Newest first. */
+  #implied: KeyVersion[] = []
   #nextNumber = 0
   #hasTags = false
 
@@ -80,25 +83,44 @@ export class KeyVersions {
     const file = this.#version(versionId, found?.type === 'file' ? found : { ...noContent, mtimeMs }, writtenMs)
     const version = { ...file, extension: object.extension, content: { ...file.content, cid, mtimeMs } }
     this.latest = note && note.of === identityOf(version) ? { ...version, tags: note.tags } : version
+    this.#implied = [this.latest]
   }
 
-  async #readVersions({ bucket, top, forgottenMs }: State): Promise<void> {
-    const [file, { row }] = [this.latest, this.place]
+  async #readVersions(state: State): Promise<void> {
+    const [file, { row }, { bucket, top, forgottenMs }] = [this.latest, this.place, state]
     this.#directory = (await this.#nodes.row(bucket?.names, nameOfKey(this.key)))?.below
     const newest = await firstOf(this.#stored())
     const last = await firstOf(versionRows(this.#nodes, this.#directory, { withDeleted: true }))
     this.#nextNumber = last ? numberOf(last[0]) + 1 : 0
-    const expected = newest && fileOf(newest)
-    this.#isImplied = file ? !expected?.cid.equals(file.content.cid) : expected !== undefined
-    if (!this.#isImplied) {
-      this.latest = newest
-      return
-    }
-    const id = idFor(this.#nextNumber++, (file ?? newest)!.id)
+    this.#implied = []
+    this.latest = newest
+    if (file ? isSameFile(file, newest) : !row && !newest) return
+    const sinceMs = await versionedSinceMs(this.#nodes, state)
+    for (const one of [...this.#endedSince(this.#directory?.latestMs ?? sinceMs), ...(file ? [file] : [])])
+      if (!isSameFile(one, this.latest)) this.#imply({ ...one, isNull: !this.latest && one.writtenMs <= sinceMs })
+    const { current } = this
+    if (file || !current) return
     // Where the time of a deletion was purged or has expired, this is the latest that it can have been.
-    const deletedMs = row?.past[0]?.untilMs ?? Math.max(newest?.writtenMs ?? 0, row ? top!.latestMs : forgottenMs)
-    this.latest = file ? { ...file, id, isNull: !newest } : this.#version(id, undefined, deletedMs)
-    this.#displaced = newest && replaced(newest, this.latest.writtenMs)
+    const deletedMs = row?.past[0]?.untilMs ?? Math.max(current.writtenMs, row ? top!.latestMs : forgottenMs)
+    this.#imply(this.#version(current.id, undefined, deletedMs))
+  }
+
+  /** The earlier versions of the file since its last change through S3, oldest first. */
+  #endedSince(sinceMs: number): KeyVersion[] {
+    const { past = [] } = this.place.row ?? {}
+    const count = past.findIndex(({ untilMs, by }) => untilMs <= sinceMs || (by && isCommit(by)))
+    return (count < 0 ? past : past.slice(0, count)).toReversed().flatMap((entry) => {
+      const object = entry.by && !isSuspect(entry) && objectIn(this.key, { ...emptyRow, live: [entry] })
+      return object && entry.item.type === 'file' ? [this.#version(object.versionId, entry.item, entry.atMs)] : []
+    })
+  }
+
+  #imply(version: KeyVersion): void {
+    const before = this.latest && replaced(this.latest, version.writtenMs)
+    if (this.#implied.length > 0) this.#implied[0] = before!
+    else this.#displaced = before
+    this.latest = { ...version, id: idFor(this.#nextNumber++, version.id) }
+    this.#implied.unshift(this.latest)
   }
 
   /** The latest version, unless it is a marker. */
@@ -110,15 +132,15 @@ export class KeyVersions {
   async *all(after?: string): AsyncGenerator<KeyVersion> {
     const id = after === 'null' ? (await this.find(after))?.id : after
     const before = id !== undefined && isId(id) ? pathOfId(id) : undefined
-    if (this.latest && this.#isImplied && !before) yield this.latest
+    yield* this.#implied.filter((one) => !before || one.id < id!)
     yield* this.#stored(before)
   }
 
   /** Without an ID, the latest. */
   async find(versionId: string | undefined): Promise<KeyVersion | undefined> {
-    const { latest } = this
-    const isLatest = versionId === 'null' ? latest?.isNull || !this.settings.versioning : versionId === latest?.id
-    if (versionId === undefined || isLatest) return latest
+    if (versionId === undefined || (versionId === 'null' && !this.settings.versioning)) return this.latest
+    const implied = this.#implied.find(({ id, isNull }) => (versionId === 'null' ? isNull : isSameId(id, versionId)))
+    if (implied) return implied
     const id =
       versionId === 'null'
         ? Buffer.from((await noteIn(this.#nodes, this.#directory, 'null')) ?? []).toString()
@@ -141,7 +163,7 @@ export class KeyVersions {
     if (!versioning) return [...own, ...this.#tagPuts(version)]
     return [
       ...own,
-      ...this.#implied(),
+      ...this.#impliedPuts(),
       ...this.#puts(this.latest && replaced(this.latest, nowMs)),
       ...this.#puts(isNull ? await this.find('null') : undefined).map(removal),
       ...this.#puts(version),
@@ -153,7 +175,7 @@ export class KeyVersions {
     const [version] = going
     if (!version) return []
     const puts = this.settings.versioning
-      ? [...this.#implied(), ...going.flatMap((one) => this.#puts(one)).map(removal)]
+      ? [...this.#impliedPuts(), ...going.flatMap((one) => this.#puts(one)).map(removal)]
       : this.#tagPuts(undefined)
     if (version.id !== this.latest?.id) return puts
     const next = await firstOf(this.all(version.id))
@@ -163,7 +185,7 @@ export class KeyVersions {
 
   /** Stores other annotations. */
   update(version: KeyVersion): DraftPut[] {
-    return this.settings.versioning ? [...this.#implied(), ...this.#puts(version)] : this.#tagPuts(version)
+    return this.settings.versioning ? [...this.#impliedPuts(), ...this.#puts(version)] : this.#tagPuts(version)
   }
 
   async *#stored(before?: readonly string[]): AsyncGenerator<KeyVersion> {
@@ -185,10 +207,8 @@ export class KeyVersions {
     }
   }
 
-  #implied(): BucketPut[] {
-    return this.#isImplied
-      ? [...this.#puts(this.#displaced), ...this.#puts(this.latest), ...this.#tagPuts(undefined)]
-      : []
+  #impliedPuts(): BucketPut[] {
+    return [...[this.#displaced, ...this.#implied].flatMap((one) => this.#puts(one)), ...this.#tagPuts(undefined)]
   }
 
   #puts(version: KeyVersion | undefined): BucketPut[] {
@@ -224,7 +244,11 @@ export async function* changedKeys(
     }
 }
 
-const removal = (put: BucketPut): BucketPut => ({ ...put, item: undefined })
+function isSameFile(one: KeyVersion, other: KeyVersion | undefined): boolean {
+  return other?.isMarker === false && other.content.cid.equals(one.content.cid)
+}
+
+const removal = (put: BucketPut): BucketPut => ({ ...put, isDeleted: true })
 const identityOf = ({ content }: KeyVersion): string => sha256Text(content.cid.bytes, 'hex')
 
 function replaced(version: KeyVersion, atMs: number): KeyVersion {

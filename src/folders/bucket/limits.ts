@@ -14,6 +14,8 @@ export const bucketLimits = {
   pieceBytes: 16 * 1024,
   /** Earlier entries in a row of the bucket tree. All have the same content, so only the last is needed; a purge leaves a mark. */
   revisionsKept: 4,
+  /** Clients empty a bucket from the newest version to the oldest. Deletions within this time are undone together. */
+  undoneTogetherMs: 600_000,
   /** How long a clock that has jumped ahead is not believed, for locks and rules with longer periods. Holders have no such limit. */
   clockDoubtMs: 30 * dayMs,
   /** How often an active peer looks for new rules or a new day, and the versions of one key that a commit expires. */

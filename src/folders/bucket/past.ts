@@ -12,10 +12,12 @@ import { fileOf, versionOf } from './key-versions.ts'
 import { nameOfKey, versionRows } from './sequence.ts'
 
 /** A version as an entry of the folder, for the time until it was first replaced. */
-interface Stay {
+export interface Stay {
   path: string
   entry: Entry
   untilMs: number
+  /** It was deleted while it was current, so its predecessor took its place. */
+  isWithdrawn: boolean
 }
 
 /** The path of the file that an entry of the bucket tree is a version of. */
@@ -28,19 +30,20 @@ export function isWithin(names: readonly string[], path: string | undefined): bo
   return names.length === 0 || (path !== undefined && `${path}/`.startsWith(`${names.join('/')}/`))
 }
 
-/** By path, the version that was current at a time, at and below these names. For a directory it reads every key. */
+/** By path, the version that was current at a time or withdrawn within `graceMs` before it. For a directory it reads every key. */
 export async function versionsAt(
   nodes: Nodes,
   state: State,
   names: readonly string[],
-  atMs: number,
-): Promise<Map<string, Entry>> {
-  const found = new Map<string, Entry>()
+  { atMs, graceMs }: { atMs: number; graceMs: number },
+): Promise<Map<string, Stay>> {
+  const found = new Map<string, Stay>()
   if (!state.bucket) return found
   const search = async (directory: Directory | undefined): Promise<void> => {
-    for await (const { path, entry, untilMs } of staysIn(nodes, directory)) {
+    for await (const stay of staysIn(nodes, directory)) {
+      const { path, entry, untilMs, isWithdrawn } = stay
       if (!isWithin(names, path)) return
-      if (entry.atMs <= atMs && atMs < untilMs) return void found.set(path, entry)
+      if (entry.atMs <= atMs && atMs < untilMs + (isWithdrawn ? graceMs : 0)) return void found.set(path, stay)
     }
   }
   const row = names.length > 0 ? (await placeAt(nodes, state.top, names)).row : undefined
@@ -87,6 +90,11 @@ async function* staysIn(nodes: Nodes, directory: Directory | undefined): AsyncGe
     if (!last || !item) continue
     const untilMs = version.replacedMs ?? (live.length > 0 ? Number.POSITIVE_INFINITY : past[0]!.untilMs)
     const entry = { dot: last.dot, item, atMs: version.writtenMs, isCopy: false }
-    yield { path: pathOfKey(version.key).join('/'), entry, untilMs }
+    yield {
+      path: pathOfKey(version.key).join('/'),
+      entry,
+      untilMs,
+      isWithdrawn: live.length === 0 && version.replacedMs === undefined,
+    }
   }
 }

@@ -16,6 +16,9 @@ export function idFor(number: number, unique: string): string {
   return (number.toString(16).padStart(numberDigits, '0') + sha256Text(unique, 'hex')).slice(0, idDigits)
 }
 
+/** The number of a version that is not stored yet changes when earlier ones expire. */
+export const isSameId = (a: string, b: string): boolean => a.slice(numberDigits) === b.slice(numberDigits)
+
 /** Below the directory of its key. Paths sort as the numbers do. */
 export function pathOfId(id: string): string[] {
   const digits = [...numberOf(id).toString(radix)].slice(0, -1)

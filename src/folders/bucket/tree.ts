@@ -8,7 +8,7 @@ import { addEntry, endEntries, purge } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
 import { changeRows } from '../map/paths.ts'
 import { noBytes } from '../map/trees.ts'
-import type { Directory, State, StoredItem } from '../map/types.ts'
+import type { Directory, Row, State, StoredItem } from '../map/types.ts'
 import { type BucketSettings, decoded, settingsRecords } from './formats.ts'
 import { bucketLimits } from './limits.ts'
 
@@ -18,6 +18,8 @@ export interface BucketPut {
   bucketPath: string
   /** Undefined deletes the entry, which then stays for the folder's retention period. */
   item: (FileItem & { extension: Uint8Array }) | undefined
+  /** Deletes it too, but first stores the item if the row lacks it. */
+  isDeleted?: true
 }
 
 export const noContent: FileItem = {
@@ -49,16 +51,20 @@ export async function putInBucket(
   { writer, nowMs }: Author,
 ): Promise<State> {
   if (puts.length === 0) return state
-  const items = new Map(puts.map(({ bucketPath, item }) => [bucketPath, item]))
+  const items = new Map(puts.map((put) => [put.bucketPath, put]))
   let count = state.vector.get(writer) ?? 0
   const updating = { ...deps, form: state.form, isBucketTree: true }
-  const bucket = await changeRows(updating, state.bucket, items.keys(), (path, row) => {
-    const [item, present] = [items.get(path), row.live[0]?.item.extension]
+  const write = (row: Row, item: BucketPut['item']): Row => {
+    const present = row.live[0]?.item.extension
     if (item ? present && sameBytes(present, item.extension) : row.live.length === 0) return row
     const dot = { writer, count: ++count }
     const trimmed = row.past.length < bucketLimits.revisionsKept ? row : purge(row, state.form)
     const ended = endEntries(trimmed, () => true, dot, nowMs)
     return item ? addEntry(ended, { dot, item, atMs: nowMs, isCopy: false }) : ended
+  }
+  const bucket = await changeRows(updating, state.bucket, items.keys(), (path, row) => {
+    const { item, isDeleted } = items.get(path)!
+    return isDeleted ? write(row.live.length > 0 ? row : write(row, item), undefined) : write(row, item)
   })
   return bucket && bucket !== state.bucket
     ? { ...state, bucket, vector: new Map(state.vector).set(writer, count) }
@@ -71,8 +77,16 @@ export async function settingsOf(nodes: Nodes, { bucket }: State): Promise<Bucke
   return decoded(settingsRecords, await noteIn(nodes, bucket, 'settings')) ?? noSettings
 }
 
-export function settingsPut(settings: BucketSettings): BucketPut {
-  return notePut('settings', settingsRecords.encode(settings))
+export function settingsPuts(settings: BucketSettings): BucketPut[] {
+  return [
+    notePut('settings', settingsRecords.encode(settings)),
+    notePut('versioned', settings.versioning && new Uint8Array()),
+  ]
+}
+
+/** That entry is written once. */
+export async function versionedSinceMs(nodes: Nodes, { bucket }: State): Promise<number> {
+  return (await nodes.row(bucket?.names, 'versioned'))?.live[0]?.atMs ?? Number.POSITIVE_INFINITY
 }
 
 /** A document is stored in pieces within the map, so a member that can list the bucket never waits for it. */

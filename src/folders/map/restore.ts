@@ -2,7 +2,9 @@
 // becomes a version as with any other edit. And the other way: versions that nobody shall have any more are purged.
 
 import type { Abortable } from '../../base/abort.ts'
-import { isWithin, pathOfVersion, versionsAt } from '../bucket/past.ts'
+import { bucketLimits } from '../bucket/limits.ts'
+import { isWithin, pathOfVersion, type Stay, versionsAt } from '../bucket/past.ts'
+import { isCommit } from '../writers.ts'
 import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './directories.ts'
 import {
   addEntry,
@@ -73,7 +75,8 @@ export async function restoreState(
   const next = (): Dot => ({ writer, count: ++count })
   const snapshot = evidence && (await joinAll(deps, evidence.states))
   const named = names.join('/')
-  const versioned = how.atMs === undefined || source ? undefined : await versionsAt(deps.nodes, state, names, atMs)
+  const when = { atMs, graceMs: deletedOnly ? bucketLimits.undoneTogetherMs : 0 }
+  const versioned = how.atMs === undefined || source ? undefined : await versionsAt(deps.nodes, state, names, when)
   const restore = (row: Row, path: string, seen: Row, history = row) => {
     const kept = versioned?.get(path)
     versioned?.delete(path)
@@ -121,10 +124,12 @@ export async function restoreState(
 }
 
 /** `kept`: the version that S3 had at the time. It counts unless the row knows better, as after a deletion on a disk. */
-function completed(own: Past, { past }: Row, kept: Entry | undefined, atMs: number): Past {
+function completed(own: Past, { past }: Row, kept: Stay | undefined, atMs: number): Past {
+  if (kept && kept.untilMs <= atMs)
+    return own.entries?.some(({ dot }) => isCommit(dot)) ? { entries: [kept.entry] } : own
   if (!kept || (!own.gap && own.entries?.length)) return own
-  const hadEnded = past.some((one) => one.by && one.atMs >= kept.atMs && one.untilMs <= atMs)
-  return hadEnded ? own : { entries: [kept] }
+  const hadEnded = past.some((one) => one.by && one.atMs >= kept.entry.atMs && one.untilMs <= atMs)
+  return hadEnded ? own : { entries: [kept.entry] }
 }
 
 /** What a row is to have after a restore. `row` is where its file was at that time. */

@@ -11,7 +11,7 @@ import {
   unannotated,
   withDefault,
 } from '../../folders/bucket/lock-rules.ts'
-import { documentPuts, type FileItem, settingsOf, settingsPut } from '../../folders/bucket/tree.ts'
+import { documentPuts, type FileItem, settingsOf, settingsPuts } from '../../folders/bucket/tree.ts'
 import type { Change } from '../../folders/commits/changes.ts'
 import { settingsKey } from '../../folders/commits/register.ts'
 import type { DraftPut } from '../../folders/draft.ts'
@@ -133,9 +133,9 @@ class FolderBucket extends BucketReads implements Bucket {
   }
 
   configure: Bucket['configure'] = (change) =>
-    this.#changeSettings('versioning', async (state) => [
-      settingsPut(configured(await settingsOf(this.nodes, state), change, this.#asker())),
-    ])
+    this.#changeSettings('versioning', async (state) =>
+      settingsPuts(configured(await settingsOf(this.nodes, state), change, this.#asker())),
+    )
 
   setDocument: Bucket['setDocument'] = async (name, content) => {
     if (content && content.byteLength > bucketLimits.documentBytesMax)
