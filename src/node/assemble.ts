@@ -26,6 +26,7 @@ import type { HubIndex } from '../routing/hub-index.ts'
 import { Ipns } from '../routing/ipns.ts'
 import type { Aliases } from '../store/aliases.ts'
 import { type ClusterComponents, type ClusterOptions, type ClusterPorts, openCluster } from './cluster.ts'
+import { openFormerRights } from './former-rights.ts'
 import { announced, providing } from './roots.ts'
 import { type Vault, VaultOpener } from './vault.ts'
 
@@ -49,6 +50,8 @@ export interface Ports extends ClusterPorts {
   }
   /** What it keeps because of locks, also after it has left the cluster. */
   lockTable?: Table
+  /** The ledgers and keys that locked folders of its former clusters need. */
+  formerTable?: Table
   linksOf: LinksOf
   /** Hubs to ask over HTTP; none in a simulation. */
   hubs?: HubIndex
@@ -87,6 +90,8 @@ export interface Components extends AsyncDisposable {
   /** Everybody, storage machines included. */
   readonly members: Members
   readonly ledger: Ledger
+  /** Kept for locked folders, the newest first. */
+  readonly formerLedgers: readonly Ledger[]
   readonly keys: FolderKeys
   readonly envelopes: Envelopes
   /** The sealed blocks of the store, and of what is readable. */
@@ -116,6 +121,8 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
   const cluster = scope.use(await openCluster(ports, settings))
   const { members, ledger, circles, records } = cluster
   const keys = scope.use(new FolderKeys({ ...ports, ledger, self: network.self }))
+  const table = ports.formerTable
+  const formerLedgers = table ? openFormerRights({ ...ports, table }, ports.store.pins, keys) : []
   const viewOf = (store: BlockStore, sealedOnly: boolean): SealedBlocks =>
     new SealedBlocks({ store, aliases: ports.store.aliases, keyOf: (id) => keys.byId(id) }, { sealedOnly })
   const { readable = ports.store } = ports
@@ -156,10 +163,7 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
     announcer,
     findProviders,
     findHere,
-    members,
-    ledger,
-    circles,
-    keys,
+    ...{ members, ledger, formerLedgers, circles, keys },
     envelopes: ports.envelopes,
     sealed,
     changePins(changed) {

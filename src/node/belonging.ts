@@ -24,6 +24,7 @@ import { NodeError } from '../home/errors.ts'
 import { requireMayLeave } from './access/role-checks.ts'
 import { visibleAfterJoin } from './arriving.ts'
 import { connectToAny } from './first-contact.ts'
+import { keepingRights } from './former-rights.ts'
 import { joining, leaving, readLine } from './join.ts'
 import { leaveCluster, requireMember, rotateSecret } from './membership.ts'
 import type { Online, OnlineDeps } from './online.ts'
@@ -192,7 +193,7 @@ export class Belonging implements AsyncDisposable {
     }
     return await this.#inTurn({}, async () => {
       session.throwIfAborted()
-      const change = await leaving(this.#deps.home)
+      const change = await keepingRights(this.#deps, await leaving(this.#deps.home))
       await this.#close()
       const before = this.#config
       // Once it is written down there is no way back: the others have taken over.

@@ -5,6 +5,7 @@ import { createHmac } from 'node:crypto'
 import { equals } from 'uint8arrays/equals'
 import type { Abortable } from '../base/abort.ts'
 import { codeOf } from '../base/errors.ts'
+import type { Random } from '../base/random.ts'
 import { nodesIn, underSetting } from '../core/rendezvous.ts'
 import { publicBootstrap } from '../home/bootstrap.ts'
 import type { Change } from '../home/change.ts'
@@ -24,11 +25,13 @@ import type { Store } from '../store/open.ts'
 import { type OwnLedger, requireNoPrivateFolders, requireNoReadableContent } from './access/own-content.ts'
 import { issuerOf, type RedeemDeps, type Redeemed, redeem, refused } from './access/redeem.ts'
 import { arrivalDue } from './arriving.ts'
+import { keepingRights } from './former-rights.ts'
 import { isRenewal } from './membership.ts'
 import type { Online } from './online.ts'
 
 interface JoinDeps extends RedeemDeps {
   home: Home
+  random: Random
   store: Pick<Store, 'table' | 'pins'>
 }
 
@@ -118,7 +121,7 @@ async function withSecret(deps: JoinDeps, invite: Invite, online: Running, optio
   if (!isSame) await requireNoPrivateFolders(own, options)
   const joined = await changeTo(deps.home, { secrets: secretsOf(key, generation), statements: [] }, invite, isSame)
   if (components?.members.standing === 'forgotten') joined.change.files['identity.key'] = null
-  return joined
+  return { ...joined, change: await keepingRights(deps, joined.change) }
 }
 
 async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, options: Abortable): Promise<Joining> {
@@ -155,7 +158,7 @@ async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, optio
   await check(isSame, redeemed.secrets.current.kind === 'storage' && !(isSame && ledger?.roleOf(self)))
   const joined = await changeTo(home, redeemed, ticket, isSame)
   if (identity !== present) joined.change.files['identity.key'] = secretText(identity)
-  return joined
+  return { ...joined, change: await keepingRights(deps, joined.change, identity) }
 }
 
 /** A machine that stays in its cluster keeps its ledger, and gets the rest when it connects. */

@@ -118,7 +118,8 @@ export async function leaveCluster(cluster: Leaving, clock: Clock, { signal, onP
   const { members, ledger } = cluster
   const isStorage = (peer: PeerId) => ledger.roleOf(peer) === 'storage'
   const others = members.members().filter(({ peer, state }) => peer !== members.self && state !== 'left')
-  const vault = cluster.vault()
+  // Without a ledger it is open only for the locks of a former cluster, and no other member has one.
+  const vault = ledger.isEmpty ? undefined : cluster.vault()
   // Its own 'left' is signed last, so after a crash there is nothing more to hand off.
   const isDone = ledger.standingOf(members.self) === 'left'
   const parts: Keeping[] = []

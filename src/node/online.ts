@@ -35,6 +35,7 @@ import { Scrub } from '../store/scrub.ts'
 import { prepareArrival } from './arriving.ts'
 import type { assemble, Components, Ports } from './assemble.ts'
 import { type BeforeFolderRename, openFolders } from './folders.ts'
+import { formerRightsTable } from './former-rights.ts'
 import { answerLinkLists, linkListProtocol, type PlainLink } from './link-lists.ts'
 import { answerTries, tryProtocol } from './link-tries.ts'
 import { Machines } from './machines.ts'
@@ -151,6 +152,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
         ...space,
         tables: tablesOf(store),
         lockTable: store.table('locks'),
+        formerTable: store.table(formerRightsTable),
       },
       {
         ...config,

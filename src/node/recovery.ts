@@ -24,23 +24,29 @@ export function recoveryIdentityOf(key: RecoveryKey): PeerId {
 /** Returns the way to stop. */
 export function offerRecovery(
   { door }: Pick<Host, 'door'>,
-  { ledger, openVault }: Components,
+  { ledger, formerLedgers, members, openVault }: Components,
   rescues: () => boolean,
 ): () => void {
+  const ledgers = [ledger, ...formerLedgers]
+  const isMember = (): boolean => members.standing === 'member' && ledger.roleOf(members.self) !== undefined
   const services = [
     {
       name: recoveryService,
       serve: serveRecovery,
-      isNeeded: () => ledger.state.folders.values().some(({ recovery }) => recovery.size > 0),
+      isNeeded: () => ledgers.some(({ state }) => state.folders.values().some(({ recovery }) => recovery.size > 0)),
     },
-    { name: kitService, serve: serveKit, isNeeded: () => ledger.state.kits.size > 0 },
+    { name: kitService, serve: serveKit, isNeeded: () => ledgers.some(({ state }) => state.kits.size > 0) },
   ]
   const closers = new Map<string, () => void>()
   const update = (): void => {
     for (const { name, serve, isNeeded } of services) {
       if (closers.has(name) || !isNeeded()) continue
       const handler: DoorHandler = async (channel, accept) =>
-        serve({ ...(await openVault()), ledger, rescues: rescues() }, channel, accept)
+        serve(
+          { ...(await openVault()), ledger, formerLedgers, isMember: isMember(), rescues: rescues() },
+          channel,
+          accept,
+        )
       closers.set(name, door.handle(name, handler))
     }
   }

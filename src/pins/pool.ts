@@ -198,15 +198,16 @@ export class Pool {
       // Holders need not keep retired blocks.
       absentCount += contents ? contents.live.filter(({ cid }) => absent.has(cid)).length : 1
     }
-    await this.#readLocked(id, sent, take, options)
+    await this.readLocked(id, take, options, sent)
     return absentCount
   }
 
-  async #readLocked(
+  /** The same for the blocks that are locked here. It needs no records and no other member. */
+  async readLocked(
     id: string,
-    sent: BlockIndex,
     take: Parameters<Pool['readAll']>[1],
     options: Abortable,
+    sent: BlockIndex = new BlockIndex(this.#deps.random),
   ): Promise<void> {
     const pass = async (cid: CID, lockedMs?: number): Promise<void> => {
       const block = await this.#deps.readable.get(cid, options).catch(() => void options.signal?.throwIfAborted())

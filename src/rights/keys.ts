@@ -61,6 +61,14 @@ export class KeyRing {
     for (const key of keys) this.#keys.set(`${folder} ${key.id}`, key).set(key.id, key)
   }
 
+  /** All keys of a folder that are here, as `take` reads them; undefined if there are none. */
+  envelopeFor(to: PeerId, folder: string, envelopes: Pick<Envelopes, 'seal'>): Uint8Array | undefined {
+    const first = this.#keys.get(`${folder} ${this.firstIdOf(folder)}`)
+    if (!first) return undefined
+    const keys = new Set([first, ...this.held(folder).map(({ key }) => key)])
+    return envelopes.seal(to, Buffer.concat(Array.from(keys, ({ secret }) => secret)), contextOf(folder))
+  }
+
   firstIdOf(folder: string): string | undefined {
     return keyIdIn(this.#names.get(folder) ?? new Uint8Array(0))
   }

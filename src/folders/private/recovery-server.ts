@@ -15,15 +15,33 @@ import { kitRequestBytesMax, kitRequests, type RecoveryFrame, recoveryFrames } f
 
 export interface RecoveryServerDeps {
   ledger: Ledger
+  /** Of the clusters that this machine was in, the newest first. */
+  formerLedgers: readonly Ledger[]
+  /** False outside the ledger's cluster. It then has no records and hears of no revocation, so it serves only locked data. */
+  isMember: boolean
   records: Records
   pins: Pins
   /** The setting `lock.rescue`. Only this machine's user can tell whether the owner or a thief has revoked a key. */
   rescues: boolean
 }
 
+/** Chooses the newest ledger that knows the visitor. */
+function servingBy(deps: RecoveryServerDeps, find: (ledger: Ledger) => unknown): RecoveryServerDeps {
+  const former = find(deps.ledger) ? undefined : deps.formerLedgers.find(find)
+  return former ? { ...deps, ledger: former, isMember: false } : deps
+}
+
+function lockedIn({ pins, ledger }: RecoveryServerDeps): string[] {
+  return pins.pool.locks.sets().flatMap(({ set }) => (ledger.state.folders.has(set) ? set : []))
+}
+
+function servedBy(deps: RecoveryServerDeps): string[] {
+  return deps.isMember ? [...deps.ledger.state.folders.keys()] : lockedIn(deps)
+}
+
 /** The folders that a revoked key may still fetch. */
-function rescuedBy({ pins, rescues }: RecoveryServerDeps): string[] {
-  return rescues ? pins.pool.locks.sets().map(({ set }) => set) : []
+function rescuedBy(deps: RecoveryServerDeps): string[] {
+  return deps.rescues ? lockedIn(deps) : []
 }
 
 function send(channel: Channel, frame: RecoveryFrame): Promise<void> {
@@ -32,10 +50,11 @@ function send(channel: Channel, frame: RecoveryFrame): Promise<void> {
 }
 
 /** `accept` is called once the visitor is known to be allowed. */
-export async function serveRecovery(deps: RecoveryServerDeps, channel: Channel, accept: () => void): Promise<void> {
-  const { folders } = deps.ledger.state
-  const [id, folder] = [...folders].find(([, { recovery }]) => recovery.has(channel.peer)) ?? []
-  if (!id || !folder) return await send(channel, { kind: 'refused', isRevoked: false })
+export async function serveRecovery(all: RecoveryServerDeps, channel: Channel, accept: () => void): Promise<void> {
+  const folderIn = ({ state }: Ledger) => state.folders.entries().find(([, { recovery }]) => recovery.has(channel.peer))
+  const deps = servingBy(all, folderIn)
+  const [id, folder] = folderIn(deps.ledger) ?? []
+  if (!id || !folder || !servedBy(deps).includes(id)) return await send(channel, { kind: 'refused', isRevoked: false })
   // The key of a lost machine stays valid: that is what it is for.
   if (folder.readers.get(folder.recovery.get(channel.peer)!)?.level === 'none' && !rescuedBy(deps).includes(id))
     return await send(channel, { kind: 'refused', isRevoked: true })
@@ -44,17 +63,19 @@ export async function serveRecovery(deps: RecoveryServerDeps, channel: Channel, 
 }
 
 /** The same for a kit, which asks for one folder or for a survey of all. */
-export async function serveKit(deps: RecoveryServerDeps, channel: Channel, accept: () => void): Promise<void> {
-  const { ledger, pins } = deps
+export async function serveKit(all: RecoveryServerDeps, channel: Channel, accept: () => void): Promise<void> {
   const options = { signal: channel.gone }
   const request = await new ByteReader((options) => channel.read(options)).frame(kitRequestBytesMax, options)
   const { kit: kitId, folder } = kitRequests.decode(request ?? new Uint8Array(0))
   // The ID decides, since another member can name the same key in a kit of its own, and revoke that.
-  const [, kit] =
-    ledger.state.kits.entries().find(([id, { key }]) => key === channel.peer && kitIdOf(id) === kitId) ?? []
-  const ids = kit?.isRevoked ? rescuedBy(deps) : [...ledger.state.folders.keys()]
-  if (!kit || (kit.isRevoked && ids.length === 0))
-    return await send(channel, { kind: 'refused', isRevoked: kit !== undefined })
+  const kitIn = ({ state }: Ledger) =>
+    state.kits.entries().find(([id, { key }]) => key === channel.peer && kitIdOf(id) === kitId)?.[1]
+  const deps = servingBy(all, kitIn)
+  const { ledger, pins, isMember } = deps
+  const kit = kitIn(ledger)
+  const ids = kit?.isRevoked ? rescuedBy(deps) : servedBy(deps)
+  if (!kit || ((kit.isRevoked || !isMember) && ids.length === 0))
+    return await send(channel, { kind: 'refused', isRevoked: kit?.isRevoked === true })
   const statements = ledger.all()
   const opened = foldersOpenedBy(statements, channel.peer).intersection(new Set(ids))
   if (folder !== undefined && !opened.has(folder)) return await send(channel, { kind: 'refused', isRevoked: false })
@@ -63,8 +84,8 @@ export async function serveKit(deps: RecoveryServerDeps, channel: Channel, accep
   for (const { bytes } of statements) await send(channel, { kind: 'statement', statement: bytes })
   for (const id of ids) {
     if (opened.has(id)) await sendRecords(deps, channel, id, options)
-    const hasLocks = pins.pool.locks.sets().some(({ set }) => set === id)
-    await send(channel, { kind: 'holding', folder: id, hasLocks, ...(await pins.pool.survey(id, options)) })
+    const held = isMember ? await pins.pool.survey(id, options) : { groups: [], keyIds: [] }
+    await send(channel, { kind: 'holding', folder: id, hasLocks: lockedIn(deps).includes(id), ...held })
   }
   await send(channel, { kind: 'end', absent: 0 })
 }
@@ -91,10 +112,17 @@ async function sendFolder(deps: RecoveryServerDeps, channel: Channel, id: string
       isLast,
       lockedMs,
     })
-  await send(channel, { kind: 'end', absent: await deps.pins.pool.readAll(id, sendBlock, options) })
+  const { pool } = deps.pins
+  if (deps.isMember) return await send(channel, { kind: 'end', absent: await pool.readAll(id, sendBlock, options) })
+  await pool.readLocked(id, sendBlock, options)
+  // The visitor must not take this for all of the live folder.
+  await send(channel, { kind: 'end', absent: 1 })
 }
 
-async function sendRecords({ records, ledger }: RecoveryServerDeps, channel: Channel, id: string, options: Abortable) {
+async function sendRecords(deps: RecoveryServerDeps, channel: Channel, id: string, options: Abortable) {
+  const { records, ledger, isMember } = deps
+  if (!isMember)
+    return await send(channel, { kind: 'records', definitions: [], retentions: [], reads: [], isRemoved: false })
   const valuesOf = ({ siblings }: Found, author?: PeerId): Uint8Array[] =>
     siblings.flatMap((one) => (one.value && one.author === (author ?? one.author) ? [one.value] : []))
   const read = async (key: string): Promise<Uint8Array[]> => valuesOf(await records.get(key, options))

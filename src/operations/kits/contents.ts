@@ -36,10 +36,12 @@ export function contentsOf(survey: Survey, nowMs: number, { isLockedOnly = false
   const { state, statements, ring, answers } = survey
   const found: Omit<KitFolder, 'directory'>[] = []
   const [unknown, locked]: [string[], boolean[]] = [[], []]
+  const withLocks = new Set<string>()
   for (const [at, statement] of statements.entries()) {
     const id = folderIdOf(statement)
     if (statement.content.kind !== 'share' || !state.folders.has(id)) continue
-    if (isLockedOnly && !answers.some(({ folders }) => folders.get(id)?.hasLocks)) continue
+    const hasLocks = answers.some(({ folders }) => folders.get(id)?.hasLocks)
+    if (isLockedOnly && !hasLocks) continue
     const name = ring.nameOf(id)
     const hasGroups = answers.some(({ folders }) => folders.get(id)?.groups.length)
     if (name === undefined) {
@@ -48,19 +50,25 @@ export function contentsOf(survey: Survey, nowMs: number, { isLockedOnly = false
     }
     const folder = folderOf(survey, id, name)
     const { isDefined, isRemoved } = folder.records
+    if (hasLocks && !isRemoved) withLocks.add(name)
     if (isLockedOnly || isDefined || (hasGroups && !isRemoved)) found.push(folder)
     // Later the record of its removal may have been deleted.
     else if (!isRemoved && nowMs - statement.atMs < times.removalsKeptMs) unknown.push(name)
   }
   const owed = locked.filter(Boolean).length
   // An interrupted recovery leaves keys for a folder that never came to exist, and is repeated under the same name.
-  const absent = [...new Set(unknown)].filter((name) => !found.some((folder) => folder.name === name))
+  const absent = [...new Set([...unknown, ...(found.length === 0 ? withLocks : [])])].filter(
+    (name) => !found.some((folder) => folder.name === name),
+  )
   const directories = directoriesOf(found.map(({ name }) => name))
   return {
     folders: found.map((folder, at) => ({ ...folder, directory: directories[at]! })),
     problems: [
       ...(isLockedOnly && found.length === 0 ? ['the holders that answered have no locked states'] : []),
-      ...absent.map((name) => `${name}: the holders that answered have nothing of it`),
+      ...absent.map(
+        (name) =>
+          `${name}: the holders that answered have ${withLocks.has(name) ? 'only locked states, which need --at' : 'nothing of it'}`,
+      ),
       ...(owed > 0
         ? [`the kit has no key for ${owed === 1 ? 'a newer private folder' : `${owed} newer private folders`}`]
         : []),
