@@ -128,6 +128,8 @@ export type Keeps = 'all' | 'files' | 'nothing'
 /** Opaque to replication, apart from its size and the root of its map. */
 export interface OpaqueState {
   readonly top?: { readonly bytes: number; readonly names: CID } | undefined
+  /** The versions that S3 keeps, most current files among them. */
+  readonly bucket?: { readonly bytes: number }
 }
 
 /** The part of an open folder that replication uses. src/folders documents the members. */

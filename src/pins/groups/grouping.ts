@@ -236,7 +236,7 @@ export class Grouping implements Worker {
     const withRole = (role: Role): PeerId[] =>
       sortedPeers(machines.flatMap(({ peer, keeps = 'all' }) => (roles[keeps] === role ? [peer] : [])))
     const [preferred, excluded] = [withRole('preferred'), withRole('excluded')]
-    const setBytes = state.state.top?.bytes ?? 0
+    const setBytes = sizeOf(state.state)
     const having = new Set(holding.size > 0 ? holding : await this.#upkeep.legacyHolders(signal))
     const content = { setBytes, copies: Math.max(0, hooks.copies() - preferred.length), holding: having }
     const places = await groups.places({ ...content, except: [...preferred, ...excluded] }, { signal })
@@ -248,7 +248,7 @@ export class Grouping implements Worker {
     const { membership, groups, hooks } = this.#deps
     const { roots, state } = this.#folder.state
     const isKeeper = this.#rank() === 0 && this.#folder.access === 'write'
-    const setBytes = state.top?.bytes ?? 0
+    const setBytes = sizeOf(state)
     const change = (pin: GroupPin): GroupPin => {
       const { kind, placement } = pin.group
       const hasGrown = kind === 'index' && setBytes > 1.25 * placement.setBytes + groups.bytesMax
@@ -287,3 +287,5 @@ export class Grouping implements Worker {
     return working.filter(({ peer, keeps }) => order(peer, keeps) < own).length
   }
 }
+
+const sizeOf = ({ top, bucket }: OpaqueState): number => Math.max(top?.bytes ?? 0, bucket?.bytes ?? 0)
