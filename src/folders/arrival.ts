@@ -52,6 +52,18 @@ export class Arrival {
     }
   }
 
+  /** The present machines that have shared a directory with entries, while their first head may still be on its way. */
+  async awaited(
+    { records, membership }: { records: FolderRecords; membership: Membership },
+    name: string,
+    signal: AbortSignal,
+  ): Promise<PeerId[]> {
+    if (this.#waitedMs >= folderLimits.firstHeadMs) return []
+    const known = await records.get(name, { signal }).catch(() => void signal.throwIfAborted())
+    if (!known?.origin?.hasEntries || known.authors.includes(membership.self)) return []
+    return known.authors.filter((peer) => membership.member(peer)?.liveness === 'alive')
+  }
+
   get #waitedMs(): number {
     return this.#clock.monotonicMs() - this.#sinceMs
   }

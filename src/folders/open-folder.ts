@@ -234,6 +234,11 @@ export class OpenFolder implements AsyncDisposable {
     await this.#subscriber.catchUp(signal)
   }
 
+  /** Machines whose first files have not been heard of yet. */
+  async unheard(signal: AbortSignal): Promise<PeerId[]> {
+    return this.state.cid ? [] : await this.arrival.awaited(this.#deps, this.options.name, signal)
+  }
+
   /** Merges the newest states that can be reached, also beside a directory. */
   mergeHeads(signal: AbortSignal): Promise<MergeGaps> {
     return this.#subscriber.catchUp(signal)

@@ -67,7 +67,8 @@ export class FolderWork {
   async #merge(signal: AbortSignal, onStep: (reason: WaitReason) => void): Promise<WaitReason[]> {
     onStep({ kind: 'merging' })
     await this.#folders.requireCurrent(this.folder, signal)
-    const { unreached, unmerged, scanning } = await this.folder.mergeHeads(signal)
+    const { unreached, unmerged, scanning: heard } = await this.folder.mergeHeads(signal)
+    const scanning = heard.length > 0 ? heard : await this.folder.unheard(signal)
     await this.folder.kept.snapshots.refresh({ signal })
     this.#isMerged = unreached.length + unmerged.length + scanning.length === 0
     // Merged ignore rules may uncover local files.
