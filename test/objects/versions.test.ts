@@ -10,6 +10,7 @@ import { annotated, protectionOf, unannotated } from '../../src/folders/bucket/l
 import { historyWithBucket } from '../../src/folders/bucket/past.ts'
 import { idFor, pathOfId } from '../../src/folders/bucket/sequence.ts'
 import { documentOf, documentPuts, settingsPuts } from '../../src/folders/bucket/tree.ts'
+import { emptyRegister, mayFollow, settingsKey, withCommit } from '../../src/folders/commits/register.ts'
 import { makeDraft } from '../../src/folders/draft.ts'
 import { contentsSince } from '../../src/folders/map/contents.ts'
 import { decodeState, encodeState } from '../../src/folders/map/encoding.ts'
@@ -265,4 +266,10 @@ test('a lifecycle rule applies only to what all of its filter matches', () => {
   ])
     assert.equal(dayOf(other), 0, JSON.stringify(other))
   assert.equal(dayOf({}, [{ ...rule, isEnabled: false }]), 0)
+})
+
+test('no commit follows a change of the settings that its author had not seen', () => {
+  const commit = (writer, key) => ({ writer, count: 1, base: new Map(), era: 0, keys: [key], manifests: [] })
+  const follows = (key) => mayFollow(withCommit(emptyRegister, commit('a', key)), commit('b', 'object'))
+  assert.deepEqual([follows('other'), follows(settingsKey)], [true, false])
 })
