@@ -9,6 +9,7 @@ import type { Random } from '../base/random.ts'
 import { codecs, matches } from '../core/block.ts'
 import { decodeEntry } from '../store/entry.ts'
 import { tagOf } from '../store/file-ids.ts'
+import { inlineKey } from '../store/inline-blocks.ts'
 import { MemoryDisk } from '../store/memory-disk.ts'
 
 export class BlockDisk {
@@ -122,7 +123,10 @@ export class BlockDisk {
     const place = this.#placeOf(name)
     const file = place && this.memory.files.get(place.fileId)?.bytes
     if (place) return place.offset === undefined ? file : file?.subarray(place.offset, place.offset + place.sizeBytes)
-    return this.#map('index').has(name) ? this.#map('inline').get(name) : undefined
+    const stored = this.#map('index').get(name)
+    const entry = stored && decodeEntry(stored)
+    if (entry?.kind !== 'inline') return undefined
+    return this.#map('inline').get(textOf(inlineKey(Buffer.from(name, 'latin1'), entry)))
   }
 
   #placeOf(name: string): { fileId: string; sizeBytes: number; offset?: number } | undefined {

@@ -19,6 +19,7 @@ import { decodeEntry, type Entry, encodeEntry, ownBytesOf } from './entry.ts'
 import { catalogDamaged, StoreError, writeError } from './errors.ts'
 import { diskTags, homeTag, tagOf } from './file-ids.ts'
 import { DiskHomeWatch, type HomeWatch, noHome } from './home-watch.ts'
+import { InlineBlocks, versionWithSlots } from './inline-blocks.ts'
 import { Locations } from './locations.ts'
 import { prepareLockFile } from './lock-file.ts'
 import type { OrderedMap } from './ordered-map.ts'
@@ -87,7 +88,7 @@ export class Catalog implements AsyncDisposable {
   readonly home: HomeWatch
   readonly pins: OrderedMap
   readonly tables: OrderedMap<Uint8Array, string>
-  readonly inline: OrderedMap
+  readonly inline: InlineBlocks
   readonly clones: Clones
   readonly locations: Locations
   /** The tags of disks that cannot be read now. Their blocks stay listed, but `has` and `entry` do not show them. */
@@ -122,17 +123,17 @@ export class Catalog implements AsyncDisposable {
     this.#flush = flush
     this.#meta = root.openDB<number, string>({ name: 'meta' })
     const version = this.#meta.get('version') ?? 1
-    if (version > versionWithDisks)
+    if (version > versionWithSlots)
       throw new StoreError(
         'HOME_TOO_NEW',
         `${directory} was written by a newer potluck; use that one, or a newer one still`,
       )
     this.#isCurrent = version >= formatVersion
-    for (const tag of version === versionWithDisks ? diskTags : [])
+    for (const tag of version >= versionWithDisks ? diskTags : [])
       if (this.#meta.get(diskPrefix + tag)) this.#diskBytes.set(tag, this.#meta.get(diskPrefix + tag)!)
     const map = (name: string) => new ReadableMap(root.openDB<Uint8Array, Uint8Array>({ name, ...binary }), directory)
     this.#index = map('index')
-    this.inline = map('inline')
+    this.inline = new InlineBlocks(map('inline'), this.#meta, () => this.counts.blocks)
     this.pins = map('pins')
     this.clones = new Clones(map('clones'))
     this.locations = new Locations(map('locations'))
@@ -209,7 +210,7 @@ export class Catalog implements AsyncDisposable {
 
   async putDiskRegistry(text: string, { hasDisks }: { hasDisks: boolean }): Promise<void> {
     await this.change(() => {
-      if (hasDisks) this.#meta.put('version', versionWithDisks)
+      if (hasDisks) this.#raiseVersion(versionWithDisks)
       this.tables.put(registryRow, Buffer.from(text))
     })
   }
@@ -233,7 +234,7 @@ export class Catalog implements AsyncDisposable {
     const transaction = () => {
       const [before, beforeOn] = [{ ...this.counts }, new Map(this.#diskBytes)]
       // First, because LMDB keeps the changes of work that throws.
-      if (!this.#isCurrent && this.#meta.get('version') !== versionWithDisks) this.#meta.put('version', formatVersion)
+      if (!this.#isCurrent) this.#raiseVersion(formatVersion)
       const done = work()
       for (const name of countNames) gained[name] = this.counts[name] - before[name]
       for (const [tag, bytes] of this.#diskBytes) gainedOn.set(tag, bytes - (beforeOn.get(tag) ?? 0))
@@ -276,6 +277,10 @@ export class Catalog implements AsyncDisposable {
     }
   }
 
+  #raiseVersion(version: number): void {
+    if ((this.#meta.get('version') ?? 1) < version) this.#meta.put('version', version)
+  }
+
   // What is there already is not written again: it would take two more pages to the disk.
   #putMeta(): void {
     const held = { heldSince: this.#heldSince, heldOf: this.knowsHeld ? this.counts.blocks : -1 }
@@ -298,7 +303,7 @@ export class Catalog implements AsyncDisposable {
     const [from, to] = [old, entry].map((each) => (each?.kind === 'cloned' ? each.fileId : undefined))
     if (from !== undefined && from !== to) this.clones.leave(key, { fileId: from, isUnneeded: false, isLost: false })
     if (to !== undefined && from !== to) this.clones.add(to, key)
-    if (old?.kind === 'inline' && entry.kind !== 'inline') void this.inline.remove(key)
+    if (old?.kind === 'inline' && (entry.kind !== 'inline' || entry.slot !== old.slot)) this.inline.remove(key, old)
   }
 
   /** Within `change`: removes an entry with its inline bytes. Unless it is lost, nobody needs the block any more. */
@@ -307,7 +312,7 @@ export class Catalog implements AsyncDisposable {
     if (!entry) return
     this.#count(entry, -1)
     void this.#index.remove(key)
-    if (entry.kind === 'inline') void this.inline.remove(key)
+    if (entry.kind === 'inline') this.inline.remove(key, entry)
     if (entry.kind === 'cloned') this.clones.leave(key, { fileId: entry.fileId, isUnneeded: !isLost, isLost })
   }
 

@@ -20,8 +20,9 @@ export interface Held {
 }
 
 export type Entry = Life &
+  /** Its bytes are in the catalog, under `slot` if it has one, and otherwise under its own key. */
   (
-    | { kind: 'inline' }
+    | { kind: 'inline'; slot?: number }
     | { kind: 'file'; fileId: string }
     /** It is only in users' files (references.ts). Before version 3, the entry itself held its one location. */
     | { kind: 'reference'; broken: boolean; legacy?: BlockReference }
@@ -57,8 +58,9 @@ export function encodeEntry(entry: Entry): Uint8Array {
       head.push(varintBytes(offset), varintBytes(length))
       head.push(new Uint8Array(Float64Array.of(mtimeMs).buffer), utf8.encode(path))
     }
-    // Where programs that know nothing of it do not look.
-  } else if (held > 0) head.push(varintBytes(held))
+  } else if (entry.kind === 'inline' && entry.slot) head.push(varintBytes(held), varintBytes(entry.slot))
+  // Where programs that know nothing of it do not look.
+  else if (held > 0) head.push(varintBytes(held))
   return Buffer.concat(head)
 }
 
@@ -80,7 +82,7 @@ export function decodeEntry(bytes: Uint8Array): Entry {
   const kind = kinds[number()]
   const life = { sizeBytes: number(), generation: number(), since: Math.floor(number() / 2) }
   const rest = () => (at < bytes.byteLength ? heldOf(number()) : {})
-  if (kind === 'inline') return Object.assign(life, { kind }, rest())
+  if (kind === 'inline') return Object.assign(life, { kind }, rest(), at < bytes.byteLength ? { slot: number() } : {})
   if (kind === 'file' || kind === 'cloned') {
     const fileId = text.decode(bytes.subarray(at, at + idLength))
     at += idLength

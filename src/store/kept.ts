@@ -35,8 +35,8 @@ export function applyKept(
   const life = { generation, since: old?.since ?? leased.generation, ...(old?.held && { held: old.held }), ...held }
   if (packed) catalog.set(kept.key, { kind: 'cloned', ...packed, ...life }, { old })
   else if (kept.kind === 'inline') {
-    void catalog.inline.put(kept.key, kept.bytes)
-    catalog.set(kept.key, { kind: 'inline', sizeBytes: kept.bytes.byteLength, ...life }, { old })
+    const place = catalog.inline.put(kept.key, kept.bytes)
+    catalog.set(kept.key, { ...place, sizeBytes: kept.bytes.byteLength, ...life }, { old })
   } else if (kept.kind === 'file')
     catalog.set(kept.key, { kind: 'file', fileId: kept.fileId, sizeBytes: kept.sizeBytes, ...life }, { old })
   else if (kept.kind === 'cloned') {

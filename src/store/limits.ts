@@ -3,6 +3,8 @@
 const MiB = 1024 * 1024
 
 export const storeLimits = {
+  /** From this many blocks on, a write under a hash rewrites branch pages of its own, so small blocks are appended instead. */
+  slotsFromBlocks: 16_384,
   /** Entries that a collection reads before it lets other work run, and the most that it changes in one transaction. */
   collectBatchBlocks: 1_000,
   /** When space is short, less garbage than this is not worth reading all metadata for. */

@@ -342,7 +342,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     const entry = this.#catalog.entry(key)
     if (!entry) throw notFound(cid)
     if (entry.kind === 'reference') return { entry, bytes: await this.#referenced(cid, entry) }
-    const bytes = entry.kind === 'inline' ? this.#catalog.inline.get(key) : await this.#file(cid, key, entry)
+    const bytes = entry.kind === 'inline' ? this.#catalog.inline.get(key, entry) : await this.#file(cid, key, entry)
     if (bytes) return { entry, bytes }
     // Collected, or written anew, between the two looks; or the disk has lost the file.
     const now = this.#catalog.entry(key)

@@ -40,9 +40,9 @@ export async function rewrite({ catalog, files }: RewriteDeps, copies: readonly 
       return false
     }
     const life = { sizeBytes: bytes.byteLength, generation: old.generation, since: old.since, held: old.held }
-    if (!place && !file) void catalog.inline.put(key, bytes)
     if (file) catalog.set(key, { kind: 'file', fileId: file.fileId, ...life })
-    else catalog.set(key, place ? { kind: 'cloned', ...place, ...life } : { kind: 'inline', ...life })
+    else
+      catalog.set(key, place ? { kind: 'cloned', ...place, ...life } : { ...catalog.inline.put(key, bytes), ...life })
     return true
   }
   let replaced: Copy[] = []
