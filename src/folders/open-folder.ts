@@ -82,6 +82,8 @@ export class OpenFolder implements AsyncDisposable {
   isKnown: boolean | undefined
   /** Of its state and records. Its directory becomes idle separately. */
   readonly activity: Activity | undefined
+  isClosed = false
+  readonly #closeListeners = new Set<() => void>()
   readonly #deps: OpenFolderDeps
   readonly #heads: Map<PeerId, Head>
   readonly #scope: Scope
@@ -274,7 +276,15 @@ export class OpenFolder implements AsyncDisposable {
     await this.#publisher.step(signal, { isUrgent: true })
   }
 
+  /** Calls back when it is closed, perhaps to be opened with other options. The returned function stops that. */
+  onClose(listener: () => void): () => void {
+    this.#closeListeners.add(listener)
+    return () => void this.#closeListeners.delete(listener)
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
+    this.isClosed = true
+    for (const listener of this.#closeListeners) listener()
     await this.#scope.close()
   }
 

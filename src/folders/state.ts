@@ -23,7 +23,7 @@ import { unknownForgottenMs } from './map/entries.ts'
 import { fetchTrees } from './map/fetch.ts'
 import { emptyState, forgetVersions, joinStates, upgradeState } from './map/join.ts'
 import type { Nodes } from './map/nodes.ts'
-import { type Put, putState } from './map/put.ts'
+import { type Put, type PutOptions, putTagged } from './map/put.ts'
 import { purgeState, type RestoreOptions, restoreState } from './map/restore.ts'
 import { editAndFollow } from './map/stranded.ts'
 import type { Directory, State, Version } from './map/types.ts'
@@ -152,14 +152,14 @@ export class SharedState implements FolderState {
     })
   }
 
-  /** Somebody changes the folder without a disk; what was there becomes a version. Content as for `edit`. */
-  async put(given: readonly Put[], options: ChangeOptions = {}): Promise<void> {
+  /** Somebody changes the folder without a disk; what was there becomes a version. Content and result as for `edit`. */
+  async put(given: readonly Put[], options: ChangeOptions & PutOptions = {}): Promise<(string | undefined)[]> {
     await this.#deps.requireContent?.(given, options)
     const puts = await withStorableDates(this, given, options)
     return await this.#change(options, async (deps) => {
       requirePermitted(puts, options)
-      const state = await putState(deps, await this.#upgraded(deps, puts.length), puts, this.#writing('r'))
-      return { state, result: undefined, items: puts.map(({ item }) => item) }
+      const base = await this.#upgraded(deps, puts.length)
+      return await putTagged(deps, base, puts, { ...this.#writing('r'), isExact: options.isExact })
     })
   }
 

@@ -26,6 +26,21 @@ export async function putState(
   puts: readonly Put[],
   author: Author,
 ): Promise<State> {
+  return (await putTagged(deps, state, puts, author)).state
+}
+
+export interface PutOptions {
+  /** `before` does not stand for what this machine has written in its place since. */
+  isExact?: boolean | undefined
+}
+
+/** The same, with the tags of what was put. */
+export async function putTagged(
+  deps: DirectoriesDeps,
+  state: State,
+  puts: readonly Put[],
+  author: Author & PutOptions,
+): Promise<{ state: State; result: (string | undefined)[]; items: Put['item'][] }> {
   const unknown = puts.filter(({ before }) => before === undefined).map(({ names }) => names.join('/'))
   const shown = await deps.nodes.shownAtAll(state.top, unknown)
   const edits = puts.map(({ names, item, before, copyOfMs, from }) => {
@@ -33,7 +48,9 @@ export async function putState(
     const replaced = before === undefined ? shown.get(path) : undefined
     return { path, before: replaced ? tagOf(replaced) : (before ?? undefined), now: item, copyOfMs, from }
   })
-  return (await editState(deps, state, edits, author)).state
+  const by = author.isExact ? { ...author, disk: { isFromDisk: () => false } } : author
+  const edited = await editState(deps, state, edits, by)
+  return { state: edited.state, result: edited.tags, items: puts.map(({ item }) => item) }
 }
 
 /** All that is in a directory, in the order of its names; undefined if the path leads to none. */

@@ -1,0 +1,47 @@
+// The lines of a mount's journal, and what they amount to after a crash. docs/FORMATS.md describes the format. Pure.
+import { crc32 } from 'node:zlib'
+import type { Content, Inode, Place } from './inode.ts'
+import type { Attributes } from './protocol.ts'
+
+export const journalVersion = 1
+
+/** The whole state of a path, which replaces earlier ones. */
+export interface PathRecord extends Pick<Place, 'path' | 'before' | 'sent'> {
+  /** Absent for a deletion. */
+  now?: (Attributes & Pick<Inode, 'origin' | 'copyOfMs'> & { content: Content }) | undefined
+}
+
+/** `synced`: so many lines from the start are durable, with all the bytes that they refer to. */
+export type Line = { version: number; boot: string | undefined } | { records: PathRecord[] } | { synced: number }
+
+const checksumOf = (json: string): string => crc32(json).toString(16).padStart(8, '0')
+
+export function encodeLine(line: Line): string {
+  const json = JSON.stringify(line)
+  return `${checksumOf(json)} ${json}\n`
+}
+
+/** Files that were never flushed have no record. */
+export function recordsOf(places: Iterable<Place>): PathRecord[] {
+  return [...places].flatMap(({ path, before, sent, inode }): PathRecord[] => {
+    if (!inode) return [{ path, before, sent }]
+    const { type, mode, mtimeMs, origin, copyOfMs, saved: content } = inode
+    return content ? [{ path, before, sent, now: { type, mode, mtimeMs, origin, copyOfMs, content } }] : []
+  })
+}
+
+/** After a restart of the machine only synced lines count: the others may refer to bytes that never reached the disk. */
+export function replay(text: string, boot: string | undefined): { records: PathRecord[]; isDamaged: boolean } {
+  const lines = text.split('\n').map(decodeLine)
+  const head = lines[0] && 'version' in lines[0] ? lines[0] : undefined
+  if (head && head.version > journalVersion) throw new Error('its staged changes were written by a newer potluck')
+  const synced = lines.reduce((most, line) => (line && 'synced' in line ? line.synced : most), 0)
+  const valid = lines.slice(0, boot !== undefined && head?.boot === boot ? -1 : synced)
+  const all = valid.flatMap((line) => (line && 'records' in line ? line.records : []))
+  return { records: [...new Map(all.map((one) => [one.path, one])).values()], isDamaged: valid.includes(undefined) }
+}
+
+function decodeLine(text: string): Line | undefined {
+  const json = text.slice(9)
+  return json !== '' && text.startsWith(checksumOf(json)) ? JSON.parse(json) : undefined
+}

@@ -1,0 +1,40 @@
+// Limits of a mount, each with its reason.
+const MiB = 1024 ** 2
+
+export const mountLimits = {
+  /** Changes are shared after this much quiet, so that the steps of an editor's save become one change. */
+  quietMs: 250,
+  /** Under continuous writing, they are shared this often. */
+  delayMaxMs: 2_000,
+  /** The pause after a failed attempt to share doubles up to this. */
+  retryMaxMs: 30_000,
+  /** With more changed paths, a new one waits until they are shared. Each takes about 1 KB of memory. */
+  changedPathsMax: 5_000,
+  /** Entries of a directory that is renamed in one change. Beyond it, EXDEV makes `mv` copy instead. */
+  movedPathsMax: 200_000,
+  /** Enough for that rename with long paths. */
+  messageBytesMax: 500 * MiB,
+  /** Holes are shared as zeros, which other machines write out. */
+  fileBytesMax: MiB * MiB,
+  /** How long the kernel caches names and attributes. It adds to the delay of other machines' changes. */
+  kernelCacheSeconds: 1,
+  /** The most that fuse-napi allows. Each request that waits occupies one. */
+  workers: 64,
+  /** Entries and local times that are cached, at about 400 bytes each. More than the kernel can look up while it caches one. */
+  entriesCached: 30_000,
+  /** Entries in one message. A lookup in a directory with fewer returns all. */
+  pageEntries: 1_024,
+  /** About as many names as the kernel takes in one request. */
+  namesPerRequest: 256,
+  /** How long a request waits for a peer that does not answer. */
+  answerMs: 10_000,
+  /** Free space is checked again after this many bytes. */
+  uncheckedBytesMax: 8 * MiB,
+  /** Writes leave this share of the disk free, up to that many bytes, as folders do. */
+  reserveShare: 0.05,
+  reserveBytesMax: 1024 * MiB,
+  /** How long a write to a full disk waits for space. */
+  roomMs: 5_000,
+  /** The journal is rewritten once it has grown by this much. */
+  journalGrowthBytes: 16 * MiB,
+} as const

@@ -1,0 +1,54 @@
+// The process of one mount. Its peer starts it with a socket as descriptor 3, logs its standard error, and unmounts its directory.
+import { existsSync, readFileSync } from 'node:fs'
+import { Socket } from 'node:net'
+import { systemClock } from '../base/clock.ts'
+import { Channel } from './channel.ts'
+import { type FileSystem, openFileSystem } from './file-system.ts'
+import { fuseOperations } from './fuse-operations.ts'
+import { mountLimits } from './limits.ts'
+import type { MountCalls, PeerCalls } from './protocol.ts'
+
+const bootFile = '/proc/sys/kernel/random/boot_id'
+let fs: FileSystem | undefined
+
+const calls: MountCalls = {
+  async open(directory) {
+    const boot = existsSync(bootFile) ? readFileSync(bootFile, 'utf8').trim() : undefined
+    const warn = (sentence: string): void => void process.stderr.write(`${sentence}\n`)
+    fs = await openFileSystem({ peer: channel.remote, clock: systemClock, boot, warn }, directory)
+    return fs.committer.pending
+  },
+  async mount({ path }) {
+    const { default: Fuse } = await import('fuse-napi')
+    const fuse = new Fuse(path, fuseOperations(fs!, Fuse), {
+      fsname: 'potluck',
+      subtype: 'potluck',
+      defaultPermissions: true,
+      nullPathOk: true,
+      maxConcurrency: mountLimits.workers,
+      entryTimeout: mountLimits.kernelCacheSeconds,
+      attrTimeout: mountLimits.kernelCacheSeconds,
+      // An operation that timed out here would still take effect. Those that wait for the peer have deadlines of their own.
+      timeout: { default: false, init: mountLimits.answerMs },
+    })
+    await new Promise<void>((resolve, reject) => fuse.mount((error) => (error ? reject(error) : resolve())))
+  },
+  changed: async () => await fs?.changed(),
+  flush: () => fs!.committer.flush(),
+  async finish() {
+    fs?.files.finish()
+    await fs?.files.sync()
+  },
+}
+
+const channel = new Channel<PeerCalls>(new Socket({ fd: 3 }), calls)
+// A terminal and a service manager signal the peer too, which ends this process after its changes are safe.
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => {})
+void channel.closed.then(() => {
+  try {
+    fs?.files.finish()
+  } finally {
+    // `process.exit` would wait for the threads of FUSE.
+    process.kill(process.pid, 'SIGKILL')
+  }
+})
