@@ -21,12 +21,12 @@ export function encodeLine(line: Line): string {
   return `${checksumOf(json)} ${json}\n`
 }
 
-/** Files that were never flushed have no record. */
+/** A new file counts as absent until it is flushed. */
 export function recordsOf(places: Iterable<Place>): PathRecord[] {
-  return [...places].flatMap(({ path, before, sent, inode }): PathRecord[] => {
-    if (!inode) return [{ path, before, sent }]
+  return [...places].map(({ path, before, sent, inode }): PathRecord => {
+    if (!inode?.saved) return { path, before, sent }
     const { type, mode, mtimeMs, origin, copyOfMs, saved: content } = inode
-    return content ? [{ path, before, sent, now: { type, mode, mtimeMs, origin, copyOfMs, content } }] : []
+    return { path, before, sent, now: { type, mode, mtimeMs, origin, copyOfMs, content } }
   })
 }
 
