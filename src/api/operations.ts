@@ -10,6 +10,7 @@ import { folderOperations } from './folders.ts'
 import { keyOperations } from './keys.ts'
 import { kitOperations } from './kits.ts'
 import { linkOperations } from './links.ts'
+import { mountOperations } from './mounts.ts'
 import { nameOperations } from './names.ts'
 import type { Methods } from './operation.ts'
 import { overviewOperations } from './overview.ts'
@@ -33,6 +34,7 @@ export const operations = {
   service: serviceOperations,
   alerts: alertOperations,
   disks: diskOperations,
+  mounts: mountOperations,
 }
 
 /** A peer in this process, or the client of a running one: whoever holds it need not know which. */

@@ -19,6 +19,7 @@ import { registerKeys } from './commands/keys.ts'
 import { registerKits } from './commands/kits.ts'
 import { registerLinks } from './commands/links.ts'
 import { registerMembers } from './commands/members.ts'
+import { registerMounts } from './commands/mounts.ts'
 import { registerNames } from './commands/names.ts'
 import { registerOverview } from './commands/overview.ts'
 import { registerPins } from './commands/pins.ts'
@@ -63,6 +64,7 @@ export function program(): Command {
     registerCar,
     registerNames,
     registerFolders,
+    registerMounts,
     registerLinks,
     registerKeys,
     registerKits,

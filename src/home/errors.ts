@@ -35,6 +35,11 @@ export type NodeErrorCode =
   | 'LINK_ENDED'
   | 'LINK_FULL'
   | 'LOGINS_LIMITED'
+  | 'MOUNT_BUSY'
+  | 'MOUNT_FAILED'
+  | 'MOUNT_REFUSED'
+  | 'MOUNT_UNKNOWN'
+  | 'MOUNT_UNSUPPORTED'
   | 'NO_HEIR'
   | 'NO_MEMBER'
   | 'NO_PEER'
@@ -295,6 +300,11 @@ const meanings: Record<AnyErrorCode, Row> = {
   JOIN_UNREACHED: [unavailable, 502],
   LINK_ENDED: [notFound, 410],
   LINK_FULL: [failed, 413],
+  MOUNT_BUSY: [failed, 409],
+  MOUNT_FAILED: [failed, 500],
+  MOUNT_REFUSED: [failed, 409],
+  MOUNT_UNKNOWN: [notFound, 404],
+  MOUNT_UNSUPPORTED: [failed, 501],
   NO_HEIR: [unavailable, 503],
   NO_MEMBER: [refused, 403],
   NO_PEER: [noPeer, 503],

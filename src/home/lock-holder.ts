@@ -87,7 +87,7 @@ async function readProc(path: string): Promise<string | undefined> {
 }
 
 /** Undefined if the system does not report it; empty for a zombie, which has ended but was not reaped. */
-async function startOf(pid: number): Promise<string | undefined> {
+export async function startOf(pid: number): Promise<string | undefined> {
   if (platform.name === 'darwin') {
     const line = await programOutput('/bin/ps', ['-o', 'state=', '-o', 'lstart=', '-p', String(pid)])
     const [state, ...time] = line?.trim().split(/\s+/) ?? []

@@ -49,6 +49,7 @@ import { peerKits } from './kits/kits.ts'
 import { Links } from './links/links.ts'
 import { type Opening, openingOf } from './links/opening.ts'
 import { Live, looksAt } from './live.ts'
+import { Mounts } from './mounts/mounts.ts'
 import { peerNames } from './names.ts'
 import { Operations } from './operations.ts'
 import { Overview } from './overview/overview.ts'
@@ -93,6 +94,7 @@ export class LocalPeer implements Peer {
   readonly overview: Overview
   readonly service: Peer['service']
   readonly disks: Peer['disks']
+  readonly mounts: Mounts
   readonly wait: Peer['wait']
   readonly alerts: Peer['alerts']
   readonly #monitor: Monitor
@@ -122,6 +124,10 @@ export class LocalPeer implements Peer {
       needOnline: () => this.#needOnline(),
       collectSoon: () => this.#online?.collectSoon(),
     }
+    const settings = { config: () => this.#config, online: () => this.#online }
+    const onNews = (): void => this.#monitor.folderChanged()
+    const ofMounts = { ...parts, ...settings, reading: this.reading, onNews }
+    this.mounts = new Mounts(ofMounts)
     this.#reads = new ContentReads({ ...parts, reading: this.reading, online: () => this.#online })
     this.thumbnails = new Thumbnails({ ...deps, reading: this.reading })
     const uploading = () => ({ served: this.served, uploads: this.uploads })
@@ -133,7 +139,6 @@ export class LocalPeer implements Peer {
     this.served = new ServedFolders({ ...parts, reading: this.reading, folders: this.folders })
     this.uploads = new Uploads({ ...parts, space: () => this.served.diskSpace() })
     this.rpc = new Rpc({ ...parts, peer: this, pinning: () => this.#pinning })
-    const settings = { config: () => this.#config, online: () => this.#online }
     this.#monitor = new Monitor({ ...parts, ...settings, spaceSamples: () => this.overview.spaceSamples })
     this.alerts = { test: this.#monitor.alerts.test }
     const isExposed = (zone: string, options: Abortable): Promise<boolean> => this.overview.isExposed(zone, options)
@@ -161,6 +166,7 @@ export class LocalPeer implements Peer {
     this.#scope.use(this.thumbnails)
     this.#scope.defer(() => this.#operations.stop())
     this.#scope.use(this.devices)
+    this.#scope.use(this.mounts)
     this.ended = deps.store.homeGone.then((error) => this.#end(error))
   }
 
@@ -175,6 +181,7 @@ export class LocalPeer implements Peer {
     const workers = [this.#deps.activities!, this.links, this.overview, this.uploads, this.thumbnails, lifecycle]
     runWorkers(this.#scope, this.#deps, [...workers, ...this.#monitor.workers])
     await this.#scope.use(this.rpc).resume()
+    this.mounts.resume()
   }
 
   /** What machines are called; changes as others tell. */

@@ -15,6 +15,8 @@ const storageOperations = new Set([
   ...['status', 'doctor', 'config', 'stop', 'ui', 'events', 'gc', 'verify', 'overview.space', 'overview.settings'],
   ...['overview.risk', 'overview.setup', 'alerts.test', 'service.status', 'service.install', 'service.remove'],
   ...['disks.add', 'disks.list', 'disks.remove', 'folders.locks'],
+  // A machine may have had mounts before it became a storage machine.
+  ...['mounts.list', 'mounts.remove'],
   ...['peers', 'connect', 'members', 'machines', 'join', 'joinPreview', 'leave', 'wait'],
 ])
 

@@ -1,0 +1,56 @@
+// Operations on the folders that are mounted on this machine. `list` and `remove` also work without a running peer.
+import { operation, positional } from './operation.ts'
+import { count, flag, nullable, object, optional, path, type TypeOf, text, word } from './schema.ts'
+
+export const mount = object({
+  name: text('of the folder'),
+  path: text(),
+  readOnly: flag(),
+  state: word(
+    ['mounted', 'mounting', 'failed', 'stopped', 'unmounted'],
+    'failed: it is tried again; stopped: it is mounted at the next start; unmounted: it is listed until its changes are shared',
+  ),
+  why: optional(text('why it has failed or stopped')),
+  staged: nullable(count(), 'changed paths that are not in the folder yet and have no copies; null if unknown'),
+  open: count('of those, files that a program has not closed yet'),
+  stagedWhy: optional(text('why they cannot be shared')),
+})
+export type MountInfo = TypeOf<typeof mount>
+
+const removed = object({
+  name: text('of the folder'),
+  path: text(),
+  staged: nullable(count(), 'changed paths that a running peer shares later; null if unknown'),
+  stagedWhy: optional(text('why they cannot be shared')),
+  keptIn: optional(text('the folder is gone, so they will not be shared; this directory has their bytes')),
+})
+export type RemovedMount = TypeOf<typeof removed>
+
+export const mountOperations = {
+  add: operation({
+    path: 'mount/add',
+    summary: 'Mount a folder, now and at every start; its files are fetched as they are read',
+    allows: 'manage',
+    positional: positional<[name: string, path: string]>({
+      name: text('a folder'),
+      path: path('an empty directory, which is created if it is missing'),
+    }),
+    options: { readOnly: optional(flag('refuse all changes')) },
+    result: mount,
+  }),
+  list: operation({
+    path: 'mount/ls',
+    summary: 'List the mounts, with their states and their staged changes',
+    allows: 'read',
+    gives: 'many',
+    result: mount,
+  }),
+  remove: operation({
+    path: 'mount/remove',
+    summary: 'Unmount a folder; changes that cannot be shared yet are kept and shared later',
+    allows: 'manage',
+    positional: positional<[path: string]>({ path: path('the directory of a mount') }),
+    options: { force: optional(flag('even if programs use it, or it has changes for a folder that is gone')) },
+    result: removed,
+  }),
+}

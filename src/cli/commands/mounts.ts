@@ -1,0 +1,61 @@
+// `potluck mount` and `potluck unmount`. Listing and unmounting also work while no peer runs.
+import { resolve } from 'node:path'
+import type { MountInfo } from '../../api/mounts.ts'
+import { NodeError } from '../../home/errors.ts'
+import { expandPath } from '../../home/local-path.ts'
+import { stagedText } from '../../operations/mounts/text.ts'
+import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
+
+const list = onReadingPeer('mount', async ({ peer, output, signal }) => {
+  const all = await Array.fromAsync(peer.mounts.list({ signal }))
+  for (const one of all) await output.result(one, mountLine(one))
+  if (all.length === 0) output.say("no folder is mounted; 'potluck mount NAME DIR' mounts one")
+})
+
+const add = onPeer(async ({ peer, output, signal }, [name = '', path], flags) => {
+  const added = await peer.mounts.add(name, localPath(path), { readOnly: flags.readOnly === true, signal })
+  await output.result(added, mountLine(added))
+})
+
+export const registerMounts: Register = (parent) => {
+  define(parent, {
+    name: 'mount',
+    args: '[name] [dir]',
+    summary: 'show a folder in a directory and fetch its files on demand, or list the mounts',
+    flags: [['--read-only', 'refuse all changes']],
+    examples: ['potluck mount photos ~/photos', 'potluck mount films ~/films --read-only', 'potluck mount'],
+    action: (context, args, flags) => (args[0] === undefined ? list : add)(context, args, flags),
+  })
+  define(parent, {
+    name: 'unmount',
+    args: '<dir>',
+    summary: 'end a mount; changes that cannot be shared yet are shared later',
+    flags: [['--force', 'even if programs use it, or it has changes for a folder that is gone']],
+    examples: ['potluck unmount ~/photos', 'potluck unmount ~/photos --force'],
+    action: onReadingPeer('unmount', async ({ peer, output, signal }, [path], flags) => {
+      const removed = await peer.mounts.remove(localPath(path), { force: flags.force === true, signal })
+      await output.result(removed, `${removed.name} is unmounted from ${removed.path}`)
+      if (removed.keptIn) output.say(`its folder is gone; the bytes of its unshared changes stay in ${removed.keptIn}`)
+      else if (removed.staged !== 0) output.say(`${stagedText(removed)}; a running peer shares them when it can`)
+    }),
+  })
+}
+
+function localPath(given: string | undefined): string {
+  if (!given) throw new NodeError('REQUEST_INVALID', 'name the directory of the mount, such as ~/photos')
+  return resolve(expandPath(given))
+}
+
+const states: Record<MountInfo['state'], string> = {
+  mounted: 'is mounted at',
+  mounting: 'is being mounted at',
+  failed: 'cannot be mounted at',
+  stopped: 'will be mounted at the next start at',
+  unmounted: 'is unmounted from',
+}
+
+export function mountLine(mount: MountInfo): string {
+  const { name, state, path, readOnly, why, staged } = mount
+  const line = `${name} ${states[state]} ${path}${readOnly ? ', read-only' : ''}${why ? ` (${why})` : ''}`
+  return staged === 0 ? line : `${line}; ${stagedText(mount)}`
+}

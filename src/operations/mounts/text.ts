@@ -1,0 +1,43 @@
+// Sentences about mounts. Pure.
+import type { MountInfo } from '../../api/mounts.ts'
+
+export function stagedText({ staged, stagedWhy }: Pick<MountInfo, 'staged' | 'stagedWhy'>): string {
+  const subject =
+    staged === null ? 'some changes may not be' : staged === 1 ? '1 change is not' : `${staged} changes are not`
+  return `${subject} shared yet${stagedWhy ? ` (${stagedWhy})` : ''}`
+}
+
+const packages = "'sudo apt install fuse3' or 'sudo dnf install fuse3 fuse3-libs'"
+const noAddon =
+  'this installation lacks the optional package fuse-napi: install potluck again with optional dependencies'
+
+/** By the error codes of fuse-napi and of its import. */
+const lacks: Record<string, string> = {
+  EFUSEDEPENDENCY: `libfuse3 cannot be loaded: install it with ${packages}`,
+  EFUSEHELPER: `fusermount3 is missing: install it with ${packages}`,
+  EFUSEVERSION: 'libfuse3 is too old: upgrade it',
+  EFUSEDEVICE:
+    "/dev/fuse is missing, or this user may not use it: run 'sudo modprobe fuse' and check its permissions; a container needs '--device /dev/fuse --cap-add SYS_ADMIN'",
+  ERR_MODULE_NOT_FOUND: noAddon,
+  MODULE_NOT_FOUND: noAddon,
+}
+
+/** What to install, and how to use WebDAV instead. Undefined if the system supports FUSE and the code does not say that it is missing. */
+export function missingFuseText(system: string, code = ''): string | undefined {
+  const lack =
+    system !== 'linux' && system !== 'darwin'
+      ? 'mounts need Linux or macOS'
+      : code.startsWith('EMACFUSE')
+        ? 'macFUSE is missing, too old or not enabled: install it from https://macfuse.github.io and allow it in System Settings'
+        : lacks[code]
+  const clients: Record<string, string> = {
+    darwin: 'open http://127.0.0.1:8081/ with Go > Connect to Server in the Finder',
+    win32:
+      "install rclone and WinFsp and run 'rclone config create potluck webdav url=http://127.0.0.1:8081 vendor=owncloud user=files pass=SECRET --obscure' and 'rclone mount potluck: P: --vfs-cache-mode writes'",
+  }
+  const client = clients[system] ?? 'open dav://127.0.0.1:8081/ in the file manager'
+  return (
+    lack &&
+    `${lack}. To use WebDAV instead, start the peer with '--webdav 127.0.0.1:8081', get a login with 'potluck key create files --folder NAME', then ${client}`
+  )
+}
