@@ -93,10 +93,10 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
     })
 
   readonly commit: PeerCalls['commit'] = (changes) =>
-    this.#run((_, signal) =>
+    this.#run(({ options: { id } }, signal) =>
       this.#deps.needFolders().write(this.#options.name, signal, (folder) => {
         // A folder that became private meanwhile has another store.
-        if (this.#stored && this.#stored.folder.store !== folder.store)
+        if (folder.options.id !== id || (this.#stored && this.#stored.folder.store !== folder.store))
           throw new FoldersError('FOLDER_PAUSED', 'the folder was replaced meanwhile', { retryable: true })
         return commitChanges(writable(folder), changes, signal)
       }),
