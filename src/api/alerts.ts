@@ -19,6 +19,7 @@ export const problemKinds = [
   'mass-change',
   'upgrade',
   'kit',
+  'mount',
 ] as const
 export type ProblemKind = (typeof problemKinds)[number]
 

@@ -1,4 +1,5 @@
 // Operations on folders that live: the same on every machine that has them open, with every version kept.
+
 import type { PeerId } from '../core/peer.ts'
 import { accessOperations, readers } from './folder-access.ts'
 import { conversionOptions, converted, converting } from './folder-conversion.ts'
@@ -9,6 +10,7 @@ import { readOperations } from './folder-reads.ts'
 import { restoreOperation } from './folder-restore.ts'
 import { scheduleOptions, snapshotLabel, snapshotOperations, snapshotsStatus } from './folder-snapshots.ts'
 import { uploadOperations } from './folder-uploads.ts'
+import { mount } from './mounts.ts'
 import { operation, positional } from './operation.ts'
 import { replication } from './pins.ts'
 import {
@@ -126,6 +128,7 @@ export const folderStatus = object({
   replication: optional(replication),
   private: isPrivate,
   readers: optional(readers),
+  mounts: optional(list(mount, 'on this machine')),
   converting: optional(converting),
   only: optional(list(text(), 'the paths that this machine keeps; absent if it keeps all')),
   lean,

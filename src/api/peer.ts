@@ -1,10 +1,12 @@
 // Operations on this peer itself: how it is, what is wrong with it, and how it is set.
+
 import type { Abortable } from '../base/abort.ts'
 import type { PeerId } from '../core/peer.ts'
 import { problem } from './alerts.ts'
 import { addresses } from './content.ts'
 import { ui } from './devices.ts'
 import { lockedFolder } from './folder-snapshots.ts'
+import { mount } from './mounts.ts'
 import { offSite } from './off-site.ts'
 import { operation, positional } from './operation.ts'
 import { cause, lostFields, type PinInfo, type PreviewInfo, pin, preview } from './pins.ts'
@@ -100,6 +102,7 @@ export const peerStatus = object({
   name: optional(text('machine name')),
   safety: optional(checked),
   offSite: optional(offSite),
+  mounts: optional(list(mount, 'on this machine')),
   locked: optional(list(lockedFolder, 'what this machine keeps because of locks')),
   addresses: optional(addresses()),
   reachability: optional(reachability),

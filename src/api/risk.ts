@@ -16,7 +16,7 @@ export type Obstacle = TypeOf<typeof obstacle>
 const finding = object({
   kind: word(
     [
-      ...['files', 'versions', 'changes', 'unscanned', 'paused', 'unshareable', 'localChanges'],
+      ...['files', 'versions', 'changes', 'unscanned', 'paused', 'unshareable', 'localChanges', 'staged'],
       ...['pins', 'names', 'records', 'encrypted', 'soleReader', 'soleAdmin', 'unchecked', 'remote'],
     ] as const,
     'docs/RISK.md describes each',

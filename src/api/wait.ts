@@ -10,7 +10,7 @@ export const waitReason = object({
       ...['joining', 'asking', 'unreached', 'excluded', 'failed', 'voting'],
       ...['paused', 'directory', 'revoked', 'foreign', 'arriving', 'merging', 'unmerged'],
       ...['scanning', 'changing', 'unshareable', 'localChanges', 'writing', 'unwritten', 'full', 'deselecting'],
-      ...['held'],
+      ...['held', 'staged'],
       ...['copying', 'holding', 'away', 'room', 'failing', 'untracked', 'lost'],
     ] as const,
     'docs/COMMANDS.md describes each',

@@ -1,5 +1,6 @@
 // The operations that read content by reference: to files, as bytes, as a listing or as a CAR, and the search for its providers.
 // Each runs under a lease of `Reading`, so that a collection never removes what it has fetched.
+
 import type { CatOptions, Entry, Found, GetOptions, Got } from '../api/content.ts'
 import type { LongOptions } from '../api/operation.ts'
 import { fetchingAndWriting } from '../core/progress.ts'
@@ -11,6 +12,7 @@ import { resolvePath } from '../files/read/resolve.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { writeContent } from './content.ts'
 import { attributesOfRef } from './folders/folders.ts'
+import { requireNoMount } from './mounts/places.ts'
 import type { Operations } from './operations.ts'
 import type { Reading } from './reading.ts'
 
@@ -36,7 +38,15 @@ export class ContentReads {
       const attributesAt = await attributesOfRef(folders, content, { ref, path: resolved.path, signal })
       // Recorded pieces are served to other machines.
       const writing = resolved.space ? { ...deps, pieces: undefined } : deps
-      return await writeContent(content, resolved, writing, { ...options, name: lastName(ref), attributesAt, signal })
+      const requirePlace = (path: string): Promise<void> =>
+        requireNoMount(deps, path, 'write it elsewhere and copy it in')
+      return await writeContent(content, resolved, writing, {
+        ...options,
+        name: lastName(ref),
+        requirePlace,
+        attributesAt,
+        signal,
+      })
     })
   }
 

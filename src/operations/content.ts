@@ -235,10 +235,11 @@ export async function writeContent(
     delete: remove = false,
     preserveMode,
     preserveMtime,
+    requirePlace,
     attributesAt,
     signal,
     onProgress,
-  }: GetOptions & Pick<WriteOptions, 'attributesAt'> & { name: string },
+  }: GetOptions & Pick<WriteOptions, 'attributesAt'> & { name: string; requirePlace?: (path: string) => Promise<void> },
 ): Promise<Got> {
   const startMs = clock.monotonicMs()
   const placed = new PlacedFiles()
@@ -248,6 +249,7 @@ export async function writeContent(
   const named = output ?? name
   // As `cp` does: a file given a folder goes into it under its own name.
   const path = target.type === 'file' && (await isFolder(named)) ? join(named, name) : named
+  await requirePlace?.(path)
   const written = await writeTo({ reader: content, random, pieces }, target.cid, path, {
     signal,
     onProgress,

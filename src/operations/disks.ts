@@ -1,5 +1,6 @@
 // `disk add`, `disk ls` and `disk remove`, and the rule that keeps shared folders and disks apart: a folder around a disk would share
 // the store's own files, the plaintext of private folders included.
+
 import { resolve } from 'node:path'
 import type { DiskInfo } from '../api/disks.ts'
 import type { Peer } from '../api/operations.ts'
@@ -12,6 +13,7 @@ import type { OnlineDeps } from '../node/online.ts'
 import { isInside, refused } from '../store/disks/adding.ts'
 import type { DiskStatus } from '../store/disks/disks.ts'
 import type { Store } from '../store/open.ts'
+import { requireNoMount } from './mounts/places.ts'
 import type { Operations } from './operations.ts'
 
 type DisksDeps = Pick<OnlineDeps, 'store' | 'environment' | 'home'> & {
@@ -33,6 +35,7 @@ export function peerDisks(deps: DisksDeps): Peer['disks'] {
             'REQUEST_INVALID',
             'the size of a disk must be at least 1 MB, such as 500GB, or 0 for no limit',
           )
+        await requireNoMount(deps, absolute(given))
         await requireNoFolder(deps, absolute(given))
         const { path, arrival } = await abortable(store.diskChanges.add(absolute(given), size), signal)
         await deps.followDisks()

@@ -50,6 +50,7 @@ import { Links } from './links/links.ts'
 import { type Opening, openingOf } from './links/opening.ts'
 import { Live, looksAt } from './live.ts'
 import { Mounts } from './mounts/mounts.ts'
+import { requireNoMount } from './mounts/places.ts'
 import { peerNames } from './names.ts'
 import { Operations } from './operations.ts'
 import { Overview } from './overview/overview.ts'
@@ -122,11 +123,11 @@ export class LocalPeer implements Peer {
       needFolders: () => this.#needFolders(),
       needMember: () => this.#needMember(),
       needOnline: () => this.#needOnline(),
+      mounts: () => this.mounts,
       collectSoon: () => this.#online?.collectSoon(),
     }
     const settings = { config: () => this.#config, online: () => this.#online }
-    const onNews = (): void => this.#monitor.folderChanged()
-    const ofMounts = { ...parts, ...settings, reading: this.reading, onNews }
+    const ofMounts = { ...parts, ...settings, reading: this.reading, onNews: () => this.#monitor.folderChanged() }
     this.mounts = new Mounts(ofMounts)
     this.#reads = new ContentReads({ ...parts, reading: this.reading, online: () => this.#online })
     this.thumbnails = new Thumbnails({ ...deps, reading: this.reading })
@@ -196,7 +197,8 @@ export class LocalPeer implements Peer {
   }
 
   add(source: string | AsyncIterable<Uint8Array>, options: AddOptions = {}): Promise<Added> {
-    return this.#operations.run(options, (signal) => {
+    return this.#operations.run(options, async (signal) => {
+      if (typeof source === 'string') await requireNoMount(this.#deps, source, 'add a copy that is outside it')
       const collect = () => this.#collect({ signal })
       const profile = options.profile ?? this.#config.profile
       return add({ ...this.#deps, pinning: this.#pinning, config: this.#config, collect }, source, {
@@ -277,7 +279,10 @@ export class LocalPeer implements Peer {
   }
 
   leave(options: LongOptions = {}): Promise<Left> {
-    return this.#operations.run(options, (signal) => this.#belonging.leave({ ...options, signal }))
+    return this.#operations.run(options, (signal) => {
+      this.mounts.requireNone()
+      return this.#belonging.leave({ ...options, signal })
+    })
   }
 
   forget(peer: string, options: Parameters<Peer['forget']>[1] = {}): Promise<{ peerId: PeerId }> {
@@ -302,7 +307,10 @@ export class LocalPeer implements Peer {
     )
 
   join(line: string, options: Abortable = {}): Promise<Joined> {
-    return this.#operations.run(options, (signal) => this.#belonging.join(line, { signal }))
+    return this.#operations.run(options, (signal) => {
+      this.mounts.requireNone()
+      return this.#belonging.join(line, { signal })
+    })
   }
 
   readonly joinPreview: Peer['joinPreview'] = ({ line } = {}) => this.#belonging.preview(line)
@@ -385,7 +393,7 @@ export class LocalPeer implements Peer {
   }
 
   get #own(): OwnFacts {
-    const parts = { page: this.page, monitor: this.#monitor, startedMs: this.#startedMs }
+    const parts = { page: this.page, mounts: this.mounts, monitor: this.#monitor, startedMs: this.#startedMs }
     return { ...this.#deps, ...parts, online: this.#online, config: this.#config }
   }
 

@@ -1,6 +1,7 @@
 // Whether all is safe, in one sentence for people: it speaks of their folders where they have any, and of what is kept where they have
 // none. `potluck status` and the page say the same.
 
+import type { MountInfo } from '../api/mounts.ts'
 import type { CheckResult } from '../api/peer.ts'
 import type { LostFiles, Replication } from '../api/pins.ts'
 import type { Trouble } from '../core/member.ts'
@@ -8,6 +9,7 @@ import type { PeerId } from '../core/peer.ts'
 import type { DiskStatus } from '../folders/types.ts'
 import type { Doubt } from '../pins/messages.ts'
 import type { PinsSummary, Shortage } from '../pins/ports.ts'
+import { safetyWithMounts } from './mounts/reports.ts'
 import { isTemporary, type OffSiteFacts } from './off-site.ts'
 
 export interface SafetyFacts {
@@ -21,6 +23,7 @@ export interface SafetyFacts {
   lost?: readonly (LostFiles & { name: string })[]
   /** Folders with a directory here to which this machine no longer has access. */
   revoked?: readonly string[]
+  mounts?: readonly MountInfo[]
   isStorage?: boolean
   offSite?: OffSiteFacts | undefined
   /** This machine was invited, and has not reached any other yet. */
@@ -112,6 +115,10 @@ export const doubts: Record<Doubt, string> = {
 }
 
 export function safetyOf(facts: SafetyFacts): CheckResult {
+  return safetyWithMounts(safetyOfStored(facts), facts.mounts ?? [])
+}
+
+function safetyOfStored(facts: SafetyFacts): CheckResult {
   if (facts.hasMetNobody) {
     return {
       ...ill('copies', unmetText, "start another machine of the cluster; 'potluck doctor' says what is in the way"),

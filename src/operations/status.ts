@@ -10,9 +10,10 @@ import { sentenceOfTrouble } from '../members/problems.ts'
 import { missingAdmission } from '../node/access/give-role.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { certificateCheck } from './certificate-check.ts'
-
 import { diagnose, type OnlineFacts } from './doctor.ts'
 import { lockedHere } from './folders/locked.ts'
+import type { Mounts } from './mounts/mounts.ts'
+import { mountLine } from './mounts/text.ts'
 import type { PageLinks } from './page-links.ts'
 import { presenceCheck } from './presence/advice.ts'
 import { presenceFacts } from './presence/facts.ts'
@@ -20,7 +21,7 @@ import { exclusionOf } from './problems/evidence.ts'
 import type { Monitor } from './problems/monitor.ts'
 import { infoOf } from './problems/problem.ts'
 import { type RendezvousFacts, rendezvousCheck } from './rendezvous-check.ts'
-import { ill, safetyOf } from './safety.ts'
+import { ill, safetyOf, well } from './safety.ts'
 
 export interface OwnFacts extends Pick<OnlineDeps, 'store' | 'home' | 'clock'> {
   online: Online | undefined
@@ -28,11 +29,19 @@ export interface OwnFacts extends Pick<OnlineDeps, 'store' | 'home' | 'clock'> {
   page: PageLinks
   startedMs: number
   monitor: Monitor
+  mounts: Mounts
 }
 
 export async function wholeStatus(own: OwnFacts, options: Abortable): Promise<Status> {
   const { store, home, clock, online, page } = own
-  const offline = { version, home: home.path, running: false, store: store.stats() }
+  const mounts = await own.mounts.infos()
+  const offline = {
+    version,
+    home: home.path,
+    running: false,
+    store: store.stats(),
+    ...(mounts.length > 0 && { mounts }),
+  }
   if (!online) return offline
   return {
     ...offline,
@@ -112,6 +121,9 @@ export async function* checkup(own: OwnFacts, options: Abortable): AsyncGenerato
     online: facts,
     problems: await monitor.list(options),
   })
+  // The others are in the list of problems.
+  for (const mount of await own.mounts.infos())
+    if (mount.state !== 'failed' && !mount.stagedWhy) yield well('mount', mountLine(mount))
   if (!facts?.isOffline) yield* monitor.alerts.checks()
   const certificate = await certificateCheck(config, clock.nowMs())
   if (certificate) yield certificate

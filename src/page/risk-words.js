@@ -43,6 +43,11 @@ export function describeFinding({ kind, severity, folder, count, bytes, obstacle
     names: { title: `${amount('name')} ${lack}`, ...remedy },
     encrypted: { title: `Encrypted data of ${amount('private folder')} ${lack}`, ...remedy },
     changes: { title: `The latest changes have no proven copy ${elsewhere}`, advice: 'Check again in a moment.' },
+    staged: {
+      title: 'Changes in a mount are not shared yet',
+      advice: 'Close the files in it, and check again.',
+      ...open,
+    },
     unscanned: {
       title: 'Not all changes on this disk have been read',
       advice: 'Check again when the folder is up to date.',

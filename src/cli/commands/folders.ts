@@ -7,6 +7,7 @@ import type { FolderInfo, ListedFolder } from '../../api/folders.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
+import { mountLine } from '../../operations/mounts/text.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { durationFlag } from '../typed-flags.ts'
@@ -234,6 +235,7 @@ function text({
     ...modeLines[mode],
     ...readerLines({ name, ...checks }),
     ...convertingLines(checks),
+    ...(checks.mounts ?? []).map((mount) => `  ${mountLine(mount)}`),
     ...copyLines(checks),
     ...(disk && disk.shared + disk.besides > 0 ? [`  ${costs(disk)}`] : []),
     ...behind.map(({ machine, files, bytes, why }) => {

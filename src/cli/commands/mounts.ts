@@ -1,9 +1,8 @@
 // `potluck mount` and `potluck unmount`. Listing and unmounting also work while no peer runs.
 import { resolve } from 'node:path'
-import type { MountInfo } from '../../api/mounts.ts'
 import { NodeError } from '../../home/errors.ts'
 import { expandPath } from '../../home/local-path.ts'
-import { stagedText } from '../../operations/mounts/text.ts'
+import { mountLine, stagedText } from '../../operations/mounts/text.ts'
 import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
 
 const list = onReadingPeer('mount', async ({ peer, output, signal }) => {
@@ -44,18 +43,4 @@ export const registerMounts: Register = (parent) => {
 function localPath(given: string | undefined): string {
   if (!given) throw new NodeError('REQUEST_INVALID', 'name the directory of the mount, such as ~/photos')
   return resolve(expandPath(given))
-}
-
-const states: Record<MountInfo['state'], string> = {
-  mounted: 'is mounted at',
-  mounting: 'is being mounted at',
-  failed: 'cannot be mounted at',
-  stopped: 'will be mounted at the next start at',
-  unmounted: 'is unmounted from',
-}
-
-export function mountLine(mount: MountInfo): string {
-  const { name, state, path, readOnly, why, staged } = mount
-  const line = `${name} ${states[state]} ${path}${readOnly ? ', read-only' : ''}${why ? ` (${why})` : ''}`
-  return staged === 0 ? line : `${line}; ${stagedText(mount)}`
 }

@@ -95,6 +95,7 @@ function describe(
     names: exposed('name'),
     encrypted: [`encrypted data of ${exposed('private folder')[0]}`, advice],
     changes: [`the latest changes have no proven copy ${elsewhere}`, 'check again in a moment'],
+    staged: ['changes in a mount are not shared yet', "close the files in it, and run 'potluck wait'"],
     unscanned: [
       'changes on the disk have not all been read yet',
       "check again once 'potluck folder status' is in step",

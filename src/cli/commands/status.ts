@@ -1,8 +1,10 @@
 // `potluck status`: this peer in one page, one pin, or what a change would move. Works without a running peer too, and then says that there is none.
+
 import type { CheckResult, Status } from '../../api/peer.ts'
 import { systemClock } from '../../base/clock.ts'
 import { formatSize, formatTime, givenSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
+import { mountLine } from '../../operations/mounts/text.ts'
 import { waitingText } from '../../operations/safety.ts'
 import { define, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
@@ -54,7 +56,9 @@ export function shortText(status: Status): string {
   const { running, safety, members = 0, membersAlive = 0, replicas, reachability, troubles = [], store } = status
   if (!running) {
     const kept = `${formatSize(store.bytes)} are stored in ${status.home}`
-    return `${kept}\nno peer is running: start one with 'potluck start'`
+    return [kept, ...(status.mounts ?? []).map(mountLine), "no peer is running: start one with 'potluck start'"].join(
+      '\n',
+    )
   }
   const machines = members === 1 ? 'no other machine has joined yet' : `${membersAlive} of ${members} machines are here`
   const given =
@@ -71,6 +75,7 @@ export function shortText(status: Status): string {
     ...(members > 0 ? [machines] : []),
     `${status.name} ${given ?? `has stored ${formatSize(store.bytes)}`}`,
     ...lockedLines(status.locked),
+    ...(status.mounts ?? []).map(mountLine),
     ...(reachability ? [reachability.why] : []),
     "more: 'potluck doctor', 'potluck status --verbose'",
   ].join('\n')
@@ -97,6 +102,7 @@ function longText(status: Status): string {
   const lines = [
     `potluck ${status.version}, home ${status.home}`,
     `store: ${store.blocks} blocks, ${formatSize(store.bytes)} (${formatSize(store.referencedBytes)} by reference), ${store.pins} pins`,
+    ...(status.mounts ?? []).map(mountLine),
   ]
   if (!status.running) return [...lines, "no peer is running: start one with 'potluck start'"].join('\n')
   lines.push(

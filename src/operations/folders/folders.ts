@@ -28,6 +28,9 @@ import type { OnlineDeps } from '../../node/online.ts'
 import { isName } from '../../records/names.ts'
 import { isPrivateId } from '../../rights/statement.ts'
 import { requireNoDisk } from '../disks.ts'
+import type { Mounts } from '../mounts/mounts.ts'
+import { requireNoMount } from '../mounts/places.ts'
+import { folderWithMounts } from '../mounts/reports.ts'
 import { almostCid } from '../refs.ts'
 import { folderAccess, sharePrivate, shownReaders } from './access.ts'
 import { requireChoice, requireFlag, withFolderArguments } from './arguments.ts'
@@ -53,7 +56,10 @@ import { requireBudget, spaceOf } from './space.ts'
 import { type FolderUploadsDeps, folderUploads } from './uploads.ts'
 
 export type PeerFoldersDeps = Omit<Deps, 'placeOf' | 'keys'>
-type Deps = FolderUploadsDeps & FolderReadsDeps & MakePrivateDeps & Pick<OnlineDeps, 'environment' | 'store'>
+type Deps = FolderUploadsDeps &
+  FolderReadsDeps &
+  MakePrivateDeps &
+  Pick<OnlineDeps, 'environment' | 'store'> & { mounts: () => Mounts }
 
 export function peerFolders(deps: PeerFoldersDeps, keys: Deps['keys']): PeerFolders {
   return withFolderArguments(folderMethods({ ...withPlaces(deps), keys }), deps.needFolders)
@@ -209,12 +215,15 @@ function folderMethods(deps: Deps): PeerFolders {
     ...localOptions(deps),
     remove: (name, options = {}) =>
       operations.run(options, async (signal) => {
+        const open = needFolders().get(name)
+        if (open) deps.mounts().requireNone(open)
         await needFolders().end(name, { signal })
         return { name }
       }),
     close: (name, options = {}) =>
       operations.run(options, async (signal) => {
         const folders = needFolders()
+        deps.mounts().requireNone(folders.need(name))
         if (folders.need(name).options.path === undefined)
           await requireReplicated({ clock: deps.clock, folders }, name, { signal })
         const closed = folders.need(name).options
@@ -239,6 +248,7 @@ export async function attributesOfRef(
 /** Takes a path without links: with them, one folder has many. */
 async function requireOutside({ home, store, environment }: PeerFoldersDeps, path: string): Promise<void> {
   requireNoDisk(store, path)
+  await requireNoMount({ store, environment }, path)
   if (!`${path}${sep}`.startsWith(`${await environment.realPath(home.path)}${sep}`)) return
   throw new FilesError(
     'SPECIAL_FILE',
@@ -281,10 +291,12 @@ async function fullStatusOf(
 ): Promise<FolderInfo> {
   const { id } = folder.options
   const access = isPrivateId(id) && { private: true, readers: shownReaders(deps.needOnline(), id) }
+  // First, so that a change that is shared meanwhile is counted in one of the two.
+  const mounts = await deps.mounts().infos(folder)
   const { replication, ...status } = await commonStatusOf(folder, signal)
   const converting = deps.needFolders().conversions.obstacleOf(id)
   // The copies that others keep are not those of this directory any more.
-  return {
+  const info: FolderInfo = {
     ...status,
     ...(await spaceOf(folder, { measures, signal })),
     ...(folder.access !== 'none' && { replication }),
@@ -293,6 +305,7 @@ async function fullStatusOf(
     ...(converting && { converting }),
     ...(converting && folder.isKnown === false && { why: 'changes are shared again once it is private here' }),
   }
+  return folderWithMounts(info, mounts)
 }
 
 async function commonStatusOf(folder: OpenFolder, signal: AbortSignal): Promise<FolderInfo> {

@@ -10,13 +10,17 @@ import type { Change } from '../../folders/map/changes.ts'
 import { changedSince } from '../../folders/map/history.ts'
 import { changedSinceSnapshot } from '../../folders/snapshots/compare.ts'
 import { NodeError } from '../../home/errors.ts'
+import type { OnlineDeps } from '../../node/online.ts'
+import { requireNoMount } from '../mounts/places.ts'
 import { requireFlag, requireTimeOrSnapshot } from './arguments.ts'
 import type { FolderFilesDeps } from './files.ts'
 import { type LockedDeps, restoreCopy } from './locked.ts'
 import { restoreInPlace } from './restore.ts'
 
 export function folderHistory(
-  deps: Pick<FolderFilesDeps, 'operations' | 'needFolders' | 'clock'> & LockedDeps,
+  deps: Pick<FolderFilesDeps, 'operations' | 'needFolders' | 'clock'> &
+    LockedDeps &
+    Pick<OnlineDeps, 'store' | 'environment'>,
 ): Pick<PeerFolders, 'versions' | 'diff' | 'restore' | 'purge'> {
   const { clock, operations, needFolders } = deps
   return {
@@ -51,6 +55,7 @@ export function folderHistory(
             'REQUEST_INVALID',
             '--dry-run and --skip-unavailable are for restoring in place, without -o',
           )
+        await requireNoMount(deps, output)
         return await restoreCopy(deps, name, { ...request, output })
       }),
     purge: (name, file, options = {}) =>

@@ -1,6 +1,4 @@
-// One process of a mount, as its peer sees it.
-import { createInterface } from 'node:readline'
-import type { Duplex } from 'node:stream'
+// One process of a mount, as its peer sees it: it is answered from the folder, and ends when its socket closes.
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { Channel } from '../../mount/channel.ts'
@@ -8,6 +6,8 @@ import type { MountCalls } from '../../mount/protocol.ts'
 import { MountedFolder, type MountedFolderDeps, type MountedFolderOptions } from './mounted-folder.ts'
 import { spawnMountProcess } from './spawn.ts'
 import { mountTimes } from './times.ts'
+
+type Duplex = ConstructorParameters<typeof Channel>[0]
 
 export class MountChild {
   readonly calls: MountCalls
@@ -28,7 +28,7 @@ export class MountChild {
     })
     this.pid = child.pid
     this.#socket = child.stdio[3] as Duplex
-    createInterface({ input: child.stderr! }).on('line', warn)
+    child.stderr!.setEncoding('utf8').on('data', (text: string) => warn(text.trimEnd()))
     const folder = new MountedFolder(deps, options)
     const channel = new Channel<MountCalls>(this.#socket, folder)
     this.calls = channel.remote

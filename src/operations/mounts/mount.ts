@@ -321,6 +321,6 @@ export class Mount {
 
 function explained(error: unknown): Error {
   if (error instanceof CodedError) return error
-  const missing = missingFuseText(platform.name, codeOf(error))
+  const missing = missingFuseText(platform.name, codeOf(error), sentenceOf(error))
   return new NodeError(missing ? 'MOUNT_UNSUPPORTED' : 'MOUNT_FAILED', missing ?? sentenceOf(error), { cause: error })
 }

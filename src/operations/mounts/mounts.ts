@@ -3,6 +3,7 @@ import { readlink } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import type { MountInfo } from '../../api/mounts.ts'
 import type { Peer } from '../../api/operations.ts'
+import { abortable, withDeadline } from '../../base/abort.ts'
 import { platform } from '../../base/platform.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { Turns } from '../../base/turns.ts'
@@ -15,6 +16,7 @@ import { Mount, type MountDeps } from './mount.ts'
 import { refused, requireNoMount } from './places.ts'
 import { mountRows } from './rows.ts'
 import { missingFuseText, stagedText } from './text.ts'
+import { mountTimes } from './times.ts'
 
 type MountsDeps = MountDeps & Pick<OnlineDeps, 'random'> & { operations: Operations }
 
@@ -65,6 +67,21 @@ export class Mounts implements AsyncDisposable {
   async infos(folder?: OpenFolder): Promise<MountInfo[]> {
     for (const mount of this.all(folder)) await mount.refresh()
     return this.all(folder).map(({ info }) => info)
+  }
+
+  /** Tries to share the changes of closed files, and returns what is left after that or after `mountTimes.flushMs`. */
+  async flush(signal: AbortSignal, folder?: OpenFolder): Promise<MountInfo[]> {
+    const all = this.all(folder)
+    if (all.length === 0) return []
+    const flush = (signal: AbortSignal): Promise<unknown> =>
+      abortable(Promise.all(all.map((one) => one.flush())), signal)
+    const isDone = await withDeadline(this.#deps.clock, mountTimes.flushMs, 'sharing', flush, { signal }).catch(() =>
+      signal.throwIfAborted(),
+    )
+    // A process that has not answered may have changes that it has not reported.
+    return all.map(({ info }) =>
+      isDone || info.state !== 'mounted' ? info : { ...info, staged: info.staged || null, open: 0 },
+    )
   }
 
   /** For operations after which staged changes could not be shared. Throws MOUNT_REFUSED. */

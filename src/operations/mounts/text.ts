@@ -1,4 +1,4 @@
-// Sentences about mounts. Pure.
+// Sentences about the state of a mount, and about what to do on a system that lacks FUSE. Pure.
 import type { MountInfo } from '../../api/mounts.ts'
 
 export function stagedText({ staged, stagedWhy }: Pick<MountInfo, 'staged' | 'stagedWhy'>): string {
@@ -7,29 +7,39 @@ export function stagedText({ staged, stagedWhy }: Pick<MountInfo, 'staged' | 'st
   return `${subject} shared yet${stagedWhy ? ` (${stagedWhy})` : ''}`
 }
 
-const packages = "'sudo apt install fuse3' or 'sudo dnf install fuse3 fuse3-libs'"
-const noAddon =
-  'this installation lacks the optional package fuse-napi: install potluck again with optional dependencies'
+const states: Record<MountInfo['state'], string> = {
+  mounted: 'is mounted at',
+  mounting: 'is being mounted at',
+  failed: 'cannot be mounted at',
+  stopped: 'will be mounted at the next start at',
+  unmounted: 'is unmounted from',
+}
 
-/** By the error codes of fuse-napi and of its import. */
+export function mountLine(mount: MountInfo): string {
+  const { name, state, path, readOnly, why, staged } = mount
+  const line = `${name} ${states[state]} ${path}${readOnly ? ', read-only' : ''}${why ? ` (${why})` : ''}`
+  return staged === 0 ? line : `${line}; ${stagedText(mount)}`
+}
+
+const packages = "'sudo apt install fuse3' or 'sudo dnf install fuse3 fuse3-libs'"
+
+/** By the error codes of fuse-napi. */
 const lacks: Record<string, string> = {
   EFUSEDEPENDENCY: `libfuse3 cannot be loaded: install it with ${packages}`,
   EFUSEHELPER: `fusermount3 is missing: install it with ${packages}`,
   EFUSEVERSION: 'libfuse3 is too old: upgrade it',
   EFUSEDEVICE:
     "/dev/fuse is missing, or this user may not use it: run 'sudo modprobe fuse' and check its permissions; a container needs '--device /dev/fuse --cap-add SYS_ADMIN'",
-  ERR_MODULE_NOT_FOUND: noAddon,
-  MODULE_NOT_FOUND: noAddon,
 }
 
 /** What to install, and how to use WebDAV instead. Undefined if the system supports FUSE and the code does not say that it is missing. */
-export function missingFuseText(system: string, code = ''): string | undefined {
+export function missingFuseText(system: string, code = '', message = ''): string | undefined {
   const lack =
     system !== 'linux' && system !== 'darwin'
       ? 'mounts need Linux or macOS'
       : code.startsWith('EMACFUSE')
         ? 'macFUSE is missing, too old or not enabled: install it from https://macfuse.github.io and allow it in System Settings'
-        : lacks[code]
+        : { ...lacks, EFUSEMISSING: message, EFUSEBINARY: message }[code]
   const clients: Record<string, string> = {
     darwin: 'open http://127.0.0.1:8081/ with Go > Connect to Server in the Finder',
     win32:

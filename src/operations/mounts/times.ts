@@ -1,4 +1,4 @@
-// How long the steps in the life of a mount may take, each with its reason.
+// How long mounting, unmounting and recovering from a crash may take, each with its reason.
 export const mountTimes = {
   /** After this, a folder is mounted in the state that this machine has. */
   catchUpMs: 3_000,

@@ -20,6 +20,7 @@ import { learnMachines } from '../../node/catch-up.ts'
 import type { Online } from '../../node/online.ts'
 import { blockSpace } from '../../store/disk-space.ts'
 import type { Store } from '../../store/open.ts'
+import type { Mounts } from '../mounts/mounts.ts'
 import type { Operations } from '../operations.ts'
 import { type RiskQuestion, riskReport } from '../risk/risk.ts'
 import { zoneNamed } from '../risk/subject.ts'
@@ -32,6 +33,7 @@ import { type Sample, SpaceLog } from './space-log.ts'
 
 export interface OverviewDeps {
   home: Home
+  mounts: () => Mounts
   store: Pick<Store, 'table' | 'stats' | 'get' | 'lease' | 'hasLostCatalog' | 'disks'>
   clock: Clock
   operations: Operations
@@ -77,10 +79,11 @@ export class Overview implements PeerOverview, Worker {
     })
   }
 
-  #risk(question: Omit<RiskQuestion, 'copies' | 'hasLostCatalog' | 'clock'>): Promise<RiskReport> {
+  #risk(question: Omit<RiskQuestion, 'copies' | 'hasLostCatalog' | 'clock' | 'mounts'>): Promise<RiskReport> {
     const { clock, config, needOnline, store } = this.#deps
     return riskReport(needOnline(), {
       ...question,
+      mounts: this.#deps.mounts(),
       copies: config().copies,
       hasLostCatalog: store.hasLostCatalog,
       clock,

@@ -1,4 +1,5 @@
 // Gathers what this machine knows about its own membership, folders and disks. It reads memory and the free space of the disks.
+
 import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Trouble } from '../../core/member.ts'
@@ -13,6 +14,8 @@ import { outdatedSecret } from '../doctor.ts'
 import { massChangeText } from '../folders/mass-change-text.ts'
 import { massChangesOf } from '../folders/snapshots.ts'
 import { spaceOf } from '../folders/space.ts'
+import type { Mounts } from '../mounts/mounts.ts'
+import { mountProblems } from '../mounts/reports.ts'
 import type { Sample } from '../overview/space-log.ts'
 import { kitProblems } from './kits.ts'
 import { problemLimits } from './limits.ts'
@@ -21,6 +24,7 @@ import { fullInMs } from './trend.ts'
 
 export interface EvidenceDeps extends Pick<OnlineDeps, 'home' | 'store' | 'clock' | 'activity' | 'activities'> {
   config: () => Config
+  mounts: () => Mounts
   online: () => Online | undefined
   /** Of the room for blocks, oldest first. */
   spaceSamples: () => readonly Sample[]
@@ -52,6 +56,10 @@ export async function localEvidence(deps: EvidenceDeps, options: Abortable): Pro
       ...(space ? [{ path: home.path, ...space, fullInMs: added ? undefined : trend }] : []),
       ...(added?.totalBytes ? [{ path: undefined, ...added, fullInMs: trend }] : []),
     ],
+    mounts: deps
+      .mounts()
+      .all()
+      .flatMap((mount) => mountProblems(mount, online?.components.members.self)),
     kits: pins && online && kitProblems(online),
     failedDisks: store.disks.lastStatuses().filter(({ state }) => state !== 'ok'),
     capacity: pins && { heldBytes: store.heldBytes ?? pins.summary().heldBytes, bytes: settings.capacity },

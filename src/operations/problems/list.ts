@@ -30,6 +30,7 @@ export interface Evidence {
   content: readonly Problem[]
   /** Kits that wait for this machine's confirmation. */
   kits?: readonly Problem[] | undefined
+  mounts?: readonly Problem[] | undefined
   disks: readonly DiskEvidence[]
   /** Added disks that are missing, have failed or take no writes. */
   failedDisks?: readonly Pick<DiskStatus, 'path' | 'state' | 'why'>[] | undefined
@@ -81,6 +82,7 @@ const rows: readonly ((evidence: Evidence) => Problem[])[] = [
   diskFailures,
   damage,
   ({ folders, self }) => folders.flatMap((folder) => ofFolder(folder, self)),
+  ({ mounts = [] }) => [...mounts],
   ({ kits = [] }) => [...kits],
   fullDisks,
   fullCapacity,

@@ -130,6 +130,10 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   async safety(online: Online, options: Abortable): Promise<SafetyFacts> {
     const { store, config } = this.#deps
     const own = { hasLostCatalog: store.hasLostCatalog, except: config()['offsite.except'] }
+    const mounts = this.#deps
+      .mounts()
+      .all()
+      .map(({ info }) => info)
     const found = await safetyFacts(online, own, options)
     this.#observe()
     const mayBeGoneMs = (peer: PeerId): number => allowedMs(online.components.members.member(peer)?.presence, config())
@@ -139,6 +143,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const away = others.filter(({ liveness }) => liveness === 'dead')
     const facts = {
       ...found,
+      mounts,
       isOffline: this.#lookout.isOffline,
       hasNoPresence: config().presence === '',
       isAlone: away.length > 0 && away.length === others.length,

@@ -1,5 +1,6 @@
 // The risk report: what would be lost if a machine or a zone were lost now. It goes through the cluster's pins, names, folders and rights, and
 // reports as unknown whatever it cannot check. It changes nothing, apart from scanning this machine's folders.
+
 import type { Obstacle, RiskFinding, RiskReport } from '../../api/risk.ts'
 import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -16,6 +17,8 @@ import { groupPrefix, isOfPin, keysOfSet, setOfKey } from '../../pins/group-keys
 import { type Pin, pinKey, pinPrefix } from '../../pins/pin.ts'
 import { type Exposure, levels, worstOf } from '../../pins/safety/exposure.ts'
 import { kitsOpening } from '../../rights/kits.ts'
+import type { Mounts } from '../mounts/mounts.ts'
+import { mountRisks } from '../mounts/reports.ts'
 import { lostCatalog, unmetText } from '../safety.ts'
 import { absentHeirs, conclude, exposureOfRecord, findingOf, repeats, Tally, untracked } from './decide.ts'
 import { type Check, exposureOfState, recordsBelow, statesOf, wantedPin } from './evidence.ts'
@@ -44,6 +47,7 @@ export interface RiskQuestion {
   /** How many members store each record. */
   copies: number
   hasLostCatalog: boolean
+  mounts: Pick<Mounts, 'flush'>
   /** Another machine of the zone asks, and sees to the others itself. */
   isOwnPart?: boolean
   clock: Clock
@@ -53,7 +57,7 @@ export interface RiskQuestion {
 /** Throws NO_MEMBER, and REF_NOT_FOUND for an unknown machine. */
 export async function riskReport(
   online: Online,
-  { machine, zone: asked, copies, hasLostCatalog, isOwnPart = false, clock, signal }: RiskQuestion,
+  { machine, zone: asked, mounts, copies, hasLostCatalog, isOwnPart = false, clock, signal }: RiskQuestion,
 ): Promise<RiskReport> {
   const components = requireMember(online.components)
   const { members, ledger, pins } = components
@@ -71,6 +75,7 @@ export async function riskReport(
     hasOutdatedMembers: pins.pool.upgrades.pending().length > 0,
   }
   const isStorage = ledger.roleOf(self) === 'storage'
+  const staged = targets.has(self) ? mountRisks(await mounts.flush(signal)) : []
   const records = new Tally('records')
   const replaced = (!isStorage && (await online.folders?.conversions.replaced(check))) || []
   const named = isStorage ? none : await nameRisk(components, records, check, replaced)
@@ -84,7 +89,7 @@ export async function riskReport(
   const obstacles = hidden.map((peerId) => ({ reason: 'offline', peerId }) as const)
   const ignorance = hasLostCatalog ? [lostCatalog.what] : hasMetNobody(components) ? [unmetText] : []
   const remote = isOwnPart ? [] : peers.filter((peer) => peer !== self && ledger.roleOf(peer) !== 'storage')
-  const content = [...folders.findings, ...pinned.findings, ...named.findings]
+  const content = [...folders.findings, ...staged, ...pinned.findings, ...named.findings]
   const { verdict, findings } = conclude([
     ...content,
     ...records.findings.filter((finding) => !repeats(finding, content)),

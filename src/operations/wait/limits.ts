@@ -38,6 +38,7 @@ export const patienceMs: Record<WaitReason['kind'], number> = {
   excluded: brief,
   directory: brief,
   unwritten: brief,
+  staged: brief,
   full: brief,
   unmerged: brief,
   away: brief,

@@ -26,6 +26,7 @@ const sentences: Record<WaitReason['kind'], (reason: WaitReason) => string> = {
   scanning: (reason) =>
     reason.peers ? `its directory is still being read on ${peersOf(reason)}` : 'reading local changes',
   changing: () => 'a program is still writing to its files',
+  staged: () => 'changes in a mount cannot be shared',
   unshareable: (reason) => `${filesOf(reason)} cannot be shared`,
   localChanges: (reason) => `it is receive-only, and has local changes to ${filesOf(reason)}`,
   held: (reason) => `'potluck folder accept' or 'potluck folder revert' has to decide about ${filesOf(reason)}`,

@@ -20,6 +20,8 @@ import { catchUp } from '../../node/catch-up.ts'
 import { requireMember } from '../../node/membership.ts'
 import type { Online } from '../../node/online.ts'
 import { requireCount, typedFolderName } from '../folders/arguments.ts'
+import type { Mounts } from '../mounts/mounts.ts'
+import { mountReasons } from '../mounts/reports.ts'
 import type { Operations } from '../operations.ts'
 import type { PinningDeps } from '../pins.ts'
 import { refuseOnStorage } from '../role-guard.ts'
@@ -34,6 +36,7 @@ export interface WaitDeps extends ActivityDeps {
   needOnline: () => Online
   needFolders: () => AllFolders
   operations: Operations
+  mounts: () => Mounts
   pinning: () => PinningDeps
   config: () => Pick<Config, 'bootstrap'>
 }
@@ -121,6 +124,7 @@ class Waiting {
     const { components, folders } = this.#online
     const isStorage = components.ledger.roleOf(components.members.self) === 'storage'
     await folders?.private.current()
+    await this.#mounts()
     // A folder without a directory leaves nothing here when this machine loses it.
     const isLost = ({ access, isKnown }: OpenFolder): boolean => access === 'none' || isKnown === false
     const open = (folders?.all() ?? []).filter((one) => one.options.path !== undefined || !isLost(one))
@@ -145,6 +149,7 @@ class Waiting {
     const folders = this.#deps.needFolders()
     const name = typedFolderName(typed, this.#deps.needFolders)
     const open = folders.get(name)
+    if (open) await this.#mounts(open)
     if (open) return await this.#folder(open)
     if (isAbsolute(typed)) throw new FoldersError('FOLDER_UNKNOWN', `'${typed}' is not the directory of an open folder`)
     try {
@@ -156,6 +161,15 @@ class Waiting {
       if (this.#reasons.size > 0 && codeOf(error) === 'FOLDER_UNKNOWN') return []
       throw error
     }
+  }
+
+  async #mounts(folder?: OpenFolder): Promise<void> {
+    const mounts = this.#deps.mounts()
+    if (mounts.all(folder).length === 0) return
+    await this.#follow(async (onStep) => {
+      onStep({ kind: 'scanning' })
+      return mountReasons(await mounts.flush(this.#signal, folder))
+    })
   }
 
   /** Returns nothing for a folder that is blocked, or has been closed meanwhile. */

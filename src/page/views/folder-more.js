@@ -1,4 +1,5 @@
 // The settings of a folder: pausing, what this machine keeps, its readers, its retention period, and ending it here or everywhere.
+
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import { useLive } from '../live.js'
@@ -14,6 +15,7 @@ import { OpenHere } from './folder-chooser.js'
 import { MakePrivateDialog } from './folder-private.js'
 import { ReadersDialog, RecoveryKeyDialog } from './folder-readers.js'
 import { SelectionDialog } from './folder-selection.js'
+import { MountDialog } from './mounts.js'
 
 function Retention({ name, keep, keepLimit, mayWrite, onSaved }) {
   const [typed, type] = useState(keep)
@@ -45,6 +47,7 @@ export function FolderMore({ folder }) {
     readers: ReadersDialog,
     key: RecoveryKeyDialog,
     private: MakePrivateDialog,
+    mount: MountDialog,
     close: Ending,
     end: Ending,
   }[shown]
@@ -78,6 +81,7 @@ function Menu({ folder, show, onClose }) {
             ? html`<${OpenHere} name=${name} onDone=${onClose} />`
             : html`<${Item} title="What this machine keeps" hint=${kept} run=${() => show('selection')} />`
         }
+        ${path !== '' && html`<${Item} title="Mount" hint="All its files in another directory, fetched on demand." run=${() => show('mount')} />`}
         ${!readers && html`<${Item} title="Make it private" hint=${`Only private folders go to storage machines.${isAdmin ? '' : ' Only an admin can do this.'}`} disabled=${!isAdmin} run=${() => show('private')} />`}
         ${readers && html`<${Item} title="Who can read it" hint=${counted(readers.length, 'machine')} run=${() => show('readers')} />`}
         ${readers && access && html`<${Item} title="Recovery key" hint="The way back if every reader is lost." run=${() => show('key')} />`}

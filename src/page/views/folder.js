@@ -24,6 +24,7 @@ import { OpenHere } from './folder-chooser.js'
 import { FolderMore } from './folder-more.js'
 import { Converting, useKindText } from './folder-private.js'
 import { LinkButton } from './links.js'
+import { MountButton, Mounts } from './mounts.js'
 import { MassChange, Snapshots } from './snapshots.js'
 
 /** No events report the changes of a folder that is not open here. */
@@ -63,12 +64,14 @@ function Directory({ name, path, query, folder }) {
           ${!device && !isReadOnly && html`<${LinkButton} upload linkTo=${[name, ...path].join('/')} name=${path.at(-1) ?? name} />`}
           ${!isReadOnly && html`<${AddFiles} add=${(files) => uploadTo([name, ...path], files)} />`}
           ${isOwnTop && !folder?.path && html`<${OpenHere} name=${name} />`}
+          ${isOwnTop && !folder?.path && html`<${MountButton} name=${name} />`}
           ${isOwnTop && folder && html`<${FolderMore} folder=${folder} />`}
         </div>
       </header>
       <${Facts} name=${name} path=${path} folder=${folder} listing=${listing} query=${query} />
       ${folder?.massChanges?.map((change) => html`<${MassChange} key=${change.snapshot} name=${name} change=${change} isReadOnly=${isReadOnly} />`)}
       <${Obstacle} folder=${folder} readOnly=${listing?.readOnly} />
+      ${isOwnTop && html`<${Mounts} name=${name} />`}
       ${folder?.converting && html`<${Converting} converting=${folder.converting} />`}
       ${folder?.shortage && html`<p class="banner care">${sentence(folder.shortage.why)} ${sentence(folder.shortage.mend)}</p>`}
       ${folder?.unwritten && !folder.shortage && html`<${Unwritten} ...${folder.unwritten} />`}

@@ -1,0 +1,71 @@
+// What mounts add to the reports of a peer. A staged change has no copy, and one that cannot be counted is assumed to exist. Pure.
+import type { FolderInfo } from '../../api/folders.ts'
+import type { MountInfo } from '../../api/mounts.ts'
+import type { CheckResult } from '../../api/peer.ts'
+import type { RiskFinding } from '../../api/risk.ts'
+import type { WaitReason } from '../../api/wait.ts'
+import { shellWord } from '../../base/shell-word.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { isPrivateId } from '../../rights/statement.ts'
+import { inFolder, type Problem } from '../problems/problem.ts'
+import { findingOf } from '../risk/decide.ts'
+import type { MountRow } from './rows.ts'
+import { stagedText } from './text.ts'
+
+const hasStaged = ({ staged }: MountInfo): boolean => staged !== 0
+const stagedIn = (mount: MountInfo): string => `in the mount of ${mount.name} at ${mount.path}, ${stagedText(mount)}`
+const stagedAdvice = ({ path }: MountInfo): string =>
+  `changes stay on this machine and are shared once that is fixed; if the folder is gone for good, run 'potluck unmount --force ${shellWord(path)}'`
+
+export function safetyWithMounts(check: CheckResult, mounts: readonly MountInfo[]): CheckResult {
+  const mount = mounts.find(({ stagedWhy }) => stagedWhy) ?? mounts.find(hasStaged)
+  if (!mount || !check.ok) return check
+  const verdict = mount.stagedWhy ? { ok: false, mend: stagedAdvice(mount) } : { ok: true, copying: true }
+  return { check: check.check, message: stagedIn(mount), ...verdict }
+}
+
+export function folderWithMounts(folder: FolderInfo, mounts: MountInfo[]): FolderInfo {
+  if (!mounts.some(hasStaged)) return mounts.length > 0 ? { ...folder, mounts } : folder
+  const [{ state, replication }, why] = [folder, 'changes in a mount are not shared yet']
+  return {
+    ...{ ...folder, mounts },
+    ...(state !== 'paused' && { state: 'syncing', why: folder.why ?? why }),
+    ...(replication?.state === 'safe' && { replication: { ...replication, state: 'copying', why } }),
+  }
+}
+
+export function mountReasons(mounts: readonly MountInfo[]): WaitReason[] {
+  return mounts.filter(hasStaged).map(({ name, path, staged, open, stagedWhy }) => ({
+    kind: stagedWhy ? 'staged' : open > 0 ? 'changing' : 'scanning',
+    ...{ folder: name, files: staged ?? undefined, paths: [path], why: stagedWhy },
+  }))
+}
+
+export function mountRisks(mounts: readonly MountInfo[]): RiskFinding[] {
+  return mounts
+    .filter(hasStaged)
+    .map(({ name: folder, staged, stagedWhy: why }) =>
+      findingOf('staged', staged === null ? 'unknown' : 'loss', { folder, count: staged ?? 0, why }),
+    )
+}
+
+export function mountProblems({ row, info }: { row: MountRow; info: MountInfo }, peer: PeerId | undefined): Problem[] {
+  const { name, path, state, why, stagedWhy } = info
+  if (state !== 'failed' && (state === 'mounting' || !stagedWhy)) return []
+  const details = stagedWhy
+    ? { what: stagedIn(info), mend: stagedAdvice(info) }
+    : {
+        what: `the folder ${name} cannot be mounted at ${path}: ${why}`,
+        mend: `'potluck mount ${shellWord(name)} ${shellWord(path)}${info.readOnly ? ' --read-only' : ''}' tries again now, and 'potluck unmount ${shellWord(path)}' gives it up`,
+      }
+  const summary = (it: string): string =>
+    stagedWhy ? `changes in a mount of ${it} cannot be shared` : `${it} cannot be mounted`
+  return [
+    {
+      id: `mount/${row.id}`,
+      kind: 'mount',
+      peer,
+      ...inFolder({ name, isPrivate: isPrivateId(row.folderId) }, details, summary),
+    },
+  ]
+}
