@@ -17,7 +17,7 @@ export interface S3Cluster {
   programs: Program[]
 }
 
-async function potluck(home: string, ...args: string[]): Promise<string> {
+export async function potluck(home: string, ...args: string[]): Promise<string> {
   return (await run(process.execPath, [launcher, '--home', home, '--json', ...args])).stdout
 }
 
@@ -29,7 +29,7 @@ export async function startPotluckPeer(scope: AsyncDisposableStack, home: string
   return { endpoint: { address: `http://${address}`, id, secret }, programs: [program] }
 }
 
-async function startPeer(scope: AsyncDisposableStack, home: string, ...flags: string[]): Promise<Program> {
+export async function startPeer(scope: AsyncDisposableStack, home: string, ...flags: string[]): Promise<Program> {
   const local = ['--listen', '/ip4/127.0.0.1/tcp/0', '--gateway', '127.0.0.1:0', '--no-mdns', '--no-upnp']
   const api = `127.0.0.1:${await freePort()}`
   const args = [launcher, '--home', home, 'start', ...local, '--api', api, '--copies', '3', ...flags]

@@ -168,7 +168,8 @@ async function pageMs({ directory, runs, files, signal, say }: BenchOptions, obj
   return medians.slice(1)
 }
 
-async function fill(home: string, objects: number, signal: AbortSignal): Promise<void> {
+/** Creates a home with a bucket of so many objects, which all have the same content. */
+export async function fill(home: string, objects: number, signal: AbortSignal, keyOf = nameOf): Promise<void> {
   const flags = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
   await using peer = await openPeer({ home: new Home(home), online: true, doing: 'start', flags, signal })
   await peer.folders.create(benchBucket, { signal })
@@ -179,7 +180,7 @@ async function fill(home: string, objects: number, signal: AbortSignal): Promise
     const item = { type: 'file', cid, sizeBytes, dagBytes, mode: 0o644, mtimeMs: systemClock.nowMs() } as const
     for (let from = 0; from < objects; from += fillBatch) {
       const length = Math.min(fillBatch, objects - from)
-      const puts = Array.from({ length }, (_, at) => ({ names: nameOf(from + at).split('/'), item }))
+      const puts = Array.from({ length }, (_, at) => ({ names: keyOf(from + at).split('/'), item }))
       await folder.state.put(puts, { signal })
     }
   })

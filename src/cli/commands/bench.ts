@@ -22,6 +22,7 @@ const examples = [
   'potluck bench folder',
   'potluck bench http',
   'potluck bench s3 --files 1000000',
+  'potluck bench mount --rows seek,read --size 500MB',
   'potluck bench growth --files 10000 --size 200MB --rows edit,gc',
   'potluck bench growth --million',
   'potluck bench add --size 4GiB --runs 1 --dir /mnt/disk',
@@ -32,19 +33,19 @@ export const registerBench: Register = (parent) =>
     name: 'bench',
     args: '[name]',
     summary:
-      "run benchmarks: 'compare' (against rsync, Syncthing, Kubo and etcd, if installed), 'add' (importing files), 'line' (a slow link with latency) and 'rest' (an idle peer) run by default; the others are 'fetch' (two processes), 'records' (three members), 'etcd' (only the records of 'compare'), 'repair' (five members), 'reach' (relays), 'folder' (sync, against Syncthing), 'private' (a private folder, against a plain one), 'http' (the gateway, against nginx), 's3' (three members, against MinIO and Garage), 'idle' (three members with quiet folders) and 'growth' (costs at 1, 10 and 100 times the size)",
+      "run benchmarks: 'compare' (against rsync, Syncthing, Kubo and etcd, if installed), 'add' (importing files), 'line' (a slow link with latency) and 'rest' (an idle peer) run by default; the others are 'fetch' (two processes), 'records' (three members), 'etcd' (only the records of 'compare'), 'repair' (five members), 'reach' (relays), 'folder' (sync, against Syncthing), 'private' (a private folder, against a plain one), 'http' (the gateway, against nginx), 's3' (three members, against MinIO and Garage), 'mount' (against rclone), 'idle' (three members with quiet folders) and 'growth' (costs at 1, 10 and 100 times the size)",
     flags: [
       [
         '--runs <count>',
-        'number of runs; medians are shown (default 5; 3 without a name; 1 for repair and folder); growth: edits per size',
+        'number of runs; medians are shown (default 5; 3 without a name and for mount; 1 for repair and folder); growth: edits per size',
       ],
       [
         '--size <size>',
-        'size of the large file (default 256MiB; s3: 64MiB); growth: of the largest folder (default 2GB)',
+        'size of the large file (default 256MiB; s3: 64MiB; mount: 2GB); growth: of the largest folder (default 2GB)',
       ],
       [
         '--files <count>',
-        'number of 4 KiB files (default 10000; idle: 1000); s3: of objects in the listed bucket; growth: of files in the largest folder (default 100000)',
+        'number of 4 KiB files (default 10000; idle: 1000); s3: of objects in the listed bucket; mount: of listed files, with a tenth as many written and ten times as many for memory; growth: of files in the largest folder (default 100000)',
       ],
       ['--pins <count>', 'repair: number of pins stored while members are killed (default 200)'],
       ['--pinned <size>', 'repair: total size of the pins (default 2GiB)'],
@@ -53,7 +54,7 @@ export const registerBench: Register = (parent) =>
       ['--period <time>', 'idle: length of the rest and of each run (default 2m)'],
       [
         '--rows <names>',
-        'growth: any of edit,start,gc,add,file,deep,locked; s3: any of small,large,listing (default: all)',
+        'growth: any of edit,start,gc,add,file,deep,locked; s3: any of small,large,listing; mount: any of seek,read,list,write,memory,change (default: all)',
       ],
       ['--scales <numbers>', 'growth: any of 1,10,100 (default: all)'],
       ['--conflicts <count>', 'growth: conflicts beside which the edit is repeated; 0 skips that (default 10000)'],
@@ -71,7 +72,7 @@ export const registerBench: Register = (parent) =>
       const text = (flag: string, fallback: string) => (flags[flag] as string | undefined) ?? fallback
       const directory = await mkdtemp(join(resolve(text('dir', tmpdir())), 'potluck-bench-'))
       const sizes = {
-        sizeBytes: parseSize(text('size', names[0] === 's3' ? '64MiB' : '256MiB')),
+        sizeBytes: parseSize(text('size', names[0] === 's3' ? '64MiB' : names[0] === 'mount' ? '2GB' : '256MiB')),
         files: count(text('files', names[0] === 'idle' ? '1000' : '10000')),
         folders: count(text('folders', '8')),
         periodMs: parseTime(text('period', '2m')),
@@ -84,7 +85,10 @@ export const registerBench: Register = (parent) =>
       try {
         for (const [name, bench] of benches) {
           const runs = count(
-            text('runs', name === 'repair' || name === 'folder' ? '1' : benches.length > 1 ? '3' : '5'),
+            text(
+              'runs',
+              name === 'repair' || name === 'folder' ? '1' : benches.length > 1 || name === 'mount' ? '3' : '5',
+            ),
           )
           const work = join(directory, name)
           await mkdir(work)
@@ -129,6 +133,7 @@ async function benchesNamed([name]: string[]) {
   const { benchHttp } = await import('../../bench/http.ts')
   const { benchIdle } = await import('../../bench/idle.ts')
   const { benchLine } = await import('../../bench/line.ts')
+  const { benchMount } = await import('../../bench/mount.ts')
   const { benchPrivate } = await import('../../bench/private.ts')
   const { benchReach } = await import('../../bench/reach.ts')
   const { benchRecords } = await import('../../bench/records.ts')
@@ -148,6 +153,7 @@ async function benchesNamed([name]: string[]) {
     private: benchPrivate,
     http: benchHttp,
     s3: benchS3,
+    mount: benchMount,
     idle: benchIdle,
   }
   const found = Object.entries(all).filter(([each]) => each === name)

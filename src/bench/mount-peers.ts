@@ -1,0 +1,91 @@
+// The processes of `bench mount`: a server that holds a folder, and a laptop that stores none of it and mounts it.
+import { mkdir, readdir, readFile, stat } from 'node:fs/promises'
+import { join } from 'node:path'
+import { freePort, Program, run, until } from './others/program.ts'
+import { benchBucket, potluck, startPeer } from './s3-clusters.ts'
+
+export interface Pair {
+  scope: AsyncDisposableStack
+  directory: string
+  /** Its home. */
+  server: string
+  /** Its home. */
+  laptop: string
+  webdav: string
+  /** Those on the laptop. */
+  programs: Program[]
+}
+
+/** Returns the path of the mount, which ends with the pair. */
+export type Mounter = (pair: Pair) => Promise<string>
+
+/** Calls the API, which takes no time to start as a command does. With a body, `route` carries the arguments. */
+export async function call<T>(home: string, route: string, given: object | Buffer<ArrayBuffer> = {}): Promise<T> {
+  const { address, token } = JSON.parse(await readFile(join(home, 'api.json'), 'utf8'))
+  const [type, body] = Buffer.isBuffer(given)
+    ? ['octet-stream', new Uint8Array(given)]
+    : ['json', JSON.stringify(given)]
+  const headers = {
+    authorization: `Bearer ${token}`,
+    accept: 'application/json',
+    'content-type': `application/${type}`,
+  }
+  const response = await fetch(`${address}/api/v1/${route}`, { method: 'POST', headers, body })
+  if (!response.ok) throw new Error(`${route} failed: ${await response.text()}`)
+  return (await response.json()) as T
+}
+
+/** `server` is a home that has the folder already. */
+export async function startPair(scope: AsyncDisposableStack, directory: string, server: string): Promise<Pair> {
+  const [laptop, webdav] = [join(directory, 'laptop'), `127.0.0.1:${await freePort()}`]
+  await startPeer(scope, server)
+  const program = await startPeer(scope, laptop, '--capacity', '0', '--webdav', webdav)
+  await potluck(laptop, 'join', JSON.parse(await potluck(server, 'invite')).line)
+  await until('the laptop knows the folder', async () => (await potluck(laptop, 'folder', 'ls')).includes(benchBucket))
+  return { scope, directory, server, laptop, webdav, programs: [program] }
+}
+
+async function mountPoint({ scope, directory }: Pair): Promise<string> {
+  const path = join(directory, 'mount')
+  await mkdir(path)
+  scope.defer(async () => void (await run('fusermount3', ['-uz', path]).catch(() => {})))
+  return path
+}
+
+export const mountPotluck: Mounter = async (pair) => {
+  const path = await mountPoint(pair)
+  await potluck(pair.laptop, 'mount', benchBucket, path)
+  pair.scope.defer(async () => void (await call(pair.laptop, 'mount/remove', { path, force: true }).catch(() => {})))
+  return path
+}
+
+export async function mountRclone(command: string, pair: Pair): Promise<string> {
+  const { scope, directory } = pair
+  const { id, secret } = JSON.parse(await potluck(pair.laptop, 'key', 'create', 'rclone'))
+  const env = {
+    RCLONE_CONFIG: join(directory, 'rclone.conf'),
+    RCLONE_CACHE_DIR: join(directory, 'rclone'),
+    RCLONE_WEBDAV_URL: `http://${pair.webdav}`,
+    RCLONE_WEBDAV_VENDOR: 'owncloud',
+    RCLONE_WEBDAV_USER: id,
+    RCLONE_WEBDAV_PASS: (await run(command, ['obscure', '--', secret])).stdout.trim(),
+  }
+  const path = await mountPoint(pair)
+  const { dev } = await stat(path)
+  const args = ['mount', `:webdav:${benchBucket}`, path, '--vfs-cache-mode', 'writes']
+  pair.programs.push(scope.use(new Program(command, args, env)))
+  await until('rclone has mounted', async () => (await stat(path)).dev !== dev)
+  return path
+}
+
+/** The sum of a field of `/proc/PID/status` over the laptop's programs and their children. */
+export async function megabytesOf({ programs }: Pair, field: 'VmHWM' | 'VmRSS'): Promise<number> {
+  const pids = programs.map(({ pid }) => pid).join('|')
+  const isCounted = new RegExp(`^P?Pid:\\s*(${pids})$`, 'm')
+  let kibibytes = 0
+  for (const pid of (await readdir('/proc')).filter(Number)) {
+    const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '')
+    if (isCounted.test(status)) kibibytes += Number(new RegExp(`^${field}:\\s*(\\d+)`, 'm').exec(status)?.[1] ?? 0)
+  }
+  return (kibibytes * 1024) / 1e6
+}
