@@ -2,8 +2,10 @@
 import { execFileSync } from 'node:child_process'
 import { readdirSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { installFuse } from './fuse.js'
 import { root } from './npm.js'
 
+installFuse()
 rmSync(join(root, 'dist'), { recursive: true, force: true })
 for (const args of [['node_modules/typescript/bin/tsc', '-p', 'src', '--noCheck'], ['tools/bundle.js']])
   execFileSync(process.execPath, args, { cwd: root, stdio: ['ignore', 2, 2] })

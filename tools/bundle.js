@@ -6,6 +6,7 @@ import { readFile } from 'node:fs/promises'
 import { join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { stateOfSources } from '../src/cli/sources.js'
+import { buildFuse } from './fuse.js'
 import { buildHyperDht } from './hyperdht.js'
 
 const root = fileURLToPath(new URL('..', import.meta.url)).replace(/[\\/]$/, '')
@@ -95,6 +96,8 @@ if (esbuild) {
   // See module-url.js. This thread hashes only with SHA-256.
   const thread = { entryPoints: [`${root}/src/files/system/file-thread.ts`], external: ['*/blake-wasm.ts'] }
   await esbuild.build({ ...common, ...thread, format: 'esm' })
+  await esbuild.build({ ...common, format: 'esm', entryPoints: [`${root}/src/mount/mount-process.ts`] })
+  await buildFuse(esbuild)
   await buildHyperDht(esbuild)
   mkdirSync(outdir, { recursive: true })
   writeFileSync(stamp, state)

@@ -1,7 +1,8 @@
 // Builds `dist/hyperdht`: hyperdht in one file, with its native code for desktop and server systems and the licenses of its
 // packages. As a dependency it would add 40 MB to every installation, mostly binaries for phones and for another runtime.
-import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
+import { licensesOf } from './licenses.js'
 import { root } from './npm.js'
 
 const systems = ['linux', 'darwin', 'win32'].flatMap((system) => [`${system}-x64`, `${system}-arm64`])
@@ -37,16 +38,5 @@ export async function buildHyperDht(esbuild) {
     metafile: true,
     logLevel: 'error',
   })
-  const inputs = Object.keys(metafile.inputs)
-  const packages = new Set(inputs.flatMap((path) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []))
-  writeFileSync(join(outdir, 'LICENSES'), [...packages].sort().map(licenseOf).join('\n\n'))
-}
-
-/** @param {string} path of a package, relative to the root */
-function licenseOf(path) {
-  const directory = join(root, path)
-  const { name, version, license } = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8'))
-  const files = readdirSync(directory).filter((file) => /^(LICENSE|NOTICE)/i.test(file))
-  const texts = files.map((file) => readFileSync(join(directory, file), 'utf8'))
-  return [`${name} ${version} (${license})`, ...texts].join('\n\n')
+  writeFileSync(join(outdir, 'LICENSES'), licensesOf(metafile))
 }

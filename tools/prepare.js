@@ -2,6 +2,7 @@
 // have installed the build tools, so this script does.
 import { existsSync, mkdirSync, unlinkSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { installFuse } from './fuse.js'
 import { globalLink, installLocally, isGlobalInstall, isTemporaryClone, root } from './npm.js'
 
 const { npm_command: command = '', npm_config_local_prefix: project = root, npm_package_resolved } = process.env
@@ -28,4 +29,5 @@ if (!isBuiltLater) {
     })
   // A checkout installed with `--omit=dev` runs from its source.
   if (hasTools || !isOwnInstall) await import('./build.js')
+  else installFuse()
 }

@@ -1,29 +1,47 @@
 // The process of one mount. Its peer starts it with a socket as descriptor 3, logs its standard error, and unmounts its directory.
 import { existsSync, readFileSync } from 'node:fs'
 import { Socket } from 'node:net'
+import { setFlagsFromString } from 'node:v8'
 import { systemClock } from '../base/clock.ts'
+import { codeOf, sentenceOf } from '../base/errors.ts'
 import { Channel } from './channel.ts'
 import { type FileSystem, openFileSystem } from './file-system.ts'
 import { fuseOperations } from './fuse-operations.ts'
 import { mountLimits } from './limits.ts'
+import { loadFuse } from './load-fuse.ts'
 import type { MountCalls, PeerCalls } from './protocol.ts'
 
+// As in a peer: see src/node/heap.ts.
+setFlagsFromString('--external-memory-accounted-in-global-limit')
+setFlagsFromString('--heap-growing-percent=25')
+
 const bootFile = '/proc/sys/kernel/random/boot_id'
+/** A peer that has unmounted the directory calls `finish` within this time. */
+const finishWithinMs = 2_000
+const socket = new Socket({ fd: 3 })
+const warn = (sentence: string): void => void process.stderr.write(`${sentence}\n`)
 let fs: FileSystem | undefined
+let isFinished = false
+
+/** When another program unmounts the directory, this process ends, which the peer notices. */
+function onError(error: unknown, operation: string): void {
+  if (codeOf(error) === 'EFUSELOOPEXIT') systemClock.timer(finishWithinMs, () => isFinished || socket.destroy())
+  else warn(`${operation}: ${sentenceOf(error)}`)
+}
 
 const calls: MountCalls = {
   async open(directory) {
     const boot = existsSync(bootFile) ? readFileSync(bootFile, 'utf8').trim() : undefined
-    const warn = (sentence: string): void => void process.stderr.write(`${sentence}\n`)
     fs = await openFileSystem({ peer: channel.remote, clock: systemClock, boot, warn }, directory)
     return fs.committer.pending
   },
   async mount({ path }) {
-    const { default: Fuse } = await import('fuse-napi')
+    const Fuse = loadFuse()
     const fuse = new Fuse(path, fuseOperations(fs!, Fuse), {
       fsname: 'potluck',
       subtype: 'potluck',
       defaultPermissions: true,
+      onError,
       nullPathOk: true,
       maxConcurrency: mountLimits.workers,
       entryTimeout: mountLimits.kernelCacheSeconds,
@@ -36,12 +54,13 @@ const calls: MountCalls = {
   changed: async () => await fs?.changed(),
   flush: () => fs!.committer.flush(),
   async finish() {
+    isFinished = true
     fs?.files.finish()
     await fs?.files.sync()
   },
 }
 
-const channel = new Channel<PeerCalls>(new Socket({ fd: 3 }), calls)
+const channel = new Channel<PeerCalls>(socket, calls)
 // A terminal and a service manager signal the peer too, which ends this process after its changes are safe.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => {})
 void channel.closed.then(() => {

@@ -73,7 +73,7 @@ const house: Record<string, Room> = {
     'node:os',
   ]),
   members: component(['@ipld/dag-cbor']),
-  mount: component([...disk, 'node:net', 'node:os', 'node:stream', 'node:zlib', 'fuse-napi']),
+  mount: component([...disk, 'node:module', 'node:net', 'node:os', 'node:stream', 'node:v8', 'node:zlib', 'fuse-napi']),
   rights: component([]),
   routing: component(['@ipld/dag-cbor'], ['api', 'base', 'core']),
   exchange: component(['@ipld/dag-cbor']),

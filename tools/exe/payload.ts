@@ -9,13 +9,14 @@ import { root } from '../npm.js'
 
 const ownFiles = ['package.json', 'LICENSE', 'src/cli/{launch,joined}.js', 'src/page/**', 'dist/bundle/*.js']
 const rendezvousFiles = `dist/hyperdht/{index.cjs,LICENSES,${process.platform}-${process.arch}/*}`
+const fuseFiles = `dist/fuse/{index.cjs,LICENSES,prebuilds/${process.platform}-${process.arch}*/*}`
 
 /** Returns the contents by path, relative to the package. */
 export function payloadFiles(): Map<string, Uint8Array> {
   const packages = withDependencies([...nativePackages, ...pagePackages()], root, new Set())
   const patterns = [...packages].flatMap((path) => [`${path}/**/*.{js,cjs,mjs,json,node}`, `${path}/LICENSE*`])
   const files = new Map<string, Uint8Array>()
-  for (const path of find([...ownFiles, rendezvousFiles, ...patterns]).filter(fitsThisNode))
+  for (const path of find([...ownFiles, rendezvousFiles, fuseFiles, ...patterns]).filter(fitsThisNode))
     files.set(path, readFileSync(join(root, path)))
   for (const path of workerScripts()) files.set(path.replace(/^src(.*)\.ts$/, 'dist$1.js'), bundled(path))
   return files

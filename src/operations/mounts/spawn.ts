@@ -2,11 +2,12 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { extname } from 'node:path'
 import { fileURLToPath } from 'node:url'
-
-const heapFlags = ['--max-semi-space-size=4']
+import { heapFlags } from '../../node/heap.ts'
 
 /** Its descriptor 3 is the channel, and its standard error is for the log. */
 export function spawnMountProcess(): ChildProcess {
-  const entry = new URL(`../../mount/mount-process${extname(import.meta.url)}`, import.meta.url)
+  const isSource = extname(import.meta.url) === '.ts'
+  const entry = new URL(isSource ? '../../mount/mount-process.ts' : '../../bundle/mount-process.js', import.meta.url)
+  // The single executable accepts no other flags before a script.
   return spawn(process.execPath, [...heapFlags, fileURLToPath(entry)], { stdio: ['ignore', 'ignore', 'pipe', 'pipe'] })
 }
