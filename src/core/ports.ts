@@ -105,6 +105,8 @@ export interface LeaseOptions {
    * block that was put may be absent afterwards.
    */
   isCache?: boolean
+  /** With `isCache`: they outlast automatic collections, until more recently read blocks displace them. */
+  isLasting?: boolean
 }
 
 export interface BlockStore extends BlockReader {
@@ -354,6 +356,8 @@ export interface FetchOptions extends Reporting, Abortable {
   patienceMs?: number | undefined
   /** Nobody waits for it: it keeps to the budget of background fetches, and lets those of people go first. */
   background?: boolean
+  /** Called when bytes of a block arrive, and each second in which this machine holds the fetch back. */
+  onMoving?: () => void
 }
 
 export interface Fetcher {

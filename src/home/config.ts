@@ -6,6 +6,7 @@ import { parseEditedJson } from '../core/input/edited-json.ts'
 import { isLabel } from '../core/input/names.ts'
 import { limits } from '../core/limits.ts'
 import { exactSize, parseRate, parseSize } from '../core/units.ts'
+import { storeLimits } from '../store/limits.ts'
 import { isBootstrapAllowed, requireBootstrapAllowed } from './bootstrap.ts'
 import { type AlertsConfig, alertKeys } from './config-alerts.ts'
 import { type LockConfig, lockKeys } from './config-locks.ts'
@@ -65,6 +66,7 @@ export interface Config extends WebConfig, PresenceConfig, AlertsConfig, ZoneCon
   readonly 'relay.rate': number
   readonly profile: string
   readonly capacity: number
+  readonly 'cache.size': number
   readonly copies: number
   /** Bytes per second; 0 is no limit. */
   readonly 'repair.rate': number
@@ -248,6 +250,13 @@ export const configKeys: KeyDocs = {
     explain: 'what this machine gives to the cluster, such as 500GB; 0 keeps nothing for others',
     show: exactSize,
     parse: amount(parseSize, Number.MAX_SAFE_INTEGER, 'a size such as 500GB'),
+  },
+  'cache.size': {
+    atOnce: true,
+    fallback: storeLimits.recentBytes,
+    explain: 'disk space for content that was read through mounts, such as 10GB; 0 caches nothing',
+    show: exactSize,
+    parse: amount(parseSize, Number.MAX_SAFE_INTEGER, 'a size such as 10GB'),
   },
   copies: {
     atOnce: true,

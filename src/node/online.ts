@@ -244,6 +244,7 @@ async function changeParts({ host, hubs, components, machines, collecting }: Cha
   hubs.configured = config.hubs
   machines.rename(config.name)
   collecting.capacity = config.capacity
+  collecting.cacheBytes = config['cache.size']
   components.records.change(config)
   components.changePins(keepingOf(config))
   components.exchange.change(ratesOf(config))

@@ -1,21 +1,25 @@
 // Bounds the space taken by content that is only read. Such blocks are stored until the cache is full, and pass through without
 // being stored after that. The next garbage collection empties the cache: no lease protects these blocks, so one long read holds
 // back nothing. There is no other eviction, because only a collection knows whether a root has come to need a cached block.
+// What mounts read has its own bound, and outlasts collections (recent-blocks.ts).
 import type { Abortable } from '../base/abort.ts'
 import { codeOf } from '../base/errors.ts'
 import type { Block } from '../core/block.ts'
-import type { BlockWriter } from '../core/ports.ts'
+import type { BlockWriter, LeaseOptions } from '../core/ports.ts'
 import type { Catalog } from './catalog.ts'
 import { storeLimits } from './limits.ts'
+import { RecentBlocks, type RecentBlocksDeps } from './recent-blocks.ts'
 
 export class Cache {
+  readonly recent: RecentBlocks
   readonly #counts: Catalog['counts']
   bytesMax: number = storeLimits.cacheBytesMax
   /** True if a block has been turned away since the last collection. */
   isFull = false
 
-  constructor(catalog: Pick<Catalog, 'counts'>) {
-    this.#counts = catalog.counts
+  constructor(deps: RecentBlocksDeps) {
+    this.#counts = deps.catalog.counts
+    this.recent = new RecentBlocks(deps)
   }
 
   /** Cached since the last collection. */
@@ -24,7 +28,8 @@ export class Cache {
   }
 
   /** Wraps the writer of a cache lease. A full disk ends the caching, and not the read. */
-  writer(inner: BlockWriter): BlockWriter {
+  writer(inner: BlockWriter, { isLasting }: LeaseOptions): BlockWriter {
+    const recent = isLasting ? this.recent : undefined
     let isDiskFull = false
     const unlessFull = (error: unknown): false => {
       if (codeOf(error) !== 'STORE_FULL') throw error
@@ -33,6 +38,7 @@ export class Cache {
     }
     const touch: BlockWriter['touch'] = (cid) => {
       try {
+        recent?.touch(cid)
         return inner.touch(cid)
       } catch (error) {
         return unlessFull(error)
@@ -42,10 +48,12 @@ export class Cache {
       touch,
       lend: (sizeBytes) => inner.lend?.(sizeBytes),
       put: async (block: Block, options?: Abortable) => {
-        if (!touch(block.cid) && !isDiskFull && this.#admit(block)) await inner.put(block, options).catch(unlessFull)
+        if (touch(block.cid) || isDiskFull) return
+        const isAdmitted = recent ? await recent.admit(block.cid, block.bytes.byteLength) : this.#admit(block)
+        if (isAdmitted) await inner.put(block, options).catch(unlessFull)
       },
       putReference: (block, reference, options) => inner.putReference(block, reference, options),
-      flush: async (options) => void (await inner.flush(options).catch(unlessFull)),
+      flush: async (options) => void (await Promise.all([recent?.save(), inner.flush(options).catch(unlessFull)])),
       [Symbol.asyncDispose]: () => inner[Symbol.asyncDispose](),
     }
   }

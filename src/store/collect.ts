@@ -4,7 +4,8 @@
 //   - a block written or touched after the start has the new generation and stays;
 //   - a block under a lease that was open at the start has at least that lease's generation and stays, even if the lease ends
 //     meanwhile, because its pin may come too late for the marking;
-//   - any other block stays only if it is marked, may be below a lost node, or was rescued after the loss of the catalog.
+//   - any other block stays only if it is marked, was recently read by a mount, may be below a lost node, or was rescued
+//     after the loss of the catalog.
 //
 // A block counts as held for the cluster if a held root reaches it, or a lease for held content protects it.
 
@@ -19,6 +20,7 @@ import type { GcRoots, Root } from './gc-roots.ts'
 import { storeLimits } from './limits.ts'
 import { Marking, type MarkingDeps } from './marking.ts'
 import { seededHash } from './marks.ts'
+import type { RecentBlocks } from './recent-blocks.ts'
 
 export interface Collected {
   /** Blocks deleted, and their bytes. */
@@ -33,6 +35,7 @@ export interface Collected {
 export interface CollectDeps extends MarkingDeps {
   files: BlockFiles
   pins: GcRoots
+  recent?: Pick<RecentBlocks, 'keeps'>
   /** The generation of the oldest lease; undefined if there is none. */
   oldestLease: () => number | undefined
   /** Says which roots are held for the cluster; undefined if that is unknown. */
@@ -173,11 +176,12 @@ class Sweep {
     const { catalog, count } = this.#deps
     const isMarked = this.#marking.isMarked(key)
     if (!isMarked && entry.since <= this.#marking.protectedUpTo) return 'keep'
-    if (!isMarked && entry.generation < this.#threshold && !catalog.isHeld(key)) return 'delete'
+    const isKept = isMarked || this.#deps.recent?.keeps(key)
+    if (!isKept && entry.generation < this.#threshold && !catalog.isHeld(key)) return 'delete'
     const { held } = entry
     const isHeld = this.#marking.isHeld(key) || (held?.isLeased === true && held.generation >= this.#threshold)
     if (count && isHeld !== catalog.countsAsHeld(entry)) return isHeld ? 'set held' : 'clear held'
-    return isMarked ? 'keep' : 'keep for lease'
+    return isKept ? 'keep' : 'keep for lease'
   }
 
   /** Runs inside the transaction and decides again, since a writer may have touched the block. Returns the file to delete. */

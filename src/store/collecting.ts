@@ -24,6 +24,7 @@ export interface CollectingDeps {
 export interface CollectingOptions {
   /** Bytes that the store may have of its own; 0 or undefined: as many as the disk has room for. */
   capacity?: number | undefined
+  'cache.size'?: number
 }
 
 export interface Usage {
@@ -53,9 +54,11 @@ export class Collecting implements Worker {
   #doing = 'about to look how full the store is'
   #wake = () => {}
 
-  constructor(deps: CollectingDeps, { capacity }: CollectingOptions = {}) {
+  constructor(deps: CollectingDeps, options: CollectingOptions = {}) {
     this.#deps = deps
-    this.capacity = capacity
+    this.capacity = options.capacity
+    this.cacheBytes = options['cache.size'] ?? storeLimits.recentBytes
+    deps.store.cache.recent.space = deps.space
     this.#last = { endedMs: deps.clock.monotonicMs(), tookMs: undefined, garbage: deps.store.garbage() }
   }
 
@@ -63,6 +66,12 @@ export class Collecting implements Worker {
   set capacity(bytes: number | undefined) {
     this.#capacity = bytes || Number.POSITIVE_INFINITY
     this.#deps.store.cache.bytesMax = cacheBound(this.#capacity, Number.POSITIVE_INFINITY)
+  }
+
+  set cacheBytes(bytes: number) {
+    const { recent } = this.#deps.store.cache
+    recent.sizeBytes = bytes
+    if (recent.bytes > bytes) this.#wake()
   }
 
   onWork(wake: () => void): void {
@@ -86,6 +95,7 @@ export class Collecting implements Worker {
     const [ownBytes, garbage] = [this.#ownBytes(), this.#deps.store.garbage()]
     const { cache } = this.#deps.store
     cache.bytesMax = cacheBound(this.#capacity, space.freeBytes + cache.bytes)
+    cache.recent.adapt(space)
     const why = pressure(ownBytes, this.#capacity, space)
     const usage = { ownBytes, garbage, capacity: this.#capacity, isUnderPressure: why !== undefined }
     const waitMs = nextCollectionMs(this.#last, usage, this.#wantedMs) - this.#deps.clock.monotonicMs()

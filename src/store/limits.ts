@@ -13,6 +13,13 @@ export const storeLimits = {
   garbageWithoutPressureBytes: 256 * MiB,
   /** Content that is only read: enough for a web site or an album, and little on any disk. */
   cacheBytesMax: 256 * MiB,
+  /** The default of `cache.size`: a film or some hundred photos, and under 2% of a small laptop's disk. */
+  recentBytes: 2e9,
+  /** A block that a mount has read counts as at least this, which bounds their index in memory to about 1% of `cache.size`. */
+  recentBlockBytesMin: 16 * 1024,
+  /** Eviction begins before that cache is full, so that reads need not wait, and frees enough to pay for a collection. */
+  evictFromPart: 0.9,
+  evictToPart: 0.7,
   /** Roughly what a block costs in the catalog besides its bytes. */
   entryBytes: 128,
   /** Collections that only empty the cache take at most this part of the time. */
@@ -34,6 +41,8 @@ export const storeLimits = {
 } as const
 
 export const storeTimes = {
+  /** Reads wait this long for an eviction, and then bypass the cache. Slower evictions take at most a fifth of the time. */
+  evictionWaitMs: 750,
   /** How long the blocks of a file that could not be read are not offered. */
   missingFileMs: 60_000,
   /** Locations in a file that has been missing for this long are removed. It may be on a disk that is rarely attached. */

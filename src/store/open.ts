@@ -123,7 +123,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     this.diskChanges = new DiskChanges({ ...deps, ...parts, alone: (work) => this.#alone(work) })
     this.#passing = new PassingReader({ catalog, files, clock: deps.clock })
     this.#linksOf = deps.linksOf
-    this.cache = new Cache(catalog)
+    this.cache = new Cache({ catalog, clock: deps.clock, collect: () => this.gc({ signal: this.#closing.signal }) })
     this.aliases = new Aliases(this.table('aliases'), () => catalog.pause())
     this.#garbage = new GarbageEstimate(catalog)
     this.pins = new GcRoots({ catalog, clock: deps.clock })
@@ -219,8 +219,8 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     return () => void this.#counters.delete(begin)
   }
 
-  lease(reason: string, { isHeld = false, isCache = false }: LeaseOptions = {}): Lease {
-    const lease = new StoreLease(reason, { generation: this.#catalog.generation, isHeld, isCache, end: this.#endLease })
+  lease(reason: string, options: LeaseOptions = {}): Lease {
+    const lease = new StoreLease(reason, options, { generation: this.#catalog.generation, end: this.#endLease })
     this.#leases.add(lease)
     return lease
   }
@@ -231,7 +231,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     const onCloned = () => this.#tidySoon()
     const deps = { catalog: this.#catalog, files: this.#files, reader: this, references: this.references }
     const writer = new StoreWriter({ ...deps, leased, onCloned })
-    return leased.isCache ? this.cache.writer(writer) : writer
+    return leased.isCache ? this.cache.writer(writer, leased) : writer
   }
 
   /** Deletes what no pin and no lease needs, and what a crash left. One collection runs at a time; a second one waits. */
@@ -241,9 +241,10 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     return this.#alone(async () => {
       if (this.disks.areUsed) await this.disks.check()
       await adoptOrphans(deps, options)
-      const count = jointCount(this.#counters)
+      const [count, { recent }] = [jointCount(this.#counters), this.cache]
+      if (options.isOrdered) recent.shrinkTo(0)
       const { blocks, bytes, kept, incomplete } = await this.#garbage.collect(() =>
-        collect({ ...deps, count }, options),
+        recent.during(() => collect({ ...deps, count, recent }, options)),
       )
       this.cache.isFull = false
       await tidyClones(deps, options)

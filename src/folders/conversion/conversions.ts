@@ -262,6 +262,8 @@ export class Conversions implements Worker, AsyncDisposable {
     // Without a directory, closing would take away writes that are in no proven group.
     if (job.wasClosed && open && open.options.path === undefined && !(await successor.unproven()))
       await target.folders.close(target.name)
+    // Mounts may have cached plain blocks of it.
+    this.#deps.store.cache.recent.shrinkTo(0)
     this.#deps.headroom?.collect()
     return 'done'
   }
