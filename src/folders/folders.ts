@@ -219,7 +219,7 @@ export class Folders implements AsyncDisposable {
       this.#requireFree(wish, open)
       // A new writer starts with an empty record of its disk, also after a failed attempt at another path.
       const { name, writer, author = writer } = open.options
-      const next = { ...open.options, ...wish, name, author, isPaused: undefined }
+      const next = { ...open.options, ...wish, only: wish.only, name, author, isPaused: undefined }
       return await this.#reopen(open, { ...next, writer: newWriter(this.#deps.machine(), this.#deps.random) })
     })
   }

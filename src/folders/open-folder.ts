@@ -1,6 +1,7 @@
 // A folder that is open on this machine: its state, its disk, and what passes between this machine and the others. Each machine tells
 // the CID of its state in a record of its own; the others fetch what differs and join it with theirs.
 
+import type { CID } from 'multiformats/cid'
 import { withDeadline } from '../base/abort.ts'
 import type { Activity } from '../base/activity.ts'
 import type { Clock } from '../base/clock.ts'
@@ -12,7 +13,7 @@ import { runWorkers, type Worker } from '../base/worker.ts'
 import type { ActivityDeps } from '../core/activities.ts'
 import { CoreError } from '../core/block.ts'
 import type { PeerId, PeerInfo } from '../core/peer.ts'
-import type { Membership } from '../core/ports.ts'
+import type { FetchOptions, FetchSession, Lease, Membership } from '../core/ports.ts'
 import { isPrivateId } from '../rights/statement.ts'
 import { Arrival, untilListed } from './arrival.ts'
 import { FoldersError } from './errors.ts'
@@ -22,6 +23,8 @@ import { HeadSubscriber, type MergeGaps } from './head-subscriber.ts'
 import { noDisk, pausedDisk } from './idle-disks.ts'
 import { folderLimits } from './limits.ts'
 import type { State } from './map/types.ts'
+import { OfflineFiles } from './offline/offline-files.ts'
+import { dropOfflineRoots } from './offline/roots.ts'
 import { keepsOf, type OpenFolderOptions } from './open-options.ts'
 import type { Head } from './records.ts'
 import type { ReplicationDeps } from './replication/types.ts'
@@ -70,7 +73,7 @@ export class OpenFolder implements AsyncDisposable {
   /** The store through which the folder's blocks are read and written. */
   readonly store: OpenFolderDeps['store']
   readonly access: NonNullable<OpenFolderDeps['access']>
-  /** Without a directory it is `noDisk`. */
+  /** Without a directory it keeps the selected files in the store. */
   readonly disk: FolderDisk
   readonly retention: Retention
   readonly arrival: Arrival
@@ -151,10 +154,13 @@ export class OpenFolder implements AsyncDisposable {
     const activity = deps.activities && scope.use(deps.activities.disks.dependent())
     const opened =
       path === undefined
-        ? noDisk
+        ? options.isView
+          ? noDisk
+          : scope.use(new OfflineFiles({ ...deps, state, sources, room }, options))
         : scope.use(
             await deps.openDisk(state, { ...options, mode, path, id: options.writer, shared, keeper, room, activity }),
           )
+    if (path !== undefined || !options.only) await dropOfflineRoots(deps.store.pins, id)
     const disk = deps.access === 'none' ? pausedDisk(opened, revokedText) : isPaused ? pausedDisk(opened) : opened
     const parts = { state, disk, heads, arrival, writers, scope: scope.move() }
     folder = new OpenFolder(deps, options, parts)
@@ -214,6 +220,12 @@ export class OpenFolder implements AsyncDisposable {
         }),
       )
     }
+  }
+
+  /** Fetches blocks of the folder under the caller's lease. */
+  session(root: CID, lease: Lease, options: FetchOptions): FetchSession {
+    const { fetcher, membership } = this.#deps
+    return fetcher.session(root, lease, { ...options, hints: peersOf(membership, this.#heads.values()) })
   }
 
   /** Reads the other machines' heads and the retention period again. */
@@ -312,10 +324,13 @@ export class OpenFolder implements AsyncDisposable {
       mode === 'receive' || this.access !== 'write' || path === undefined
         ? []
         : [new GitRepairer({ ...this.#deps, state: this.state }, name)]
-    const ofDisk = this.disk.workers.map((worker) => this.#reporting(this.arrival.delaying(worker)))
+    const ofDisk = this.disk.workers.map((worker) =>
+      this.#reporting(path === undefined ? worker : this.arrival.delaying(worker)),
+    )
     const active = isPaused ? [] : [...this.replication.workers, ...this.kept.workers, ...repairing]
     runWorkers(this.#scope, { ...this.#deps, activity: this.activity }, [this.#subscriber, this.#publisher, ...active])
-    if (!isPaused) runWorkers(this.#scope, { ...this.#deps, activity: diskActivity }, ofDisk)
+    if (!isPaused)
+      runWorkers(this.#scope, { ...this.#deps, activity: path === undefined ? this.activity : diskActivity }, ofDisk)
   }
 }
 

@@ -5,6 +5,7 @@ import { Block, codecs } from '../core/block.ts'
 import { encodeCbor } from '../core/cbor.ts'
 import type { Keeps } from '../pins/folder-set.ts'
 import type { GcRoots } from '../store/gc-roots.ts'
+import { dropOfflineRoots } from './offline/roots.ts'
 
 type Roots = Pick<GcRoots, 'keep' | 'kept' | 'names'>
 
@@ -133,5 +134,6 @@ export function keptState(pins: Roots, id: string): CID | undefined {
 
 /** All of it may be collected: it must not be open. */
 export async function dropState(pins: Roots, id: string): Promise<void> {
+  await dropOfflineRoots(pins, id)
   await new StateRoots(pins, { id, writer: '' }).drop()
 }

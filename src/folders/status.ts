@@ -105,10 +105,14 @@ export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}
 }
 
 function behindHere({ state, options }: OpenFolder, on: DiskStatus): Behind | undefined {
-  if (options.path === undefined) return undefined
+  if (options.path === undefined && !options.only) return undefined
   const here = { machine: 'this machine', peer: undefined }
   if (options.isPaused) return { ...here, files: undefined, bytes: undefined, why: 'it is paused' }
   const { files, bytes, why } = on.missing
+  if (options.path === undefined)
+    return files > 0 || on.isWriting
+      ? { ...here, files, bytes, why: why ?? 'selected files are being fetched' }
+      : undefined
   // People may have changed anything while no peer ran.
   if (on.state === 'scanning') return { ...here, files, bytes, why: 'its disk is being looked through' }
   // What is never written out is not missing: nothing at all, and what others send to a folder that only sends.

@@ -8,14 +8,20 @@ export const registerFolderLocal: Register = (folder) => {
     name: 'select',
     args: '<name> [subpath...]',
     summary: 'keep only these paths of a folder on this machine; without paths, show the selection',
-    flags: [['--all', 'keep the whole folder again']],
+    flags: [
+      ['--all', 'keep the whole folder again'],
+      ['--none', 'keep no file of a mounted folder available offline'],
+    ],
     examples: ['potluck folder select photos 2026 favorites', 'potluck folder select photos --all'],
     action: onPeer(async ({ peer, output, signal }, [name = '', ...subpaths], flags) => {
       if (flags.all && subpaths.length > 0) throw new NodeError('REQUEST_INVALID', 'give either paths or --all')
-      const only = flags.all ? ['.'] : subpaths.length > 0 ? subpaths : undefined
+      if (flags.none && (flags.all || subpaths.length > 0))
+        throw new NodeError('REQUEST_INVALID', '--none cannot be combined with paths or --all')
+      const only = flags.none ? [] : flags.all ? ['.'] : subpaths.length > 0 ? subpaths : undefined
       const selected = await peer.folders.select(name, { only, signal })
       await output.result(selected, selected.only?.map(oneLine).join('\n') ?? '.')
       if (!selected.only) output.say('the whole folder is selected')
+      else if (selected.only.length === 0) output.say('nothing is selected; files are fetched as they are read')
       else if (only)
         output.say('other files are removed from this machine once other machines have proven their copies')
       warnMissing(output, selected.missing)

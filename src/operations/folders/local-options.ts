@@ -1,6 +1,7 @@
 // What this machine keeps of a folder and whether it synchronizes: the selection, lean mode, pause and resume.
 import { sep } from 'node:path'
 import type { PeerFolders } from '../../api/operations.ts'
+import { wholeFolder } from '../../folders/offline/offline-files.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { matchSelection, parseSelection } from '../../folders/selection.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -20,9 +21,16 @@ export function localOptions({
   return {
     select: (name, { only, ...options } = {}) =>
       operations.run(options, async (signal) => {
-        const folder = withDirectory(needFolders().need(name))
-        const selection = await selectionIn(folder, only === undefined ? folder.options.only : readSelection(only))
-        if (only !== undefined) await needFolders().configure(name, { only: selection.only }, { signal })
+        const folder = needFolders().need(name)
+        const hasDirectory = folder.options.path !== undefined
+        const given = only === undefined ? folder.options.only : only
+        if (!hasDirectory && (given === undefined || (Array.isArray(given) && given.length === 0))) {
+          if (only) await needFolders().configure(name, { only: undefined }, { signal })
+          return { name: folder.options.name, only: [], missing: [] }
+        }
+        const selection = await selectionIn(folder, given === undefined ? undefined : readSelection(given))
+        const stored = selection.only ?? (hasDirectory ? undefined : [wholeFolder])
+        if (only !== undefined) await needFolders().configure(name, { only: stored }, { signal })
         return { name: folder.options.name, only: selection.only ?? null, missing: selection.missing }
       }),
     pause: pausing(true),

@@ -1,0 +1,213 @@
+// Stands in for the disk of a folder without a directory, and keeps its selected files in the store. Like a disk, it checks all of
+// them when it opens, and then follows the differences between states.
+import type { CID } from 'multiformats/cid'
+import { backOffMs } from '../../base/backoff.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import type { StepResult, Worker } from '../../base/worker.ts'
+import { whileActive } from '../../base/worker.ts'
+import { codecs } from '../../core/block.ts'
+import type { Losses } from '../../core/ports.ts'
+import { unixfsOf } from '../../files/unixfs/unixfs.ts'
+import { Selection } from '../disk/selection.ts'
+import { noDisk } from '../idle-disks.ts'
+import { wantedBetween } from '../map/differences.ts'
+import type { Directory } from '../map/types.ts'
+import type { OpenFolderOptions } from '../open-options.ts'
+import type { StoreRoom } from '../space/headroom.ts'
+import type { SharedState, StateDeps } from '../state.ts'
+import type { DiskStatus, FolderDisk } from '../types.ts'
+import { offlineLimits } from './limits.ts'
+import { dropOfflineRoots, OfflineRoots } from './roots.ts'
+
+interface OfflineDeps extends Pick<StateDeps, 'fetcher' | 'sources' | 'clock'> {
+  store: StateDeps['store'] & Partial<Pick<Losses, 'onLost'>>
+  state: SharedState
+  room: StoreRoom | undefined
+}
+
+interface Missing {
+  path: string
+  cid: CID
+  sizeBytes: number
+}
+
+/** In the options of a folder without a directory, where no selection means no file. */
+export const wholeFolder = '.'
+
+export class OfflineFiles implements FolderDisk {
+  readonly workers: Worker[]
+  readonly #deps: OfflineDeps
+  readonly #id: string
+  readonly #selection: Selection | undefined
+  readonly #stops: ((() => void) | undefined)[]
+  #keepsLinks = false
+  #followed: { root: string; top: Directory | undefined; roots: OfflineRoots } | undefined
+  #needsCheck = true
+  /** Sizes by path. */
+  readonly #missing = new Map<string, number>()
+  #missingBytes = 0
+  /** Those that have not failed since the last retry. */
+  readonly #due = new Set<string>()
+  #retry = { attempts: 0, atMs: 0 }
+  #fetchError: unknown
+  #writeError: unknown
+  #wake = (): void => {}
+
+  constructor(deps: OfflineDeps, { id, name, only }: OpenFolderOptions) {
+    this.#deps = deps
+    this.#id = id
+    this.#selection = only && new Selection(only.includes(wholeFolder) ? undefined : only)
+    this.#stops = [deps.state.onChange(() => this.#isUsed && this.#wake()), deps.store.onLost?.(() => this.#checkAll())]
+    const onWork = (wake: () => void): void => {
+      this.#wake = wake
+    }
+    const status = (): string => `${this.#missing.size} files are missing`
+    this.workers = [{ name: `offline files of folder ${name}`, status, onWork, step: (signal) => this.#step(signal) }]
+  }
+
+  keepLinks(): void {
+    if (this.#keepsLinks) return
+    this.#keepsLinks = true
+    this.#checkAll()
+  }
+
+  status(): DiskStatus {
+    if (!this.#isUsed) return noDisk.status()
+    const isWriting = this.#isBehind || this.#due.size > 0
+    const missing: DiskStatus['missing'] = { files: this.#missing.size, bytes: this.#missingBytes }
+    if (this.#missing.size > this.#due.size) {
+      missing.why = this.#fetchError ? sentenceOf(this.#fetchError) : 'no machine that answers has their content'
+      missing.cause = ['DISK_FULL', 'STORE_FULL'].includes(codeOf(this.#fetchError) ?? '') ? 'full' : 'other'
+    }
+    const state = isWriting ? 'writing' : 'watching'
+    return { ...noDisk.status(), state, isWriting, missing, writeError: this.#writeError }
+  }
+
+  /** Tries again what has failed. */
+  async scan(): Promise<void> {
+    for (const path of this.#missing.keys()) this.#due.add(path)
+    if (this.#isUsed) this.#wake()
+  }
+
+  forget(): Promise<void> {
+    return dropOfflineRoots(this.#deps.store.pins, this.#id)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const stop of this.#stops) stop?.()
+  }
+
+  get #isUsed(): boolean {
+    return this.#keepsLinks || this.#selection !== undefined
+  }
+
+  get #isBehind(): boolean {
+    return this.#needsCheck || this.#followed?.root !== this.#deps.state.root
+  }
+
+  #checkAll(): void {
+    this.#needsCheck = true
+    if (this.#isUsed) this.#wake()
+  }
+
+  async #step(signal: AbortSignal): Promise<StepResult> {
+    const { clock } = this.#deps
+    if (this.#isUsed && this.#isBehind)
+      await this.#follow(signal).catch((error: unknown) => {
+        this.#writeError = error
+        throw error
+      })
+    if (this.#missing.size === 0) {
+      this.#retry.attempts = 0
+      return whileActive(offlineLimits.retry.mostMs)
+    }
+    if (this.#due.size === 0) {
+      if (clock.monotonicMs() < this.#retry.atMs) return whileActive(this.#retry.atMs - clock.monotonicMs())
+      this.#retry.attempts++
+      await this.scan()
+    }
+    await this.#fetchSome(signal)
+    this.#retry.atMs = clock.monotonicMs() + backOffMs(this.#retry.attempts + 1, offlineLimits.retry)
+    return { next: 'now' }
+  }
+
+  async #follow(signal: AbortSignal): Promise<void> {
+    const { nodes, root, cid, state } = this.#deps.state
+    const before = this.#needsCheck ? undefined : this.#followed
+    // After a failure, all is checked again.
+    this.#followed = undefined
+    this.#needsCheck = false
+    if (!before) for (const path of this.#missing.keys()) this.#setMissing(path, undefined)
+    const roots = before?.roots ?? new OfflineRoots(this.#deps.store, this.#id)
+    const enters = (path: string): boolean => this.#keepsLinks || this.#selection!.has(path)
+    for await (const { path, item } of wantedBetween(nodes, before?.top, state.top, enters)) {
+      signal.throwIfAborted()
+      const isKept = (this.#keepsLinks && item?.type === 'link') || this.#selection?.relation(path) === 'selected'
+      const kept = isKept && item?.type !== 'folder' ? item : undefined
+      roots.set(path, kept?.cid)
+      this.#setMissing(path, kept?.sizeBytes)
+    }
+    await roots.save(cid)
+    this.#followed = { root, top: state.top, roots }
+    this.#writeError = undefined
+  }
+
+  #setMissing(path: string, sizeBytes: number | undefined): void {
+    this.#missingBytes += (sizeBytes ?? 0) - (this.#missing.get(path) ?? 0)
+    if (sizeBytes === undefined) for (const all of [this.#missing, this.#due]) all.delete(path)
+    else {
+      this.#missing.set(path, sizeBytes)
+      this.#due.add(path)
+    }
+  }
+
+  async #fetchSome(signal: AbortSignal): Promise<void> {
+    const { store, fetcher, sources, room } = this.#deps
+    const files = this.#nextBatch()
+    using lease = store.lease('files for offline use')
+    await using writer = store.writer(lease)
+    // Touching protects a block from a collection that began before its root was saved.
+    const lackingBytes = async (cid: CID, sizeBytes: number): Promise<number> => {
+      signal.throwIfAborted()
+      if (store.isReference?.(cid) || !writer.touch(cid)) return Math.max(1, sizeBytes)
+      const node = cid.code === codecs.raw ? undefined : unixfsOf(await store.get(cid))
+      let sum = 0
+      if (node?.type === 'file')
+        for (const [at, link] of node.links.entries()) sum += await lackingBytes(link.cid, node.linkSizes[at]!)
+      return sum
+    }
+    const check = async (some: Missing[]): Promise<Missing[]> => {
+      const rest: Missing[] = []
+      for (const file of some) {
+        const sizeBytes = await lackingBytes(file.cid, file.sizeBytes).catch(() => file.sizeBytes || 1)
+        if (sizeBytes > 0) rest.push({ ...file, sizeBytes })
+        else this.#setMissing(file.path, undefined)
+      }
+      return rest
+    }
+    const lacking = await check(files)
+    if (lacking[0])
+      try {
+        using _claim = await room?.claim(lacking.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0))
+        const [cids, { patienceMs }] = [lacking.map(({ cid }) => cid), offlineLimits]
+        await using session = fetcher.session(lacking[0].cid, lease, { hints: sources(), patienceMs, signal })
+        await session.bringAll(cids, { signal, copiesReferences: true })
+      } catch (error) {
+        this.#fetchError = error
+      }
+    for (const { path } of await check(lacking)) this.#due.delete(path)
+    await writer.flush({ signal })
+  }
+
+  #nextBatch(): Missing[] {
+    const files: Missing[] = []
+    let bytes = 0
+    for (const path of this.#due.values().take(offlineLimits.batchFiles)) {
+      const sizeBytes = this.#missing.get(path)!
+      bytes += sizeBytes
+      if (files.length > 0 && bytes > offlineLimits.batchBytes) break
+      files.push({ path, sizeBytes, cid: this.#followed!.roots.get(path) })
+    }
+    return files
+  }
+}

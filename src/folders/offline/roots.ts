@@ -1,0 +1,62 @@
+// The roots that protect the selected files of a folder without a directory. A root in the map would keep their earlier versions too.
+import { crc32 } from 'node:zlib'
+import { CID } from 'multiformats/cid'
+import { Block, codecs } from '../../core/block.ts'
+import { encodeCbor } from '../../core/cbor.ts'
+import type { StateDeps } from '../state-deps.ts'
+import { offlineLimits } from './limits.ts'
+
+type Store = StateDeps['store']
+
+const prefixOf = (id: string): string => `folder-offline/${id}/`
+
+export async function dropOfflineRoots(pins: Store['pins'], id: string): Promise<void> {
+  await Promise.all(pins.names(prefixOf(id)).map((name) => pins.keep(name, undefined)))
+}
+
+/** Starts empty; the first `save` replaces all earlier roots. */
+export class OfflineRoots {
+  readonly #store: Store
+  readonly #prefix: string
+  /** CIDs by path, as base64, which takes a fraction of the memory. */
+  readonly #lists = Array.from({ length: offlineLimits.lists }, () => new Map<string, string>())
+  readonly #changed = new Set(this.#lists.keys())
+
+  constructor(store: Store, id: string) {
+    this.#store = store
+    this.#prefix = prefixOf(id)
+  }
+
+  get(path: string): CID {
+    return cidOf(this.#lists[listOf(path)]!.get(path)!)
+  }
+
+  set(path: string, cid: CID | undefined): void {
+    const at = listOf(path)
+    if (cid) this.#lists[at]!.set(path, Buffer.from(cid.bytes).toString('base64'))
+    if (cid || this.#lists[at]!.delete(path)) this.#changed.add(at)
+  }
+
+  /** Also keeps the map of `state`, with which the next one is compared. */
+  async save(state: CID | undefined): Promise<void> {
+    const { pins } = this.#store
+    using lease = this.#store.lease('files for offline use')
+    await using writer = this.#store.writer(lease)
+    const roots = new Map([['state', state]])
+    for (const at of this.#changed) {
+      const cids = [...this.#lists[at]!.values()].sort().map(cidOf)
+      const block = cids.length > 0 ? Block.of(codecs.dagCbor, encodeCbor(cids)) : undefined
+      if (block) await writer.put(block)
+      roots.set(`${at}`, block?.cid)
+    }
+    await writer.flush()
+    const changed = [...roots].filter(([name, cid]) => `${pins.kept(this.#prefix + name)}` !== `${cid}`)
+    await Promise.all(
+      changed.map(([name, cid]) => pins.keep(this.#prefix + name, cid, { metadataOnly: name === 'state' })),
+    )
+    this.#changed.clear()
+  }
+}
+
+const listOf = (path: string): number => crc32(path) % offlineLimits.lists
+const cidOf = (text: string): CID => CID.decode(Buffer.from(text, 'base64'))
