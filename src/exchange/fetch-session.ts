@@ -265,6 +265,7 @@ export class Session implements FetchSession {
   #progressed(line: SupplierLine, bytes: number): void {
     if (this.#wants.outWith(line.supplier.peer) > 0) this.#pace.came(bytes)
     const isGood = this.#silence.hear(bytes, this.#suppliers.size)
+    if (isGood && bytes > 0) this.#options.onMoving?.()
     if (!line.progressed(bytes) || !isGood) return
     this.#silence.endForNow(line.supplier.peer)
     line.lastAnswerMs = this.#deps.clock.monotonicMs()
@@ -317,6 +318,7 @@ export class Session implements FetchSession {
 
   async #take(block: Block, from: PeerId): Promise<void> {
     this.#silence.end()
+    this.#options.onMoving?.()
     this.#tally.came(block.bytes.byteLength, from)
     try {
       if (this.#arrivals.isKept(block.cid)) {
@@ -355,6 +357,7 @@ export class Session implements FetchSession {
       this.#suppliers.tick()
       this.#deps.siblings.review(this.#sibling)
       if (this.#wants.size === 0 || this.#isHeld() || this.#suppliers.hasUntriedMembers) this.#silence.end()
+      if (this.#isHeld()) this.#options.onMoving?.()
       const silentMs = this.#silence.withoutProgressMs
       if (silentMs > this.#options.patienceMs) this.#fail(this.#suppliers.failure(this.#tally.report()))
       else if (silentMs > quietMs) this.#tellWaiting(silentMs)

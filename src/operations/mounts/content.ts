@@ -1,40 +1,148 @@
-// Reads the content of a mounted folder.
+// Reads the content of a mounted folder. A read that takes long gets interim answers and continues meanwhile, by which the mount
+// tells a slow link from silent holders and from a hung peer.
 import { CID } from 'multiformats/cid'
-import { withDeadline } from '../../base/abort.ts'
+import { abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { BlockReader } from '../../core/ports.ts'
-import { readFile } from '../../files/read/read.ts'
 import { unixfsOf } from '../../files/unixfs/unixfs.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
+import { errno } from '../../mount/errno.ts'
 import type { PeerCalls } from '../../mount/protocol.ts'
+import { interim, readLimits } from '../../mount/read-limits.ts'
+import type { Store } from '../../store/open.ts'
+import { BlockSource, type Request } from './block-source.ts'
+import { FileRanges } from './file-ranges.ts'
+
+export interface MountContentDeps {
+  clock: Clock
+  store: Pick<Store, 'cache' | 'gc' | 'garbage'>
+}
+
+interface Opened {
+  folder: OpenFolder
+  source: BlockSource
+  ranges: FileRanges
+}
+
+interface Read {
+  request: Request
+  result: Promise<Uint8Array>
+  controller: AbortController
+  cancelExpiry?: () => void
+}
 
 export class MountContent implements AsyncDisposable {
-  readonly #clock: Clock
+  readonly #deps: MountContentDeps
+  /** By store, which stays the same when a folder is opened with other options. */
+  readonly #opened = new Map<OpenFolder['store'], Opened>()
+  readonly #reads = new Map<string, Read>()
+  #makingRoom: Promise<void> | undefined
+  #collectedAt: number | undefined
 
-  constructor({ clock }: { clock: Clock }) {
-    this.#clock = clock
+  constructor(deps: MountContentDeps) {
+    this.#deps = deps
   }
 
   /** Lends a reader for the blocks of one file. A block that no reachable machine has fails within seconds. */
   use<T>(folder: OpenFolder, _root: CID, signal: AbortSignal, work: (reader: BlockReader) => Promise<T>): Promise<T> {
-    const get: BlockReader['get'] = (cid) =>
-      withDeadline(this.#clock, 5_000, 'fetching', (signal) => folder.state.reader.get(cid, { signal }), { signal })
-    return work({ get })
+    const { source } = this.#open(folder)
+    return work({ get: (cid) => source.get(cid, { signal, waits: new Set() }) })
   }
 
-  async read(folder: OpenFolder, range: Parameters<PeerCalls['read']>[0], signal: AbortSignal): Promise<Uint8Array> {
-    const cid = CID.parse(range.cid)
-    return Buffer.concat(await this.use(folder, cid, signal, (reader) => Array.fromAsync(readFile(reader, cid, range))))
+  /** Throws the codes of `interim` while it continues. */
+  read(folder: OpenFolder, range: Parameters<PeerCalls['read']>[0], signal: AbortSignal): Promise<Uint8Array> {
+    const [{ cid, offset, length }, { source, ranges }] = [range, this.#open(folder)]
+    return this.#answer(source, `${cid}/${offset}/${length}`, signal, (request) =>
+      ranges.read(CID.parse(cid), offset, offset + length, request),
+    )
   }
 
-  async readLink(folder: OpenFolder, text: string, signal: AbortSignal): Promise<string> {
-    const cid = CID.parse(text)
-    const node = unixfsOf(await this.use(folder, cid, signal, (reader) => reader.get(cid)))
-    if (node.type !== 'symlink') throw new Error(`${cid} is not a symbolic link`)
-    return Buffer.from(node.target).toString()
+  /** Throws as `read` does. */
+  async readLink(folder: OpenFolder, cid: string, signal: AbortSignal): Promise<string> {
+    const { source } = this.#open(folder)
+    const target = await this.#answer(source, cid, signal, async (request) => {
+      const node = unixfsOf(await source.get(CID.parse(cid), request))
+      if (node.type !== 'symlink') throw new Error(`${cid} is not a symbolic link`)
+      return node.target
+    })
+    return Buffer.from(target).toString()
   }
 
-  async makeRoom(_signal: AbortSignal): Promise<void> {}
+  /** Collects own writes that others have proven, and gives up part of the cache if that frees nothing. */
+  makeRoom(signal: AbortSignal): Promise<void> {
+    this.#makingRoom ??= this.#collect(signal).finally(() => {
+      this.#makingRoom = undefined
+    })
+    return this.#makingRoom
+  }
 
-  async [Symbol.asyncDispose](): Promise<void> {}
+  async [Symbol.asyncDispose](): Promise<void> {
+    const results = Array.from(this.#reads.values(), ({ result }) => result)
+    for (const [key, read] of this.#reads) this.#abandon(key, read)
+    await Promise.allSettled(results)
+    for (const { source } of this.#opened.values()) await source[Symbol.asyncDispose]()
+    this.#opened.clear()
+  }
+
+  async #collect(signal: AbortSignal): Promise<void> {
+    const { store } = this.#deps
+    const [{ recent }, { rootsReplaced, pinsRemoved, bytes }] = [store.cache, store.garbage()]
+    const mayHaveGarbage = bytes > 0 || this.#collectedAt !== rootsReplaced + pinsRemoved
+    const freedBytes = mayHaveGarbage ? (await store.gc({ signal })).bytes : 0
+    this.#collectedAt = rootsReplaced + pinsRemoved
+    if (freedBytes >= readLimits.chunkBytes || recent.bytes === 0) return
+    recent.shrinkTo(recent.bytes - readLimits.roomBytes)
+    await store.gc({ signal })
+  }
+
+  #open(folder: OpenFolder): Opened {
+    const { store } = folder
+    const known = this.#opened.get(store)
+    if (known) return Object.assign(known, { folder })
+    const source = new BlockSource({ store, session: (...all) => opened.folder.session(...all) }, this.#deps.clock)
+    const opened: Opened = { folder, source, ranges: new FileRanges(source) }
+    this.#opened.set(store, opened)
+    return opened
+  }
+
+  async #answer(
+    source: BlockSource,
+    key: string,
+    signal: AbortSignal,
+    work: (request: Request) => Promise<Uint8Array>,
+  ): Promise<Uint8Array> {
+    signal.throwIfAborted()
+    const [{ clock }, known] = [this.#deps, this.#reads.get(key)]
+    const read = known ?? begin(work)
+    this.#reads.set(key, read)
+    read.cancelExpiry?.()
+    const late = Promise.withResolvers<undefined>()
+    const waitMs = !known && source.isStalled() ? readLimits.stalledInterimMs : readLimits.interimMs
+    const cancel = clock.timer(waitMs, () => late.resolve(undefined))
+    const bytes = await abortable(Promise.race([read.result, late.promise]), signal)
+      .finally(cancel)
+      .catch((error: unknown) => {
+        this.#abandon(key, read)
+        throw error
+      })
+    if (bytes) {
+      this.#reads.delete(key)
+      return bytes
+    }
+    read.cancelExpiry?.()
+    read.cancelExpiry = clock.timer(readLimits.idleMs, () => this.#abandon(key, read))
+    throw errno(source.isStalled(read.request) ? interim.stalled : interim.moving)
+  }
+
+  #abandon(key: string, read: Read): void {
+    read.cancelExpiry?.()
+    read.controller.abort()
+    if (this.#reads.get(key) === read) this.#reads.delete(key)
+  }
+}
+
+function begin(work: (request: Request) => Promise<Uint8Array>): Read {
+  const controller = new AbortController()
+  const request: Request = { signal: controller.signal, waits: new Set() }
+  return { controller, request, result: work(request) }
 }

@@ -1,0 +1,36 @@
+// Limits of reading through a mount, each with its reason.
+const MiB = 1024 ** 2
+
+export const readLimits = {
+  /** What the mount asks for at a time: one leaf, which can only be fetched and verified whole. */
+  chunkBytes: MiB,
+  /** Chunks in the mount's memory. Each counts as at least `chunkBytesMin`. */
+  memoryBytes: 40 * MiB,
+  chunkBytesMin: MiB / 16,
+  /** Chunks that are read ahead, shared by all open files. */
+  aheadChunks: 16,
+  /** Read-ahead covers at most this much time at the program's pace, since a seek waits behind it. */
+  aheadMs: 1_000,
+  /** With more reads waiting, stalled ones fail early. It is below both the workers and the kernel's background requests. */
+  waitingMax: 32,
+  /** The kernel repeats a failed read at once, which must not wait again. */
+  failureMs: 1_000,
+  /** The peer answers a read within this time, if only to say that it continues. */
+  interimMs: 500,
+  /** The same for a new read while fetching is stalled. */
+  stalledInterimMs: 20,
+  /** Silence is counted in ticks, so that a busy or suspended peer does not blame the holders. */
+  tickMs: 250,
+  /** Ticks without a byte after which a fetch is stalled, and after which it fails. */
+  stalledTicks: 4,
+  failedTicks: 16,
+  /** An unused session, and a read that is not asked for again, end after this long. */
+  idleMs: 2_000,
+  /** Links of decoded file nodes, at about 600 bytes each: 16 GiB of content. */
+  linksCached: 16_384,
+  /** What the cache gives up each time that a write finds the disk full. */
+  roomBytes: 64 * MiB,
+} as const
+
+/** Codes with which the peer says that a read continues, and must be asked for again. */
+export const interim = { moving: 'EAGAIN', stalled: 'EBUSY' } as const

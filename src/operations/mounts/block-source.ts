@@ -1,0 +1,149 @@
+// The blocks of one mounted folder: from this machine, or fetched into the cache. A fetch fails after some seconds without a byte.
+// All files share one session, so that on a slow link a block that waits behind others does not count as stalled.
+import type { CID } from 'multiformats/cid'
+import { abortable, linkedController } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Block } from '../../core/block.ts'
+import type { BlockWriter, FetchSession, Lease } from '../../core/ports.ts'
+import { ExchangeError } from '../../exchange/errors.ts'
+import type { OpenFolder } from '../../folders/open-folder.ts'
+import { readLimits } from '../../mount/read-limits.ts'
+
+/** A fetch of one block. */
+export interface Wait {
+  quietTicks: number
+  controller: AbortController
+}
+
+export interface Request {
+  signal: AbortSignal
+  /** Its fetches that are under way. */
+  waits: Set<Wait>
+}
+
+interface Line {
+  session: FetchSession
+  waits: Set<Wait>
+}
+
+export class BlockSource implements AsyncDisposable {
+  readonly #folder: Pick<OpenFolder, 'store' | 'session'>
+  readonly #clock: Clock
+  readonly #lease: Lease
+  /** Only records which blocks are read. */
+  readonly #writer: BlockWriter
+  readonly #waits = new Set<Wait>()
+  readonly #closing = new Set<Promise<unknown>>()
+  #shared: Line | undefined
+  #quietTicks = 0
+  #idleTicks = 0
+  #cancelTick: (() => void) | undefined
+  #isClosed = false
+
+  constructor(folder: Pick<OpenFolder, 'store' | 'session'>, clock: Clock) {
+    this.#folder = folder
+    this.#clock = clock
+    this.#lease = folder.store.lease('reading a mount', { isCache: true, isLasting: true })
+    this.#writer = folder.store.writer(this.#lease)
+  }
+
+  /** Without a request: whether all fetches are stalled. */
+  isStalled(request?: Request): boolean {
+    const ticks = request ? Array.from(request.waits, ({ quietTicks }) => quietTicks) : [0]
+    return ticks.some((own) => Math.max(own, this.#quietTicks) >= readLimits.stalledTicks)
+  }
+
+  /** Marks a stored block as recently read. */
+  touch(cid: CID): void {
+    this.#writer.touch(cid)
+    if (!this.#isClosed) this.#cancelTick ??= this.#clock.timer(readLimits.tickMs, () => this.#tick())
+  }
+
+  async get(cid: CID, request: Request): Promise<Block> {
+    const [{ readable = this.#folder.store }, { signal }] = [this.#folder.store, request]
+    this.touch(cid)
+    const here = readable.has(cid) ? await readable.get(cid, { signal }).catch(() => undefined) : undefined
+    if (here) return here
+    signal.throwIfAborted()
+    this.touch(cid)
+    const { controller, detach } = linkedController(signal)
+    const wait = { quietTicks: 0, controller }
+    for (const all of [this.#waits, request.waits]) all.add(wait)
+    try {
+      this.#shared ??= this.#open(cid)
+      return await this.#fetch(this.#shared, cid, wait)
+    } catch {
+      controller.signal.throwIfAborted()
+      // Those who were asked lack it. In a session of its own, the bytes of other files cannot keep it waiting.
+      return await this.#fetch(this.#open(cid), cid, wait)
+    } finally {
+      detach()
+      for (const all of [this.#waits, request.waits]) all.delete(wait)
+      if (this.#waits.size === 0) this.#quietTicks = 0
+      this.#idleTicks = 0
+    }
+  }
+
+  /** The caller has ended its requests. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isClosed = true
+    this.#cancelTick?.()
+    this.#rest()
+    await Promise.all(this.#closing)
+    await this.#writer[Symbol.asyncDispose]()
+    this.#lease[Symbol.dispose]()
+  }
+
+  #open(cid: CID): Line {
+    const waits = new Set<Wait>()
+    const onMoving = (): void => {
+      this.#quietTicks = 0
+      for (const wait of waits) wait.quietTicks = 0
+    }
+    return { waits, session: this.#folder.session(cid, this.#lease, { onMoving }) }
+  }
+
+  async #fetch(line: Line, cid: CID, wait: Wait): Promise<Block> {
+    const { signal } = wait.controller
+    let found: Block | undefined
+    const keep = async (block: Block): Promise<void> => {
+      found = block.lasting()
+    }
+    line.waits.add(wait)
+    try {
+      await abortable(line.session.use!(cid, keep, { signal, skipsLacking: line === this.#shared }), signal)
+      return found!
+    } catch (error) {
+      // A new session asks again those that this one has given up on.
+      if (this.#shared === line) this.#shared = undefined
+      throw error
+    } finally {
+      line.waits.delete(wait)
+      if (this.#shared !== line && line.waits.size === 0) this.#finish(line.session[Symbol.asyncDispose]())
+    }
+  }
+
+  #tick(): void {
+    this.#cancelTick = undefined
+    if (this.#waits.size > 0) this.#quietTicks++
+    else if (++this.#idleTicks * readLimits.tickMs >= readLimits.idleMs) return void this.#rest()
+    for (const wait of this.#waits)
+      if (++wait.quietTicks >= readLimits.failedTicks)
+        wait.controller.abort(
+          new ExchangeError('NO_PROVIDERS', 'no machine that has its content answers', { retryable: true }),
+        )
+    this.#cancelTick = this.#clock.timer(readLimits.tickMs, () => this.#tick())
+  }
+
+  #rest(): void {
+    if (this.#shared?.waits.size === 0) this.#finish(this.#shared.session[Symbol.asyncDispose]())
+    this.#shared = undefined
+    this.#idleTicks = 0
+    this.#finish(this.#writer.flush())
+  }
+
+  #finish(work: PromiseLike<void>): void {
+    const done: Promise<unknown> = Promise.allSettled([work]).then(() => this.#closing.delete(done))
+    this.#closing.add(done)
+  }
+}
