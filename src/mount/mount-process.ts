@@ -61,6 +61,8 @@ const calls: MountCalls = {
 }
 
 const channel = new Channel<PeerCalls>(socket, calls)
+// A warning after the peer has died must not end this process before its files are closed.
+process.stderr.on('error', () => {})
 // A terminal and a service manager signal the peer too, which ends this process after its changes are safe.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => {})
 void channel.closed.then(() => {

@@ -98,7 +98,9 @@ const house: Record<string, Room> = {
       'node:https',
       'node:net',
       'node:os',
+      'node:readline',
       'node:sea',
+      'node:stream',
       'node:url',
       'sharp',
     ],
@@ -230,7 +232,8 @@ export function dependencies(
       if (path !== undefined || specifier === '' || specifier.startsWith('node:')) continue
       const name = specifier.split('/', specifier.startsWith('@') ? 2 : 1).join('/')
       if (builtinModules.includes(name)) missing.push(`${source.path}:${line}: write 'node:${name}'`)
-      else if (!Object.hasOwn(declared, name))
+      // The build installs and bundles fuse-napi: see tools/fuse.js.
+      else if (!Object.hasOwn(declared, name) && name !== 'fuse-napi')
         missing.push(`${source.path}:${line}: '${name}' is not among the dependencies in package.json`)
       unused.delete(name)
       // The published declarations refer to its types.

@@ -12,6 +12,8 @@ import { define, type Register } from '../define.ts'
 /** Pins of the driver that `bench repair` lets plan. */
 const plannedPins = 100_000
 
+const defaultRuns: Record<string, string> = { repair: '1', folder: '1', mount: '3' }
+
 const examples = [
   'potluck bench',
   'potluck bench add',
@@ -84,12 +86,7 @@ export const registerBench: Register = (parent) =>
       }
       try {
         for (const [name, bench] of benches) {
-          const runs = count(
-            text(
-              'runs',
-              name === 'repair' || name === 'folder' ? '1' : benches.length > 1 || name === 'mount' ? '3' : '5',
-            ),
-          )
+          const runs = count(text('runs', defaultRuns[name] ?? (benches.length > 1 ? '3' : '5')))
           const work = join(directory, name)
           await mkdir(work)
           const say = (sentence: string) => output.say(sentence)

@@ -1,4 +1,4 @@
-// Starts the process of a mount.
+// Starts the process of a mount: from its own small bundle, unless the peer itself runs from the source.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { extname } from 'node:path'
 import { fileURLToPath } from 'node:url'
