@@ -229,7 +229,14 @@ const localOperations = {
     allows: 'write',
     positional: byName,
     options: { only },
-    result: object({ name: text(), only: nullable(list(text()), 'null for the whole folder'), missing }),
+    result: object({
+      name: text(),
+      only: nullable(
+        list(text()),
+        'null for the whole folder; without a directory, the paths kept offline, which may be none',
+      ),
+      missing,
+    }),
   }),
   pause: operation({
     path: 'folder/pause',

@@ -3,17 +3,7 @@
 
 import type { CID } from 'multiformats/cid'
 import type { Joined, Left, MemberInfo, PeerConnection, Rotated, RotateOptions } from '../api/cluster.ts'
-import type {
-  Added,
-  AddOptions,
-  CatOptions,
-  Entry,
-  Found,
-  GetOptions,
-  Got,
-  Imported,
-  ImportOptions,
-} from '../api/content.ts'
+import type { Added, AddOptions, Imported, ImportOptions } from '../api/content.ts'
 import type { LongOptions } from '../api/operation.ts'
 import type { Peer, PeerFolders, PeerNames } from '../api/operations.ts'
 import type { CheckResult, PreviewOptions, Status } from '../api/peer.ts'
@@ -235,25 +225,11 @@ export class LocalPeer implements Peer {
     return this.#operations.run(options, (signal) => verifyStore(this.#own, { ...options, signal }))
   }
 
-  get(ref: string, options: GetOptions = {}): Promise<Got> {
-    return this.#reads.get(ref, options)
-  }
-
-  cat(ref: string, options: CatOptions = {}): AsyncGenerator<Uint8Array> {
-    return this.#reads.cat(ref, options)
-  }
-
-  ls(ref: string, options: LongOptions & { recursive?: boolean | undefined } = {}): AsyncGenerator<Entry> {
-    return this.#reads.ls(ref, options)
-  }
-
-  find(ref: string, options: LongOptions = {}): AsyncGenerator<Found> {
-    return this.#reads.find(ref, options)
-  }
-
-  exportCar(ref: string, options: LongOptions = {}): AsyncGenerator<Uint8Array> {
-    return this.#reads.exportCar(ref, options)
-  }
+  readonly get: ContentReads['get'] = (ref, options = {}) => this.#reads.get(ref, options)
+  readonly cat: ContentReads['cat'] = (ref, options = {}) => this.#reads.cat(ref, options)
+  readonly ls: ContentReads['ls'] = (ref, options = {}) => this.#reads.ls(ref, options)
+  readonly find: ContentReads['find'] = (ref, options = {}) => this.#reads.find(ref, options)
+  readonly exportCar: ContentReads['exportCar'] = (ref, options = {}) => this.#reads.exportCar(ref, options)
 
   importCar(car: AsyncIterable<Uint8Array>, { pin = true, ...options }: ImportOptions = {}): Promise<Imported[]> {
     return this.#operations.run(options, (signal) => {
