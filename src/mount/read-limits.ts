@@ -1,4 +1,5 @@
-// Limits of reading through a mount, each with its reason.
+// Limits of reading through a mount, each with its reason. The mount and its peer share them; those of the cache on disk are in
+// src/store/limits.ts.
 const MiB = 1024 ** 2
 
 export const readLimits = {

@@ -34,6 +34,8 @@ export class RecentBlocks {
   readonly #unsaved = new Set<string>()
   #bytes = 0
   #lastOrder = 0
+  /** Counts evicted blocks. */
+  #forgotten = 0
   /** Uses up to this one protect nothing. */
   #evictedOrder = 0
   #diskBytes = Number.POSITIVE_INFINITY
@@ -130,12 +132,12 @@ export class RecentBlocks {
     const startMs = clock.monotonicMs()
     if (this.#evicting || this.bytes === 0 || startMs < this.#nextEvictionMs) return
     this.shrinkTo(this.bytesMax * storeLimits.evictToPart)
-    const [oldest] = this.#uses.keys()
+    const forgotten = this.#forgotten
     const { promise, resolve } = Promise.withResolvers<void>()
     const cancel = clock.timer(storeTimes.evictionWaitMs, resolve)
     const end = (): void => {
       const tookMs = clock.monotonicMs() - startMs
-      const isCheap = tookMs < storeTimes.evictionWaitMs && !this.#uses.has(oldest!)
+      const isCheap = tookMs < storeTimes.evictionWaitMs && this.#forgotten > forgotten
       this.#nextEvictionMs = isCheap ? 0 : startMs + Math.max(storeTimes.evictionWaitMs, 5 * tookMs)
       this.#evicting = undefined
       cancel()
@@ -158,6 +160,7 @@ export class RecentBlocks {
     this.#bytes += (use?.bytes ?? 0) - (this.#uses.get(row)?.bytes ?? 0)
     this.#uses.delete(row)
     if (use) this.#uses.set(row, use)
+    else this.#forgotten++
     this.#unsaved.add(row)
   }
 

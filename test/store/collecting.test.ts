@@ -300,3 +300,39 @@ test('the space of a real disk', () =>
     const { freeBytes, totalBytes } = await diskSpace(directory)
     assert.ok(freeBytes > 0 && freeBytes <= totalBytes)
   }))
+
+async function readThroughMount(store: Store, blocks: ReturnType<typeof blockOf>[]): Promise<void> {
+  using lease = store.lease('mount', { isCache: true, isLasting: true })
+  await using writer = store.writer(lease)
+  for (const block of blocks) {
+    await writer.put(block)
+    await writer.flush()
+    assert.ok(store.stats().bytes <= store.cache.recent.bytesMax)
+  }
+}
+
+test('what a mount has read outlasts restarts and collections, until newer reads displace it', async () => {
+  const disk = new MemoryDisk()
+  const [rooted, favorite, oldest, ...rest] = Array.from({ length: 30 }, () => blockOf(100_000))
+  await readThroughMount(await openMemoryStore({ disk, linksOf }), [rooted, favorite, oldest])
+  await using store = await openMemoryStore({ disk, linksOf, clock: new VirtualClock() })
+  store.cache.recent.sizeBytes = 1_000_000
+  assert.equal((await store.gc()).blocks, 0)
+  await store.pins.keep('group', rooted.cid)
+  for (const block of rest) {
+    assert.ok(store.has(favorite.cid))
+    await readThroughMount(store, [favorite, block])
+  }
+  assert.deepEqual(
+    [rooted, oldest, rest.at(-1)].map(({ cid }) => store.has(cid)),
+    [true, false, true],
+  )
+  assert.equal((await store.gc({ isOrdered: true })).kept, 1)
+})
+
+test('a mount caches nothing in the reserve of the disk', async () => {
+  const store = await openMemoryStore({ disk: new MemoryDisk(), linksOf })
+  store.cache.recent.space = async () => ({ freeBytes: 5_000_000, totalBytes: 100_000_000 })
+  await readThroughMount(store, [blockOf(100_000)])
+  assert.equal(store.stats().blocks, 0)
+})

@@ -1,8 +1,9 @@
-// Limits of keeping files available offline, each with its reason.
+// Limits of keeping files available offline, each with its reason. The limit on the number of selected paths is in
+// src/folders/limits.ts.
 
 export const offlineLimits = {
-  /** Lists among which the files are divided. A change rewrites one: 16 kB with 100,000 files. */
-  lists: 256,
+  /** Lists among which the files are divided, a prime. A change rewrites one: 16 kB with 100,000 files. */
+  lists: 251,
   /** Fetched together. The status advances, and changes are noticed, between such batches. */
   batchFiles: 512,
   batchBytes: 64 * 1024 ** 2,

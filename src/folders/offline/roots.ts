@@ -1,5 +1,4 @@
 // The roots that protect the selected files of a folder without a directory. A root in the map would keep their earlier versions too.
-import { crc32 } from 'node:zlib'
 import { CID } from 'multiformats/cid'
 import { Block, codecs } from '../../core/block.ts'
 import { encodeCbor } from '../../core/cbor.ts'
@@ -58,5 +57,6 @@ export class OfflineRoots {
   }
 }
 
-const listOf = (path: string): number => crc32(path) % offlineLimits.lists
+const listOf = (path: string): number =>
+  Buffer.from(path).reduce((sum, byte) => (sum * 31 + byte) % offlineLimits.lists, 0)
 const cidOf = (text: string): CID => CID.decode(Buffer.from(text, 'base64'))
