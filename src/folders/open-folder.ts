@@ -154,7 +154,7 @@ export class OpenFolder implements AsyncDisposable {
     const activity = deps.activities && scope.use(deps.activities.disks.dependent())
     const opened =
       path === undefined
-        ? options.isView
+        ? !options.only
           ? noDisk
           : scope.use(new OfflineFiles({ ...deps, state, sources, room }, options))
         : scope.use(

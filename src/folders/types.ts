@@ -269,8 +269,6 @@ export interface FolderDisk extends AsyncDisposable {
   /** True while it is fetching files to write them out, or about to. */
   readonly isFetching?: boolean
   status(): DiskStatus
-  /** Without a directory: also keeps the targets of all symbolic links available offline, until the folder is closed. */
-  keepLinks?(): void
   /** What precedes every scan: loads the ignore rules and reports changes to them. Throws FOLDER_PAUSED. */
   prepare?(options?: Abortable): Promise<void>
   /** Looks at everything now; resolves when what was done before the call has been told to the state. */

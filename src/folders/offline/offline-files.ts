@@ -38,9 +38,8 @@ export class OfflineFiles implements FolderDisk {
   readonly workers: Worker[]
   readonly #deps: OfflineDeps
   readonly #id: string
-  readonly #selection: Selection | undefined
+  readonly #selection: Selection
   readonly #stops: ((() => void) | undefined)[]
-  #keepsLinks = false
   #followed: { root: string; top: Directory | undefined; roots: OfflineRoots } | undefined
   #needsCheck = true
   /** Sizes by path. */
@@ -56,8 +55,8 @@ export class OfflineFiles implements FolderDisk {
   constructor(deps: OfflineDeps, { id, name, only }: OpenFolderOptions) {
     this.#deps = deps
     this.#id = id
-    this.#selection = only && new Selection(only.includes(wholeFolder) ? undefined : only)
-    this.#stops = [deps.state.onChange(() => this.#isUsed && this.#wake()), deps.store.onLost?.(() => this.#checkAll())]
+    this.#selection = new Selection(only?.includes(wholeFolder) ? undefined : only)
+    this.#stops = [deps.state.onChange(() => this.#wake()), deps.store.onLost?.(() => this.#checkAll())]
     const onWork = (wake: () => void): void => {
       this.#wake = wake
     }
@@ -65,14 +64,7 @@ export class OfflineFiles implements FolderDisk {
     this.workers = [{ name: `offline files of folder ${name}`, status, onWork, step: (signal) => this.#step(signal) }]
   }
 
-  keepLinks(): void {
-    if (this.#keepsLinks) return
-    this.#keepsLinks = true
-    this.#checkAll()
-  }
-
   status(): DiskStatus {
-    if (!this.#isUsed) return noDisk.status()
     const isWriting = this.#isBehind || this.#due.size > 0
     const missing: DiskStatus['missing'] = { files: this.#missing.size, bytes: this.#missingBytes }
     if (this.#missing.size > this.#due.size) {
@@ -86,7 +78,7 @@ export class OfflineFiles implements FolderDisk {
   /** Tries again what has failed. */
   async scan(): Promise<void> {
     for (const path of this.#missing.keys()) this.#due.add(path)
-    if (this.#isUsed) this.#wake()
+    this.#wake()
   }
 
   forget(): Promise<void> {
@@ -97,22 +89,18 @@ export class OfflineFiles implements FolderDisk {
     for (const stop of this.#stops) stop?.()
   }
 
-  get #isUsed(): boolean {
-    return this.#keepsLinks || this.#selection !== undefined
-  }
-
   get #isBehind(): boolean {
     return this.#needsCheck || this.#followed?.root !== this.#deps.state.root
   }
 
   #checkAll(): void {
     this.#needsCheck = true
-    if (this.#isUsed) this.#wake()
+    this.#wake()
   }
 
   async #step(signal: AbortSignal): Promise<StepResult> {
     const { clock } = this.#deps
-    if (this.#isUsed && this.#isBehind)
+    if (this.#isBehind)
       await this.#follow(signal).catch((error: unknown) => {
         this.#writeError = error
         throw error
@@ -139,10 +127,10 @@ export class OfflineFiles implements FolderDisk {
     this.#needsCheck = false
     if (!before) for (const path of this.#missing.keys()) this.#setMissing(path, undefined)
     const roots = before?.roots ?? new OfflineRoots(this.#deps.store, this.#id)
-    const enters = (path: string): boolean => this.#keepsLinks || this.#selection!.has(path)
+    const enters = (path: string): boolean => this.#selection.has(path)
     for await (const { path, item } of wantedBetween(nodes, before?.top, state.top, enters)) {
       signal.throwIfAborted()
-      const isKept = (this.#keepsLinks && item?.type === 'link') || this.#selection?.relation(path) === 'selected'
+      const isKept = this.#selection.relation(path) === 'selected'
       const kept = isKept && item?.type !== 'folder' ? item : undefined
       roots.set(path, kept?.cid)
       this.#setMissing(path, kept?.sizeBytes)
