@@ -71,7 +71,7 @@ const denied = `
   folder/snapshot folder/snapshot/ls folder/snapshot/rm folder/locks folder/dismiss
   kit/create kit/ls kit/check kit/confirm kit/revoke kit/restore
   key/create key/ls key/rm link link/ls link/rm activity space settings
-  setup risk service/status service/install service/remove alerts/test disk/add disk/ls disk/remove
+  setup risk service/status service/install service/remove alerts/test disk/add disk/ls mount/add mount/ls mount/remove disk/remove
 `
   .trim()
   .split(/\s+/)

@@ -138,6 +138,9 @@ const rows: Record<string, Row> = {
   'disks.add': ['all', ({ machine }) => [machine.at('no disk')], 'DISK_REFUSED'],
   'disks.list': ['all'],
   'disks.remove': ['all', ({ machine }) => [machine.at('no disk')], 'DISK_UNKNOWN'],
+  'mounts.add': ['members', ({ own }) => [own, ''], 'REQUEST_INVALID'],
+  'mounts.list': ['all'],
+  'mounts.remove': ['all', ({ machine }) => [machine.at('no mount')], 'MOUNT_UNKNOWN'],
   'service.status': ['all'],
   // Cancelled beforehand, since they would change the machine that runs this test.
   'service.install': ['all', cancelled, 'CANCELLED'],
