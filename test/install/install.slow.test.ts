@@ -2,11 +2,12 @@
 // working tree and uses the Node.js that runs npm, which may be too old for potluck. Needs git and the npm registry.
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
-import { chmod, cp, lstat, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { chmod, cp, lstat, mkdir, readdir, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises'
 import { delimiter, dirname, join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import manifest from '../../package.json' with { type: 'json' }
+import { noFuse } from '../mount/fuse.ts'
 import { trackedPaths } from '../tidy/source.ts'
 import { giveToUser, ordinaryUser, reachableDirectory } from '../twins/ordinary-user.ts'
 import { checkFiles, mainJob, run, startPeer, writeFiles } from './main-job.ts'
@@ -61,7 +62,7 @@ async function checkCommand(command, env) {
   assert.equal(await run(command, ['--version'], options), manifest.version)
   assert.match(await run(command, ['--help'], options), /Exit codes/)
   assert.ok(!existsSync(options.env.POTLUCK_HOME), 'help creates no home')
-  await mainJob(command, env, { hasThumbnails: command !== executable })
+  await mainJob(command, env, { hasThumbnails: command !== executable, hasFuse: !noFuse })
 }
 
 async function checkGlobal(prefix) {
@@ -121,6 +122,8 @@ test('a typed library from the tarball, within the size limits', async (t) => {
   await checkLibrary(project)
 
   const modules = join(project, 'node_modules')
+  for (const system of ['linux-x64', 'linux-arm64', 'darwin-arm64'])
+    assert.ok(existsSync(join(modules, 'potluck/dist/fuse/prebuilds', system)), `FUSE for ${system}`)
   const packages = Object.keys(JSON.parse(await readFile(join(modules, '.package-lock.json'), 'utf8')).packages).length
   let megabytes = 0
   // As on a disk with blocks of 4 KiB, whatever the file system here.
@@ -131,8 +134,11 @@ test('a typed library from the tarball, within the size limits', async (t) => {
   assert.ok(megabytes <= maxMegabytes, `${megabytes} MB`)
 })
 
-test('the single executable, with nothing on the PATH', async () => {
-  await checkCommand(executable, { ...env, PATH: join(top, 'nothing') })
+test('the single executable, with nothing but fusermount3 on the PATH', async () => {
+  const helper = searchPath.map((path) => join(path, 'fusermount3')).find((path) => existsSync(path))
+  await mkdir(join(top, 'bin'))
+  if (helper) await symlink(helper, join(top, 'bin/fusermount3'))
+  await checkCommand(executable, { ...env, PATH: join(top, 'bin') })
 })
 
 test('the executable installs a service whose command works after the cache is cleared', {

@@ -101,6 +101,12 @@ async function checkRendezvous(potluck) {
   await asked
 }
 
+async function checkMount(potluck, cwd) {
+  await potluck('second', 'mount', 'photos', 'mounted')
+  assert.ok(files[0].bytes.equals(await readFile(join(cwd, 'mounted', files[0].path))))
+  await potluck('second', 'unmount', 'mounted')
+}
+
 export async function startPeer(scope, command, home, options) {
   const child = start(command, ['--home', home, '--json', 'start', ...loopback], options)
   const [stderr, closed] = [text(child.stderr), once(child, 'close')]
@@ -116,7 +122,7 @@ export async function startPeer(scope, command, home, options) {
   return JSON.parse(line)
 }
 
-export async function mainJob(command, env = process.env, { hasThumbnails = true } = {}) {
+export async function mainJob(command, env = process.env, { hasThumbnails = true, hasFuse = false } = {}) {
   await using scope = new AsyncDisposableStack()
   const cwd = await mkdtemp(join(tmpdir(), 'potluck-job-'))
   scope.defer(() => rm(cwd, { recursive: true, force: true, maxRetries: 5 }))
@@ -139,6 +145,7 @@ export async function mainJob(command, env = process.env, { hasThumbnails = true
   await checkFiles(join(cwd, 'fetched'))
   await checkPage(api)
   await checkThumbnail(command, { cwd, env }, hasThumbnails)
+  if (hasFuse) await checkMount(potluck, cwd)
   await checkRendezvous(potluck)
 }
 
