@@ -1,4 +1,4 @@
-// Limits of a mount, each with its reason.
+// Limits and delays of the file system of a mount and of its staged changes, each with its reason.
 const MiB = 1024 ** 2
 
 export const mountLimits = {
