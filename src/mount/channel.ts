@@ -1,6 +1,7 @@
 // Calls in both directions over the socket between a peer and a mount. A message is a frame of JSON, followed by the raw bytes of
-// a result that consists of bytes.
+// a result that consists of bytes. A handler must own such a result, which is freed once it is sent.
 import type { Duplex } from 'node:stream'
+import { free } from '../base/bytes.ts'
 import { codeOf, sentenceOf } from '../base/errors.ts'
 import { ByteReader, frameOf } from '../base/frames.ts'
 import { mountLimits } from './limits.ts'
@@ -78,8 +79,10 @@ export class Channel<Theirs extends object> {
 
   #send(message: Message, bytes?: Uint8Array): void {
     if (this.#socket.destroyed) return
+    this.#socket.cork()
     this.#socket.write(frameOf([Buffer.from(JSON.stringify(message))]))
-    if (bytes) this.#socket.write(bytes)
+    if (bytes) this.#socket.write(bytes, (error) => error || free(bytes))
+    this.#socket.uncork()
   }
 }
 

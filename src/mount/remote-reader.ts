@@ -1,5 +1,6 @@
 // Reads stored content through the peer, in chunks. An open file is read ahead by as much as it has been read in sequence.
 import { abortable, withDeadline } from '../base/abort.ts'
+import { free } from '../base/bytes.ts'
 import type { Clock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import { Lru } from '../base/lru.ts'
@@ -49,17 +50,24 @@ export class RemoteReader {
 
   /** Fills `into`. The file consists of this CID up to `end`. `handle` identifies an open file. */
   async read(handle: number, place: Place, into: Uint8Array): Promise<void> {
-    const [{ offset }, parts] = [place, [] as (Uint8Array | Promise<Uint8Array>)[]]
-    for (let index = indexOf(offset); index * chunkBytes < offset + into.byteLength; index++)
-      parts.push(this.#chunk(place, index))
-    this.#readAhead(handle, place, into.byteLength)
-    let filled = 0
-    for (const chunk of await this.#wait(Promise.all(parts))) {
-      const part = chunk.subarray((offset + filled) % chunkBytes).subarray(0, into.byteLength - filled)
-      into.set(part, filled)
-      filled += part.byteLength
+    const [{ offset }, coming] = [place, [] as Promise<void>[]]
+    let isOver = false
+    for (let index = indexOf(offset); index * chunkBytes < offset + into.byteLength; index++) {
+      const start = index * chunkBytes - offset
+      // At once, since the chunk may be freed, and `into` belongs to FUSE again after a failure.
+      const copy = (chunk: Uint8Array): void => {
+        if (!isOver) into.set(chunk.subarray(Math.max(0, -start), into.byteLength - start), Math.max(0, start))
+      }
+      const chunk = this.#chunk(place, index)
+      if (chunk instanceof Uint8Array) copy(chunk)
+      else coming.push(chunk.then(copy))
     }
-    if (filled < into.byteLength) throw errno('EIO')
+    this.#readAhead(handle, place, into.byteLength)
+    try {
+      if (coming.length > 0) await this.#wait(Promise.all(coming))
+    } finally {
+      isOver = true
+    }
   }
 
   release(handle: number): void {
@@ -96,7 +104,9 @@ export class RemoteReader {
     while (run.asked < Math.min(current + ahead, indexOf(end - 1)) && this.#requests.size < readLimits.waitingMax)
       void this.#chunk(place, ++run.asked)
     // The kernel has cached it.
-    this.#chunks.delete(keyOf(place, current - 2))
+    const key = keyOf(place, current - 2)
+    const passed = this.#chunks.get(key)
+    if (passed && this.#chunks.delete(key)) free(passed)
   }
 
   #chunk(place: Place, index: number): Uint8Array | Promise<Uint8Array> {
@@ -111,7 +121,7 @@ export class RemoteReader {
     const request = this.#ask(call)
     const forget = (): void => void this.#requests.delete(key)
     const keep = (bytes: Uint8Array): void => {
-      this.#chunks.set(key, bytes)
+      for (const [, evicted] of this.#chunks.set(key, bytes)) free(evicted)
       forget()
     }
     this.#requests.set(key, request)

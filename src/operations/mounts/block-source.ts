@@ -56,26 +56,44 @@ export class BlockSource implements AsyncDisposable {
   /** Marks a stored block as recently read. */
   touch(cid: CID): void {
     this.#writer.touch(cid)
+    this.#startTicks()
+  }
+
+  #startTicks(): void {
     if (!this.#isClosed) this.#cancelTick ??= this.#clock.timer(readLimits.tickMs, () => this.#tick())
   }
 
-  async get(cid: CID, request: Request): Promise<Block> {
+  get(cid: CID, request: Request): Promise<Block> {
+    return this.use(cid, request, (block) => block.lasting())
+  }
+
+  /** The memory of a leaf is used again when `work` returns. */
+  async use<T>(cid: CID, request: Request, work: (block: Block) => T): Promise<T> {
     const [{ readable = this.#folder.store }, { signal }] = [this.#folder.store, request]
     this.touch(cid)
-    const here = readable.has(cid) ? await readable.get(cid, { signal }).catch(() => undefined) : undefined
-    if (here) return here
-    signal.throwIfAborted()
-    this.touch(cid)
-    const { controller, detach } = linkedController(signal)
+    const here = readable.has(cid)
+      ? await readable.get(cid, { signal, isPassing: true }).catch(() => undefined)
+      : undefined
+    try {
+      return here ? work(here) : await this.#wait(cid, request, work)
+    } finally {
+      here?.memory?.letGo()
+    }
+  }
+
+  async #wait<T>(cid: CID, request: Request, work: (block: Block) => T): Promise<T> {
+    request.signal.throwIfAborted()
+    this.#startTicks()
+    const { controller, detach } = linkedController(request.signal)
     const wait = { quietTicks: 0, controller }
     for (const all of [this.#waits, request.waits]) all.add(wait)
     try {
       this.#shared ??= this.#open(cid)
-      return await this.#fetch(this.#shared, cid, wait)
+      return await this.#fetch(this.#shared, cid, wait, work)
     } catch {
       controller.signal.throwIfAborted()
       // Those who were asked lack it. In a session of its own, the bytes of other files cannot keep it waiting.
-      return await this.#fetch(this.#open(cid), cid, wait)
+      return await this.#fetch(this.#open(cid), cid, wait, work)
     } finally {
       detach()
       for (const all of [this.#waits, request.waits]) all.delete(wait)
@@ -103,11 +121,11 @@ export class BlockSource implements AsyncDisposable {
     return { waits, session: this.#folder.session(cid, this.#lease, { onMoving }) }
   }
 
-  async #fetch(line: Line, cid: CID, wait: Wait): Promise<Block> {
+  async #fetch<T>(line: Line, cid: CID, wait: Wait, work: (block: Block) => T): Promise<T> {
     const { signal } = wait.controller
-    let found: Block | undefined
+    let found: T | undefined
     const keep = async (block: Block): Promise<void> => {
-      found = block.lasting()
+      found = work(block)
     }
     line.waits.add(wait)
     try {

@@ -125,6 +125,8 @@ export class MountContent implements AsyncDisposable {
         this.#abandon(key, read)
         throw error
       })
+    // Only one caller may own the bytes.
+    if (this.#reads.get(key) !== read) throw errno(interim.moving)
     if (bytes) {
       this.#reads.delete(key)
       return bytes

@@ -1,7 +1,7 @@
 // Reads ranges of files, and keeps their inner nodes decoded: decoding one costs more than fetching a leaf.
 import type { CID } from 'multiformats/cid'
 import { Lru } from '../../base/lru.ts'
-import { codecs } from '../../core/block.ts'
+import { codecs, keyOfBlock } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import { FilesError } from '../../files/errors.ts'
 import { fileOf } from '../../files/read/read.ts'
@@ -26,14 +26,20 @@ export class FileRanges {
     this.#source = source
   }
 
-  /** Throws DAG_INVALID, also if the file ends before `to`. */
+  /** The caller owns the result. Throws DAG_INVALID, also if the file ends before `to`. */
   async read(root: CID, from: number, to: number, request: Request): Promise<Uint8Array> {
-    const parts: [offset: number, bytes: Uint8Array][] = []
+    let bytes: Uint8Array | undefined
+    let filled = 0
     const waiting: Piece[] = [{ cid: root, offset: 0, depth: 0 }]
-    const expand = async (piece: Piece): Promise<void> => {
-      const { data, links, linkSizes } = await this.#node(piece, request)
+    const expand = (piece: Piece, { data, links, linkSizes, sizeBytes }: FileNode): void => {
+      if ((piece.sizeBytes ?? sizeBytes) !== sizeBytes || piece.depth > limits.fileDepthMax)
+        throw new FilesError('DAG_INVALID', `block ${piece.cid} does not fit its place in the file`)
       const own = data.subarray(Math.max(0, from - piece.offset), to - piece.offset)
-      if (own.byteLength > 0) parts.push([piece.offset, own])
+      if (own.byteLength > 0) {
+        bytes ??= Buffer.allocUnsafeSlow(to - from)
+        bytes.set(own, Math.max(0, piece.offset - from))
+        filled += own.byteLength
+      }
       let offset = piece.offset + data.byteLength
       for (let at = 0; at < links.length && offset < to; at++) {
         const sizeBytes = linkSizes[at]!
@@ -42,20 +48,22 @@ export class FileRanges {
         offset += sizeBytes
       }
     }
-    while (waiting.length > 0) await Promise.all(waiting.splice(-limits.readAheadBlocks).map(expand))
-    const sorted = parts.sort(([a], [b]) => a - b).map(([, bytes]) => bytes)
-    const bytes = sorted.length === 1 ? sorted[0]! : Buffer.concat(sorted)
-    if (bytes.byteLength < to - from) throw new FilesError('DAG_INVALID', `${root} is shorter than recorded`)
-    return bytes
+    const visit = (piece: Piece): Promise<void> => this.#use(piece.cid, request, (node) => expand(piece, node))
+    while (waiting.length > 0) await Promise.all(waiting.splice(-limits.readAheadBlocks).map(visit))
+    if (filled !== to - from) throw new FilesError('DAG_INVALID', `${root} is shorter than recorded`)
+    return bytes ?? new Uint8Array()
   }
 
-  async #node({ cid, sizeBytes, depth }: Piece, request: Request): Promise<FileNode> {
-    const known = cid.code === codecs.raw ? undefined : this.#nodes.get(`${cid}`)
-    const node = known ?? fileOf(await this.#source.get(cid, request))
-    if (known) this.#source.touch(cid)
-    else if (node.links.length > 0 && node.data.byteLength === 0) this.#nodes.set(`${cid}`, node)
-    if ((sizeBytes ?? node.sizeBytes) !== node.sizeBytes || depth > limits.fileDepthMax)
-      throw new FilesError('DAG_INVALID', `block ${cid} does not fit its place in the file`)
-    return node
+  async #use(cid: CID, request: Request, work: (node: FileNode) => void): Promise<void> {
+    const known = cid.code === codecs.raw ? undefined : this.#nodes.get(keyOfBlock(cid))
+    if (known) {
+      this.#source.touch(cid)
+      return work(known)
+    }
+    await this.#source.use(cid, request, (block) => {
+      const node = fileOf(block)
+      if (node.links.length > 0 && node.data.byteLength === 0) this.#nodes.set(keyOfBlock(cid), node)
+      work(node)
+    })
   }
 }
