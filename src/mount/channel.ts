@@ -50,11 +50,20 @@ export class Channel<Theirs extends object> {
 
   async #receive(): Promise<void> {
     const chunks = this.#socket[Symbol.asyncIterator]()
-    const reader = new ByteReader(() => chunks.next().then(({ done, value }) => (done ? undefined : [value])))
+    let last: Uint8Array | undefined
+    let isInBytes = false
+    const reader = new ByteReader(async () => {
+      // Within raw bytes, the reader asks for more only after it has copied all that it had.
+      if (isInBytes && last) free(last)
+      last = (await chunks.next()).value
+      return last && [last]
+    })
     const text = new TextDecoder()
     while (!(await reader.atEnd())) {
       const message: Message = JSON.parse(text.decode(await reader.frame(mountLimits.messageBytesMax)))
+      isInBytes = true
       if (message.bytes !== undefined) message.value = await reader.exact(message.bytes)
+      isInBytes = false
       if (message.call) void this.#answer(message.call, message)
       else this.#settle(message)
     }

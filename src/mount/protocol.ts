@@ -58,6 +58,7 @@ export interface PeerCalls {
   lookup(path: string): Promise<{ entries: NamedEntry[]; isAll: boolean }>
   /** One page of a directory. The caller must ask for all. */
   list(page: { path: string; cursor?: number | undefined }): Promise<{ entries: NamedEntry[]; cursor?: number }>
+  /** This and `read` reject with the codes of `interim` (read-limits.ts) while they continue, and must then be repeated. */
   readLink(cid: string): Promise<string>
   read(range: { cid: string; offset: number; length: number }): Promise<Uint8Array>
   /** The results are protected from garbage collection until the next `store` or `commit` ends. */

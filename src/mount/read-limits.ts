@@ -12,7 +12,7 @@ export const readLimits = {
   aheadChunks: 16,
   /** Read-ahead covers at most this much time at the program's pace, since a seek waits behind it. */
   aheadMs: 1_000,
-  /** With more reads waiting, stalled ones fail early. It is below both the workers and the kernel's background requests. */
+  /** With more reads waiting, stalled ones fail early. The other workers remain for other operations. */
   waitingMax: 32,
   /** The kernel repeats a failed read at once, which must not wait again. */
   failureMs: 1_000,

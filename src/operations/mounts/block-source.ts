@@ -23,6 +23,8 @@ export interface Request {
 
 interface Line {
   session: FetchSession
+  /** Also ends the search for a private block's name. */
+  ended: AbortController
   waits: Set<Wait>
 }
 
@@ -118,7 +120,8 @@ export class BlockSource implements AsyncDisposable {
       this.#quietTicks = 0
       for (const wait of waits) wait.quietTicks = 0
     }
-    return { waits, session: this.#folder.session(cid, this.#lease, { onMoving }) }
+    const ended = new AbortController()
+    return { waits, ended, session: this.#folder.session(cid, this.#lease, { onMoving, signal: ended.signal }) }
   }
 
   async #fetch<T>(line: Line, cid: CID, wait: Wait, work: (block: Block) => T): Promise<T> {
@@ -137,7 +140,7 @@ export class BlockSource implements AsyncDisposable {
       throw error
     } finally {
       line.waits.delete(wait)
-      if (this.#shared !== line && line.waits.size === 0) this.#finish(line.session[Symbol.asyncDispose]())
+      if (this.#shared !== line && line.waits.size === 0) this.#close(line)
     }
   }
 
@@ -154,10 +157,15 @@ export class BlockSource implements AsyncDisposable {
   }
 
   #rest(): void {
-    if (this.#shared?.waits.size === 0) this.#finish(this.#shared.session[Symbol.asyncDispose]())
+    if (this.#shared?.waits.size === 0) this.#close(this.#shared)
     this.#shared = undefined
     this.#idleTicks = 0
     this.#finish(this.#writer.flush())
+  }
+
+  #close({ session, ended }: Line): void {
+    this.#finish(session[Symbol.asyncDispose]())
+    ended.abort()
   }
 
   #finish(work: PromiseLike<void>): void {
