@@ -9,9 +9,7 @@ import { without } from '../webdav/served.ts'
 import { noFuse } from './fuse.ts'
 
 describe('a mounted folder', { skip: noFuse }, () => {
-  let cluster
-  let nas
-  let laptop
+  let [cluster, nas, laptop] = []
   const shell = async (directory, script) => {
     const env = { PATH: process.env.PATH, LC_ALL: 'C' }
     return (await promisify(execFile)('sh', ['-ec', `cd "$0"; umask 022; ${script}`, directory], { env })).stdout
