@@ -156,7 +156,7 @@ export class OpenFolder implements AsyncDisposable {
       path === undefined
         ? !options.only
           ? noDisk
-          : scope.use(new OfflineFiles({ ...deps, state, sources, room }, options))
+          : scope.use(new OfflineFiles({ ...deps, state, sources, room, keeper }, options))
         : scope.use(
             await deps.openDisk(state, { ...options, mode, path, id: options.writer, shared, keeper, room, activity }),
           )

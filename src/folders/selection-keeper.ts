@@ -1,4 +1,5 @@
 // Tells a partial disk where its selected paths were renamed to, and stores the selection that follows them.
+import type { CID } from 'multiformats/cid'
 import type { BlockReader, Table } from '../core/ports.ts'
 import { FoldersError } from './errors.ts'
 import { hasSeen } from './map/entries.ts'
@@ -17,7 +18,7 @@ export function selectionKeeper(
   options: OpenFolderOptions,
 ): SelectionKeeper {
   return {
-    renamed: (paths) => renamedSinceWritten(store, shared, paths),
+    renamed: (paths, since) => renamedSinceWritten(store, shared, paths, since),
     async keep(only) {
       const row = openRows(table).find(({ name }) => name === options.name)
       if (row?.writer !== options.writer || !sameLocalOptions(row, options))
@@ -33,9 +34,10 @@ async function renamedSinceWritten(
   store: BlockReader,
   { nodes, state, roots, cid }: SharedState,
   paths: readonly string[],
+  since: CID | undefined = roots.done,
 ): Promise<string[]> {
-  if (!roots.done || roots.done.equals(cid)) return []
-  const written = await readState(store, roots.done).catch(() => undefined)
+  if (!since || since.equals(cid)) return []
+  const written = await readState(store, since).catch(() => undefined)
   if (!written) return []
   const rows = await rowsAt(nodes, state.top, new Set(paths.flatMap(prefixesOf)))
   const departures = [...rows].flatMap(([path, row]) =>

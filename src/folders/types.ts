@@ -135,8 +135,8 @@ export interface SharedLookup {
 
 /** What a partial disk needs to follow renames of its selected paths. */
 export interface SelectionKeeper {
-  /** The new paths of those that were renamed since the state that the disk has. */
-  renamed(paths: readonly string[]): Promise<string[]>
+  /** The new paths of those that were renamed since a state; by default the one that the disk has. */
+  renamed(paths: readonly string[], since?: CID): Promise<string[]>
   /** Durable when it resolves. */
   keep(only: readonly string[]): Promise<void>
 }

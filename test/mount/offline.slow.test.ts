@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { mkdir, open, readdir, readFile, readlink, symlink } from 'node:fs/promises'
 import { test } from 'node:test'
-import { bytesOf, clusterOf, MiB, settle } from '../twins/cluster.ts'
+import { bytesOf, clusterOf, eventually, MiB, settle } from '../twins/cluster.ts'
 import { noFuse } from './fuse.ts'
 
 for (const kind of ['plain', 'private'])
@@ -42,3 +42,21 @@ for (const kind of ['plain', 'private'])
     assert.equal(await readlink(laptop.at('m/a/b/link')), 'unread')
     await assert.rejects(readFile(laptop.at('m/a/b/unread')), { code: 'EIO' })
   })
+
+test('a selection follows a rename, and outlasts a conversion to private', async () => {
+  await using cluster = await clusterOf([{ copies: 1 }, { copies: 1 }])
+  const [nas, laptop] = cluster
+  nas.writeAll('all', { 'trip/kept': 'kept' })
+  await nas.peer.folders.share(nas.at('all'))
+  await settle(cluster)
+  await laptop.peer.folders.put('all', 'note', ReadableStream.from([Buffer.from('note')]))
+  await laptop.peer.folders.select('all', { only: ['trip'] })
+  await settle(cluster)
+  await nas.peer.folders.move('all', 'trip', 'rome')
+  await settle(cluster)
+  assert.deepEqual((await laptop.peer.folders.select('all')).only, ['rome', 'trip'])
+  await nas.peer.folders.set('all', { private: true })
+  await eventually('it is private', async () => (await laptop.folder('all').catch(() => {}))?.private)
+  await settle(cluster)
+  assert.deepEqual((await laptop.peer.folders.select('all')).only, ['rome', 'trip'])
+})

@@ -34,7 +34,7 @@ export async function moveOver(deps: ConversionDeps, job: Job, successor: Succes
     await successor.open()
     await deps.plain.handOver(folder.options.name, (options) => {
       const { put, value } = putOpenRow(options)
-      return options.path === undefined ? [] : [{ put: movingPrefix(job) + put, value }]
+      return options.path === undefined && !options.only ? [] : [{ put: movingPrefix(job) + put, value }]
     })
   }
   if (openRows(table).some(({ id }) => job.ids.includes(id)))
@@ -50,7 +50,10 @@ export async function moveOver(deps: ConversionDeps, job: Job, successor: Succes
   const moving = prefixed(table, movingPrefix(job))
   for (const options of openRows(moving)) {
     // The user may have opened the private folder in a directory meanwhile.
-    if ((await successor.open()).options.path === undefined) await attachDirectory(deps, successor, options)
+    if ((await successor.open()).options.path === undefined) {
+      if (options.path !== undefined) await attachDirectory(deps, successor, options)
+      else await successor.target.folders.configure(successor.target.name, { only: options.only })
+    }
     await deleteRows(moving)
     await deleteRows(indexOf(table, options))
     await table.write([{ delete: pendingKey(options.writer) }, setRelocation(options.writer, undefined)])

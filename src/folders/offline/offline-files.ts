@@ -10,19 +10,22 @@ import type { Losses } from '../../core/ports.ts'
 import { unixfsOf } from '../../files/unixfs/unixfs.ts'
 import { Selection } from '../disk/selection.ts'
 import { noDisk } from '../idle-disks.ts'
+import { folderLimits } from '../limits.ts'
 import { wantedBetween } from '../map/differences.ts'
 import type { Directory } from '../map/types.ts'
 import type { OpenFolderOptions } from '../open-options.ts'
+import { parseSelection } from '../selection.ts'
 import type { StoreRoom } from '../space/headroom.ts'
 import type { SharedState, StateDeps } from '../state.ts'
-import type { DiskStatus, FolderDisk } from '../types.ts'
+import type { DiskStatus, FolderDisk, SelectionKeeper } from '../types.ts'
 import { offlineLimits } from './limits.ts'
-import { dropOfflineRoots, OfflineRoots } from './roots.ts'
+import { dropOfflineRoots, OfflineRoots, offlineState } from './roots.ts'
 
 interface OfflineDeps extends Pick<StateDeps, 'fetcher' | 'sources' | 'clock'> {
   store: StateDeps['store'] & Partial<Pick<Losses, 'onLost'>>
   state: SharedState
   room: StoreRoom | undefined
+  keeper: SelectionKeeper
 }
 
 interface Missing {
@@ -38,7 +41,7 @@ export class OfflineFiles implements FolderDisk {
   readonly workers: Worker[]
   readonly #deps: OfflineDeps
   readonly #id: string
-  readonly #selection: Selection
+  #only: readonly string[] | undefined
   readonly #stops: ((() => void) | undefined)[]
   #followed: { root: string; top: Directory | undefined; roots: OfflineRoots } | undefined
   #needsCheck = true
@@ -55,7 +58,7 @@ export class OfflineFiles implements FolderDisk {
   constructor(deps: OfflineDeps, { id, name, only }: OpenFolderOptions) {
     this.#deps = deps
     this.#id = id
-    this.#selection = new Selection(only?.includes(wholeFolder) ? undefined : only)
+    this.#only = only?.includes(wholeFolder) ? undefined : only
     this.#stops = [deps.state.onChange(() => this.#wake()), deps.store.onLost?.(() => this.#checkAll())]
     const onWork = (wake: () => void): void => {
       this.#wake = wake
@@ -121,16 +124,18 @@ export class OfflineFiles implements FolderDisk {
 
   async #follow(signal: AbortSignal): Promise<void> {
     const { nodes, root, cid, state } = this.#deps.state
+    await this.#followRenames()
+    const selection = new Selection(this.#only)
     const before = this.#needsCheck ? undefined : this.#followed
     // After a failure, all is checked again.
     this.#followed = undefined
     this.#needsCheck = false
     if (!before) for (const path of this.#missing.keys()) this.#setMissing(path, undefined)
     const roots = before?.roots ?? new OfflineRoots(this.#deps.store, this.#id)
-    const enters = (path: string): boolean => this.#selection.has(path)
+    const enters = (path: string): boolean => selection.has(path)
     for await (const { path, item } of wantedBetween(nodes, before?.top, state.top, enters)) {
       signal.throwIfAborted()
-      const isKept = this.#selection.relation(path) === 'selected'
+      const isKept = selection.relation(path) === 'selected'
       const kept = isKept && item?.type !== 'folder' ? item : undefined
       roots.set(path, kept?.cid)
       this.#setMissing(path, kept?.sizeBytes)
@@ -138,6 +143,17 @@ export class OfflineFiles implements FolderDisk {
     await roots.save(cid)
     this.#followed = { root, top: state.top, roots }
     this.#writeError = undefined
+  }
+
+  async #followRenames(): Promise<void> {
+    const [{ keeper, store }, only] = [this.#deps, this.#only ?? []]
+    const renamed = await keeper.renamed(only, offlineState(store.pins, this.#id))
+    const added = [...new Set(renamed).difference(new Set(only))].slice(0, folderLimits.subpathsMax - only.length)
+    if (added.length === 0) return
+    const next = parseSelection([...only, ...added])!
+    await keeper.keep(next)
+    this.#only = next
+    this.#needsCheck = true
   }
 
   #setMissing(path: string, sizeBytes: number | undefined): void {

@@ -13,6 +13,9 @@ export async function dropOfflineRoots(pins: Store['pins'], id: string): Promise
   await Promise.all(pins.names(prefixOf(id)).map((name) => pins.keep(name, undefined)))
 }
 
+/** The state for which the roots were last saved. */
+export const offlineState = (pins: Store['pins'], id: string): CID | undefined => pins.kept(`${prefixOf(id)}state`)
+
 /** Starts empty; the first `save` replaces all earlier roots. */
 export class OfflineRoots {
   readonly #store: Store
