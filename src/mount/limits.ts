@@ -30,9 +30,11 @@ export const mountLimits = {
   answerMs: 10_000,
   /** Free space is checked again after this many bytes. */
   uncheckedBytesMax: 8 * MiB,
-  /** Writes leave this share of the disk free, up to that many bytes, as folders do. */
-  reserveShare: 0.05,
-  reserveBytesMax: 1024 * MiB,
+  /** Writes leave this share of the disk free, up to that many bytes. Copies for the cluster leave twice as much. */
+  reserveShare: 0.025,
+  reserveBytesMax: 512 * MiB,
+  /** Without this much room no file is created or emptied, since its first write would fail. */
+  firstWriteBytes: 128 * 1024,
   /** How long a write to a full disk waits for space. */
   roomMs: 5_000,
   /** The journal is rewritten once it has grown by this much. */

@@ -47,8 +47,9 @@ export class Names {
     return work(this.#files.unnamed.get(nameOf(path)) ?? existing((await this.#deps.overlay.hold(path, holds)).inode))
   }
 
-  open(path: string, flags: OpenFlags): Promise<number> {
-    return this.use(path, (inode) => {
+  async open(path: string, flags: OpenFlags): Promise<number> {
+    if (flags.truncates) await this.#files.requireRoom()
+    return await this.use(path, (inode) => {
       // With the size of an earlier version, the kernel would cut reads short and append in the middle. This makes it look again.
       const isStale = (this.#reported.get(path) ?? inode.content.sizeBytes) !== inode.content.sizeBytes
       if (isStale && !inode.isTouched && inode.handles === 0 && this.#reported.delete(path)) throw errno('ESTALE')
@@ -63,6 +64,7 @@ export class Names {
   }
 
   async create(path: string, mode: number, flags: OpenFlags): Promise<number> {
+    await this.#files.requireRoom()
     using holds = new DisposableStack()
     const { place, parent } = await this.#holdNew(path, holds)
     if (place.inode && flags.isExclusive) throw errno('EEXIST')

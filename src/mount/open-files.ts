@@ -50,6 +50,12 @@ export class OpenFiles {
     if (inode.isFrozen || this.#isFinished) throw errno('EROFS')
   }
 
+  /** Keeps a copy onto a full disk from leaving empty files, which would be shared. */
+  async requireRoom(): Promise<void> {
+    const bytes = mountLimits.firstWriteBytes
+    if (!this.#deps.staging.take(bytes)) await this.#waitForRoom(bytes)
+  }
+
   open(inode: Inode, isWriter: boolean): number {
     if (isWriter) this.requireWritable(inode)
     inode.handles++

@@ -64,6 +64,7 @@ withFile('a full disk refuses writes, and still deletes', async (world, { stagin
   world.mock.method(staging, 'space', () => ({ freeBytes: 0 }))
   const handle = await names.open('f', { isWriter: true })
   await assert.rejects(world.clock.until(files.write(handle, Buffer.alloc(9 << 20), 0)), { code: 'ENOSPC' })
+  for (const path of ['f', 'new']) await assert.rejects(world.write(path, ''), { code: 'ENOSPC' })
   assert.equal(await world.read(handle), 'first')
   await names.remove('f')
   await committer.flush()

@@ -23,7 +23,9 @@ export const registerFolderLocal: Register = (folder) => {
       if (!selected.only) output.say('the whole folder is selected')
       else if (selected.only.length === 0) output.say('nothing is selected; files are fetched as they are read')
       else if (only)
-        output.say('other files are removed from this machine once other machines have proven their copies')
+        output.say(
+          'these stay available offline; in a directory, other files are removed from this machine once other machines have proven their copies',
+        )
       warnMissing(output, selected.missing)
     }),
   })

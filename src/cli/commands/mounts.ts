@@ -1,5 +1,6 @@
 // `potluck mount` and `potluck unmount`. Listing and unmounting also work while no peer runs.
 import { resolve } from 'node:path'
+import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { expandPath } from '../../home/local-path.ts'
 import { mountLine, stagedText } from '../../operations/mounts/text.ts'
@@ -14,6 +15,11 @@ const list = onReadingPeer('mount', async ({ peer, output, signal }) => {
 const add = onPeer(async ({ peer, output, signal }, [name = '', path], flags) => {
   const added = await peer.mounts.add(name, localPath(path), { readOnly: flags.readOnly === true, signal })
   await output.result(added, mountLine(added))
+  const { capacity } = await peer.config('capacity')
+  if (capacity)
+    output.say(
+      `this machine still stores copies for the cluster, up to ${formatSize(capacity)}; on a small disk, 'potluck config capacity 0' leaves them to the others`,
+    )
 })
 
 export const registerMounts: Register = (parent) => {
