@@ -31,6 +31,7 @@ export class Cache {
   writer(inner: BlockWriter, { isLasting }: LeaseOptions): BlockWriter {
     const recent = isLasting ? this.recent : undefined
     let isDiskFull = false
+    let uncommittedBytes = 0
     const unlessFull = (error: unknown): false => {
       if (codeOf(error) !== 'STORE_FULL') throw error
       isDiskFull = true
@@ -50,7 +51,13 @@ export class Cache {
       put: async (block: Block, options?: Abortable) => {
         if (touch(block.cid) || isDiskFull) return
         const isAdmitted = recent ? await recent.admit(block.cid, block.bytes.byteLength) : this.#admit(block)
-        if (isAdmitted) await inner.put(block, options).catch(unlessFull)
+        if (!isAdmitted) return
+        await inner.put(block, options).catch(unlessFull)
+        uncommittedBytes += block.bytes.byteLength
+        // Eviction cannot delete a block that the catalog does not list yet.
+        if (!recent || uncommittedBytes < recent.bytesMax * (1 - storeLimits.evictFromPart)) return
+        uncommittedBytes = 0
+        await inner.flush(options).catch(unlessFull)
       },
       putReference: (block, reference, options) => inner.putReference(block, reference, options),
       flush: async (options) => void (await Promise.all([recent?.save(), inner.flush(options).catch(unlessFull)])),

@@ -330,6 +330,16 @@ test('what a mount has read outlasts restarts and collections, until newer reads
   assert.equal((await store.gc({ isOrdered: true })).kept, 1)
 })
 
+test('a long read stays within the bound although its reader never flushes', async () => {
+  const disk = new MemoryDisk()
+  await using store = await openMemoryStore({ disk, linksOf, clock: new VirtualClock() })
+  store.cache.recent.sizeBytes = 1_000_000
+  using lease = store.lease('mount', { isCache: true, isLasting: true })
+  await using writer = store.writer(lease)
+  for (let at = 0; at < 40; at++) await writer.put(blockOf(100_000))
+  assert.ok(disk.files.size > 0 && disk.files.size <= 10, `${disk.files.size} files`)
+})
+
 test('a mount caches nothing in the reserve of the disk', async () => {
   const store = await openMemoryStore({ disk: new MemoryDisk(), linksOf })
   store.cache.recent.space = async () => ({ freeBytes: 5_000_000, totalBytes: 100_000_000 })
