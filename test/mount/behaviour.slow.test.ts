@@ -76,6 +76,18 @@ describe('a mounted folder', { skip: noFuse }, () => {
     }
   })
 
+  test('an edit follows a rename that another machine made while the file was open', async () => {
+    await here('mkdir w; printf old >w/f')
+    await settle(cluster)
+    {
+      await using file = await open(laptop.at('m/w/f'), 'a')
+      await nas.peer.folders.move('files', 'w', 'w2')
+      await settle(cluster)
+      await file.write('!')
+    }
+    await shows('test ! -e w; cat w2/*', 'old!')
+  })
+
   test('a reader keeps its version while the path gets the new one, and after a deletion', async () => {
     await using old = await open(laptop.at('m/viewed'))
     nas.write('files/viewed', 'new')

@@ -3,9 +3,10 @@
 
 import type { Edit, Item } from '../types.ts'
 import type { DirectoriesDeps } from './directories.ts'
-import { type Author, editState } from './edits.ts'
+import type { Author } from './edits.ts'
 import type { Nodes } from './nodes.ts'
 import { type Shown, shownIn } from './shown.ts'
+import { editAndFollow } from './stranded.ts'
 import { tagOf } from './tags.ts'
 import type { Directory, State } from './types.ts'
 
@@ -30,7 +31,7 @@ export async function putState(
 }
 
 export interface PutOptions {
-  /** `before` does not stand for what this machine has written in its place since. */
+  /** The puts edit the versions in `before`: they follow their renames, and replace nothing that this machine wrote since. */
   isExact?: boolean | undefined
 }
 
@@ -49,7 +50,10 @@ export async function putTagged(
     return { path, before: replaced ? tagOf(replaced) : (before ?? undefined), now: item, copyOfMs, from }
   })
   const by = author.isExact ? { ...author, disk: { isFromDisk: () => false } } : author
-  const edited = await editState(deps, state, edits, by)
+  const edited = await editAndFollow(deps, state, edits, {
+    author: by,
+    mover: author.isExact ? () => author : undefined,
+  })
   return { state: edited.state, result: edited.tags, items: puts.map(({ item }) => item) }
 }
 
