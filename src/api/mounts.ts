@@ -22,7 +22,7 @@ const removed = object({
   path: text(),
   staged: nullable(count(), 'changed paths that a running peer shares later; null if unknown'),
   stagedWhy: optional(text('why they cannot be shared')),
-  keptIn: optional(text('the folder is gone, so they will not be shared; this directory has their bytes')),
+  keptIn: optional(text('the folder cannot take them; they are in `files` and `incomplete` in this directory')),
 })
 export type RemovedMount = TypeOf<typeof removed>
 
@@ -50,7 +50,9 @@ export const mountOperations = {
     summary: 'Unmount a folder; changes that cannot be shared yet are kept and shared later',
     allows: 'manage',
     positional: positional<[path: string]>({ path: path('the directory of a mount') }),
-    options: { force: optional(flag('even if programs use it, or it has changes for a folder that is gone')) },
+    options: {
+      force: optional(flag('even if programs use it, or it has changes for a folder that is gone or revoked')),
+    },
     result: removed,
   }),
 }

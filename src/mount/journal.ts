@@ -8,6 +8,10 @@ import { encodeLine, journalVersion, type Line, type PathRecord, recordsOf, repl
 import { mountLimits } from './limits.ts'
 import { type Staging, syncPath } from './staging.ts'
 
+const bootFile = '/proc/sys/kernel/random/boot_id'
+export const bootId = (): string | undefined =>
+  existsSync(bootFile) ? readFileSync(bootFile, 'utf8').trim() : undefined
+
 export interface JournalDeps {
   staging: Staging
   /** Changes with each start of the machine. Undefined where the system does not tell. */

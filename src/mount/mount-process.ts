@@ -1,5 +1,4 @@
 // The process of one mount. Its peer starts it with a socket as descriptor 3, logs its standard error, and unmounts its directory.
-import { existsSync, readFileSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { setFlagsFromString } from 'node:v8'
 import { systemClock } from '../base/clock.ts'
@@ -7,6 +6,7 @@ import { codeOf, sentenceOf } from '../base/errors.ts'
 import { Channel } from './channel.ts'
 import { type FileSystem, openFileSystem } from './file-system.ts'
 import { fuseOperations } from './fuse-operations.ts'
+import { bootId } from './journal.ts'
 import { mountLimits } from './limits.ts'
 import { loadFuse } from './load-fuse.ts'
 import type { MountCalls, PeerCalls } from './protocol.ts'
@@ -15,7 +15,6 @@ import type { MountCalls, PeerCalls } from './protocol.ts'
 setFlagsFromString('--external-memory-accounted-in-global-limit')
 setFlagsFromString('--heap-growing-percent=25')
 
-const bootFile = '/proc/sys/kernel/random/boot_id'
 /** A peer that has unmounted the directory calls `finish` within this time. */
 const finishWithinMs = 2_000
 const socket = new Socket({ fd: 3 })
@@ -31,8 +30,7 @@ function onError(error: unknown, operation: string): void {
 
 const calls: MountCalls = {
   async open(directory) {
-    const boot = existsSync(bootFile) ? readFileSync(bootFile, 'utf8').trim() : undefined
-    fs = await openFileSystem({ peer: channel.remote, clock: systemClock, boot, warn }, directory)
+    fs = await openFileSystem({ peer: channel.remote, clock: systemClock, boot: bootId(), warn }, directory)
     return fs.committer.pending
   },
   async mount({ path }) {

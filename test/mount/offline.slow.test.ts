@@ -60,3 +60,22 @@ test('a selection follows a rename, and outlasts a conversion to private', async
   await settle(cluster)
   assert.deepEqual((await laptop.peer.folders.select('all')).only, ['rome', 'trip'])
 })
+
+test('after a revocation, a forced unmount saves the unshared edit as a file', { skip: noFuse }, async () => {
+  await using cluster = await clusterOf([{ name: 'nas' }, { name: 'laptop' }])
+  const [nas, laptop] = cluster
+  nas.writeAll('all', { 'a/note': 'old' })
+  await nas.peer.folders.share(nas.at('all'), { private: true })
+  await nas.peer.folders.grant('all', 'laptop')
+  await settle(cluster)
+  await laptop.peer.mounts.add('all', laptop.at('m'))
+  {
+    await using file = await open(laptop.at('m/a/note'), 'r+')
+    await file.write('newer')
+    await file.sync()
+    await nas.peer.folders.revoke('all', 'laptop')
+    await eventually('it is revoked', async () => (await laptop.folder('all').catch(() => {}))?.state === 'paused')
+  }
+  const { keptIn } = await laptop.peer.mounts.remove(laptop.at('m'), { force: true })
+  assert.equal(await readFile(`${keptIn}/files/a/note`, 'utf8'), 'newer')
+})

@@ -100,6 +100,7 @@ const house: Record<string, Room> = {
       'node:os',
       'node:readline',
       'node:sea',
+      'node:stream/promises',
       'node:stream',
       'node:url',
       'sharp',

@@ -18,7 +18,7 @@ const add = onPeer(async ({ peer, output, signal }, [name = '', path], flags) =>
   const { capacity } = await peer.config('capacity')
   if (capacity)
     output.say(
-      `this machine still stores copies for the cluster, up to ${formatSize(capacity)}; on a small disk, 'potluck config capacity 0' leaves them to the others`,
+      `this machine still stores copies for the cluster, up to ${formatSize(Number(capacity))}; on a small disk, 'potluck config capacity 0' leaves them to the others`,
     )
 })
 
@@ -35,13 +35,19 @@ export const registerMounts: Register = (parent) => {
     name: 'unmount',
     args: '<dir>',
     summary: 'end a mount; changes that cannot be shared yet are shared later',
-    flags: [['--force', 'even if programs use it, or it has changes for a folder that is gone']],
+    flags: [['--force', 'even if programs use it, or it has changes for a folder that is gone or revoked']],
     examples: ['potluck unmount ~/photos', 'potluck unmount ~/photos --force'],
     action: onReadingPeer('unmount', async ({ peer, output, signal }, [path], flags) => {
       const removed = await peer.mounts.remove(localPath(path), { force: flags.force === true, signal })
       await output.result(removed, `${removed.name} is unmounted from ${removed.path}`)
-      if (removed.keptIn) output.say(`its folder is gone; the bytes of its unshared changes stay in ${removed.keptIn}`)
-      else if (removed.staged !== 0) output.say(`${stagedText(removed)}; a running peer shares them when it can`)
+      if (removed.keptIn)
+        output.say(
+          `the folder cannot take its unshared changes; they are saved in ${removed.keptIn}, under 'files' or, with zeros for parts that were never fetched, 'incomplete'`,
+        )
+      else if (removed.staged !== 0)
+        output.say(
+          `${stagedText(removed)}; a running peer shares them when it can; if the folder is gone or revoked, --force saves them as ordinary files`,
+        )
     }),
   })
 }

@@ -18,6 +18,7 @@ import { attachFolder, awaitFolder, type FindFolderDeps, openFolderOf, routeOf }
 import { clearDeadMount, isPotluckMount, unmount } from './kernel.ts'
 import type { MountedFolderDeps } from './mounted-folder.ts'
 import { prepareDirectory } from './places.ts'
+import { rescueStaged } from './rescue.ts'
 import { deleteMountRow, type MountRow, putMountRow } from './rows.ts'
 import { missingFuseText } from './text.ts'
 import { mountTimes } from './times.ts'
@@ -99,8 +100,13 @@ export class Mount {
       await this.#save({ isWanted: false })
       await this.#tidy()
       const { name, path, staged, stagedWhy } = this.info
-      const isGivenUp = force && staged !== 0 && codeOf(this.#failure) === 'FOLDER_UNKNOWN' && !this.folder
-      if (isGivenUp) await this.#forget()
+      const { folder } = this
+      const isUnwritable = folder ? folder.access !== 'write' : codeOf(this.#failure) === 'FOLDER_UNKNOWN'
+      const isGivenUp = force && staged !== 0 && isUnwritable
+      if (isGivenUp) {
+        await rescueStaged(this.#directory, (folder ?? this.#deps).store)
+        await this.#forget()
+      }
       if (this.#deps.online()) void this.#reconcile()
       return { name, path, staged, ...(stagedWhy && { stagedWhy }), ...(isGivenUp && { keptIn: this.#directory }) }
     })

@@ -15,7 +15,7 @@ import { stagedText } from './text.ts'
 const hasStaged = ({ staged }: MountInfo): boolean => staged !== 0
 const stagedIn = (mount: MountInfo): string => `in the mount of ${mount.name} at ${mount.path}, ${stagedText(mount)}`
 const stagedAdvice = ({ path }: MountInfo): string =>
-  `changes stay on this machine and are shared once that is fixed; if the folder is gone for good, run 'potluck unmount --force ${shellWord(path)}'`
+  `changes stay on this machine and are shared once that is fixed; if the folder or the right to change it is gone for good, 'potluck unmount --force ${shellWord(path)}' saves them as ordinary files`
 
 export function safetyWithMounts(check: CheckResult, mounts: readonly MountInfo[]): CheckResult {
   const mount = mounts.find(({ stagedWhy }) => stagedWhy) ?? mounts.find(hasStaged)

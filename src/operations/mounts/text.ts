@@ -11,7 +11,7 @@ const states: Record<MountInfo['state'], string> = {
   mounted: 'is mounted at',
   mounting: 'is being mounted at',
   failed: 'cannot be mounted at',
-  stopped: 'will be mounted at the next start at',
+  stopped: 'is not mounted until the peer starts again, at',
   unmounted: 'is unmounted from',
 }
 
