@@ -30,6 +30,11 @@ export class EntryCache {
     this.#cache = emptyCache()
   }
 
+  /** If a cached listing has it, as it does for each entry of `ls -l`. */
+  listed(path: string): Entry | undefined {
+    return this.#cache.listings.get(parentOf(path))?.get(nameOf(path))
+  }
+
   async lookup(path: string): Promise<Entry | undefined> {
     const [{ listings, entries }, name] = [this.#cache, nameOf(path)]
     const listing = listings.get(parentOf(path))

@@ -20,8 +20,10 @@ export const mountLimits = {
   kernelCacheSeconds: 1,
   /** The most that fuse-napi allows. Each request that waits occupies one. */
   workers: 64,
-  /** Entries and local times that are cached, at about 400 bytes each. More than the kernel can look up while it caches one. */
-  entriesCached: 30_000,
+  /** Entries of listings that are cached, at about 500 bytes each. */
+  entriesCached: 8_000,
+  /** Paths whose reported sizes and local times are remembered: more than the kernel can look up while it caches one. */
+  pathsRemembered: 30_000,
   /** Entries in one message. A lookup in a directory with fewer returns all. */
   pageEntries: 1_024,
   /** About as many names as the kernel takes in one request. */

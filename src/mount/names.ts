@@ -21,7 +21,7 @@ export class Names {
   readonly #deps: OpenFilesDeps
   readonly #files: OpenFiles
   /** The sizes of files that the kernel may have cached. */
-  readonly #reported = new Lru<string, number>(mountLimits.entriesCached)
+  readonly #reported = new Lru<string, number>(mountLimits.pathsRemembered)
 
   constructor(deps: OpenFilesDeps, files: OpenFiles) {
     this.#deps = deps

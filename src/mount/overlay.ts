@@ -19,7 +19,7 @@ export class Overlay {
   readonly #below = new Map<string, Set<string>>()
   /** Without these, sharing a file would change its times, and `tar` and `git` would take that for an edit. */
   readonly #local = new Lru<string, { tag: string | null; changedMs: number; attributes: LocalAttributes }>(
-    mountLimits.entriesCached,
+    mountLimits.pathsRemembered,
   )
   #commits = 0
 
@@ -34,7 +34,9 @@ export class Overlay {
   }
 
   /** For reading only. */
-  find(path: string): Promise<Inode | undefined> {
+  find(path: string): Inode | Promise<Inode | undefined> {
+    const listed = this.#places.has(path) ? undefined : this.#entries.listed(path)
+    if (listed) return this.#inodeOf(path, listed)!
     return this.#withEntry(path, (place, entry) => (place ? place.inode : this.#inodeOf(path, entry)))
   }
 

@@ -8,6 +8,11 @@ import { heapFlags } from '../../node/heap.ts'
 export function spawnMountProcess(): ChildProcess {
   const isSource = extname(import.meta.url) === '.ts'
   const entry = new URL(isSource ? '../../mount/mount-process.ts' : '../../bundle/mount-process.js', import.meta.url)
+  // Otherwise glibc keeps freed memory in many arenas for the threads of FUSE, which take turns anyway.
+  const env = { ...process.env, MALLOC_ARENA_MAX: '1' }
   // The single executable accepts no other flags before a script.
-  return spawn(process.execPath, [...heapFlags, fileURLToPath(entry)], { stdio: ['ignore', 'ignore', 'pipe', 'pipe'] })
+  return spawn(process.execPath, [...heapFlags, fileURLToPath(entry)], {
+    env,
+    stdio: ['ignore', 'ignore', 'pipe', 'pipe'],
+  })
 }
