@@ -89,3 +89,16 @@ export async function megabytesOf({ programs }: Pair, field: 'VmHWM' | 'VmRSS'):
   }
   return (kibibytes * 1024) / 1e6
 }
+
+/** The read-only pages of Node.js itself that such a sum has twice, because the peer and its child share them. */
+export async function sharedMegabytesOf({ programs }: Pair): Promise<number> {
+  const { pid } = programs[0]!
+  const child = Number.parseInt(await readFile(`/proc/${pid}/task/${pid}/children`, 'utf8').catch(() => ''), 10)
+  const runtimeOf = async (of: number | undefined): Promise<number> => {
+    const mappings = (await readFile(`/proc/${of}/smaps`, 'utf8')).matchAll(
+      /^\S+ r-\S+ [^/\n]*(.*)\n(?:.*\n)*?Rss:\s*(\d+)/gm,
+    )
+    return mappings.reduce((sum, [, file, kibibytes]) => sum + (file === process.execPath ? Number(kibibytes) : 0), 0)
+  }
+  return child ? (Math.min(await runtimeOf(pid), await runtimeOf(child)) * 1024) / 1e6 : 0
+}

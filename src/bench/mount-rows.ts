@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import type { FolderEntry } from '../api/folder-files.ts'
 import { sleep, systemClock } from '../base/clock.ts'
 import { formatSize } from '../core/units.ts'
-import { call, megabytesOf, type Pair } from './mount-peers.ts'
+import { call, megabytesOf, type Pair, sharedMegabytesOf } from './mount-peers.ts'
 import { run, secondsOf, until } from './others/program.ts'
 import type { BenchOptions, Figure } from './report.ts'
 import { benchBucket as name, potluck } from './s3-clusters.ts'
@@ -139,6 +139,11 @@ async function walk({ pair, signal }: Trial, mount: string, count: number): Prom
       what: 'resident memory of peer and mount, sum of the peaks',
       unit: 'MB',
       value: await megabytesOf(pair, 'VmHWM'),
+    },
+    {
+      what: 'the same with their shared runtime counted once',
+      unit: 'MB',
+      value: (await megabytesOf(pair, 'VmHWM')) - (await sharedMegabytesOf(pair)),
     },
     { what: 'resident memory of peer and mount afterwards', unit: 'MB', value: await megabytesOf(pair, 'VmRSS') },
   ]
