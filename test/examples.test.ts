@@ -69,7 +69,7 @@ for (const [name, { words }] of Object.entries(expected))
 test('the examples of the library reference run on a fresh home and print what their comments say', {
   timeout: timeoutMs,
 }, async () => {
-  const page = await readFile(new URL('../docs/LIBRARY.md', import.meta.url), 'utf8')
+  const page = await readFile(new URL('../docs/reference/library.md', import.meta.url), 'utf8')
   const example = [...page.matchAll(/```ts\n([\s\S]*?)```/g)].map((match) => match[1]).join('\n')
   const printed = [...example.matchAll(/console\.log.* \/\/ (.*)/g)].map((match) => match[1])
   const folder = join(temporary, 'library')

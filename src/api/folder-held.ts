@@ -4,7 +4,10 @@ import { byName } from './folder-files.ts'
 import { operation } from './operation.ts'
 import { count, flag, list, object, optional, type TypeOf, text, word } from './schema.ts'
 
-const reason = word(['deleted', 'outdated', 'different', 'suspect', 'rolledBack'], 'docs/FOLDERS.md describes each')
+const reason = word(
+  ['deleted', 'outdated', 'different', 'suspect', 'rolledBack'],
+  'docs/reference/folders.md describes each',
+)
 
 export const held = object(
   {

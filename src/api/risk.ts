@@ -19,7 +19,7 @@ const finding = object({
       ...['files', 'versions', 'changes', 'unscanned', 'paused', 'unshareable', 'localChanges', 'staged'],
       ...['pins', 'names', 'records', 'encrypted', 'soleReader', 'soleAdmin', 'unchecked', 'remote'],
     ] as const,
-    'docs/RISK.md describes each',
+    'docs/reference/risk.md describes each',
   ),
   severity: word(
     ['loss', 'unknown', 'access'],

@@ -13,7 +13,7 @@ export const waitReason = object({
       ...['held', 'staged'],
       ...['copying', 'holding', 'away', 'room', 'failing', 'untracked', 'lost'],
     ] as const,
-    'docs/COMMANDS.md describes each',
+    'docs/reference/scripting.md describes each',
   ),
   folder: optional(text()),
   pin: optional(text('CID')),

@@ -1,5 +1,5 @@
 // The encryption of private folders: convergent encryption under a secret. A block's key is the HMAC of its SHA-256, so equal
-// blocks give equal ciphertext and no key ever encrypts two different texts. docs/SECURITY.md has the construction and its
+// blocks give equal ciphertext and no key ever encrypts two different texts. docs/reference/security.md has the construction and its
 // limits. Pure.
 import {
   createCipheriv,

@@ -1,5 +1,5 @@
 // The figures of a peer for Prometheus. They name no content and no other machine, so that whoever watches needs no token. What
-// they mean is in docs/MONITORING.md.
+// they mean is in docs/reference/monitoring.md.
 import { problemKinds } from '../api/alerts.ts'
 import type { Status } from '../api/peer.ts'
 

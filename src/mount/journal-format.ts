@@ -1,4 +1,4 @@
-// The lines of a mount's journal, and what they amount to after a crash. docs/FORMATS.md describes the format. Pure.
+// The lines of a mount's journal, and what they amount to after a crash. docs/internals/formats.md describes the format. Pure.
 import { crc32 } from 'node:zlib'
 import type { Content, Inode, Place } from './inode.ts'
 import type { Attributes } from './protocol.ts'

@@ -50,7 +50,7 @@ async function send(path, { headers, ...options }) {
 }
 
 /**
- * What an operation gives: a document, or a list for one that gives many. `docs/HTTP.md` says where all are described; the names
+ * What an operation gives: a document, or a list for one that gives many. `docs/reference/http.md` says where all are described; the names
  * are paths, such as `folder/share`. Throws PeerError, whose message is a sentence for people.
  */
 export async function ask(operation, args = {}, { signal } = {}) {

@@ -1,5 +1,5 @@
 // The limits and times of the ledger, each with its reason.
-// The sizes of statements are part of the stored format (docs/FORMATS.md).
+// The sizes of statements are part of the stored format (docs/internals/formats.md).
 const KiB = 1024
 
 export const ledgerLimits = {

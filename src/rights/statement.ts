@@ -1,5 +1,5 @@
 // The signed statements of which the ledger consists. Each names the statements that its author knew, so together they form a
-// hash graph from which nothing can be left out unnoticed. docs/FORMATS.md describes the encoding.
+// hash graph from which nothing can be left out unnoticed. docs/internals/formats.md describes the encoding.
 import { sameBytes } from '../base/bytes.ts'
 import { CoreError, sha256 } from '../core/block.ts'
 import { limits } from '../core/limits.ts'

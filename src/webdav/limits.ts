@@ -1,4 +1,4 @@
-// Limits of the WebDAV adapter. docs/WEBDAV.md lists those that users can meet.
+// Limits of the WebDAV adapter. docs/reference/webdav.md lists those that users can meet.
 const KiB = 1024
 
 export const davLimits = {

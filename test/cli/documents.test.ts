@@ -55,7 +55,9 @@ async function refused(lines: string[]): Promise<string[]> {
 
 for (const path of [
   'README.md',
-  ...(await readdir(new URL('docs', root))).filter((name) => name.endsWith('.md')).map((name) => `docs/${name}`),
+  ...(await readdir(new URL('docs', root), { recursive: true }))
+    .filter((name) => name.endsWith('.md'))
+    .map((name) => `docs/${name}`),
 ]) {
   const text = await readFile(new URL(path, root), 'utf8')
   const lines = text.split('\n').flatMap((line) => (/^\$ .*potluck/.test(line) ? [line.slice(2)] : []))

@@ -152,12 +152,12 @@ async function watch(machine: string, text: string): Promise<void> {
   assert.ok([130, null].includes(await (await watching)()))
 }
 
-const pages = (await readdir(new URL('docs', root))).filter((name) => name.endsWith('.md')).sort()
+const pages = (await readdir(new URL('docs', root), { recursive: true })).filter((name) => name.endsWith('.md')).sort()
 // Who leaves or is shut out is missing afterwards.
 const order = [
   'README.md',
-  ...pages.filter((name) => name !== 'CLUSTER.md').map((name) => `docs/${name}`),
-  'docs/CLUSTER.md',
+  ...pages.filter((name) => name !== 'reference/cluster.md').map((name) => `docs/${name}`),
+  'docs/reference/cluster.md',
 ]
 
 for (const path of order) {

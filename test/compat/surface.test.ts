@@ -8,7 +8,7 @@ import { releases } from '../twins/last-release.ts'
 import { breakingChanges, Facts } from './facts.ts'
 import { readSurface, recordOf } from './surface.ts'
 
-/** Where releases contradict each other the later one stands; docs/UPGRADING.md lists these. */
+/** Where releases contradict each other the later one stands; docs/reference/upgrading.md lists these. */
 const superseded = ['potluck add: lost --ignore=variadic']
 
 const present = await readSurface(join(import.meta.dirname, '../..'))

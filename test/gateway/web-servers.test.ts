@@ -1,4 +1,4 @@
-// The web servers that docs/LINKS.md shows, each with exactly what stands there, before a gateway: links come through whole and in
+// The web servers that docs/reference/links.md shows, each with exactly what stands there, before a gateway: links come through whole and in
 // part, their passwords work, and nothing else of the gateway can be reached.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
@@ -11,11 +11,11 @@ import { test } from 'node:test'
 import { until } from '../twins/until.ts'
 import { openLinks } from './links.ts'
 
-const document = await readFile(new URL('../../docs/LINKS.md', import.meta.url), 'utf8')
+const document = await readFile(new URL('../../docs/reference/links.md', import.meta.url), 'utf8')
 
 function example(language: string, changes: [string | RegExp, string][]): string {
   const [, text] = new RegExp(`\`\`\`${language}\\n([^]*?)\`\`\``).exec(document) ?? []
-  assert.ok(text, `docs/LINKS.md has no example for ${language}`)
+  assert.ok(text, `docs/reference/links.md has no example for ${language}`)
   return changes.reduce((changed, [old, replacement]) => {
     assert.notEqual(changed.replace(old, replacement), changed, `${old} is in the example`)
     return changed.replace(old, replacement)

@@ -21,7 +21,7 @@ test('figures are in the format of Prometheus, and what is not known is left out
 test('every figure is documented, and alerts and dashboard use those that there are', async () => {
   const read = (path: string) => readFile(new URL(`../../docs/${path}`, import.meta.url), 'utf8')
   const [documented, alerts, dashboard] = await Promise.all(
-    ['MONITORING.md', 'monitoring/alerts.yaml', 'monitoring/dashboard.json'].map(read),
+    ['reference/monitoring.md', 'monitoring/alerts.yaml', 'monitoring/dashboard.json'].map(read),
   )
   for (const { name, help } of metrics) assert.ok(documented!.includes(`| \`${name}\` | ${help} |`), name)
   const known = new Set(metrics.map(({ name }) => name))

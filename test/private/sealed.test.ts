@@ -1,4 +1,4 @@
-// The encryption of blocks, and recovery keys. The vectors were computed from docs/FORMATS.md with Python's `cryptography` package.
+// The encryption of blocks, and recovery keys. The vectors were computed from docs/internals/formats.md with Python's `cryptography` package.
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import test from 'node:test'

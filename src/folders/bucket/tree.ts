@@ -1,5 +1,5 @@
 // Writes entries into a state's bucket tree, and reads the bucket's settings from it. The tree is made of the map's rows, so it is
-// merged, replicated and expired like the files. docs/FORMATS.md has its layout.
+// merged, replicated and expired like the files. docs/internals/formats.md has its layout.
 
 import { sameBytes } from '../../base/bytes.ts'
 import type { DirectoriesDeps } from '../map/directories.ts'

@@ -1,5 +1,5 @@
 // Makes plain folders private. An admin starts and announces a conversion; every machine that has a state of the folder then does
-// its own part when it hears of it, however late. jobs.ts names the stages, and docs/ARCHITECTURE.md argues their safety.
+// its own part when it hears of it, however late. jobs.ts names the stages, and docs/internals/architecture.md argues their safety.
 import type { Abortable } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'

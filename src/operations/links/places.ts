@@ -81,10 +81,10 @@ function reachOf(url: string): Place['for'] {
 
 const ranks = { machine: 0, home: 1, everybody: 2 }
 
-const ways = 'docs/LINKS.md says how everybody can: by a port, a web server with a certificate, or a hub'
+const ways = 'docs/reference/links.md says how everybody can: by a port, a web server with a certificate, or a hub'
 
 const howToOpen =
-  "'potluck config links.home 0.0.0.0:8103' opens links to your home network; docs/LINKS.md says how everybody can open them"
+  "'potluck config links.home 0.0.0.0:8103' opens links to your home network; docs/reference/links.md says how everybody can open them"
 
 const noHomeAddress = `links.home is set, but does not answer at an address of a home network; ${ways}`
 

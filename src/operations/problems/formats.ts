@@ -1,4 +1,4 @@
-// What the monitor stores, and what members tell each other about their problems. docs/FORMATS.md describes both.
+// What the monitor stores, and what members tell each other about their problems. docs/internals/formats.md describes both.
 import { type ProblemKind, problemKinds } from '../../api/alerts.ts'
 import { limits } from '../../core/limits.ts'
 import { flag, list, maybe, message, peerId, row, type Shape, sentence, type TypeOf, text } from '../../core/shapes.ts'

@@ -1,5 +1,5 @@
 // The limits and times of block groups, each with its reason.
-// The sizes of a manifest's nodes are part of the stored format (docs/FORMATS.md).
+// The sizes of a manifest's nodes are part of the stored format (docs/internals/formats.md).
 const MiB = 1024 * 1024
 const hourMs = 3_600_000
 

@@ -1,6 +1,6 @@
 // A group's manifest: the list of its blocks as a tree of three levels (root, shelves, pages). Every block is linked as a
 // raw CID, so a manifest keeps exactly what it lists. Appending rewrites only the last page and shelf, and two revisions
-// are compared without reading what they share. docs/FORMATS.md describes the format.
+// are compared without reading what they share. docs/internals/formats.md describes the format.
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { chunksOf } from '../../base/parallel.ts'

@@ -1,5 +1,5 @@
 // What a store needs from the machine in order to use several disks. The real one is in system-host.ts, the simulated one in
-// memory-host.ts. docs/FORMATS.md describes the stored forms.
+// memory-host.ts. docs/internals/formats.md describes the stored forms.
 import type { BlockFiles } from '../block-files.ts'
 import type { DiskSpace } from '../disk-space.ts'
 
