@@ -5,7 +5,7 @@ groups:
         expr: min(potluck_safe) == 0
         for: 30m
         annotations:
-          summary: "Something has fewer copies than wanted, and gets no more: 'potluck status' says why"
+          summary: "Copies are missing or cannot be checked: 'potluck status' says why"
       - alert: PotluckProblem
         expr: potluck_problems > 0
         for: 5m

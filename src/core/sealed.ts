@@ -1,6 +1,6 @@
 // The encryption of private folders: convergent encryption under a secret. A block's key is the HMAC of its SHA-256, so equal
-// blocks give equal ciphertext and no key ever encrypts two different texts. docs/reference/security.md has the construction and its
-// limits. Pure.
+// blocks give equal ciphertext and no key ever encrypts two different texts. docs/internals/cryptography.md has the construction,
+// and docs/reference/security.md its limits. Pure.
 import {
   createCipheriv,
   createDecipheriv,

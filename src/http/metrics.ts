@@ -32,7 +32,7 @@ export function metricsOf(status: Status, { cpuSeconds, memoryBytes }: ProcessUs
     one(
       'potluck_safe',
       status.safety?.ok && !status.safety.unknown,
-      '1 if all stored content has its replicas or is getting them; members only',
+      '1 if the status is safe or not yet safe, 0 if it is not safe or not known yet; members only',
     ),
     {
       name: 'potluck_problems',
