@@ -26,12 +26,14 @@ export interface CommandDoc {
 export type Register = (parent: Command) => void
 
 const refHelp = `
-REF is a CID, a path below one (CID/a/b), /ipfs/CID, /ipns/NAME, a gateway URL, or a name ('potluck name ls' shows all)
+REF is a CID, a path below one (CID/a/b), /ipfs/CID, /ipns/NAME, a gateway URL,
+or a name ('potluck name ls' shows all)
 `
 
 export const exitHelp = `
-Exit codes: 0 done, 1 failed, 2 usage, 3 not found, 4 quorum or copies unavailable, 5 corrupt data,
-6 no peer is running, 7 refused (not a member, bad token), 124 timed out, 130 interrupted`
+Exit codes: 0 done, 1 failed, 2 usage, 3 not found, 4 quorum or copies
+unavailable, 5 corrupt data, 6 no peer is running, 7 refused (membership, role
+or credentials), 124 timed out, 130 interrupted`
 
 /** Makes a command from its documentation: help with examples and exit codes included. */
 export function define(parent: Command, doc: CommandDoc): void {

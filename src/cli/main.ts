@@ -7,6 +7,7 @@ import { codeOf } from '../base/errors.ts'
 import { leave } from '../base/leave.ts'
 import { describeError, exitCodes } from '../home/errors.ts'
 import { version } from '../home/version.ts'
+import { groupCommands } from './command-groups.ts'
 import { registerAdd } from './commands/add.ts'
 import { registerAlerts } from './commands/alerts.ts'
 import { registerBench } from './commands/bench.ts'
@@ -42,13 +43,13 @@ import { visible } from './output.ts'
 /** All commands. */
 export function program(): Command {
   const root = new Command('potluck')
-    .description('A content store that your own machines run together.')
+    .description('Synchronize folders and replicate files across your own machines.')
     .version(version, '--version', 'print the version')
-    .option('--home <dir>', "the peer's home directory (default $POTLUCK_HOME or ~/.potluck)")
+    .option('--home <dir>', 'home directory (default: $POTLUCK_HOME or ~/.potluck)')
     .option('--json', 'print only JSON on stdout, one document per line')
     .option('--quiet', 'suppress progress and messages')
     .option('--verbose', 'show more detail, and peer IDs instead of machine names')
-    .option('--timeout <time>', 'give up after this long: 30s, 5m')
+    .option('--timeout <time>', 'give up after this long, such as 30s or 5m')
     .addHelpText('after', `${gettingStarted}\n${exitHelp}`)
     .showHelpAfterError("(run with '--help' for the flags and examples)")
     .enablePositionalOptions(false)
@@ -83,16 +84,16 @@ export function program(): Command {
     registerSim,
   ]
   for (const register of registers) register(root)
+  groupCommands(root)
   return root
 }
 
 const gettingStarted = `
-Examples:
-  potluck start --open               run a peer, and set it up in a browser
-  potluck start                      run a peer (leave it running; use another terminal)
-  potluck add photos                 add a folder; prints its CID
-  potluck get bafy… -o photos        fetch it, on this or another machine
-  potluck invite                     print a line; 'potluck join LINE' on another machine joins it`
+Getting started:
+  potluck start --open             run a peer and set it up in a browser
+Or leave 'potluck start' running, and in another terminal:
+  potluck folder share ~/photos    share a directory
+  potluck invite                   then 'potluck join LINE' on another machine`
 
 /** Runs the command line of this process and sets its exit code. `keepCompiled` is called once all has been loaded. */
 export async function main(keepCompiled = () => {}): Promise<void> {

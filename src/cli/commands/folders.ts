@@ -39,8 +39,14 @@ const oneWay: [string, string][] = [
 
 const noDirectory = 'no directory here'
 
+const gettingStarted = `
+Getting started:
+  potluck folder share ~/photos          on the machine that has the files
+  potluck folder open photos ~/photos    on each other machine`
+
 export const registerFolders: Register = (parent) => {
   const folder = parent.command('folder').description('synchronize folders between machines, with version history')
+  folder.addHelpText('after', gettingStarted)
   registerOpenings(folder)
   registerListings(folder)
   registerFolderSet(folder)

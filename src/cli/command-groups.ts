@@ -1,0 +1,146 @@
+// The command lists of `potluck --help` and `potluck folder --help`: grouped by task, everyday commands first, one line each.
+// A command's own help shows the longer summary from its declaration.
+
+import type { Command } from 'commander'
+
+/** By heading, the line of each command. */
+type Groups = Record<string, Record<string, string>>
+
+const programGroups: Groups = {
+  'Everyday use': {
+    start: 'run a peer on this machine',
+    stop: 'stop the running peer',
+    ui: 'open the web page, or pair a phone',
+    status: 'show whether your data is safe',
+    folder: 'share, synchronize and restore folders',
+    wait: 'wait until changes are shared and replicated',
+    search: 'search files, folders, names and pins by name',
+    activity: 'list recent events',
+  },
+  Machines: {
+    invite: 'print an invite for another machine',
+    join: 'join a cluster with an invite',
+    members: 'list the machines of the cluster',
+    role: 'change the role of a machine',
+    leave: "hand off this machine's data and leave the cluster",
+    forget: 'remove a permanently lost machine',
+    rotate: 'replace the cluster secret',
+  },
+  'Access to files': {
+    link: 'share or receive files through a URL',
+    mount: 'mount a folder and fetch its files on demand',
+    unmount: 'unmount a folder',
+    key: 'manage access keys for S3, WebDAV and other programs',
+  },
+  'Checks and recovery': {
+    doctor: 'diagnose problems and suggest fixes',
+    risk: 'show what would be lost with a machine or a zone',
+    verify: 'check every stored block against its hash',
+    alerts: 'test the delivery of alerts',
+    kit: 'manage recovery kits for private folders',
+    recover: 'resume strict operations after losing a majority',
+  },
+  'Setup and maintenance': {
+    config: 'show or change settings',
+    service: 'start the peer automatically at boot or login',
+    disk: 'choose the disks that store blocks',
+    space: 'show disk usage over time',
+    gc: 'delete blocks that are no longer needed',
+    peers: 'list network connections',
+    connect: 'connect to a peer by address',
+  },
+  'Content by address': {
+    add: 'store files and print their content addresses (CIDs)',
+    get: 'fetch a file or directory to disk',
+    cat: 'write a file to stdout',
+    ls: 'list a directory',
+    find: 'list the peers that provide a CID',
+    pin: 'manage pins, which keep content replicated',
+    name: 'manage names for content and short texts',
+    export: 'export content as a CAR file',
+    import: 'import CAR files',
+  },
+  Help: {
+    completion: 'print a shell completion script',
+    man: 'print the manual page',
+    help: 'show the arguments, flags and examples of a command',
+  },
+  'Simulations and benchmarks': {
+    sim: 'run a simulated cluster or network',
+    bench: 'measure performance on this machine',
+  },
+}
+
+const folderGroups: Groups = {
+  'Everyday use': {
+    share: 'share a local directory as a synchronized folder',
+    open: 'synchronize a shared folder to this machine',
+    ls: 'list folders, or the files in one',
+    status: 'show sync state, copies and conflicts',
+    settle: 'resolve a conflict',
+  },
+  'Versions and snapshots': {
+    versions: 'list the history of a folder or a file',
+    diff: 'show changes since a given time or snapshot',
+    restore: 'restore a folder or a file to an earlier state',
+    undelete: 'undo the last deletion of files',
+    snapshot: 'take, lock or remove a snapshot',
+    snapshots: 'list snapshots',
+    locks: 'list the locked content on this machine',
+    dismiss: 'dismiss reports of mass changes and remove their snapshots',
+    purge: 'permanently delete the earlier versions of a path',
+  },
+  'On this machine': {
+    select: 'keep only some paths on this machine',
+    pause: 'pause synchronization',
+    resume: 'resume synchronization',
+    scan: 'check every local file for changes now',
+    accept: 'share files that were held back',
+    revert: 'undo held files, or changes in a receive-only folder',
+    close: 'stop synchronizing on this machine; the files stay',
+  },
+  Administration: {
+    create: 'create an empty folder without a local directory',
+    set: 'change the settings of a folder',
+    merge: 'merge one folder into another',
+    rm: 'stop sharing a folder on all machines; the files stay',
+  },
+  'Private folders': {
+    grant: 'give a machine access',
+    revoke: "revoke a machine's access",
+    key: 'print the recovery key',
+    recover: 'recover a folder with its recovery key',
+  },
+  'Files in any folder': {
+    put: 'write a file into a folder',
+    delete: 'delete files on all machines',
+    mv: 'rename or move files',
+    mkdir: 'create a directory',
+    thumbnail: 'write the thumbnail of a picture to stdout',
+  },
+  Help: { help: 'show the arguments, flags and examples of a command' },
+}
+
+/** Call it after all commands are registered. */
+export function groupCommands(program: Command): void {
+  applyGroups(program, programGroups)
+  applyGroups(program.commands.find((command) => command.name() === 'folder')!, folderGroups)
+}
+
+function applyGroups(parent: Command, groups: Groups): void {
+  const commands = parent.createHelp().visibleCommands(parent)
+  const listed = Object.entries(groups).flatMap(([heading, lines]) =>
+    Object.entries(lines).map(([name, line]) =>
+      commands
+        .find((command) => command.name() === name)!
+        .helpGroup(`${heading}:`)
+        .summary(line),
+    ),
+  )
+  parent.configureHelp({
+    visibleCommands: () => [...new Set([...listed, ...commands])],
+    subcommandTerm: (command) => command.name(),
+    // Commander would order the groups by registration.
+    groupItems: (_, visible, groupOf) => Map.groupBy(visible, groupOf),
+  })
+}
