@@ -60,7 +60,7 @@ for (const path of [
     .map((name) => `docs/${name}`),
 ]) {
   const text = await readFile(new URL(path, root), 'utf8')
-  const lines = text.split('\n').flatMap((line) => (/^\$ .*potluck/.test(line) ? [line.slice(2)] : []))
+  const lines = text.split('\n').flatMap((line) => /^\w*\$ +(.*potluck.*)/.exec(line)?.[1] ?? [])
   if (lines.flatMap(commandsIn).length > 0)
     test(`${path} shows commands that the program takes`, async () => assert.deepEqual(await refused(lines), []))
 }

@@ -1,0 +1,85 @@
+// The shape of the manual: its links and anchors lead somewhere, it stays short, and users' pages do not speak of the source.
+import assert from 'node:assert/strict'
+import { posix } from 'node:path'
+import { test } from 'node:test'
+import { readTracked, trackedPaths } from './tidy/source.ts'
+
+const paths = await trackedPaths()
+const pages = new Map()
+for (const path of paths) if (path.endsWith('.md')) pages.set(path, await readTracked(path))
+const pagesIn = (pattern) => [...pages].filter(([path]) => pattern.test(path))
+const withoutBlocks = (text) => text.replace(/^ *```[\s\S]*?^ *```/gm, '')
+
+/** As GitHub makes them. */
+function anchorsOf(text) {
+  const anchors = new Set()
+  for (const [, heading] of withoutBlocks(text).matchAll(/^#+ (.*)/gm)) {
+    const slug = heading
+      .toLowerCase()
+      .replace(/[^\p{L}\p{N}_ -]/gu, '')
+      .replaceAll(' ', '-')
+    let anchor = slug
+    for (let number = 1; anchors.has(anchor); number++) anchor = `${slug}-${number}`
+    anchors.add(anchor)
+  }
+  return anchors
+}
+
+/** Those within the repository. */
+function linksOf([from, text]) {
+  const found = withoutBlocks(text)
+    .replace(/`[^`\n]*`/g, '')
+    .matchAll(/(?:\]\(|(?:src|href)=")(?!\w+:)([^)"#]*)(?:#([^)"]*))?/g)
+  return Array.from(found, ([, file, anchor]) => ({ from, to: file ? posix.join(from, '..', file) : from, anchor }))
+}
+
+const isBroken = ({ to, anchor }) =>
+  anchor ? !anchorsOf(pages.get(to) ?? '').has(anchor) : !paths.some((path) => path === to || path.startsWith(`${to}/`))
+
+test('every link and anchor leads somewhere', () => {
+  const broken = [...pages].flatMap(linksOf).filter(isBroken)
+  assert.deepEqual(
+    broken.map(({ from, to, anchor = '' }) => `${from}: ${to}#${anchor}`),
+    [],
+  )
+  assert.equal(
+    linksOf(['README.md', '[a](gone.md) [b](#gone) <img src="gone.png"> [c](#license)']).filter(isBroken).length,
+    3,
+  )
+})
+
+test('the pages that the program names exist', async () => {
+  for (const path of paths.filter((path) => /^src\/.*\.[jt]s$/.test(path)))
+    for (const [, to, anchor] of (await readTracked(path)).matchAll(/(?<!\/)\b(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g))
+      assert.ok(!isBroken({ to, anchor }), `${path}: ${to}`)
+})
+
+test('the table of contents lists every page', () => {
+  const listed = new Set(linksOf(pagesIn(/^docs\/README/)[0]).map(({ to }) => to))
+  assert.deepEqual(
+    pagesIn(/^docs\/(?!README)/).flatMap(([path]) => (listed.has(path) ? [] : path)),
+    [],
+  )
+})
+
+test('the README, guides and concepts stay short', () => {
+  assert.ok(pages.get('README.md').split('\n').length <= 120)
+  assert.ok(pagesIn(/^docs\/(tutorial|guides|concepts)/).flatMap(([, text]) => text.split(/\s+/)).length < 12_000)
+})
+
+test("users' pages name no commits and no source files", () => {
+  const unwanted = /\b(?=[a-f]*\d)(?=\d*[a-f])[0-9a-f]{7}\b|(?<![\w/])(src|test|tools)\/[\w/.-]+/g
+  const users = pagesIn(/^(README|CHANGELOG|docs\/(?!internals))/)
+  assert.deepEqual(
+    users.flatMap(([path, text]) => (text.match(unwanted) ?? []).map((one) => `${path}: ${one}`)),
+    [],
+  )
+})
+
+test('each release opens with five highlights', () => {
+  for (const release of pages.get('CHANGELOG.md').split(/^## /m).slice(1)) {
+    const first = release.split(/^### /m)[1]
+    assert.match(first, /^Highlights/)
+    assert.equal(first.match(/^- /gm).length, 5)
+  }
+})
