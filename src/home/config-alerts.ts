@@ -43,7 +43,8 @@ export const alertKeys = {
   'alerts.format': {
     atOnce: true,
     fallback: 'auto',
-    explain: 'the form of that POST: `json`, `ntfy`, or `auto`, which is `ntfy` if the host name contains that word',
+    explain:
+      'format of the requests to `alerts.url`: `json`, `ntfy`, or `auto`, which is `ntfy` if the host name contains that word',
     ...oneOf(['auto', 'json', 'ntfy']),
   },
   'alerts.heartbeat': {
@@ -55,7 +56,7 @@ export const alertKeys = {
   'alerts.after': {
     atOnce: true,
     fallback: 3_600_000,
-    explain: 'how long a machine that should stay on may be gone before that is a problem, such as 1h',
+    explain: 'how long an always-on machine may be offline before it is reported as a problem, such as 1h',
     show: exactTime,
     parse: delay,
   },

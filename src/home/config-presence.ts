@@ -36,7 +36,7 @@ export const presenceKeys = {
     atOnce: true,
     fallback: 12 * 3_600_000,
     explain:
-      'how long a machine may be away before others make its copies anew, such as 12h; a bare number is seconds, a JSON number milliseconds',
+      'how long a machine may be offline before others rebuild its copies, such as 12h; a bare number is seconds, but milliseconds as a JSON number',
     show: exactTime,
     parse: absence,
   },

@@ -23,14 +23,14 @@ export const webKeys = {
   'page.origins': {
     atOnce: true,
     fallback: [],
-    explain: 'addresses under which a reverse proxy serves the web page, such as https://potluck.example',
+    explain: 'origins at which a reverse proxy serves the web page, such as https://potluck.example',
     parse: origins,
   },
   'links.url': {
     atOnce: true,
     fallback: '',
     explain:
-      'what links begin with where a web server stands before the gateway, such as https://files.example; empty: the address of the gateway',
+      'base URL of links when the gateway is behind a reverse proxy, such as https://files.example; empty: the address of the gateway',
     parse: (value: unknown) => {
       const [url = ''] = value === '' ? [] : webUrls('a URL such as https://files.example')(value)
       return url
@@ -39,7 +39,7 @@ export const webKeys = {
   'links.home': {
     atOnce: true,
     fallback: '',
-    explain: 'HOST:PORT at which links open for the home network, such as 0.0.0.0:8103; empty: off',
+    explain: 'HOST:PORT at which links are served to the home network, such as 0.0.0.0:8103; empty: off',
     parse: listener(8103),
   },
 } as const

@@ -14,7 +14,7 @@ export const zoneKeys = {
   zone: {
     atOnce: true,
     fallback: defaultZone,
-    explain: 'the house or data center in which this machine stands: copies go to different zones',
+    explain: 'location of this machine, such as a house or a data center; copies are spread across zones',
     parse: (value: unknown): string => {
       if (typeof value === 'string' && isLabel(value) && Buffer.byteLength(value) <= limits.zoneBytesMax) return value
       throw invalid(
@@ -25,7 +25,7 @@ export const zoneKeys = {
   'offsite.except': {
     atOnce: true,
     fallback: [],
-    explain: 'folders that this machine calls safe without a copy in a second zone, separated by commas',
+    explain: 'folders that this machine reports as safe without a copy in a second zone, separated by commas',
     show: (names: readonly string[]): string => names.join(', '),
     // Names of folders may have spaces.
     parse: (value: unknown): string[] => {

@@ -108,7 +108,7 @@ export const configKeys: KeyDocs = {
   name: {
     atOnce: true,
     fallback: hostName(),
-    explain: 'what people call this machine, here and on the others',
+    explain: 'name of this machine, shown on all members',
     parse: (value) => {
       if (typeof value === 'string' && isMachineName(value)) return value
       throw invalid(
@@ -119,19 +119,20 @@ export const configKeys: KeyDocs = {
   listen: {
     fallback: ['/ip4/0.0.0.0/tcp/4101', '/ip6/::/tcp/4101'],
     explain:
-      'multiaddrs to listen on for other peers; port 0 takes a free one; /p2p-circuit alone: none, others come through relays',
+      'multiaddrs to listen on for other peers; port 0 picks a free port; with /p2p-circuit alone, others connect only through relays',
     parse: (value) => textList(value).filter((address) => address !== '/p2p-circuit'),
   },
   api: { fallback: '127.0.0.1:5101', explain: 'HOST:PORT of the HTTP API, loopback only', parse: loopbackPort },
   'api.published': {
     fallback: false,
     explain:
-      "in a container: the API listens on all its addresses, so that its port can be published on the host's 127.0.0.1; it still wants the token, and answers to loopback names only",
+      "in a container: the API listens on all addresses, so that its port can be published on the host's 127.0.0.1; it still requires the token and a loopback host name",
     parse: flag,
   },
   gateway: {
     fallback: '127.0.0.1:8101',
-    explain: 'HOST:PORT at which browsers and IPFS programs read content; in a private network only this machine may',
+    explain:
+      'HOST:PORT at which browsers and IPFS programs read content; in a private network, other machines can only open links',
     parse: hostPort('127.0.0.1:8101'),
   },
   s3: {
@@ -142,7 +143,7 @@ export const configKeys: KeyDocs = {
   's3.domain': {
     atOnce: true,
     fallback: '',
-    explain: 'host name of the S3 server, such as s3.example.org, below which BUCKET.s3.example.org names a bucket',
+    explain: 'host name of the S3 server, such as s3.example.org, for addressing buckets as BUCKET.s3.example.org',
     parse: domainName,
   },
   webdav: {
@@ -153,13 +154,15 @@ export const configKeys: KeyDocs = {
   devices: {
     atOnce: true,
     fallback: '0.0.0.0:0',
-    explain: 'HOST:PORT for paired devices, open only while there are any; port 0 picks one and keeps it; off: none',
+    explain:
+      'HOST:PORT for paired devices, open only while there are any; port 0 picks a port and keeps it; `off` refuses all devices',
     parse: listener(8443),
   },
   'devices.url': {
     atOnce: true,
     fallback: '',
-    explain: 'where devices reach that listener, such as https://nas.lan:8443; empty: an address of this machine',
+    explain:
+      'URL at which paired devices reach this machine, such as https://nas.lan:8443; empty: an address of this machine',
     parse: httpsOrigin,
   },
   'tls.cert': {
@@ -167,7 +170,7 @@ export const configKeys: KeyDocs = {
     explain: 'PEM file with the certificate chain for S3, WebDAV and paired devices',
     parse: absolutePath,
   },
-  'tls.key': { fallback: '', explain: 'PEM file with the private key of that certificate', parse: absolutePath },
+  'tls.key': { fallback: '', explain: 'PEM file with the private key for `tls.cert`', parse: absolutePath },
   insecure: {
     fallback: false,
     explain: 'allow S3 and WebDAV without TLS on addresses other than loopback',
@@ -183,7 +186,8 @@ export const configKeys: KeyDocs = {
   dnslinks: {
     atOnce: true,
     fallback: [],
-    explain: 'DNS names and what they show: NAME=/ipfs/CID or NAME=/ipns/KEY, such as site.example=/ipfs/bafy…',
+    explain:
+      'DNS names and the content served for them: NAME=/ipfs/CID or NAME=/ipns/KEY, such as site.example=/ipfs/bafy…',
     parse: (value) => {
       const texts = textList(value)
       if (dnslinksIn(texts)) return texts
@@ -193,30 +197,30 @@ export const configKeys: KeyDocs = {
   bootstrap: {
     fallback: [],
     explain:
-      'multiaddrs (with /p2p/PEERID) of peers to meet others through, and in the open network `public` for the well-known IPFS peers; `potluck join` adds to it',
+      'multiaddrs (with /p2p/PEERID) of peers through which to discover others; `potluck join` adds to it; in the open network, `public` selects the well-known IPFS peers',
     parse: textList,
   },
   network: {
     fallback: 'private',
     explain:
-      '`private`: only peers with the cluster secret connect; `open`: the public IPFS network, all content is public',
+      '`private`: only peers with the cluster secret connect; `open`: join the public IPFS network, where all content is public',
     ...oneOf(['private', 'open']),
   },
   hub: {
     fallback: false,
-    explain: 'be a hub: relay for others, and answer light clients over HTTP who provides what',
+    explain: 'act as a hub: relay connections and answer provider queries over HTTP',
     parse: flag,
   },
   routing: {
     fallback: '0.0.0.0:8102',
-    explain: 'HOST:PORT at which a hub answers over HTTP; port 0 takes a free one',
+    explain: "HOST:PORT of a hub's HTTP routing API; port 0 picks a free port",
     parse: hostPort('0.0.0.0:8102'),
   },
   hubs: {
     atOnce: true,
     fallback: [],
     explain:
-      'URLs of hubs to ask who provides what, beside connected ones; in a private network they are shown a token',
+      'URLs of hubs to query for providers, in addition to connected hubs; in a private network, requests include a token',
     parse: hubUrls,
   },
   mdns: { fallback: true, explain: 'find peers on the local network by multicast DNS', parse: flag },
@@ -225,7 +229,7 @@ export const configKeys: KeyDocs = {
     atOnce: true,
     fallback: [],
     explain:
-      'multiaddrs to tell other peers before those that it listens on (in the open network: instead), such as /dns4/home.example/tcp/4101',
+      'multiaddrs to advertise ahead of the listening addresses (in the open network: instead of them), such as /dns4/home.example/tcp/4101',
     parse: textList,
   },
   ...rendezvousKeys,
@@ -247,7 +251,8 @@ export const configKeys: KeyDocs = {
   capacity: {
     atOnce: true,
     fallback: 100e9,
-    explain: 'what this machine gives to the cluster, such as 500GB; 0 keeps nothing for others',
+    explain:
+      'storage that this machine offers to the cluster, such as 500GB; 0 stores nothing for others; unless set, it follows the size of added disks',
     show: exactSize,
     parse: amount(parseSize, Number.MAX_SAFE_INTEGER, 'a size such as 500GB'),
   },
@@ -261,7 +266,8 @@ export const configKeys: KeyDocs = {
   copies: {
     atOnce: true,
     fallback: 3,
-    explain: 'machines that keep each record, and each pin that does not say otherwise; or as many as there are',
+    explain:
+      'number of machines that store each folder and record, and the default for pins; a smaller cluster keeps as many copies as it can',
     parse: countTo(limits.copiesMax),
   },
   ...presenceKeys,
@@ -270,14 +276,14 @@ export const configKeys: KeyDocs = {
   'repair.rate': {
     atOnce: true,
     fallback: 0,
-    explain: 'bytes per second at which this machine fetches copies to keep, such as 20MB; 0 is as fast as it can',
+    explain: 'bytes per second at which this machine fetches replicas, such as 20MB; 0 is no limit',
     show: exactSize,
     parse: amount(parseRate, Number.MAX_SAFE_INTEGER, 'a size per second such as 20MB, or 0 for no limit'),
   },
   'repair.concurrency': {
     atOnce: true,
     fallback: 3,
-    explain: 'contents that this machine fetches at a time to keep them',
+    explain: 'number of pins or groups of blocks that this machine replicates at a time',
     parse: countTo(limits.repairConcurrencyMax),
   },
   'limit.upload': {

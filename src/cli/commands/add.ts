@@ -29,7 +29,7 @@ export const registerAdd: Register = (parent) =>
   define(parent, {
     name: 'add',
     args: '<path...>',
-    summary: "add files or directories and print a CID for each; '-' reads stdin",
+    summary: "add and replicate files or directories, and print a CID for each; '-' reads stdin",
     flags: [
       ...keepFlags,
       [

@@ -4,7 +4,7 @@ import { NodeError } from '../../home/errors.ts'
 import { define, type Register } from '../define.ts'
 
 export const registerAlerts: Register = (parent) => {
-  const alerts = parent.command('alerts').description('try the alerts that this machine sends about problems')
+  const alerts = parent.command('alerts').description('test the alerts that this machine sends about problems')
   define(alerts, {
     name: 'test',
     summary: 'send a test alert to alerts.url and the desktop, and request alerts.heartbeat',

@@ -48,7 +48,7 @@ const registerInvite: Register = (parent) =>
       ['--role <role>', 'admin (default), member, or storage, which keeps only encrypted data'],
       ['--expires <time>', 'expire after a duration or on a date, such as 2d (default: never)'],
       ['--once', 'admit only one machine'],
-      ['--zone <name>', 'where the machine stands, such as the name of another house'],
+      ['--zone <name>', 'location of the new machine, such as the name of another house'],
       ['--hub', 'invite a hub, which can connect and relay but cannot read content'],
     ],
     examples: [

@@ -14,7 +14,9 @@ export const registerDisks: Register = (parent) => {
     name: 'add',
     args: '<path>',
     summary: 'store new blocks in this directory, and no longer in the home unless that is added too',
-    flags: [['--size <size>', 'the most to store there, such as 500GB (default: as much as fits); 0 removes a limit']],
+    flags: [
+      ['--size <size>', 'maximum size to store there, such as 500GB (default: as much as fits); 0 removes a limit'],
+    ],
     examples: ['potluck disk add /mnt/big', 'potluck disk add /mnt/usb --size 500GB'],
     action: onAnyPeer('disk add', async ({ peer, output, signal }, [path = ''], flags) => {
       const size = flags.size === undefined ? undefined : parseSize(String(flags.size))

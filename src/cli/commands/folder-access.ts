@@ -42,7 +42,7 @@ export const registerFolderAccess: Register = (folder) => {
   define(folder, {
     name: 'revoke',
     args: '<name> <machine>',
-    summary: 'end the access of a machine to a private folder; it keeps what it has, and cannot read later changes',
+    summary: 'revoke the access of a machine to a private folder; it keeps what it has, but cannot read later changes',
     examples: ['potluck folder revoke photos laptop'],
     action: onPeer(async ({ peer, output, signal }, [name = '', machine = '']) => {
       const revoked = await peer.folders.revoke(name, machine, { signal })
@@ -74,11 +74,11 @@ const registerRecover: Register = (folder) =>
   define(folder, {
     name: 'recover',
     args: '<key> <path>',
-    summary: 'bring a private folder and its versions back from a holder, with its recovery key',
+    summary: 'restore a private folder and its versions from a holder, with its recovery key',
     flags: [
       ['--from <address>', 'host, host:port or multiaddr of a machine that holds the folder; required'],
-      ['--name <name>', 'name of the new folder (default: the name that it had)'],
-      ['--at <time>', 'take the locked state that the holder had at this time'],
+      ['--name <name>', 'name of the new folder (default: its original name)'],
+      ['--at <time>', 'restore the locked state that the holder had at this time'],
     ],
     examples: ['potluck folder recover potluckkey1-… ~/photos --from 192.168.1.20'],
     action: onPeer(async ({ peer, output, signal }, [key = '', path = ''], flags) => {

@@ -25,7 +25,8 @@ export const registerFolderFiles: Register = (folder) => {
   define(folder, {
     name: 'put',
     args: '<name> <source> [file]',
-    summary: "write a file ('-' for stdin) into a folder; a replaced file is kept as a version",
+    summary:
+      "write a file ('-' for stdin) into a folder, which need not be open here; a replaced file is kept as a version",
     flags: [
       ['--wait <n>', 'return when the folder has this many proven copies'],
       ['--resume', 'continue an interrupted upload and skip existing content; if the name is taken, keep both files'],

@@ -7,7 +7,8 @@ export const registerFolderLocal: Register = (folder) => {
   define(folder, {
     name: 'select',
     args: '<name> [subpath...]',
-    summary: 'keep only these paths of a folder on this machine; without paths, show the selection',
+    summary:
+      'keep only these paths of a folder on this machine, or available offline if it has no directory here; without paths, show the selection',
     flags: [
       ['--all', 'keep the whole folder again'],
       ['--none', 'keep no file of a mounted folder available offline'],

@@ -22,18 +22,18 @@ export const registerFolderSet: Register = (folder) =>
     summary: 'change the settings of a folder',
     flags: [
       ['--keep <time>', 'how long all machines keep earlier versions; older ones are deleted permanently'],
-      ['--keep-monthly <count>', 'keep a snapshot of each of the last months; older ones are removed permanently'],
-      ['--keep-yearly <count>', 'the same for years'],
+      ['--keep-monthly <count>', 'number of monthly snapshots to keep; older ones are removed permanently'],
+      ['--keep-yearly <count>', 'number of yearly snapshots to keep; older ones are removed permanently'],
       [
         '--history-max <size>',
-        "delete the oldest versions of the largest histories beyond this size, on all machines; or 'none'",
+        "delete the oldest versions of the largest histories beyond this size, on all machines; 'none' removes the limit",
       ],
       [
         '--reads <policy>',
         "'available': S3 serves what a machine has even without a majority; 'strict' is the default",
       ],
       ['--private', 'encrypt it with its versions, so that storage machines can keep it; this cannot be undone'],
-      ['--yes', 'with --private: do not ask, although keys or links are affected'],
+      ['--yes', 'with --private: do not ask for confirmation if keys or links are affected'],
       ['--path <directory>', 'move the folder on this machine, or find it where you have moved it'],
       leanFlag,
       ['--no-lean', 'store a copy of the files on this machine again'],

@@ -15,9 +15,9 @@ export const registerFolderSnapshots: Register = (folder) => {
   define(folder, {
     name: 'snapshot',
     args: '<name> <label>',
-    summary: 'keep the present state of a folder until an admin removes it',
+    summary: 'take a snapshot of a folder, which is kept until an admin removes it',
     flags: [
-      ['--lock <time>', 'nobody can remove it for this long or until this date, not even an admin'],
+      ['--lock <time>', 'prevent its removal, even by an admin, for this long or until this date'],
       ['--remove', 'remove the snapshot permanently, on all machines'],
     ],
     examples: [
@@ -54,7 +54,7 @@ export const registerFolderSnapshots: Register = (folder) => {
   define(folder, {
     name: 'dismiss',
     args: '<name> [label]',
-    summary: 'end the reports of mass changes, and remove the snapshots of the states before them',
+    summary: 'dismiss the reports of mass changes, and remove the snapshots of the preceding states',
     examples: ['potluck folder dismiss photos', 'potluck folder dismiss photos mass-change-2026-12-24-180511'],
     action: onPeer(async ({ peer, output, signal }, [name = '', snapshot]) => {
       const result = await peer.folders.dismiss(name, { snapshot, signal })
@@ -70,7 +70,8 @@ const registerLocks: Register = (folder) =>
   define(folder, {
     name: 'locks',
     args: '[name]',
-    summary: 'list what this machine keeps because of locks, also of folders that have been removed',
+    summary:
+      "list the locked content on this machine, including that of removed folders; 'folder restore --locked', 'folder recover --at' and 'kit restore --at' restore it",
     examples: [
       'potluck folder locks',
       'potluck folder locks backups',

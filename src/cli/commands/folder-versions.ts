@@ -27,7 +27,7 @@ interface Flags {
 }
 
 const when = "a duration ago (10m, 2h, 3d), yesterday, a date such as '2026-12-24 18:00', or a snapshot"
-const snapshotFlag: [string, string] = ['--snapshot <label>', 'a snapshot, even if its label reads as a time']
+const snapshotFlag: [string, string] = ['--snapshot <label>', 'select a snapshot, even if its label looks like a time']
 
 export const registerVersions: Register = (folder) => {
   define(folder, {
@@ -90,9 +90,9 @@ const registerRestore: Register = (folder) =>
       snapshotFlag,
       ['--deleted-only', 'only bring back deleted files, and leave all others as they are'],
       ['-o, --output <path>', 'restore to this path and leave the folder unchanged'],
-      ['--locked', 'with -o: use only what this machine keeps because of locks'],
+      ['--locked', 'with -o: use only the locked content on this machine'],
       ['--dry-run', 'list what would change, and change nothing'],
-      ['--skip-unavailable', 'restore the other files if no machine that is here has some of the versions'],
+      ['--skip-unavailable', 'skip files whose versions are on no reachable machine'],
     ],
     examples: [
       "potluck folder restore photos     undo an accidental 'rm -rf'",

@@ -17,7 +17,7 @@ export const registerJoin: Register = (parent) =>
     name: 'join',
     args: '<line...>',
     summary: 'join a cluster with an invite; works with or without a running peer',
-    flags: [['--dry-run', 'only show what of this machine the members of another cluster could read']],
+    flags: [['--dry-run', 'do not join; show which data on this machine the members of another cluster could read']],
     examples: ['potluck join potluck1-…', 'potluck join potluck1-… && potluck start', 'potluck join - < mail.txt'],
     async action(context, words, flags) {
       const { output, signal } = context

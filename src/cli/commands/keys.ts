@@ -10,9 +10,9 @@ export const registerKeys: Register = (parent) => {
     summary: 'create an access key, and print its secret once',
     flags: [
       ['--folder <name>', 'limit it to this folder; a private folder must be named; can be repeated', 'repeats'],
-      ['--read-only', 'it cannot change anything'],
-      ['--append-only', 'it can add objects over S3, but not replace or delete them'],
-      ['--admin', 'it can bypass governance mode and lift legal holds, and works only on this machine'],
+      ['--read-only', 'allow only reading'],
+      ['--append-only', 'allow adding objects over S3, but not replacing or deleting them'],
+      ['--admin', 'allow bypassing governance mode and lifting legal holds; the key works only on this machine'],
     ],
     examples: [
       'potluck key create backup',

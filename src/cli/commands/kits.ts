@@ -17,7 +17,7 @@ import { count } from './folder-versions.ts'
 
 const fromFlag: [string, string] = [
   '--from <address>',
-  'host, host:port or multiaddr of a holder, asked besides those in the key',
+  'host, host:port or multiaddr of a holder, to try in addition to those in the key',
 ]
 
 export const registerKits: Register = (parent) => {
@@ -64,7 +64,7 @@ export const registerKits: Register = (parent) => {
   define(kit, {
     name: 'revoke',
     args: '<id>',
-    summary: 'end a kit for good: holders refuse it, and it gets no new keys',
+    summary: 'revoke a kit permanently: holders refuse it, and it gets no new keys',
     examples: ['potluck kit revoke mzxw6ytboi2dsnrx'],
     action: onPeer(async ({ peer, output, signal }, [id = '']) => {
       const revoked = await peer.kits.revoke(id, { signal })
@@ -79,7 +79,7 @@ const registerCheck: Register = (kit) =>
   define(kit, {
     name: 'check',
     args: '<key...>',
-    summary: 'ask the holders whether a kit would restore everything; it changes nothing',
+    summary: 'ask the holders whether a kit would restore everything, without changing anything',
     flags: [fromFlag],
     examples: ['potluck kit check potluckkit1-…', 'potluck kit check potluckkit1-… --from nas.example.org'],
     action: onPeer(async ({ peer, output, signal }, words, { from }) => {
@@ -109,8 +109,8 @@ const registerRestore: Register = (kit) =>
   define(kit, {
     name: 'restore',
     args: '<key> <dir...>',
-    summary: 'bring back each folder of a kit as DIR/NAME, with its versions and settings',
-    flags: [fromFlag, ['--at <time>', 'take the locked state that the holder had at this time']],
+    summary: 'restore each folder of a kit as DIR/NAME, with its versions and settings',
+    flags: [fromFlag, ['--at <time>', 'restore the locked state that the holder had at this time']],
     examples: ['potluck kit restore potluckkit1-… ~/restored', 'potluck kit restore potluckkit1-… ~ --from 192.0.2.7'],
     action: onPeer(async ({ peer, output, signal }, words, { from, at }) => {
       // The lines of a key may be pasted without quotes.

@@ -31,8 +31,8 @@ export const registerLinks: Register = (parent) => {
       ['--password', 'protect the link with a password, read from a prompt or the first line of piped stdin'],
       ['--name <name>', 'title shown to visitors (default: the last segment of REF)'],
       ['--as-it-is-now', 'link to a snapshot instead of following changes to the name or folder'],
-      ['--upload', 'receive files into a directory of a shared folder; senders see and replace nothing'],
-      ['--max-size <size>', 'with --upload: the most that the link takes in all (default: 1GB)'],
+      ['--upload', 'receive files into a directory of a shared folder; senders cannot see or replace files'],
+      ['--max-size <size>', 'with --upload: maximum total size of the uploads (default: 1GB)'],
     ],
     examples: [
       'potluck link photos/summer --expires 7d     follows changes to the folder',

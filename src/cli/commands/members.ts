@@ -49,7 +49,7 @@ export const registerMembers: Register = (parent) => {
     name: 'forget',
     args: '<peer>',
     summary: 'remove a permanently lost member; its machine can rejoin only as a new peer',
-    flags: [['--accept-loss', 'also if it is the only reader of a private folder']],
+    flags: [['--accept-loss', 'proceed even if it is the only reader of a private folder']],
     examples: ['potluck forget laptop', 'potluck forget 12D3KooW…'],
     action: onPeer(async ({ peer, output, signal }, [given = ''], { acceptLoss }) => {
       const forgotten = await peer.forget(given, { signal, ...(acceptLoss === true && { acceptLoss }) })

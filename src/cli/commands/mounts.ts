@@ -26,7 +26,8 @@ export const registerMounts: Register = (parent) => {
   define(parent, {
     name: 'mount',
     args: '[name] [dir]',
-    summary: 'show a folder in a directory and fetch its files on demand, or list the mounts',
+    summary:
+      'mount a folder on an empty directory and fetch its files on demand; the mount persists across restarts; without arguments, list the mounts',
     flags: [['--read-only', 'refuse all changes']],
     examples: ['potluck mount photos ~/photos', 'potluck mount films ~/films --read-only', 'potluck mount'],
     action: (context, args, flags) => (args[0] === undefined ? list : add)(context, args, flags),
@@ -34,8 +35,8 @@ export const registerMounts: Register = (parent) => {
   define(parent, {
     name: 'unmount',
     args: '<dir>',
-    summary: 'end a mount; changes that cannot be shared yet are shared later',
-    flags: [['--force', 'even if programs use it, or it has changes for a folder that is gone or revoked']],
+    summary: 'unmount a folder, even without a running peer; changes that cannot be shared yet are shared later',
+    flags: [['--force', 'unmount even if the mount is in use, or has changes for a folder that is gone or revoked']],
     examples: ['potluck unmount ~/photos', 'potluck unmount ~/photos --force'],
     action: onReadingPeer('unmount', async ({ peer, output, signal }, [path], flags) => {
       const removed = await peer.mounts.remove(localPath(path), { force: flags.force === true, signal })

@@ -200,7 +200,7 @@ function registerPolicy(name: Parameters<Register>[0]): void {
 function registerRecover(parent: Parameters<Register>[0]): void {
   define(parent, {
     name: 'recover',
-    summary: 'resume strict operations after a majority of their owners is lost for good',
+    summary: 'resume strict operations after a majority of their owners is permanently lost',
     flags: [['--accept-loss', 'accept that writes held only by the lost members are gone']],
     examples: ['potluck recover', 'potluck recover --accept-loss'],
     action: onPeer(async ({ peer, output, signal }, _args, { acceptLoss }) => {

@@ -10,7 +10,7 @@ export const registerRisk: Register = (parent) =>
     name: 'risk',
     args: '[machine-or-zone]',
     summary: 'show what would be lost with this machine, another member or a whole zone; only proven copies count',
-    flags: [['--zone <name>', 'a zone, even if a machine has the same name']],
+    flags: [['--zone <name>', 'select a zone, even if a machine has the same name']],
     examples: [
       'potluck risk',
       'potluck risk attic',

@@ -21,23 +21,23 @@ export const registerSim: Register = (parent) =>
     name: 'sim',
     args: '<name>',
     summary:
-      "run a simulation: 'peer', 'records', 'pins', 'folders', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights' or 'kits' (check guarantees under injected faults), 'members' (traffic by cluster size), 'network' (hundreds of real peers with churn), 'lookup' (routing among ten million nodes), 'sweep' (announcing a million CIDs), 'scale' (cost per member in clusters of up to 1,000) or 'groups' (cost of 100 TB on 50 members)",
+      "run a simulation: 'peer', 'records', 'pins', 'folders', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights' or 'kits' (fault simulations, which check guarantees under injected faults), 'members' (traffic by cluster size), 'network' (lookups, latency and memory of hundreds of real peers with churn), 'lookup' (routing among ten million nodes), 'sweep' (announcing a million CIDs), 'scale' (cost per member in clusters of up to 1,000) or 'groups' (cost of 100 TB on 50 members)",
     flags: [
       [
         '--seeds <count>',
-        'peer, records, pins, folders, disks, history, household, pool, conversion, locks, rights, kits: number of runs, each with a different seed (default 100, or 1 with --seed)',
+        'fault simulations: number of runs, each with a different seed (default 100, or 1 with --seed)',
       ],
       [
         '--seed <number>',
-        'peer, records, pins, folders, disks, history, household, pool, conversion, locks, rights, kits, network, lookup, sweep, scale, groups: first seed; a failed run prints its seed (default 1)',
+        'fault simulations, network, lookup, sweep, scale, groups: first seed; a failed run prints its seed (default 1)',
       ],
       [
         '--peers <count>',
-        'peer, records, pins, folders, disks, history, household, pool, conversion, locks, rights, kits: initial number of peers (default 5; peer, history, household, conversion, kits: 4; rights: 6; disks, locks: 3)',
+        'fault simulations: initial number of peers (default 5; peer, history, household, conversion, kits: 4; rights: 6; disks, locks: 3)',
       ],
       [
         '--steps <count>',
-        'peer, records, pins, folders, disks, history, household, pool, conversion, locks, rights, kits: client operations per run (default 200; pool, disks: 60; rights: 40; kits: 16; locks: 12; peer, history, conversion: 30; household: 6, which are the days of its year that are lived)',
+        'fault simulations: client operations per run (default 200; pool, disks: 60; rights: 40; kits: 16; locks: 12; peer, history, conversion: 30; household: 6, the number of days simulated in its year)',
       ],
       [
         '--members <counts>',

@@ -34,7 +34,8 @@ import { openProtocols } from '../protocols.ts'
 export const registerStart: Register = (parent) =>
   define(parent, {
     name: 'start',
-    summary: 'run a peer in the foreground; the first start creates the home directory and saves its flags as settings',
+    summary:
+      'run a peer in the foreground until Ctrl-C; the first start creates the home directory and saves its flags as settings',
     flags: [
       ['--open', 'also open the web page in a browser; if a peer is running already, only open its page'],
       ['--listen <multiaddr...>', 'addresses to listen on for peers (default: port 4101 on IPv4 and IPv6)'],
@@ -52,7 +53,7 @@ export const registerStart: Register = (parent) =>
       ['--name <name>', 'name of this machine (default: the host name)'],
       ['--zone <name>', 'location of this machine; replicas are spread across zones'],
       ['--capacity <size>', 'storage offered to the cluster, such as 500GB; 0 stores nothing for others'],
-      ['--copies <n>', 'number of replicas of each record, and the default for pins (default 3)'],
+      ['--copies <n>', 'number of replicas of each folder and record, and the default for pins (default 3)'],
       [
         '--repair-grace <time>',
         'how long a member may be offline before its replicas are rebuilt elsewhere (default 12h)',

@@ -24,7 +24,7 @@ export const registerUi: Register = (parent) =>
         'with --pair: limit it to this folder; can be repeated (default: all that exist now and are not private)',
         'repeats',
       ],
-      ['--read-only', 'with --pair: it cannot change anything'],
+      ['--read-only', 'with --pair: allow only reading'],
       ['--name <name>', "with --pair: the name of its access key (default 'phone')"],
       ['--expires <time>', 'with --pair: how long the code works (default 10m)'],
     ],

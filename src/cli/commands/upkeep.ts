@@ -14,7 +14,7 @@ const noHome = {
 export const registerUpkeep: Register = (parent) => {
   define(parent, {
     name: 'gc',
-    summary: 'delete the blocks that no pin and no running operation needs',
+    summary: 'delete the blocks that no folder, version, pin, link, lock or running operation needs',
     examples: ['potluck gc'],
     action: onReadingPeer('gc', async ({ peer, output, signal }) => {
       const collected = await peer.gc({ signal, onProgress: output.progress })
