@@ -146,7 +146,8 @@ export class Output {
     const show = (value: number) =>
       unit === 'bytes' ? formatSize(value) : `${value} ${value === 1 ? unit.slice(0, -1) : unit}`
     const perSecond = ((done - this.#phaseStartDone) * 1000) / Math.max(nowMs - this.#phaseStartedMs, 1)
-    const amount = total === undefined || total === 0 ? (done > 0 ? show(done) : '') : `${show(done)} of ${show(total)}`
+    const part = unit === 'bytes' ? show(done) : done
+    const amount = total === undefined || total === 0 ? (done > 0 ? show(done) : '') : `${part} of ${show(total)}`
     const known = perSecond > 0 && nowMs - this.#phaseStartedMs > 1000
     const rate =
       known && unit !== 'peers' ? (unit === 'bytes' ? `${formatSize(perSecond)}/s` : `${Math.round(perSecond)}/s`) : ''

@@ -4,7 +4,7 @@
 import type { KeepOptions } from '../api/content.ts'
 import type { PinInfo, PlaceInfo, PreviewInfo } from '../api/pins.ts'
 import { limits } from '../core/limits.ts'
-import { formatSize, formatTime } from '../core/units.ts'
+import { counted, formatSize, formatTime } from '../core/units.ts'
 import { NodeError } from '../home/errors.ts'
 import { lostText } from '../operations/safety.ts'
 import { causeOf } from '../pins/shortage.ts'
@@ -138,8 +138,4 @@ export function previewText(preview: PreviewInfo): string {
     lines.push(`  ${counted(short, 'pin')} will have fewer copies than wanted: nobody is left to hold them`)
   if (unreached.length > 0) lines.push(`  there may be more: ${unreached.join(', ')} did not answer`)
   return lines.join('\n')
-}
-
-function counted(count: number, thing: string): string {
-  return `${count} ${thing}${count === 1 ? '' : 's'}`
 }

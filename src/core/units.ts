@@ -155,3 +155,8 @@ export function formatTime(durationMs: number): string {
 
 /** The last moment that a Date can say, in milliseconds since 1970. */
 export const lastDateMs = 8.64e15
+
+/** `1 pin`, `2 pins`. The forms may include a verb: `counted(n, 'pin is', 'pins are')`. */
+export function counted(count: number, one: string, many = `${one}s`): string {
+  return `${count} ${count === 1 ? one : many}`
+}

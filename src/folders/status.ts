@@ -50,7 +50,7 @@ export interface FolderStatus {
 }
 
 const unknown =
-  'the members of this cluster know no folder of this name: close it here, and share it again if they shall have it'
+  'the members of this cluster know no folder of this name: to give it to them, close it here and share it again'
 
 export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}): Promise<FolderStatus> {
   const { state, disk, options: opened, self } = folder
@@ -114,10 +114,12 @@ function behindHere({ state, options }: OpenFolder, on: DiskStatus): Behind | un
       ? { ...here, files, bytes, why: why ?? 'selected files are being fetched' }
       : undefined
   // People may have changed anything while no peer ran.
-  if (on.state === 'scanning') return { ...here, files, bytes, why: 'its disk is being looked through' }
+  if (on.state === 'scanning') return { ...here, files, bytes, why: 'its directory is being scanned' }
   // What is never written out is not missing: nothing at all, and what others send to a folder that only sends.
   const isWritten = state.root === '' || options.mode === 'send' || state.done === state.root
-  return files > 0 || !isWritten ? { ...here, files, bytes, why: why ?? 'it is being written out' } : undefined
+  return files > 0 || !isWritten
+    ? { ...here, files, bytes, why: why ?? 'files are being written to its directory' }
+    : undefined
 }
 
 async function behindOf(folder: OpenFolder, head: Head, options: Abortable): Promise<Behind | undefined> {
@@ -135,10 +137,10 @@ async function behindOf(folder: OpenFolder, head: Head, options: Abortable): Pro
     const hasSameWrites = includes(its, state.state) && includes(state.state, its)
     if (hasSameWrites && files === 0) return undefined
     const lacks = await difference(state, its.top)
-    return { machine, peer, ...lacks, why: why ?? 'it has not taken in the last changes yet' }
+    return { machine, peer, ...lacks, why: why ?? 'it has not received the latest changes yet' }
   } catch {
     options.signal?.throwIfAborted()
-    return { machine, peer, files: undefined, bytes: undefined, why: why ?? 'what it has is not known here' }
+    return { machine, peer, files: undefined, bytes: undefined, why: why ?? 'its state is not known here' }
   }
 }
 

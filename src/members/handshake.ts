@@ -1,6 +1,7 @@
 // The handshake of members: both sides of a connection prove that they hold the cluster's secret, once per connection, and
 // then compare what they know. Neighbours that are not connected are dialed, each with a back-off of its own. A peer that
 // proves nothing is no member and is asked again ever less often; one that was forgotten is told so.
+
 import { type Abortable, SharedWork, withDeadline } from '../base/abort.ts'
 import { backOffMs, withJitter } from '../base/backoff.ts'
 import { sameBytes } from '../base/bytes.ts'
@@ -14,6 +15,7 @@ import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Admission, Calls, Network } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import { counted } from '../core/units.ts'
 import { MembersError } from './errors.ts'
 import type { MemberList } from './member-list.ts'
 import { answers, joinedProof, type Proof, protocol, requests, splitProof } from './messages.ts'
@@ -71,8 +73,8 @@ export class Handshakes implements Worker {
 
   status(): string {
     const missing = this.#missing(new Set(this.#deps.network.connected().map(({ peer }) => peer))).length
-    const met = `connected to ${this.#proven.size} members`
-    return missing === 0 ? met : `${met}; ${missing} are not connected`
+    const met = `connected to ${counted(this.#proven.size, 'member')}`
+    return missing === 0 ? met : `${met}; ${counted(missing, 'is', 'are')} not connected`
   }
 
   /** True for a member that was last seen to have another secret. */

@@ -4,6 +4,7 @@
 //
 // Only peers that have shown on their connection that they hold the secret are heard. A peer without it (a hub) opens this
 // component too: it is no member, has no members, and everything here stays quiet.
+
 import { type Abortable, withDeadline } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
@@ -18,6 +19,7 @@ import type { Member, MemberState, Presence, Trouble, View } from '../core/membe
 import type { PeerId } from '../core/peer.ts'
 import type { Admission, AnswerCall, Broadcast, Calls, Membership, Network, Signer, Table } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import { counted } from '../core/units.ts'
 import { type ClaimEntry, isZone } from './claim.ts'
 import { MembersError } from './errors.ts'
 import { Handshakes } from './handshake.ts'
@@ -244,17 +246,17 @@ class ClusterMembers implements Members {
 
   status(): string {
     const { own } = this.#memberList
-    if (this.standing === 'none') return 'this peer relays for a cluster and is no member of it'
+    if (this.standing === 'none') return 'this peer relays for a cluster and is not a member of it'
     if (this.standing === 'forgotten') {
       const entry = this.#memberList.entries.get(this.self)
       const by = entry?.kind === 'forgotten' ? entry.author : 'an admin'
-      return `this peer was forgotten by ${by} and is no member any more; 'potluck join LINE' brings this machine back as a new one`
+      return `this peer was forgotten by ${by} and is no longer a member; 'potluck join LINE' brings this machine back as a new one`
     }
     if (own?.state === 'left') return 'this peer has left its cluster; it joins again when it is started again'
     const others = [...this.#listing().values()].filter(({ peer, state }) => peer !== this.self && state !== 'left')
     const alive = others.filter(({ liveness }) => liveness === 'alive').length
     const doing = own?.state === 'leaving' ? 'leaving its cluster' : 'a member of its cluster'
-    return `this peer is ${doing}; ${alive} of ${others.length} other members are alive`
+    return `this peer is ${doing}; ${others.length === 0 ? 'there is no other member' : `${alive} of ${counted(others.length, 'other member is', 'other members are')} alive`}`
   }
 
   compareWith(peer: PeerId, options: Abortable): Promise<void> {

@@ -1,5 +1,6 @@
 // Carries out what the detector decides: pings members, asks helpers, passes news on, and tells the detector what came of
 // it. It decides nothing about who is alive. Probes run beside each other; how many there are the detector limits.
+
 import { withDeadline } from '../base/abort.ts'
 import type { Clock } from '../base/clock.ts'
 import { codeOf, sentenceOf } from '../base/errors.ts'
@@ -12,6 +13,7 @@ import type { Claim, Liveness } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Broadcast, Calls } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import { counted } from '../core/units.ts'
 import type { Entry } from './claim.ts'
 import { Detector } from './detector.ts'
 import type { DetectorAction, DetectorEvent } from './detector-events.ts'
@@ -58,12 +60,12 @@ export class Probing implements Worker {
 
   status(): string {
     const { memberList } = this.#deps
-    if (!memberList.own || memberList.own.state === 'left') return 'is no member, and probes nobody'
+    if (!memberList.own || memberList.own.state === 'left') return 'not needed: this peer is not a member'
     const peers = memberList
       .claims()
       .filter(({ peer, claim }) => claim !== memberList.own && this.#detector.livenessOf(peer))
     const alive = peers.filter(({ peer }) => this.#detector.livenessOf(peer) === 'alive').length
-    return `${alive} of ${peers.length} other members are alive; passes ${this.newsLeft} news on`
+    return `${alive} of ${counted(peers.length, 'other member is', 'other members are')} alive; ${counted(this.newsLeft, 'update')} to pass on`
   }
 
   async step(): Promise<StepResult> {

@@ -1,6 +1,7 @@
 // How two members come to know the same: they compare digests, and only if these differ the ids of what each knows, and
 // then send each other what is missing. Gossip may be lost; this is not. The worker does it now and then with one member
 // chosen by chance, and looks after this peer's own addresses.
+
 import type { Abortable } from '../base/abort.ts'
 import { sameBytes } from '../base/bytes.ts'
 import { sentenceOf } from '../base/errors.ts'
@@ -11,6 +12,7 @@ import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Calls, Network } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import { counted } from '../core/units.ts'
 import type { Entry } from './claim.ts'
 import { claimedAddresses, type MemberList } from './member-list.ts'
 import { claimsOf, type EntryMap } from './merge.ts'
@@ -37,7 +39,7 @@ export class Reconciling implements Worker {
   }
 
   status(): string {
-    return `knows ${this.#deps.memberList.entries.size} peers; compared ${this.#compared} times since the start`
+    return `knows ${counted(this.#deps.memberList.entries.size, 'peer')}; compared ${counted(this.#compared, 'time')} since the start`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

@@ -12,6 +12,7 @@ import type { PeerId } from '../core/peer.ts'
 import type { Table, TableOperation } from '../core/ports.ts'
 import type { Rights } from '../core/rights.ts'
 import { times } from '../core/times.ts'
+import { counted } from '../core/units.ts'
 import { isMachineName } from '../home/config.ts'
 import type { Members } from '../members/members.ts'
 import type { Found, Listed, Records } from '../records/types.ts'
@@ -71,7 +72,7 @@ export class Machines implements Worker {
   }
 
   status(): string {
-    return `this machine is called ${this.#own}; ${this.#names.size - 1} others are known by name`
+    return `this machine is called ${this.#own}; ${counted(this.#names.size - 1, 'other is', 'others are')} known by name`
   }
 
   /** Tells the cluster what this machine is called, and reads what the others are. */

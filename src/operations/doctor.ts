@@ -8,7 +8,7 @@ import type { WorkerStatus } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import type { Member, Trouble } from '../core/member.ts'
 import { times } from '../core/times.ts'
-import { formatSize, formatTime, givenSize } from '../core/units.ts'
+import { counted, formatSize, formatTime, givenSize } from '../core/units.ts'
 import { publicBootstrapAddresses, publicBootstrapHint } from '../home/bootstrap.ts'
 import type { Reach } from '../net/reach/verdict.ts'
 import type { HubState } from '../routing/hub-index.ts'
@@ -107,7 +107,7 @@ function zoneChecks({ offSite }: OnlineFacts): CheckResult[] {
 }
 
 function notRunning({ home }: Facts): CheckResult {
-  const message = 'no peer is running on this home, so only the disk was looked at'
+  const message = 'no peer is running on this home, so only the disk was checked'
   const flag = isAbsolute(home) ? ` (home ${home})` : ''
   return ill('running', `${message}${flag}`, "start one with 'potluck start'")
 }
@@ -127,7 +127,7 @@ function halves(why: string): [string, string] {
 export function outdatedSecret([address]: readonly string[]): Trouble | undefined {
   if (address === undefined) return undefined
   return {
-    what: `${address} answers and has another secret: that of the cluster was replaced, and one of the two has missed it`,
+    what: `${address} answers and has another secret: the cluster secret was replaced, and one of the two machines missed the change`,
     mend: "run 'potluck invite' on a machine of the cluster ('potluck invite --hub' for a hub), and 'potluck join LINE' on the one that has the old secret",
   }
 }
@@ -145,9 +145,9 @@ export function bootstrapCheck({
   const rest = more.length > 0 ? ` and ${more.length} more` : ''
   const mend =
     connections > 0
-      ? "others are connected, so this may wait; if that machine is gone for good, take its address out with 'potluck config bootstrap'"
-      : "is that machine on, and can this one reach it? 'potluck invite' on a machine of the cluster gives addresses that work now"
-  return { ...ill('bootstrap', `${first}${rest} does not answer`, mend), ok: connections > 0 }
+      ? "other peers are connected, so this is not urgent; if that machine is gone for good, remove its address from 'potluck config bootstrap'"
+      : "check that the machine is on and reachable; if its address has changed, run 'potluck invite' there and 'potluck join LINE' here"
+  return { ...ill('bootstrap', `${first}${rest} ${rest ? 'do' : 'does'} not answer`, mend), ok: connections > 0 }
 }
 
 /** A private peer may be alone on purpose; an open one that is alone can neither find nor offer anything. */
@@ -168,11 +168,12 @@ function openBootstrapCheck({ unreached, connections }: Pick<OnlineFacts, 'unrea
 function hubCheck({ isWell, sentence, from }: HubState): CheckResult {
   if (isWell) return well('hub', sentence)
   const mend = from === 'config' ? "; 'potluck config hubs' says which hubs are asked" : ''
-  return ill('hub', sentence, `searches go on without it${mend}`)
+  return ill('hub', sentence, `searches continue without it${mend}`)
 }
 
 export function clockCheck({ clocksAheadMs }: Pick<OnlineFacts, 'clocksAheadMs'>): CheckResult {
-  if (clocksAheadMs.length === 0) return well('clock', 'nobody has told the time to compare with')
+  if (clocksAheadMs.length === 0)
+    return well('clock', 'no other peer has reported its time, so the clock was not checked')
   const sorted = [...clocksAheadMs].sort((a, b) => a - b)
   const aheadMs = sorted[Math.floor(sorted.length / 2)]!
   if (Math.abs(aheadMs) <= limits.clockSkewMs) return well('clock', 'the clock agrees with those of other peers')
@@ -180,7 +181,7 @@ export function clockCheck({ clocksAheadMs }: Pick<OnlineFacts, 'clocksAheadMs'>
   return ill(
     'clock',
     `the clock of this machine is ${by} ${aheadMs > 0 ? 'behind' : 'ahead of'} those of other peers`,
-    'let the system set its clock by the network (NTP): ends of pins and of records are moments in time',
+    'turn on network time (NTP) in the system settings; the expiry of pins and records depends on the clock',
   )
 }
 
@@ -191,20 +192,20 @@ export function membersCheck({ members, self, membership, isOffline, areOnlySlee
   // Laptops sleep. Whether that endangers anything is what the copies tell.
   const names = dead.slice(0, 3).map(({ peer, zone }) => `${peer} (zone ${zone})`)
   const more = dead.length > 3 ? ` and ${dead.length - 3} more` : ''
-  const hint = isOffline || areOnlySleepersAway ? '' : "; 'potluck forget PEER' is for one that is lost for good"
+  const hint = isOffline || areOnlySleepersAway ? '' : "; if a machine is lost for good, run 'potluck forget MACHINE'"
   return well(
     'members',
-    `${dead.length} of ${others.length} other machines ${dead.length === 1 ? 'is' : 'are'} away: ${names.join(', ')}${more}${hint}`,
+    `${dead.length} of ${counted(others.length, 'other machine')} ${dead.length === 1 ? 'is' : 'are'} away: ${names.join(', ')}${more}${hint}`,
   )
 }
 
 export function capacityCheck({ disk, added = disk, storeBytes, capacity, online }: Facts): CheckResult {
-  if (online && !online.replicas) return well('capacity', 'this machine gives no space to a cluster')
+  if (online && !online.replicas) return well('capacity', 'this machine offers no space to a cluster')
   const held = online?.replicas?.heldBytes ?? 0
   const own = online?.folders.length
-    ? `; its store has ${formatSize(storeBytes)} in all, with the open folders and their versions, which do not count`
+    ? `; its store has ${formatSize(storeBytes)} in all, including open folders and their versions, which do not count toward that limit`
     : ''
-  const message = `${formatSize(held)} of the ${givenSize(capacity)} that this machine gives are taken${own}`
+  const message = `${formatSize(held)} of the ${givenSize(capacity)} that this machine offers are used${own}`
   // Whoever has no room left says so in time, and others are asked: a small disk is no fault.
   const roomBytes = added.freeBytes + storeBytes
   if (capacity <= roomBytes) return well('capacity', message)
@@ -217,7 +218,7 @@ export function announcingCheck({ announcedLateMs }: Pick<OnlineFacts, 'announce
   return ill(
     'announcing',
     `some of what this machine has should have been announced ${formatTime(announcedLateMs)} ago, so others may not find it`,
-    "it goes on by itself while the machine is on and connected; 'potluck status --verbose' shows how far it is",
+    "keep the machine on and connected; 'potluck status --verbose' shows the progress",
   )
 }
 
@@ -227,10 +228,14 @@ const failuresOfTheIll = 4
 export function workersCheck({ workers }: Pick<OnlineFacts, 'workers'>): CheckResult {
   const failing = workers.filter(({ failuresInARow }) => failuresInARow >= failuresOfTheIll)
   const [first] = failing
-  if (!first) return well('background work', `${workers.length} kinds of background work go well`)
+  if (!first)
+    return well(
+      'background work',
+      `${counted(workers.length, 'background task is', 'background tasks are')} running normally`,
+    )
   return ill(
     'background work',
-    `${failing.map(({ name, failuresInARow }) => `${name} (failed ${failuresInARow} times in a row)`).join(', ')}; the last reason: ${first.lastError}`,
-    'it is tried again by itself; if it goes on, the log of the peer says more',
+    `${failing.map(({ name, failuresInARow }) => `${name} (failed ${failuresInARow} times in a row)`).join(', ')}; last error: ${first.lastError}`,
+    'it is retried automatically; if it keeps failing, see the log of the peer',
   )
 }

@@ -83,6 +83,6 @@ export function placesOfInvite(
     return "a hub elsewhere cannot reach this machine by itself: when it runs, connect to it from here, once, with 'potluck connect' and the address that its 'potluck start' shows"
   const port = all.flatMap((address) => tcpEndpoint(address)?.port ?? [])[0] ?? 4101
   if (all.every(isLoopbackAddress))
-    return "the line works on this machine alone, since its peer listens nowhere else: 'potluck config listen' says where"
-  return `the line works in your own network alone. For a machine elsewhere forward TCP port ${port} of your router to this or another member, and say there where that is: 'potluck config announce /ip4/ADDRESS/tcp/${port}'. Or rent a small machine as a hub: 'potluck invite --hub'`
+    return "the invite works only on this machine, because the peer has only loopback addresses. Connect to a network, or run 'potluck config listen /ip4/0.0.0.0/tcp/4101' and restart the peer without --listen; then invite again"
+  return `the invite works only in your local network. For a machine elsewhere, forward TCP port ${port} of your router to this or another member, and set the router's public address on that member: 'potluck config announce /ip4/ADDRESS/tcp/${port}'. Or rent a small machine as a hub: 'potluck invite --hub'`
 }

@@ -83,7 +83,11 @@ const explanations: Record<OffSiteLack['cause'], [why: string, mend?: string, is
     true,
   ],
   single: ['only one copy is wanted'],
-  room: ['the machines in the other zones have no room for it', "raise 'capacity' on one of them", true],
+  room: [
+    'the machines in the other zones have no room for it',
+    "raise 'capacity' on one of them, or add a machine there",
+    true,
+  ],
   failing: ['a machine in another zone cannot keep or prove its copy', "run 'potluck doctor' there"],
   zones: [
     'its copies go to zones that are unnamed or differ only in case',
@@ -106,7 +110,7 @@ function warningsOf({ members, silent }: SiteFacts): ZoneWarning[] {
             'unnamed',
             [one],
             `the copies on ${one.name} do not count as off-site, because its zone has no name`,
-            "if it stands in another house, run 'potluck config zone NAME' there",
+            "if it is in another house, run 'potluck config zone NAME' there",
           ),
         )
       const spellings = [...new Set(same.map(({ zone }) => zone))].sort()

@@ -310,7 +310,7 @@ function noteOf(pinning: PinningDeps, { copies, offload }: PinWish, status: PinI
     const pending = clusterPins(pinning)?.pool.upgrades.pending() ?? []
     const mend = pending.length > 0 ? upgradeText('spreading it', pending) : "raise 'capacity' on some machines"
     return {
-      note: `only this machine keeps it: it has ${formatSize(sizeBytes)}, and no member gives more than ${formatSize(most)}; ${mend}`,
+      note: `only this machine keeps it: it has ${formatSize(sizeBytes)}, and no member offers more than ${formatSize(most)}; ${mend}`,
     }
   }
   const possible = holdersPossible(pinning, offload ? self : undefined)

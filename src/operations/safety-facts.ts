@@ -1,6 +1,7 @@
 // Gathers what the safety model knows about the copies of all pins and folders.
 // It asks every member that is here.
 import type { Abortable } from '../base/abort.ts'
+import type { Member } from '../core/member.ts'
 import { times } from '../core/times.ts'
 import type { OpenFolder } from '../folders/open-folder.ts'
 import type { Circle } from '../node/circles.ts'
@@ -71,9 +72,25 @@ export async function safetyFacts(
   // The list of problems goes by what members said last about their release.
   if (open.some(({ state }) => state.state.form === 3)) await pins.pool.upgrades.withoutForm3(options)
   const copies = await Promise.all(open.map(copiesOf))
-  const machine = { isStorage, hasMetNobody: hasMetNobody(components), hasLostCatalog }
+  const machine = {
+    isStorage,
+    hasMetNobody: hasMetNobody(components),
+    hasLostCatalog,
+    ...storerFacts(members.members(), names),
+  }
   const offSite = offSiteOf({ members: placed, except, ...siteFacts(shortages, open) })
   return { ...machine, replicas, waiting, offSite, lost, revoked, folders: copies, machines: ableIn(everybody) }
+}
+
+function storerFacts(
+  members: readonly Member[],
+  names: Online['machines']['names'],
+): Pick<SafetyFacts, 'isStorerAway' | 'withoutCapacity'> {
+  const joined = members.filter(({ state }) => state === 'joined')
+  return {
+    isStorerAway: joined.some(({ capacity, liveness }) => capacity > 0 && liveness !== 'alive'),
+    withoutCapacity: joined.filter(({ capacity }) => capacity === 0).map(({ peer }) => names.get(peer) ?? peer),
+  }
 }
 
 /** Without the folders that have been made private. Those are looked up only if something lacks a copy. */

@@ -6,6 +6,7 @@ import type { CheckResult } from '../api/peer.ts'
 import type { LostFiles, Replication } from '../api/pins.ts'
 import type { Trouble } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
+import { counted } from '../core/units.ts'
 import type { DiskStatus } from '../folders/types.ts'
 import type { Doubt } from '../pins/messages.ts'
 import type { PinsSummary, Shortage } from '../pins/ports.ts'
@@ -40,6 +41,10 @@ export interface SafetyFacts {
   areOnlySleepersAway?: boolean
   /** Machines that can keep copies, this one included. */
   machines: number
+  /** One of those is away. */
+  isStorerAway?: boolean
+  /** The names of the members whose capacity is 0. */
+  withoutCapacity?: readonly string[]
 }
 
 export interface FolderCopies {
@@ -121,7 +126,7 @@ export function safetyOf(facts: SafetyFacts): CheckResult {
 function safetyOfStored(facts: SafetyFacts): CheckResult {
   if (facts.hasMetNobody) {
     return {
-      ...ill('copies', unmetText, "start another machine of the cluster; 'potluck doctor' says what is in the way"),
+      ...ill('copies', unmetText, "start another machine of the cluster; 'potluck doctor' checks the connection"),
       unknown: true,
     }
   }
@@ -142,21 +147,21 @@ function safetyOfStored(facts: SafetyFacts): CheckResult {
     return ill(
       'copies',
       `in the folder ${failing.name} ${failing.disk?.failure}`,
-      'it goes on by itself once that is mended',
+      'it resumes by itself once that is fixed',
     )
   const check = withOffSite(withAbsences(safetyOfShared(facts), facts, losses), facts)
   const exceptions = facts.folders.flatMap(({ name, disk, lostVersions }) => {
     if (lostVersions) return `some earlier versions in ${name} cannot be read`
     if (disk?.state === 'paused') return `${name} is paused here`
     if (disk?.held) return `held files in ${name} wait for 'potluck folder accept' or 'revert'`
-    if (disk?.problems.length) return `not all in ${name} can be shared`
+    if (disk?.problems.length) return `some files in ${name} cannot be shared`
     if (disk?.localChanges?.length) return `local changes in ${name} have no copies`
     return disk?.pending ? `the latest changes in ${name} have no copies yet` : []
   })
   const { isPartial, doubt } = facts.waiting ?? {}
   if (check.ok && isPartial && !check.unknown) {
     const message = 'so many machines are away that the copies of some pins and folders cannot be checked'
-    return { ...ill('copies', message, "'potluck members' shows which"), unknown: true }
+    return { ...ill('copies', message, startAdvice), unknown: true }
   }
   if (check.ok && doubt && !check.unknown) return { ...well('copies', doubts[doubt]), copying: true, unknown: true }
   const revoked = (facts.revoked ?? []).map(
@@ -234,19 +239,11 @@ function safetyOfShared(facts: SafetyFacts): CheckResult {
     return ill(
       'copies',
       `the folder ${single.name} has ${single.copies === 0 ? 'no proven copy' : 'only one proven copy'}${single.hasDirectory === false ? '' : ': the files on this machine do not count, because an edit destroys them'}`,
-      single.is === 'awaited'
-        ? "start the machines that are away: 'potluck members' shows them"
-        : "let another machine join with 'potluck invite', or keep all of the folder on one that is not lean",
+      sparseAdvice(single, facts),
     )
-  if (machines < 2 && folders.some(({ copies }) => copies < 2))
-    return alone(which, "'potluck invite' lets another machine join, which gets a copy by itself")
+  if (machines < 2 && folders.some(({ copies }) => copies < 2)) return alone(which, inviteAdvice(facts))
   const blocked = folders.find(({ is }) => is === 'blocked')
-  if (blocked)
-    return ill(
-      'copies',
-      `the folder ${blocked.name} has fewer copies than wanted, and no more are made for now (${blocked.why})`,
-      "'potluck members' shows who is away or full",
-    )
+  if (blocked) return blockedCheck(blocked, facts)
   const awaited = folders.filter((folder) => folder.is === 'awaited').map(({ name }) => name)
   const exposed = awaited.length > 0 && `what is new in ${awaited.slice(0, 3).join(', ')} is on this machine alone`
   const named = (is: FolderCopies['is']) => {
@@ -255,7 +252,7 @@ function safetyOfShared(facts: SafetyFacts): CheckResult {
     return more.length > 0 ? `the folders ${one.name} and ${more.length} more are` : `the folder ${one.name} is`
   }
   const lost = named('alone')
-  if (lost) return alone(lost, "start the machines that are away: 'potluck members' shows them")
+  if (lost) return alone(lost, startAdvice)
   if (!check.ok) return exposed ? { ...check, message: `${exposed}, and ${check.message}` } : check
   const copying = named('copying')
   const doing = folders.some(({ is, why }) => is === 'copying' && !why)
@@ -269,7 +266,8 @@ function safetyOfShared(facts: SafetyFacts): CheckResult {
   return { ...check, message: `${which} safe on ${least} ${least === 1 ? 'machine' : 'machines'}` }
 }
 
-export function copiesCheck({ replicas, waiting, isStorage }: SafetyFacts): CheckResult {
+export function copiesCheck(facts: SafetyFacts): CheckResult {
+  const { replicas, waiting, isStorage } = facts
   if (!replicas || !waiting) return well('copies', 'this machine keeps nothing for a cluster')
   if (waiting.pins > 0) {
     const explained = waiting.reasons.reduce((sum, { pins }) => sum + pins, 0)
@@ -278,29 +276,56 @@ export function copiesCheck({ replicas, waiting, isStorage }: SafetyFacts): Chec
       held: cause === 'members' || (cause === 'away' && copies > 1) ? copies : 0,
     }))
     const mend = isStorage
-      ? "'potluck members' shows who is away"
-      : "'potluck pin ls' shows which, and 'potluck members' who is away"
+      ? "'potluck members' shows which machines are away"
+      : "'potluck pin ls' lists them, and 'potluck members' shows which machines are away or full"
     if (explained < waiting.pins || copies.some(({ held }) => held === 0))
       return ill('copies', waitingText(waiting), mend)
     const alone = copies.reduce((sum, { pins, held }) => sum + (held === 1 ? pins : 0), 0)
     if (alone > 0)
       return ill(
         'copies',
-        `${counted(alone)} on one machine alone, and lost if its disk fails`,
-        "'potluck invite' lets another machine join, which gets a copy by itself",
+        `${counted(alone, 'pin is', 'pins are')} on one machine alone, and lost if its disk fails`,
+        inviteAdvice(facts),
       )
   }
   if (waiting.isCopying) return { ...well('copies', 'some pins or folders are being copied'), copying: true }
-  if (waiting.pins === 0) return well('copies', 'all that is kept has its copies')
+  if (waiting.pins === 0) return well('copies', 'every folder and pin has its copies')
   return well(
     'copies',
     waiting.reasons.some(({ cause }) => cause === 'away')
-      ? 'all that is kept is on two machines or more, counting those that are away for now'
-      : 'all that is kept is on every machine there is; more copies follow when more join',
+      ? 'everything is on two machines or more, counting those that are away for now'
+      : 'everything is on every machine that can store it; more copies are made when more machines join',
   )
 }
 
-const counted = (pins: number) => (pins === 1 ? '1 pin is' : `${pins} pins are`)
+const startAdvice = "start the machines that are away: 'potluck members' shows them"
+
+/** For a cluster with too few machines that store copies. A capacity of 0 is usually deliberate, so raising it comes second. */
+function inviteAdvice({ withoutCapacity = [] }: SafetyFacts): string {
+  const invite = "add a machine with 'potluck invite'"
+  if (withoutCapacity.length === 0) return `${invite}; it gets a copy automatically`
+  return `${invite}, or run 'potluck config capacity SIZE' on ${withoutCapacity.slice(0, 3).join(' or ')}, where the capacity is 0`
+}
+
+function sparseAdvice({ is, hasDirectory }: FolderCopies, facts: SafetyFacts): string {
+  if (is === 'awaited' || facts.isStorerAway) return startAdvice
+  if (hasDirectory === false || facts.withoutCapacity?.length) return inviteAdvice(facts)
+  return "add a machine with 'potluck invite', or keep the whole folder on one more machine, without --lean"
+}
+
+function blockedCheck({ name, why, isUnknown }: FolderCopies, { isStorerAway }: SafetyFacts): CheckResult {
+  if (isUnknown && isStorerAway)
+    return ill(
+      'copies',
+      `the copies of the folder ${name} cannot be counted while other machines are away`,
+      startAdvice,
+    )
+  return ill(
+    'copies',
+    `the folder ${name} has fewer copies than wanted, and no more are made for now (${why})`,
+    "'potluck members' shows which machines are away or full",
+  )
+}
 
 /** How many pins have too few copies, and why. */
 export function waitingText({ pins, reasons }: Shortage): string {

@@ -54,8 +54,8 @@ function Page({ isIn, refusal }) {
 const Door = ({ refusal }) => html`
   <main class="alone">
     <img src="/page/icon.svg" alt="" width="56" height="56" />
-    <h1>This page is yours alone</h1>
-    <p>${refusal ?? 'This browser has not been let in yet, or was long ago.'}</p>
+    <h1>This page is private</h1>
+    <p>${refusal ?? 'This browser is not signed in, or its session has expired.'}</p>
     <p>Type <code>potluck ui</code> in a terminal on this machine, and it opens here.</p>
   </main>
 `
@@ -65,7 +65,7 @@ const Unfit = () => html`
   <main class="alone">
     <img src="/page/icon.svg" alt="" width="56" height="56" />
     <h1>This page is out of date</h1>
-    <p>It does not understand what potluck says, which may have been updated.</p>
+    <p>It cannot read the responses of potluck, which may have been updated.</p>
     <button class="main" onClick=${() => location.reload()}>Load the new page</button>
   </main>
 `

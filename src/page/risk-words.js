@@ -20,7 +20,7 @@ const addMachine = {
 
 /** @type {Pick<Description, 'advice' | 'link'>} */
 const addZone = {
-  advice: 'Add a machine in another house, and say where it stands. A storage machine helps only private folders.',
+  advice: 'Add a machine in another house, and name its zone. A storage machine helps only private folders.',
   link: ['Add a machine', to('machines')],
 }
 
@@ -103,11 +103,11 @@ export function obstacleText({ reason, machine, peerId }) {
     offline: `${name} is offline. Start it, then check again.`,
     copying: `${name} is still copying, or has not proven its copy yet. Check again later.`,
     unproven: `${name} may have a copy, but has no current proof. Check its disk.`,
-    full: `${name} has no room. Raise “Space for others” in its settings.`,
+    full: `${name} has no room. Raise “Space for others” in its settings, or add a machine.`,
     lean: `The files on ${name} do not count, because the folder is lean or partial there.`,
     untracked: 'No machine that is online tracks these copies. Start the others.',
     plain: `${name} is a storage machine, and keeps only private folders. Make the folder private.`,
-    exposed: `${name} has no proof for something either. Open this view there.`,
+    exposed: `${name} also lacks proof of some copies. Open this view there.`,
     silent: `${name} gave no answer. Start it, or update it if it runs an earlier release.`,
   }[reason]
 }

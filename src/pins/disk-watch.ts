@@ -1,8 +1,10 @@
 // Notices when a full disk has space again. Nothing announces that, so the free space is read every few seconds, but only while
 // some copy waits for it.
+
 import type { StepResult, Worker } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import { times } from '../core/times.ts'
+import { counted } from '../core/units.ts'
 import type { Room } from './room.ts'
 
 export class DiskWatch implements Worker {
@@ -23,7 +25,7 @@ export class DiskWatch implements Worker {
   }
 
   status(): string {
-    return `${this.#waiting.size} copies wait for space on the disk`
+    return `${counted(this.#waiting.size, 'copy waits', 'copies wait')} for space on the disk`
   }
 
   /** The disk refused a copy. `needBytes` is 0 if a write failed and its need is not known. */

@@ -152,11 +152,11 @@ function holderOf(
       ? { peer, state: 'away', doneBytes: answer?.doneBytes ?? 0, why: awayText(peer, presence) }
       : undefined
   if (!answer && presence.isUnresponsive(peer, { hasCopy: false }))
-    return { peer, state: 'failing', doneBytes: 0, why: 'it is alive, and does not answer about pins' }
+    return { peer, state: 'failing', doneBytes: 0, why: 'it is online, but does not answer requests about pins' }
   if (!answer) return { peer, state: 'asked', doneBytes: 0, why: undefined }
   const { doneBytes, why } = answer
   if (answer.failedAudits > 0)
-    return { peer, state: 'failing', doneBytes, why: 'it says that it holds everything, and could not prove it' }
+    return { peer, state: 'failing', doneBytes, why: 'it says that it holds everything, but could not prove it' }
   if (answer.awaitsProof) return { peer, state: 'fetching', doneBytes, why }
   // Whoever holds it and is not named is about to be named, or to let go.
   if (answer.state === 'held' && !isNamed)
@@ -166,7 +166,7 @@ function holderOf(
       peer,
       state: 'failing',
       doneBytes,
-      why: 'it says that it holds everything, and has not proven it for long',
+      why: 'it says that it holds everything, but has not proven it recently',
     }
   return { peer, state: answer.state, doneBytes, why }
 }
@@ -236,7 +236,7 @@ export function tooLarge(
 ): { cause: Cause; why: string } {
   return {
     cause: 'room',
-    why: `it has ${formatSize(sizeBytes)}, and no member gives more than ${formatSize(largestRoom)}; ${spreadAdvice}`,
+    why: `it has ${formatSize(sizeBytes)}, and no member offers more than ${formatSize(largestRoom)}; ${spreadAdvice}`,
   }
 }
 

@@ -91,7 +91,7 @@ export class DriverWorker implements Worker {
     if (!this.#deps.presence.seesMost && !this.#deps.presence.mayAdd)
       return `sees ${seen} of ${joined} members, and changes nothing until it sees more`
     const short = this.#unsettled.size
-    return short === 0 ? 'every pin that it looks after is held' : `${short} pins are not held as they should be yet`
+    return short === 0 ? 'every pin that it manages has its copies' : `pins that still lack copies: ${short}`
   }
 
   /** A record that this peer keeps, as it is now. */

@@ -12,7 +12,7 @@ import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { BlockStore, Fetcher, HeldBytes, Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
-import { formatSize } from '../core/units.ts'
+import { counted, formatSize } from '../core/units.ts'
 import { isFailing } from './copy-states.ts'
 import type { Custody, Move } from './custody/custody.ts'
 import { DiskWatch } from './disk-watch.ts'
@@ -87,7 +87,7 @@ export class HolderWorker implements Worker {
   status(): string {
     const { holdings, room } = this.#deps
     const waiting = [...holdings.all()].filter(({ isHeld }) => !isHeld)
-    const holds = `holds ${holdings.size - waiting.length} pins, ${formatSize(room.usedBytes)}`
+    const holds = `holds ${counted(holdings.size - waiting.length, 'pin')}, ${formatSize(room.usedBytes)}`
     if (waiting.length === 0) return holds
     const failing = waiting.find(({ why }) => why !== undefined)
     const reason = failing ? `; ${failing.cid}: ${failing.why}` : ''
@@ -140,7 +140,7 @@ export class HolderWorker implements Worker {
       this.#fetching.get(held)?.abort(new Error('it was added again'))
     }
     // Whoever drives it may name another until it is known how much of it is here.
-    if (!isSure) Object.assign(held, { isFull: true, why: refusal?.why ?? 'it looks how much of it is here already' })
+    if (!isSure) Object.assign(held, { isFull: true, why: refusal?.why ?? 'checking which blocks are already stored' })
     // A disk that takes no news may hold the content all the same, but must be told of a lock again.
     let isUnlocked = false
     await holdings.heard(held, pin).catch((error: unknown) => {

@@ -1,5 +1,6 @@
 // Repairs the copies that this peer keeps of what was pinned here without being its holder. They are nobody's replica, so no
 // driver asks for them; after the store has lost a block, each is compared with the catalog and what is missing is fetched.
+
 import { backOffMs } from '../base/backoff.ts'
 import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
@@ -7,6 +8,7 @@ import type { Log } from '../base/log.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
 import type { BlockStore, Fetcher, Table } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import { counted } from '../core/units.ts'
 import type { Holdings } from './holdings.ts'
 import { cidOfKey } from './pin.ts'
 
@@ -44,7 +46,7 @@ export class OwnCopies implements Worker {
   status(): string {
     return this.#doubted.size === 0
       ? 'nothing is known to be missing'
-      : `${this.#doubted.size} pins may lack blocks here`
+      : `${counted(this.#doubted.size, 'pin')} may lack blocks here`
   }
 
   noteLoss(): void {

@@ -14,6 +14,7 @@ import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership, Table } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import { counted } from '../core/units.ts'
 import { isAhead, isCountedOn, isFailing, isHalfTrash, isOutgrown, isToldTrash, isWished } from './copy-states.ts'
 import type { Move } from './custody/custody.ts'
 import { askDrivers, type ReportDeps } from './driver-report.ts'
@@ -84,7 +85,7 @@ export class ReconcileWorker implements Worker {
 
   status(): string {
     return this.#unregistered > 0
-      ? `${this.#unregistered} pins of this peer are not known to others yet`
+      ? `${counted(this.#unregistered, 'local pin is', 'local pins are')} not known to others yet`
       : 'all pins are known'
   }
 

@@ -1,6 +1,7 @@
 // Anti-entropy: two owners of the same partitions compare one hash over all of them, and go down only where it differs: to
 // groups of partitions, to partitions, to keys. So equal stores cost one small question, and whatever was missed by writes,
 // hints and repairs is found in the end. One co-owner a step, in turn.
+
 import { sameBytes } from '../base/bytes.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
@@ -10,6 +11,7 @@ import { limits, partitionCount } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import { counted } from '../core/units.ts'
 import type { PartitionRange } from './messages.ts'
 import type { Peers } from './peers.ts'
 import type { Readiness } from './readiness.ts'
@@ -51,7 +53,10 @@ export class AntiEntropyWorker implements Worker {
       // They agree on the ring, or they would not have compared.
       const { replica, rings } = this.#deps
       await readiness.met(replica.digests.held().every((partition) => rings.isOwner(partition)))
-      this.#doing = partitions === 0 ? `the same as ${peer}` : `mended ${partitions} partitions with ${peer}`
+      this.#doing =
+        partitions === 0
+          ? `has the same records as ${peer}`
+          : `repaired ${counted(partitions, 'partition')} with ${peer}`
     } else this.#doing = 'no other owner is there to compare with'
     await readiness.compared(peer)
     if (readiness.isIncomplete) return { next: 'later', delayMs: times.fillEveryMs, idleMs: times.idlePollMs }

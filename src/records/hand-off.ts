@@ -2,6 +2,7 @@
 // A partition is deleted here only when every one of its owners has confirmed that it keeps everything that was in it;
 // only a member that leaves does not wait for owners that are asleep. The same worker finds out when everybody has done so,
 // and the earlier ring may be forgotten.
+
 import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
@@ -9,6 +10,7 @@ import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import { counted } from '../core/units.ts'
 import type { Peers } from './peers.ts'
 import type { Readiness } from './readiness.ts'
 import type { Replica } from './replica.ts'
@@ -42,9 +44,9 @@ export class HandOffWorker implements Worker {
 
   status(): string {
     const left = this.toHandOver().length
-    if (left > 0) return `handing over ${left} partitions`
+    if (left > 0) return `handing over ${counted(left, 'partition')}`
     const open = this.#deps.rings.earlier.length
-    return open > 0 ? 'all handed over; waiting for others to say the same' : 'holds what it owns'
+    return open > 0 ? 'all handed over; waiting for others to say the same' : 'nothing to hand over'
   }
 
   /** Partitions that are held here and owned by others only. */

@@ -1,5 +1,6 @@
 // The worker that delivers hints: once an owner is alive again it gets every record that it has missed, as it is now. A hint
 // goes only when the owner has said that it keeps the record; being delivered twice does no harm.
+
 import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
@@ -9,6 +10,7 @@ import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import { counted } from '../core/units.ts'
 import type { Request } from './messages.ts'
 import type { Peers } from './peers.ts'
 import type { Replica } from './replica.ts'
@@ -43,7 +45,7 @@ export class HintDelivery implements Worker {
     const { hints } = this.#deps.replica
     if (hints.size === 0) return 'nobody has missed anything'
     const doing = this.#delivering ? `delivering to ${this.#delivering}` : 'waiting for them to come back'
-    return `${hints.size} records were missed by ${hints.owners().length} members; ${doing}`
+    return `${counted(hints.size, 'record was', 'records were')} missed by ${counted(hints.owners().length, 'member')}; ${doing}`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

@@ -91,7 +91,7 @@ export function tooFewOwners(level: Level, owners: number): RecordsError {
   if (owners === 0)
     return new RecordsError(
       'QUORUM_UNAVAILABLE',
-      "no member gives any space, so nothing can be kept: 'potluck config capacity 10GB' on one of them, and start it again",
+      "no member offers any space, so nothing can be stored: add a machine with 'potluck invite', or run 'potluck config capacity 10GB' on a member",
     )
   const members = owners === 1 ? 'one member' : `${owners} members`
   const choices = owners === 1 ? 'choose one' : `choose one, quorum, all, or a number up to ${owners}`

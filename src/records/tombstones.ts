@@ -10,6 +10,7 @@ import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Membership } from '../core/ports.ts'
 import { times } from '../core/times.ts'
+import { counted } from '../core/units.ts'
 import { hashOfRecord } from './digests.ts'
 import { decodeSet } from './encoding.ts'
 import type { Carried, KeyHash, Request } from './messages.ts'
@@ -40,7 +41,7 @@ export class TombstoneCollector implements Worker {
   }
 
   status(): string {
-    return `deleted ${this.#deleted} removed keys for good`
+    return `deleted ${counted(this.#deleted, 'removed key')} for good`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

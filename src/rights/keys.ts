@@ -1,6 +1,7 @@
 // The keys of private folders: which this machine has, and which may encrypt what is written now. Keys travel in the ledger,
 // sealed for each reader. A key is used only while everybody who has ever had it is still a reader, so a revocation needs no
 // agreement on a new key: whoever writes next makes one.
+
 import type { Clock } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
 import { Turns } from '../base/turns.ts'
@@ -9,6 +10,7 @@ import { CoreError } from '../core/block.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Envelopes } from '../core/rights.ts'
 import { FolderKey, folderKeyBytes, keyIdIn } from '../core/sealed.ts'
+import { counted } from '../core/units.ts'
 import { getsKeys, kitsAdmitted } from './kits.ts'
 import type { Ledger } from './ledger.ts'
 import { ledgerLimits, ledgerTimes } from './limits.ts'
@@ -186,7 +188,7 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
   }
 
   status(): string {
-    return `reads ${this.#readable().length} private folders`
+    return `reads ${counted(this.#readable().length, 'private folder')}`
   }
 
   /** Hands out what the author of a change has not: it may have been concurrent with another. Readers take turns at it. */

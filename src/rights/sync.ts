@@ -1,5 +1,6 @@
 // Keeps the ledgers of connected machines the same. It runs before a peer counts as a member, because a new machine proves its
 // admission by delivering the statements themselves: no admin need be online. A cluster with an empty ledger sends nothing.
+
 import { type Abortable, withDeadline } from '../base/abort.ts'
 import { backOffMs } from '../base/backoff.ts'
 import type { Clock } from '../base/clock.ts'
@@ -11,6 +12,7 @@ import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Admission, Calls, Membership, Network } from '../core/ports.ts'
 import { bytes, list, maybe, message, row, rows } from '../core/shapes.ts'
+import { counted } from '../core/units.ts'
 import type { Ledger } from './ledger.ts'
 import { ledgerLimits, ledgerTimes } from './limits.ts'
 import { roleIn, type State } from './state.ts'
@@ -66,7 +68,7 @@ export class LedgerSync implements Worker {
   }
 
   status(): string {
-    return `has ${this.#deps.ledger.all().length} statements; ${this.#behind().length} connected machines may lack some`
+    return `has ${counted(this.#deps.ledger.all().length, 'statement')}; ${counted(this.#behind().length, 'connected machine')} may lack some`
   }
 
   /** A peer has connected or gone. It may come back from a backup, or with another release. */

@@ -16,7 +16,7 @@ import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { Dht, Table } from '../core/ports.ts'
 import { times } from '../core/times.ts'
-import { formatTime } from '../core/units.ts'
+import { counted, formatTime } from '../core/units.ts'
 import { type ExploreDeps, explore, type Region } from './explore.ts'
 import { isWithin, positionOf, positionOfPeer, prefixOf, startOf } from './keyspace.ts'
 import { NewRoots, newRootEveryMs } from './new-roots.ts'
@@ -102,7 +102,7 @@ class AnnouncingWorker implements Worker {
   status(): string {
     const { total, waiting } = this.#roots
     if (total === 0) return 'nothing to announce'
-    return `announced ${total - waiting} of ${total} roots; ${this.#doing ?? this.#next()}`
+    return `announced ${total - waiting} of ${counted(total, 'root')}; ${this.#doing ?? this.#next()}`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

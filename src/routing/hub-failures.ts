@@ -6,19 +6,19 @@ import { RoutingError } from './errors.ts'
 const certificates: Record<string, string> = {
   CERT_HAS_EXPIRED: 'it has expired',
   CERT_NOT_YET_VALID: 'it is not valid yet; is the clock of this machine right?',
-  DEPTH_ZERO_SELF_SIGNED_CERT: 'it is signed by nobody but itself',
+  DEPTH_ZERO_SELF_SIGNED_CERT: 'it is self-signed',
   ERR_TLS_CERT_ALTNAME_INVALID: 'it was made for another name',
-  SELF_SIGNED_CERT_IN_CHAIN: 'it is signed by somebody whom this machine does not know',
-  UNABLE_TO_GET_ISSUER_CERT: 'who signed it is not known here',
-  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: 'who signed it is not known here',
-  UNABLE_TO_VERIFY_LEAF_SIGNATURE: 'who signed it is not known here',
+  SELF_SIGNED_CERT_IN_CHAIN: 'this machine does not trust its issuer',
+  UNABLE_TO_GET_ISSUER_CERT: 'its issuer is unknown',
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: 'its issuer is unknown',
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: 'its issuer is unknown',
 }
 
 const others: Record<string, string> = {
   ECONNREFUSED: 'nobody listens there; is the hub running, and the port right?',
   ECONNRESET: 'it hung up',
-  EHOSTUNREACH: 'no way leads to that machine now',
-  ENETUNREACH: 'no way leads to that machine now',
+  EHOSTUNREACH: 'there is no route to that machine',
+  ENETUNREACH: 'there is no route to that machine',
   ENOTFOUND: 'there is no machine of that name',
   EAI_AGAIN: 'its name cannot be looked up now',
   ETIMEDOUT: 'that machine does not answer',
@@ -37,7 +37,7 @@ function whatIsWrong(error: unknown): string {
   if (error instanceof RoutingError) return error.message
   const code = codeOf(deepest(error)) ?? ''
   if (Object.hasOwn(certificates, code) || /CERT/.test(code))
-    return `shows a certificate that is wrong: ${certificates[code] ?? `OpenSSL says ${code}`}; it was asked nothing`
+    return `has an invalid certificate: ${certificates[code] ?? `OpenSSL says ${code}`}; no query was sent`
   if (/SSL|TLS|EPROTO/.test(code)) return `does not speak TLS there (${code}): was http:// meant?`
   if ((deepest(error) as Error | null)?.name === 'HTTPParserError')
     return 'does not speak HTTP there: is the port right?'

@@ -145,6 +145,6 @@ export class HubIndex {
 
   #inClear({ url, from }: Hub): string {
     if (this.#kind === 'open' || from === 'connection' || url.startsWith('https://')) return ''
-    return '; over http:// others on the way can read what is asked, and the token: put it behind https:// unless the way is yours'
+    return '; over http:// others on the network can read the queries and the token: use https:// unless you trust the network'
   }
 }

@@ -1,11 +1,13 @@
 // A new root is announced at once and by itself, beside the sweep: that may be busy for a long time with a region, and whoever
 // has just shared something tells a friend. Only a few may wait here. What comes in great numbers goes with its region, which
 // costs far less, and so does what could not be announced in time.
+
 import type { Lru } from '../base/lru.ts'
 import type { StepResult, Worker } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import { times } from '../core/times.ts'
+import { counted } from '../core/units.ts'
 import { type ExploreDeps, explore } from './explore.ts'
 import type { Roots } from './roots.ts'
 import { nearest, postponed, type Root, type Server } from './sweep.ts'
@@ -42,7 +44,9 @@ export class NewRoots implements Worker {
   }
 
   status(): string {
-    return this.#waiting.length === 0 ? 'nothing is new' : `${this.#waiting.length} new roots wait`
+    return this.#waiting.length === 0
+      ? 'nothing is new'
+      : `${counted(this.#waiting.length, 'new root waits', 'new roots wait')}`
   }
 
   /** Whether one more can be announced soon. */

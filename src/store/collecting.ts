@@ -5,7 +5,7 @@ import type { Log } from '../base/log.ts'
 import { type StepResult, type Worker, whileActive } from '../base/worker.ts'
 import { limits } from '../core/limits.ts'
 import { times } from '../core/times.ts'
-import { formatSize } from '../core/units.ts'
+import { counted, formatSize } from '../core/units.ts'
 import { cacheBound } from './cache.ts'
 import type { Collected } from './collect.ts'
 import type { DiskSpace } from './disk-space.ts'
@@ -51,7 +51,7 @@ export class Collecting implements Worker {
   /** A collection is wanted from this time on, however much room there is. */
   #wantedMs: number | undefined
   #running = false
-  #doing = 'about to look how full the store is'
+  #doing = 'about to check how full the store is'
   #wake = () => {}
 
   constructor(deps: CollectingDeps, options: CollectingOptions = {}) {
@@ -100,7 +100,7 @@ export class Collecting implements Worker {
     const usage = { ownBytes, garbage, capacity: this.#capacity, isUnderPressure: why !== undefined }
     const waitMs = nextCollectionMs(this.#last, usage, this.#wantedMs) - this.#deps.clock.monotonicMs()
     const otherwise =
-      this.#wantedMs === undefined ? 'much was written since the last collection' : 'something was let go'
+      this.#wantedMs === undefined ? 'much was written since the last collection' : 'content was released'
     if (waitMs <= 0) await this.#collect(why ?? otherwise, garbage, signal)
     else this.#doing = this.#describe(why)
     const delayMs = waitMs <= 0 ? times.collectPollMs : Math.min(waitMs, times.collectPollMs)
@@ -128,7 +128,7 @@ export class Collecting implements Worker {
   #describe(why: string | undefined): string {
     const ownBytes = this.#ownBytes()
     if (why) return `${why}, and nothing more can be collected for now`
-    if (this.#wantedMs !== undefined) return 'collecting in a moment, because something was let go'
+    if (this.#wantedMs !== undefined) return 'collecting in a moment, because content was released'
     const of = this.#capacity === Number.POSITIVE_INFINITY ? '' : ` of ${formatSize(this.#capacity)}`
     return `not needed: the store has ${formatSize(ownBytes)}${of}`
   }
@@ -177,5 +177,5 @@ function worthwhileBytes({ ownBytes, capacity, isUnderPressure }: Usage): number
 function outcome({ blocks, bytes, incomplete }: Collected): string {
   const freed = `${blocks} blocks (${formatSize(bytes)}) were deleted`
   if (incomplete.length === 0) return freed
-  return `${freed}; of ${incomplete.length} pins blocks are missing, of ${incomplete[0]} for one: fetch or unpin them`
+  return `${freed}; blocks are missing from ${counted(incomplete.length, 'pin')}, such as ${incomplete[0]}: fetch or unpin them`
 }

@@ -47,8 +47,8 @@ export class MissingFiles implements Worker {
   }
 
   status(): string {
-    if (this.#search) return `some files are gone; looking for all`
-    return this.#lost === 0 ? 'all that were looked for are there' : `${this.#lost} were gone since the start`
+    if (this.#search) return `some block files are missing; checking all of them`
+    return this.#lost === 0 ? 'no block file was found missing' : `${this.#lost} found missing since the start`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

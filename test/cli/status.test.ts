@@ -14,15 +14,15 @@ const online: Status = {
   members: 3,
   membersAlive: 2,
   replicas: { ...replicas, bytesToHandOver: 0 },
-  safety: { check: 'copies', ok: true, message: 'all that is kept has its copies' },
+  safety: { check: 'copies', ok: true, message: 'every folder and pin has its copies' },
   reachability: { kind: 'direct', addresses: [], relays: [], mapped: false, why: 'others reach this machine directly' },
 }
 
 test('a healthy member is told in five lines, the answer first', () => {
   assert.deepEqual(shortText(online).split('\n'), [
-    'safe: all that is kept has its copies',
+    'safe: every folder and pin has its copies',
     '2 of 3 machines are here',
-    'laptop keeps 2.0 KiB for others, of the 1 MiB that it gives',
+    'laptop keeps 2.0 KiB for others, of the 1 MiB that it offers',
     'others reach this machine directly',
     "more: 'potluck doctor', 'potluck status --verbose'",
   ])

@@ -47,7 +47,7 @@ lab('faults under a running peer', { concurrency: 16 }, (scenario) => {
     await open(
       'mkdir \u00c4rger \u00e4rger; echo 1 | tee \u00c4rger/both > \u00c4rger/one; echo 2 | tee \u00e4rger/both > \u00e4rger/two',
     )
-    await b.reports(/takes their names for one/)
+    await b.reports(/treats the two names as the same/)
     await b.scan()
     await a.sh('mv \u00c4rger upper')
     await synced({ 'upper/both': '1', 'upper/one': '1', '\u00e4rger/both': '2', '\u00e4rger/two': '2' })

@@ -322,7 +322,7 @@ test('a folder is not in step before its disk has been looked through, nor while
     new FolderRecords(slowRecords('B')).tell(options.id, { peer: 'B' as PeerId, ...head, trouble: 'full' }),
   )
   await clock.advance(2 * times.folderHeadsEveryMs)
-  assert.deepEqual(await reasons(), ['its disk is being looked through', 'full'])
+  assert.deepEqual(await reasons(), ['its directory is being scanned', 'full'])
 })
 
 const dayMs = 86_400_000

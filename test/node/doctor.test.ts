@@ -73,12 +73,12 @@ const cases: [what: string, ills: () => string[], expected: RegExp][] = [
   [
     'the bootstrap peer is gone and nobody else is there',
     () => sick({ connections: 0, unreached: ['/ip4/10.0.0.1/tcp/4101', '/ip4/10.0.0.2/tcp/4101'] }),
-    /^bootstrap: \/ip4\/10\.0\.0\.1\/tcp\/4101 and 1 more does not answer \/ is that machine on/,
+    /^bootstrap: \/ip4\/10\.0\.0\.1\/tcp\/4101 and 1 more do not answer \/ check that the machine is on/,
   ],
   [
     'a hub has the wrong certificate',
     () => sick({ hubs: [{ url: 'https://a', from: 'config', isWell: false, sentence: 'the hub https://a is wrong' }] }),
-    /^hub: the hub https:\/\/a is wrong \/ searches go on without it; 'potluck config hubs'/,
+    /^hub: the hub https:\/\/a is wrong \/ searches continue without it; 'potluck config hubs'/,
   ],
   ['the clock is late', () => sick({ clocksAheadMs: [3_600_000, 3_600_100, 0] }), /^clock: .*1 h.*behind.*NTP/],
   ['the clock is early', () => sick({ clocksAheadMs: [-90_000] }), /^clock: .*ahead of/],
@@ -100,7 +100,7 @@ const cases: [what: string, ills: () => string[], expected: RegExp][] = [
   [
     'it has given all',
     () => troubled({ capacity: { heldBytes: 9.5e9, bytes: 10e9 } }),
-    /^capacity: .*are taken \/ give more/,
+    /^capacity: .*are used \/ offer more/,
   ],
   [
     'announcing fell behind',
@@ -112,7 +112,7 @@ const cases: [what: string, ills: () => string[], expected: RegExp][] = [
     'background work fails',
     () =>
       sick({ workers: [{ name: 'scrub', status: '', errors: 9, failuresInARow: 4, lastError: 'the disk is gone' }] }),
-    /^background work: scrub \(failed 4 times in a row\); the last reason: the disk is gone/,
+    /^background work: scrub \(failed 4 times in a row\); last error: the disk is gone/,
   ],
   [
     'it was shut out',

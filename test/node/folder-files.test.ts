@@ -58,7 +58,7 @@ test('what came of a file that was broken off does not stay', async () => {
   await assert.rejects(peer.folders.put('photos', 'film.mov', broken()), /the browser was closed/)
   await until('it is collected, or soon will be', async () => {
     const { workers = [] } = await peer.status()
-    return /let go|deleted/.test(workers.find(({ name }) => name === 'collection')?.status ?? '')
+    return /released|deleted/.test(workers.find(({ name }) => name === 'collection')?.status ?? '')
   })
   assert.equal((await list()).length, 1)
 })

@@ -59,8 +59,8 @@ test('a damaged key is named and not overwritten, and a line mends it', async ()
 
 test('who invites hears where the line cannot be used, and what to do about it', () => {
   const [home, public4] = ['/ip4/192.168.1.7/tcp/4111', '/ip4/203.0.113.7/tcp/4101']
-  assert.match(placesOfInvite(['/ip4/127.0.0.1/tcp/4101'])!, /^the line works on this machine alone/)
-  assert.match(placesOfInvite(['/ip4/127.0.0.1/tcp/4111', home])!, /own network alone.* forward TCP port 4111/)
+  assert.match(placesOfInvite(['/ip4/127.0.0.1/tcp/4101'])!, /^the invite works only on this machine/)
+  assert.match(placesOfInvite(['/ip4/127.0.0.1/tcp/4111', home])!, /only in your local network.* forward TCP port 4111/)
   assert.match(placesOfInvite([home], { hub: true })!, /connect to it from here/)
   const relay = `${public4}/p2p/12D3KooWJxmuJSf8AivLKzfaRPqnURaouUsU3FZwJAhadiZTUVSP/p2p-circuit`
   for (const open of [public4, '/dns4/home.example/tcp/4101', relay])

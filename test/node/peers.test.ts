@@ -215,7 +215,7 @@ test('what is announced stays so while a pin under another codec needs it', asyn
   const number = CID.createV1(codecs.dagCbor, CID.parse(cid).multihash).toString()
   await peer.pinAdd(number)
   await peer.pinRemove(cid, { now: true })
-  assert.match(String(await announcing()), / of 1 roots/)
+  assert.match(String(await announcing()), / of 1 root/)
   await peer.pinRemove(number, { now: true })
   await until('nothing is announced', async () => (await announcing()) === 'nothing to announce')
 })

@@ -118,7 +118,7 @@ test('more copies than members are allowed, and told', async () => {
   for (const one of tiny.components!.members.members() as Member[]) one.capacity = Math.min(one.capacity, 10)
   assert.match(
     (await pinContent(tiny, cid, {}, {})).note ?? '',
-    /^only this machine keeps it: it has 23 B, and no member gives more than 10 B/,
+    /^only this machine keeps it: it has 23 B, and no member offers more than 10 B/,
   )
 })
 

@@ -77,7 +77,7 @@ test('two members that nobody can dial share a film, though the relay between th
     assert.equal((await relaysOf(reader)).length, 1)
     const checks: string[] = []
     for await (const { check, ok, message } of reader.doctor()) checks.push(`${check} ${ok} ${message}`)
-    assert.match(checks[0] ?? '', /^reachability true .*listens nowhere.*through 1 relay/)
+    assert.match(checks[0] ?? '', /^reachability true .*has no listening address.*through 1 relay/)
     for (const peer of relays) await close(peer)
     await until('nobody relays', async () => (await relaysOf(reader)).length === 0)
     const [first] = await Array.fromAsync(reader.doctor())

@@ -29,7 +29,7 @@ test('it speaks of folders, and never calls safe what is on one machine', () => 
     said({ machines: 1, folders: foldersOf('safe', 1, 'a', 'b', 'c') }),
     /^ILL all 3 folders are on this machine alone/,
   )
-  assert.equal(said({ folders: [] }), 'safe all that is kept has its copies')
+  assert.equal(said({ folders: [] }), 'safe every folder and pin has its copies')
   assert.match(said({ waiting: { ...well.waiting, isCopying: true } }), /^soon .* being copied/)
   assert.match(said({ folders: [], waiting: { ...well.waiting, isCopying: true } }), /^soon .* being copied/)
   for (const doubt of ['records', 'damage', 'silence'])
@@ -47,6 +47,25 @@ test('it speaks of folders, and never calls safe what is on one machine', () => 
   )
   assert.match(said({ waiting: full, folders: foldersOf('alone', 1, 'notes') }), /^ILL the folder notes is on this/)
   assert.match(said({ folders: foldersOf('alone', 1, 'notes') }), /^ILL the folder notes is on this machine alone/)
+})
+
+test('the advice for a single copy depends on which machines could store another', () => {
+  const advice = (folder: Partial<FolderCopies>, facts: Partial<SafetyFacts> = {}) =>
+    safetyOf({ ...well, folders: [{ name: 'notes', copies: 1, is: 'alone', ...folder }], ...facts }).mend!
+  assert.match(advice({ isSparse: true }, { isStorerAway: true }), /^start the machines/)
+  assert.match(advice({ isSparse: true }), /^add a machine .* without --lean$/)
+  assert.match(advice({ isSparse: true, hasDirectory: false }), /^add a machine .* automatically$/)
+  for (const isSparse of [true, false])
+    assert.match(
+      advice({ isSparse }, { machines: 1, withoutCapacity: ['laptop'] }),
+      /^add a machine .*capacity SIZE' on laptop/,
+    )
+})
+
+test('copies that absent machines track are reported as uncounted, not as missing', () => {
+  const folders: FolderCopies[] = [{ name: 'notes', copies: 0, is: 'blocked', isUnknown: true }]
+  assert.match(said({ folders, isStorerAway: true }), /^ILL the copies of the folder notes cannot be counted/)
+  assert.match(said({ folders }), /^ILL the folder notes has fewer copies/)
 })
 
 const cidOf = (text: string) => Block.of(codecs.raw, Buffer.from(text)).cid
@@ -131,5 +150,8 @@ test('what does not get into a folder is said, however many copies the rest has'
     /but some earlier versions in a/,
   )
   assert.match(withDisk({ state: 'paused' }), /but photos is paused here/)
-  assert.match(withDisk({ problems: [{ path: 'a', why: 'no permission' }] }), /but not all in photos can be shared/)
+  assert.match(
+    withDisk({ problems: [{ path: 'a', why: 'no permission' }] }),
+    /but some files in photos cannot be shared/,
+  )
 })

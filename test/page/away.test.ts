@@ -75,7 +75,7 @@ test('a file that is added while the peer is away arrives when it is back', { sk
   await page.getByText('The connection is interrupted').waitFor()
   await page.getByRole('link', { name: 'list.txt' }).click()
   await page.locator('.preview').getByText('Potluck does not answer').waitFor()
-  await page.getByText('What you see may be old').waitFor()
+  await page.getByText('What you see may be out of date').waitFor()
   await viewer.serve()
   await page.locator('pre').getByText('bread').waitFor()
   await page.keyboard.press('Escape')

@@ -148,9 +148,9 @@ test('what is dropped goes into the folder under it, and the page stays', { skip
 
   await page.context().clearCookies()
   await page.reload()
-  await page.getByRole('heading', { name: 'This page is yours alone' }).waitFor()
+  await page.getByRole('heading', { name: 'This page is private' }).waitFor()
   await dropOn(page, file)
-  await page.getByRole('heading', { name: 'This page is yours alone' }).waitFor()
+  await page.getByRole('heading', { name: 'This page is private' }).waitFor()
   assert.deepEqual(
     errors.filter((error) => !error.includes('401')),
     [],

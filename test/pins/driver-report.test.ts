@@ -118,7 +118,7 @@ test('a copy that is claimed and not proven is none', () => {
     unproven: [ben],
   }
   assert.deepEqual(states(scene), ['anna held', 'ben failing'])
-  assert.equal(why(scene), 'ben: it says that it holds everything, and has not proven it for long')
+  assert.equal(why(scene), 'ben: it says that it holds everything, but has not proven it recently')
 })
 
 test('one that sleeps has what it had, and it says for how long it is waited for', () => {
@@ -206,7 +206,7 @@ test('too little room, on all or on one, is said with what helps', () => {
     ],
   }
   assert.match(why(scene)!, /^1 member has no room for it; raise 'capacity'/)
-  assert.match(why({ ...scene, largestRoom: 50 })!, /^it has 100 B, and no member gives more than 50 B; upgrade/)
+  assert.match(why({ ...scene, largestRoom: 50 })!, /^it has 100 B, and no member offers more than 50 B; upgrade/)
   for (const one of [scene, { ...scene, largestRoom: 50 }]) assert.equal(counted(one), 'room 1')
 })
 

@@ -913,7 +913,7 @@ test('a member that is alive and answers nothing about pins is passed over; one 
   world.set(deaf, { incarnation: 2 })
   await world.rest(11 * hourMs)
   assert.deepEqual(world.named(dag), holders)
-  assert.match((await world.status(dag, driver))?.why ?? '', /alive, and does not answer about pins/)
+  assert.match((await world.status(dag, driver))?.why ?? '', /online, but does not answer requests about pins/)
   await world.rest(2 * hourMs)
   assert.ok(!world.named(dag).includes(deaf))
   assert.equal((await world.status(dag, driver))?.held, 3)
@@ -959,7 +959,7 @@ test('content that is larger than what any member gives is said to be so', async
   const dag = world.dag()
   await world.pin('A', dag)
   await world.rest()
-  assert.match((await world.status(dag))?.why ?? '', /no member gives more than 2.0 KiB; raise 'capacity'/)
+  assert.match((await world.status(dag))?.why ?? '', /no member offers more than 2.0 KiB; raise 'capacity'/)
 })
 
 test('what nobody can give any more does not keep the rest from being copied', async () => {

@@ -414,7 +414,7 @@ test('a driver forgets a pin whose record has gone to others', () => {
   assert.equal(driver.get(key)?.pin.sizeBytes, 5)
   driver.follow({ key, siblings: [], context: 'none' })
   assert.equal(driver.get(key), undefined)
-  assert.equal(driver.status(), 'every pin that it looks after is held')
+  assert.equal(driver.status(), 'every pin that it manages has its copies')
 })
 
 test('an end that no calendar knows is shown all the same', () => {

@@ -100,7 +100,7 @@ test('a pin whose record goes to others while nobody answers about it is forgott
   const { driver, key } = driverOf({ zones: { A: '', B: '' }, clock: systemClock, answer })
   await driver.step(new AbortController().signal)
   assert.equal(driver.get(key), undefined)
-  assert.equal(driver.status(), 'every pin that it looks after is held')
+  assert.equal(driver.status(), 'every pin that it manages has its copies')
 })
 
 test('the one member that has room again is found, however many before it have none', async () => {

@@ -182,7 +182,7 @@ test('without servers it waits, and announces within a second of meeting one', a
   await announcer.announce(root)
   const loops = start(clock, announcer)
   await clock.advance(hourMs)
-  assert.equal(announcer.worker.status(), 'announced 0 of 1 roots; waiting for a server of the DHT')
+  assert.equal(announcer.worker.status(), 'announced 0 of 1 root; waiting for a server of the DHT')
   assert.equal(loops[0]!.status().errors, 0, 'being alone is no failure')
   dht.addServers(1, random)
   await clock.advance(1_000)
@@ -236,13 +236,13 @@ test('what was withdrawn is not announced again, even if that happens while it i
   await announcer.withdraw(dropped)
   gate.resolve()
   await step
-  assert.match(announcer.worker.status(), /^announced 1 of 1 roots; next region in /)
+  assert.match(announcer.worker.status(), /^announced 1 of 1 root; next region in /)
   const before = dht.records
   await run(clock, await open(), times.announceEveryMs + hourMs)
   assert.ok(dht.records > before)
   assert.equal((dht.records - before) % 6, 0)
   await announcer.withdraw(newRoot())
-  assert.match((await open()).worker.status(), /^announced 1 of 1 roots/)
+  assert.match((await open()).worker.status(), /^announced 1 of 1 root/)
 })
 
 test('a root of another hash is announced and withdrawn under both of its keys', async () => {
@@ -267,7 +267,7 @@ test('a server that refuses or hangs costs its own share only', async () => {
   const key = root.multihash.bytes
   const told = [...dht.servers.values()].filter(({ peer }) => dht.toldMs(peer, key, self) !== undefined)
   assert.equal(told.length, 8)
-  assert.match(announcer.worker.status(), /^announced 1 of 1 roots/)
+  assert.match(announcer.worker.status(), /^announced 1 of 1 root/)
 })
 
 test('a server that failed is passed over for the rest of its region: the next nearest take its place', async () => {
@@ -308,7 +308,7 @@ test('a root that too few servers took is announced again, soon at first and the
   const root = newRoot()
   await announcer.announce(root)
   await run(clock, announcer, 1_000)
-  assert.match(announcer.worker.status(), /^announced 0 of 1 roots; next region in (29|30)/)
+  assert.match(announcer.worker.status(), /^announced 0 of 1 root; next region in (29|30)/)
   await run(clock, announcer, 24 * hourMs)
   assert.ok(dht.streams < 10 * 40, `${dht.streams} streams to servers that refuse`)
   for (const server of dht.servers.values()) server.refuses = false
@@ -346,7 +346,7 @@ test('announcing is durable or it fails', async () => {
   await assert.rejects(announcer.announce(newRoot()), /the disk is full/)
   table.failWrites = undefined
   await announcer.announce(newRoot())
-  assert.match((await open()).worker.status(), /^announced 0 of 1 roots/)
+  assert.match((await open()).worker.status(), /^announced 0 of 1 root/)
 })
 
 test('changes made at the same time take effect in their order, and what is added together is written together', async () => {

@@ -242,7 +242,7 @@ test('nobody there, no such name, no HTTP, no TLS and a wrong certificate each h
     isAsked = true
   })
   const url = await listening(own, 'https')
-  assert.match(await wrong(url), /shows a certificate that is wrong: /)
+  assert.match(await wrong(url), /has an invalid certificate: /)
   assert.equal(isAsked, false)
   const named = (code: string) => async () => {
     throw new TypeError('fetch failed', { cause: Object.assign(new Error('of TLS'), { code }) })

@@ -213,8 +213,8 @@ function modeOf(flags: Record<string, unknown>): 'both' | 'send' | 'receive' {
 
 const modeLines = {
   both: [],
-  send: ['  send only: what others have changed is in the folder, and not on this disk'],
-  receive: ['  receive only: what was changed on this disk is not sent, and has no copies'],
+  send: ['  send only: changes from other machines are not written to this disk'],
+  receive: ['  receive only: changes on this disk are not sent, and have no copies'],
 }
 
 function text({
@@ -236,7 +236,7 @@ function text({
   ...checks
 }: FolderInfo): string {
   const lines = [
-    `${name}  ${state}${why === undefined ? '' : `: ${why}`}  ${count(files, 'file')}, ${formatSize(size)}${machines > 0 ? `, on ${count(machines, 'machine')}` : ''}  ${path || `(${noDirectory})`}`,
+    `${name}  ${state}${why === undefined ? '' : `: ${why}`}  ${count(files, 'file')}, ${formatSize(size)}${machines > 0 ? `, on ${count(machines, 'machine')}` : ''}  ${path || (checks.mounts?.length ? '(mount only)' : `(${noDirectory})`)}`,
     ...massChangeLines(name, checks),
     ...modeLines[mode],
     ...readerLines({ name, ...checks }),

@@ -1,6 +1,6 @@
 // `potluck risk`: what would be lost if a machine died now, and what to do about it. It puts the typed report into sentences.
 import type { Obstacle, RiskFinding, RiskReport } from '../../api/risk.ts'
-import { describeDuration, formatSize } from '../../core/units.ts'
+import { counted, describeDuration, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
@@ -33,8 +33,6 @@ export const registerRisk: Register = (parent) =>
   })
 
 const itemsShown = 10
-
-const counted = (count: number, word: string): string => `${count} ${word}${count === 1 ? '' : 's'}`
 
 function headline({
   verdict,
@@ -138,7 +136,7 @@ function obstacleText({ reason, machine, peerId }: Obstacle): string {
     offline: `${name} is offline: start it`,
     copying: `${name} is still copying or proving: check again later`,
     unproven: `${name} may have a copy, but has no current proof: run 'potluck doctor' there`,
-    full: `${name} has no room: raise 'capacity' there`,
+    full: `${name} has no room: raise 'capacity' there, or add a machine`,
     lean: `the files on ${name} do not count, because the folder is lean or partial there`,
     untracked: 'no machine that is online tracks these copies: start the others',
     plain: `${name} is a storage machine, and keeps only private folders: run 'potluck folder set NAME --private'`,

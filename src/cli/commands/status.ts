@@ -2,7 +2,7 @@
 
 import type { CheckResult, Status } from '../../api/peer.ts'
 import { systemClock } from '../../base/clock.ts'
-import { formatSize, formatTime, givenSize } from '../../core/units.ts'
+import { counted, formatSize, formatTime, givenSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { mountLine } from '../../operations/mounts/text.ts'
 import { waitingText } from '../../operations/safety.ts'
@@ -60,10 +60,13 @@ export function shortText(status: Status): string {
       '\n',
     )
   }
-  const machines = members === 1 ? 'no other machine has joined yet' : `${membersAlive} of ${members} machines are here`
+  const machines =
+    members === 1
+      ? 'no other machine has joined yet'
+      : `${membersAlive} of ${members} machines ${membersAlive === 1 ? 'is' : 'are'} here`
   const given =
     replicas &&
-    `keeps ${formatSize(replicas.heldBytes)} for others, of the ${givenSize(replicas.capacity)} that it gives`
+    `keeps ${formatSize(replicas.heldBytes)} for others, of the ${givenSize(replicas.capacity)} that it offers`
   return [
     ...(safety ? [`${verdictWord(safety)}: ${safety.message}`] : []),
     ...(safety?.mend ? [`  ${safety.mend}`] : []),
@@ -86,7 +89,7 @@ function offSiteLines({ offSite, safety }: Pick<Status, 'offSite' | 'safety'>, m
   const missing = offSite?.missing.filter(({ message }) => !safety?.message.startsWith(message)) ?? []
   return [
     ...missing.slice(0, most).map(({ message }) => message),
-    ...(missing.length > most ? ["more has no off-site copy: see 'potluck status --verbose'"] : []),
+    ...(missing.length > most ? ["more content has no off-site copy: see 'potluck status --verbose'"] : []),
     ...(offSite?.warnings.map(({ message, mend }) => `${message}; ${mend}`) ?? []),
   ].map(oneLine)
 }
@@ -101,7 +104,7 @@ function longText(status: Status): string {
   const { store } = status
   const lines = [
     `potluck ${status.version}, home ${status.home}`,
-    `store: ${store.blocks} blocks, ${formatSize(store.bytes)} (${formatSize(store.referencedBytes)} by reference), ${store.pins} pins`,
+    `store: ${counted(store.blocks, 'block')}, ${formatSize(store.bytes)} (${formatSize(store.referencedBytes)} by reference), ${counted(store.pins, 'pin')}`,
     ...(status.mounts ?? []).map(mountLine),
   ]
   if (!status.running) return [...lines, "no peer is running: start one with 'potluck start'"].join('\n')
@@ -109,9 +112,9 @@ function longText(status: Status): string {
     `peer ${status.peerId}, up ${formatTime((status.uptimeSeconds ?? 0) * 1000)}, ${status.network} network`,
     ...(status.addresses ?? []).map((address) => `  reached at ${address}`),
     ...(status.reachability ? [`reachability: ${status.reachability.why}`] : []),
-    `${status.connections} connections (${status.connectionsRelayed} through relays), ${status.dhtServers} DHT servers known`,
+    `${counted(status.connections ?? 0, 'connection')} (${status.connectionsRelayed} through relays), ${counted(status.dhtServers ?? 0, 'DHT server')} known`,
     ...(status.relaying?.serving ? [relayingLine(status.relaying)] : []),
-    `cluster: ${status.membership}; ${status.records} records here, ${status.hints} kept for others, ${status.partitionsToHandOver} partitions to hand over`,
+    `cluster: ${status.membership}; ${counted(status.records ?? 0, 'record')} here, ${status.hints} kept for others, ${counted(status.partitionsToHandOver ?? 0, 'partition')} to hand over`,
     ...(status.troubles ?? []),
     ...offSiteLines({ offSite: status.offSite }, Number.POSITIVE_INFINITY),
     ...(status.notices ?? []),
@@ -127,14 +130,14 @@ function longText(status: Status): string {
 }
 
 function relayingLine({ reservations, circuits, relayedBytes }: NonNullable<Status['relaying']>): string {
-  return `relays for ${reservations} peers, ${circuits} connections now, ${formatSize(relayedBytes)} since the start`
+  return `relays for ${counted(reservations, 'peer')}, ${counted(circuits, 'connection')} now, ${formatSize(relayedBytes)} since the start`
 }
 
 function replicasLine(replicas: NonNullable<Status['replicas']>): string {
   const { pins, heldBytes, reservedBytes, capacity, driven, underReplicated, bytesToHandOver } = replicas
-  const parts = [`copies: ${pins} pins here, ${formatSize(heldBytes)} of ${givenSize(capacity)}`]
+  const parts = [`copies: ${counted(pins, 'pin')} here, ${formatSize(heldBytes)} of ${givenSize(capacity)}`]
   if (reservedBytes > 0) parts.push(`${formatSize(reservedBytes)} to come`)
   if (bytesToHandOver > 0) parts.push(`${formatSize(bytesToHandOver)} to hand over`)
-  parts.push(`${underReplicated} of the ${driven} that this peer looks after have too few`)
+  parts.push(`too few copies for ${underReplicated} of the ${driven} that this peer manages`)
   return parts.join(', ')
 }

@@ -104,7 +104,7 @@ export class WrittenPieces implements Worker {
   }
 
   status(): string {
-    return 'forgets those that are gone, and deletes what was left half-written for a week'
+    return 'forgets deleted files, and removes partial downloads after a week'
   }
 
   async step(signal?: AbortSignal): Promise<StepResult> {

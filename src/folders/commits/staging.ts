@@ -13,7 +13,7 @@ import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { BlockStore, Fetcher, HeldBytes, Lease, Membership } from '../../core/ports.ts'
 import { bytes, cid, count, flag, list, maybe, message, row, sentence, type TypeOf, text } from '../../core/shapes.ts'
-import { formatSize } from '../../core/units.ts'
+import { counted, formatSize } from '../../core/units.ts'
 import { hasAllListed } from '../../pins/pool.ts'
 import type { GcRoots } from '../../store/gc-roots.ts'
 import { FoldersError } from '../errors.ts'
@@ -110,7 +110,7 @@ export class Staging implements Worker, Disposable {
   }
 
   status(): string {
-    return `keeps ${this.#staged.size} manifests until groups have their blocks`
+    return `keeps ${counted(this.#staged.size, 'manifest')} until groups have their blocks`
   }
 
   /** Durable when it resolves with undefined; otherwise why there is no room. `from`: the machine that has the blocks. */

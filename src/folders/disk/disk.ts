@@ -326,7 +326,7 @@ export class Disk implements FolderDisk {
     } catch (error) {
       this.#scanning.requestScan()
       if (codeOf(error) !== 'FOLDER_PAUSED' && !signal.aborted)
-        this.#failure = `what is new is not taken in: ${sentenceOf(error)}`
+        this.#failure = `new changes cannot be recorded: ${sentenceOf(error)}`
       throw error
     }
   }

@@ -231,7 +231,7 @@ export class Looking {
     }
     const mounted = isMount && now?.kind === 'folder' ? now : undefined
     if (mounted && known && !(await root.isSame(path, known.seen, mounted)))
-      return { path, why: `another disk is mounted at '${path}', and has nothing of what was there` }
+      return { path, why: `another disk is mounted at '${path}', and has none of the files that were there` }
     const volume = mounted ? await volumes.at(path, mounted) : above.volume
     const isJournal =
       databaseOf(path) !== undefined &&

@@ -100,7 +100,8 @@ export class Parents {
     if (!looked) return
     if (isHidden(looked)) throw new FoldersError('FOLDER_PAUSED', looked.why)
     if (looked.now?.kind === 'folder') return await readOnly.unlock(folder, looked.now)
-    if (looked.now) throw new FilesError('TARGET_EXISTS', `'${folder}' is no folder on this machine, and shall be one`)
+    if (looked.now)
+      throw new FilesError('TARGET_EXISTS', `'${folder}' should be a directory, but is not one on this machine`)
     await this.need(folderOf(folder))
     if (looked.isTaken) await this.#respell(folder)
     else if (!(await files.makeFolder(root.at(folder)))) {

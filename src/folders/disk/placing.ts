@@ -207,6 +207,6 @@ function isNewFile({ wanted, known, now, temporary, isJournal, journals }: Place
 }
 
 export function nameTaken(path: string): FilesError {
-  const why = `'${path}' has to wait: this disk has another file or folder there, and takes their names for one`
+  const why = `'${path}' has to wait: this disk has another file or folder there, and treats the two names as the same`
   return new FilesError('TARGET_EXISTS', why, { retryable: true })
 }

@@ -47,7 +47,7 @@ export class Root {
     if (!(await this.isSame('', opening, now)))
       throw new FoldersError(
         'FOLDER_PAUSED',
-        `'${this.path}' is not the folder that was opened, and has nothing of it; connect its disk, or close the folder and open it again to have all files written there. ${undoing}`,
+        `'${this.path}' is not the folder that was opened, and has none of its files; connect its disk, or close the folder and open it again to have all files written there. ${undoing}`,
       )
     if (opening?.device !== now.device || opening.mark !== now.mark)
       await this.#memory.write([{ opening: { device: now.device, mark: now.mark } }])

@@ -86,7 +86,9 @@ export class Steps {
         if (aside) one.asidePlace = await this.#setAside(one, aside)
         else if (!(await files.removeFolder(place))) {
           if (await this.#isEmptySoon(path))
-            throw new FilesError('TARGET_EXISTS', `what is in '${path}' has to go first`, { retryable: true })
+            throw new FilesError('TARGET_EXISTS', `the contents of '${path}' must be removed first`, {
+              retryable: true,
+            })
           // The folder has let it go, but something is in it that is none of the folder's, or not yet.
           return [{ known: { ...known!, tag: undefined } }, done]
         }
@@ -98,7 +100,10 @@ export class Steps {
           return this.placed(one, (await files.look(place)) ?? seenOfGone(one), lost)
         if (aside) one.asidePlace = await this.#setAside(one, aside)
         else if (!(await files.removeFolder(place)))
-          throw new FilesError('TARGET_EXISTS', `a folder with other things in it is where '${path}' shall be`)
+          throw new FilesError(
+            'TARGET_EXISTS',
+            `'${path}' cannot be written, because a directory with other files is in its place`,
+          )
         break
       case 'put':
         // SQLite would apply the journals of a deleted database to the new one.
@@ -178,7 +183,7 @@ export class Steps {
 
   async #makeLink(cid: CID, path: string, place: string): Promise<void> {
     const node = unixfsOf(await this.#deps.store.get(cid))
-    if (node.type !== 'symlink') throw new FilesError('DAG_INVALID', `'${path}' is no link, as it should be`)
+    if (node.type !== 'symlink') throw new FilesError('DAG_INVALID', `'${path}' should be a symbolic link, but is not`)
     await this.#deps.files.makeLink(node.target, place)
   }
 
@@ -289,7 +294,7 @@ function passedOver({ wanted: { path, item, tag }, known, parent }: Placement): 
 }
 
 export function changedHere(path: string): FilesError {
-  return new FilesError('FILE_CHANGED', `'${path}' has been changed on this machine and was not looked at since`, {
+  return new FilesError('FILE_CHANGED', `'${path}' has been changed on this machine and has not been scanned since`, {
     retryable: true,
   })
 }

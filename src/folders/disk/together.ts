@@ -98,7 +98,7 @@ async function contentsOf(
   for (const cid of cids) {
     if (!came.has(keyOf(cid))) onLeaf(cid, await reader.get(cid, { signal }))
     const bytes = came.get(keyOf(cid))
-    if (!bytes) throw new FilesError('DAG_INVALID', 'a file is larger than a machine has told')
+    if (!bytes) throw new FilesError('DAG_INVALID', 'a file is larger than another machine reported')
     contents.push(bytes)
   }
   return contents

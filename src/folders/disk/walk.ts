@@ -143,7 +143,7 @@ export class Walk {
     const { names, misnamed } = listed
     this.#deps.reports.problems.delete(folder)
     for (const name of misnamed)
-      this.#deps.reports.problems.set(pathIn(folder, name), 'its name is not UTF-8: give it another one')
+      this.#deps.reports.problems.set(pathIn(folder, name), 'its name is not UTF-8: rename it')
     if (names.some(isTemporary)) await files.removeLeftovers(root.at(folder)).catch(() => {})
     return new Set(names)
   }

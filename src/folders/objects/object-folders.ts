@@ -1,10 +1,12 @@
 // The folders of this machine that are used as buckets: the committer and the index of each, and the work that goes on behind them.
 // A folder that nobody uses so costs nothing here.
+
 import { sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import type { Table } from '../../core/ports.ts'
 import { prefixed } from '../../core/prefixed.ts'
+import { counted } from '../../core/units.ts'
 import type { PassedTime } from '../../pins/time/proven-time.ts'
 import type { GcRoots } from '../../store/gc-roots.ts'
 import type { AllFolders } from '../all-folders.ts'
@@ -47,12 +49,12 @@ export class ObjectFolders implements AsyncDisposable {
     this.workers = [
       workerOf(
         'settling',
-        () => `${this.#unsettled.size} have writes that are only staged`,
+        () => `${counted(this.#unsettled.size, 'bucket has', 'buckets have')} writes that are only staged`,
         (signal) => this.#settle(signal),
       ),
       workerOf(
         'indexing',
-        () => `${this.#indexedIds().size} have an index`,
+        () => `${counted(this.#indexedIds().size, 'bucket has', 'buckets have')} an index`,
         (signal) => this.#index(signal),
       ),
     ]

@@ -1,6 +1,7 @@
 // Keeps this peer connected: a Worker that dials bootstrap addresses, peers that were discovered (by mDNS, the DHT, or
 // known from before a restart) while connections are few, and peers whose connection was lost. Each has a backoff of its
 // own. Bootstrap addresses are never given up: such a peer may start long after this one.
+
 import { backOffMs, withJitter } from '../../base/backoff.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
@@ -11,6 +12,7 @@ import { limits } from '../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { Network } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
+import { counted } from '../../core/units.ts'
 
 interface Target {
   dial: string | PeerInfo
@@ -103,8 +105,8 @@ export class AutoDialer implements Worker {
   status(): string {
     const connected = this.#network.connected().length
     const waiting = [...this.#targets.values()].filter(({ failures }) => failures > 0).length
-    if (waiting === 0) return `connected to ${connected} peers`
-    return `connected to ${connected} peers, trying ${waiting} that did not answer`
+    if (waiting === 0) return `connected to ${counted(connected, 'peer')}`
+    return `connected to ${counted(connected, 'peer')}, trying ${waiting} that did not answer`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

@@ -1,6 +1,7 @@
 // Closes idle connections of a private network when there are too many: every lookup opens some, and among hundreds of
 // peers everybody would end up connected to everybody. Only the side that dialed closes: it knows why it did, while the
 // other side may rely on the connection and would dial again.
+
 import type { Connection, Libp2p } from '@libp2p/interface'
 import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -10,6 +11,7 @@ import { runWorkers, type StepResult, type Worker } from '../../base/worker.ts'
 import { sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
+import { counted } from '../../core/units.ts'
 import type { DhtNetwork } from '../dht/dht.ts'
 import { neededContacts } from '../dht/routing-table.ts'
 import type { Gossip } from '../libp2p/internals.ts'
@@ -41,7 +43,7 @@ export class IdleCloser<C extends ConnectionView> implements Worker {
   }
 
   status(): string {
-    return `${this.#usedMs.size} connections; closed ${this.#closed} that were idle`
+    return `${counted(this.#usedMs.size, 'connection')}; closed ${this.#closed} that were idle`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

@@ -2,6 +2,7 @@
 // by a NAT, says no goodbye. libp2p's own monitor opens a stream for each ping, which among hundreds of peers cost more
 // than all else; here the stream multiplexer pings. Relays that this peer depends on are pinged more often, and all
 // connections after the machine was asleep.
+
 import type { Connection } from '@libp2p/interface'
 import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -9,6 +10,7 @@ import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import { times } from '../../core/times.ts'
+import { counted } from '../../core/units.ts'
 import { pingMuxer } from '../libp2p/internals.ts'
 
 /** The parts of a connection that are used here. */
@@ -38,7 +40,7 @@ export class Keepalive<C extends ConnectionView> implements Worker {
   }
 
   status(): string {
-    return `${this.#pingedMs.size} connections; closed ${this.#closed} that did not answer`
+    return `${counted(this.#pingedMs.size, 'connection')}; closed ${this.#closed} that did not answer`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

@@ -86,7 +86,8 @@ export function kindOf({ verdict, relayCount, connections, listens, atRendezvous
 export function whyOf(facts: ReachFacts): string {
   const { verdict, results, relayCount, mapped, connections, listens } = facts
   const succeeded = results.filter(({ worked }) => worked.length > 0)
-  if (connections === 0 && listens) return 'no other peer is connected, so nobody could try to reach this one'
+  if (connections === 0 && listens)
+    return 'no other peer is connected, so it is not known whether others can reach this one'
   if (verdict === 'dialable') {
     if (!succeeded.some(({ observed }) => !isLocalIp(observed)))
       return 'the peers of its own network reach this peer directly; nobody outside has tried yet'
@@ -98,11 +99,11 @@ export function whyOf(facts: ReachFacts): string {
   const noPunching = platform.sharesDialPorts ? '' : ', and hole punching is not available on this system'
   if (relayCount > 0)
     return `${hidden}; others reach it through ${relayCount} ${relayCount === 1 ? 'relay' : 'relays'}${noPunching}. ${portAdvice(facts)}`
-  return `${hidden}, and no peer that it is connected to relays. ${noRelayAdvice(facts)}`
+  return `${hidden}, and no connected peer acts as a relay. ${noRelayAdvice(facts)}`
 }
 
 function whyUndialable({ listens, results, mapped }: ReachFacts): string {
-  if (!listens) return 'this peer listens nowhere'
+  if (!listens) return 'this peer has no listening address'
   const failed = results.filter(({ worked }) => worked.length === 0).length
   const who = failed === 0 ? 'others' : failed === 1 ? 'a peer that tried' : `${failed} peers that tried`
   const router = mapped ? ' although the router maps a port to it' : ''

@@ -1,6 +1,7 @@
 // How a hub gets the new network key when the secret of its cluster was replaced. It cannot check who is a member, so it believes
 // those alone whose addresses it was given, with its line or by its user, and the members whom one of them has named. A member
 // tells hubs only of a secret that shuts nobody out: whoever was shut out might pose as a hub, and would be let in again.
+
 import type { Abortable } from '../../base/abort.ts'
 import { withDeadline } from '../../base/abort.ts'
 import { sameBytes } from '../../base/bytes.ts'
@@ -14,6 +15,7 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Membership, Network } from '../../core/ports.ts'
 import { count, map, maybe, message } from '../../core/shapes.ts'
 import { times } from '../../core/times.ts'
+import { counted } from '../../core/units.ts'
 import { NetError } from '../errors.ts'
 import { decodeRotation } from './rotation-message.ts'
 import { keysOf, peers, type Secrets, secretShape, withoutNulls } from './secrets.ts'
@@ -123,7 +125,7 @@ export class HubRenewal implements Worker, Disposable {
   }
 
   status(): string {
-    return `${this.#told.size} connected hubs have the present key`
+    return `${counted(this.#told.size, 'connected hub has', 'connected hubs have')} the current key`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

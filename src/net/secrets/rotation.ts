@@ -4,6 +4,7 @@
 //
 // Of two concurrent rotations one wins everywhere (`outranks`). If the other one excluded somebody whom the winner did not,
 // its author rotates again. With roles only admins rotate, and rotation-rights.ts says who gets which form.
+
 import * as dagCbor from '@ipld/dag-cbor'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -20,6 +21,7 @@ import type { Calls, Membership, Network, Signer } from '../../core/ports.ts'
 import { equalRights, may, type Rights, requireRight } from '../../core/rights.ts'
 import { bytes, count, exactBytes, flag, map, maybe, message } from '../../core/shapes.ts'
 import { times } from '../../core/times.ts'
+import { counted } from '../../core/units.ts'
 import { NetError } from '../errors.ts'
 import { newSecret } from './keys.ts'
 import { rotationLimits } from './limits.ts'
@@ -137,7 +139,7 @@ export class Rotations implements Worker, AsyncDisposable {
   status(): string {
     const waiting = this.#waiting().length
     if (waiting === 0) return 'every member has the current secret'
-    return `${waiting} members have not been seen since the secret was replaced`
+    return `${counted(waiting, 'member has', 'members have')} not been seen since the secret was replaced`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

@@ -81,7 +81,7 @@ function ofFolder(folder: FolderCopies, { machines }: SafetyFacts): Problem[] {
     ? "storage machines keep only private folders: add a member with 'potluck invite'"
     : machines < 2
       ? "add a machine with 'potluck invite'"
-      : "start the machines that are away, or give them more room: 'potluck members' shows who is away or full"
+      : "start the machines that are away, or give them more room: 'potluck members' shows which are away or full"
   const what = summary(`the folder ${name}`) + (why === undefined ? '' : ` (${why})`)
   return [{ id: `content/${name}`, kind: 'copies', ...inFolder(folder, { what, mend }, summary) }]
 }

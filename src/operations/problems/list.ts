@@ -235,8 +235,8 @@ function fullDisks({ disks, listed, self: peer }: Evidence): Problem[] {
 function fullCapacity({ capacity, listed, self: peer }: Evidence): Problem[] {
   const { heldBytes = 0, bytes = 0 } = capacity ?? {}
   if (bytes === 0 || heldBytes <= bytes * limits.highWaterPart * (listed.has('capacity') ? 0.98 : 1)) return []
-  const what = `${formatSize(heldBytes)} of the ${givenSize(bytes)} that this machine gives are taken`
-  const mend = "give more with 'potluck config capacity SIZE', or add a member"
+  const what = `${formatSize(heldBytes)} of the ${givenSize(bytes)} that this machine offers are used`
+  const mend = "offer more with 'potluck config capacity SIZE', or add a machine with 'potluck invite'"
   return [{ id: 'capacity', kind: 'capacity', peer, what, mend }]
 }
 

@@ -60,7 +60,7 @@ function Connection() {
   const link = useLive((live) => live.link)
   const isOutdated = useLive((live) => live.isOutdated)
   const who = useDevice() ? 'The machine that runs potluck' : 'potluck on this machine'
-  const lost = `${who} does not answer. What you see may be old; this page goes on by itself when it is back.`
+  const lost = `${who} does not answer. What you see may be out of date; this page reconnects automatically.`
   return html`
     <div role="status">
       ${link === 'lost' && html`<p class="banner care">${lost}</p>`}

@@ -21,7 +21,7 @@ export function Activity() {
   useEffect(() => {
     ask('activity', { most: count }).then(set, sayWrong)
   }, [now, mark, count])
-  if (!all) return html`<p class="quiet" role="status">Looking at what has happened …</p>`
+  if (!all) return html`<p class="quiet" role="status">Loading the activity …</p>`
   const days = Map.groupBy(all, ({ at }) => dayText(at, now))
   return html`
     <header class="title"><h1>Activity</h1></header>
@@ -44,7 +44,7 @@ const Nothing = () => html`
   <div class="empty">
     <${Icon} name="activity" size=${36} />
     <h2>Nothing has happened yet</h2>
-    <p>What changes in your folders, and which machines come and go, will stand here.</p>
+    <p>Changes in your folders, and machines that come and go, will appear here.</p>
   </div>
 `
 

@@ -56,7 +56,7 @@ function Compare({ name, keepMs, conflict: { path, file, machine, at }, onClose 
   return html`
     <${Dialog} title=${title} onClose=${onClose} wide>
       <div class="sides">
-        ${side(sides[0], 'This one has the name', sides[0] && `Changed ${momentText(sides[0].changedMs)}`, 'file')}
+        ${side(sides[0], 'The current file', sides[0] && `Changed ${momentText(sides[0].changedMs)}`, 'file')}
         ${side(sides[1], `The one from ${machine}`, `Changed ${momentText(at)}`, 'copy')}
       </div>
       <p class=${keepMs === 0 ? 'wrong' : 'quiet'}>${fate} <${Act} class="plain" run=${keep('both')}>Keep both, under two names<//></p>

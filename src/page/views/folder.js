@@ -35,7 +35,7 @@ const readerText = ({ machine, peerId, access }) => `${machine ?? peerId}${acces
 export function Folder(props) {
   const folders = useLive((live) => live.folders)
   useEffect(() => scrollTo(0, 0), [])
-  if (!folders) return html`<p class="quiet" role="status">Looking at your folders …</p>`
+  if (!folders) return html`<p class="quiet" role="status">Loading your folders …</p>`
   return html`<${Directory} ...${props} folder=${folders.find((one) => one.name === props.name)} />`
 }
 

@@ -26,7 +26,7 @@ function AllFolders() {
   const elsewhere = useOtherFolders() ?? []
   const kindText = useKindText()
   const [dialog, show] = useState()
-  if (!open) return html`<p class="quiet" role="status">Looking at your folders …</p>`
+  if (!open) return html`<p class="quiet" role="status">Loading your folders …</p>`
   const mayAdd = !device && role !== 'storage'
   const isEmpty = open.length + elsewhere.length === 0
   const outcomes = { onDone: (name) => go(to('folders', name)), onClose: () => show(undefined) }

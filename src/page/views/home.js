@@ -35,8 +35,7 @@ function Summary() {
   const elsewhere = useOtherFolders()
   const [chosen, choose] = useState()
   const step = setup.error ? 'done' : setup.value?.step
-  if (!status || !members || !folders || !step)
-    return html`<p class="quiet" role="status">Looking at your machines …</p>`
+  if (!status || !members || !folders || !step) return html`<p class="quiet" role="status">Loading your machines …</p>`
   if (step !== 'done')
     return html`<${FirstRun} step=${step} status=${status} members=${members} onChange=${setup.reload} />`
   const there = members.filter(({ state }) => state !== 'left')
@@ -74,7 +73,7 @@ function Begin({ isAlone }) {
         isAlone &&
         html`<li>
           <h2>Add a second machine</h2>
-          <p>It gets a copy by itself. From then on your files outlive the loss of either.</p>
+          <p>It gets a copy automatically. Your files then survive the loss of either machine.</p>
           <a class="button" href=${to('machines')}><${Icon} name="machine" />Add a machine</a>
         </li>`
       }
@@ -142,7 +141,7 @@ function Space() {
       <h2 id="space">Space over time</h2>
       ${
         isShort
-          ? html`<p class="quiet">This picture begins today. Tomorrow it shows how what you keep has grown.</p>`
+          ? html`<p class="quiet">This chart starts today. From tomorrow it shows how your data grows.</p>`
           : html`<${Chart} points=${points} text=${sizeText} label="Stored on this machine" />`
       }
     </section>
@@ -150,7 +149,7 @@ function Space() {
 }
 
 function spaceText(member) {
-  if (member.capacity === 0) return 'gives no space'
+  if (member.capacity === 0) return 'offers no space'
   return member.used === null ? 'usage unknown' : `${sizeText(freeBytes(member))} free`
 }
 

@@ -186,9 +186,9 @@ function MakeLink({ linkTo, name, upload, onClose }) {
     <${Dialog} title=${upload ? `Ask for files for ${name}` : `Show ${name} to somebody`} onClose=${onClose}>
       ${
         upload
-          ? html`<p>Whoever has the link can send files into this directory. They need no potluck, and cannot see or replace what is there.</p>
+          ? html`<p>Whoever has the link can send files into this directory. They do not need potluck, and cannot see or replace what is there.</p>
               <${Field} label="How much in all?" value=${maxSize} onChange=${limit} />`
-          : html`<p>Whoever has the link can look at it and download it. They need no potluck, and can change nothing.</p>`
+          : html`<p>Whoever has the link can look at it and download it. They do not need potluck, and can change nothing.</p>`
       }
       <label>
         How long?

@@ -32,7 +32,7 @@ export function Machine({ member, problems, onClose }) {
       ${!trouble && own.map(({ id, message, mend }) => html`<p key=${id} class="banner ill"><${Message} text=${`${message}; ${mend}`} /></p>`)}
       <dl class="about">
         <div><dt>Role</dt><dd>${capital(role)}</dd></div>
-        <div><dt>Presence</dt><dd>${member.presence ? capital(presenceText(member)) : 'Not set; its own settings have it'}</dd></div>
+        <div><dt>Presence</dt><dd>${member.presence ? capital(presenceText(member)) : 'Not set; choose it in the settings of that machine'}</dd></div>
         <div><dt>Last seen</dt><dd>${!isAway(member) ? 'Now' : lastSeen ? momentText(lastSeen) : 'Not known'}</dd></div>
         <div><dt>Zone</dt><dd>${zone}</dd></div>
         <div><dt>Space</dt><dd>${capacity === 0 ? 'Keeps nothing for others' : spaceText(member)}</dd></div>
@@ -60,7 +60,7 @@ export function Machine({ member, problems, onClose }) {
 
 const spaceText = (member) =>
   member.used === null
-    ? `Gives ${sizeText(member.capacity)}; it does not say how much is taken`
+    ? `Offers ${sizeText(member.capacity)}; its usage is not known`
     : `${sizeText(freeBytes(member))} free of ${sizeText(roomBytes(member))}`
 
 function reachedText(member, connections) {
@@ -69,7 +69,7 @@ function reachedText(member, connections) {
   const [direct] = own.filter(({ relayed }) => !relayed)
   if (direct)
     return `Directly${direct.latencyMs === undefined ? '' : `, in ${Math.max(1, Math.round(direct.latencyMs))} ms`}`
-  return own.length > 0 ? 'Through another machine, which is slower' : 'When there is something to ask of it'
+  return own.length > 0 ? 'Through another machine, which is slower' : 'On demand; not connected now'
 }
 
 /** What each way asks, shows before, and does. */
@@ -84,7 +84,7 @@ const ways = {
   }),
   forget: (member) => ({
     title: `Is ${nameOf(member)} lost for good?`,
-    text: 'The others make its copies anew. If it is only away, do nothing: it goes on by itself when it is back. Access keys that it made stop working when it is forgotten, and a private folder that only it reads then opens only with its recovery key.',
+    text: 'The other machines replace its copies. If it is only away, do nothing: it catches up when it is back. Access keys that it made stop working when it is forgotten, and a private folder that only it reads then opens only with its recovery key.',
     preview: `forget=${member.peerId}`,
     verb: 'Forget it',
     run: () => ask('forget', { peer: member.peerId, acceptLoss: true }),
@@ -92,7 +92,7 @@ const ways = {
   }),
   exclude: (member) => ({
     title: `Shut out ${nameOf(member)}?`,
-    text: 'For one that was stolen or sold. All other machines get a new secret, so that it cannot connect any more. What it has on its disk stays readable to whoever has it.',
+    text: 'Use this for a machine that was stolen or sold. All other machines get a new secret, so that it cannot connect any more. What it has on its disk stays readable to whoever has it.',
     preview: `forget=${member.peerId}`,
     verb: 'Shut it out',
     run: () => ask('rotate', { exclude: [member.peerId] }),
@@ -122,7 +122,7 @@ function Going({ title, text, preview, verb, run, done, onClose }) {
 function movedText({ why, pins, bytes, short, unreached }) {
   if (why) return `What would move is not known: ${why}.`
   const moved = pins === 0 ? 'Nothing has to be copied.' : `Up to ${sizeText(bytes)} are copied to other machines.`
-  const lacking = short > 0 ? ` ${counted(short, 'thing')} will have fewer copies than you wanted.` : ''
+  const lacking = short > 0 ? ` ${counted(short, 'item')} will have fewer copies than you wanted.` : ''
   const unsure = unreached.length > 0 ? ' There may be more: not all machines answered.' : ''
   return moved + lacking + unsure
 }

@@ -53,7 +53,7 @@ export function Machines({ names: [chosen] }) {
       )}
     </ul>
     <div class="hint"><${AdminOnly} action="add or remove machines and change roles" /></div>
-    ${members.length < 2 && html`<p class="hint">With a second machine your files outlive the loss of one of them.</p>`}
+    ${members.length < 2 && html`<p class="hint">With a second machine your files survive the loss of one of them.</p>`}
     ${isAdding && html`<${InviteDialog} onClose=${() => add(false)} />`}
     ${isJoining && html`<${Dialog} title="Join a cluster" onClose=${() => join(false)}><${JoinForm} onJoined=${() => join(false)} /><//>`}
     ${one && html`<${Machine} key=${one.peerId} member=${one} problems=${problems} onClose=${() => go(to('machines'))} />`}

@@ -57,8 +57,8 @@ export function Search({ query }) {
 }
 
 function countText(count, words) {
-  if (count === 0) return `Nothing is called like “${words.trim()}”.`
-  return count >= most ? `The first ${most}. More words find less.` : `${count} found`
+  if (count === 0) return `No name matches “${words.trim()}”.`
+  return count >= most ? `The first ${most}. Add words to narrow the search.` : `${count} found`
 }
 
 function Match({ kind, name, ref, folder, path, size }) {

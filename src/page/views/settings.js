@@ -36,7 +36,7 @@ const groups = [
   {
     title: 'Copies',
     labels: {
-      copies: 'Machines that keep each thing',
+      copies: 'Number of copies',
       'offsite.except': 'Folders that need no off-site copy',
       'lock.max': 'Longest lock',
       'lock.rescue': 'Give locked folders to revoked kits',
@@ -66,11 +66,11 @@ export function Settings() {
   const [settings, set] = useState()
   const look = () => ask('settings').then(set, sayWrong)
   useEffect(() => void look(), [])
-  if (!settings) return html`<p class="quiet" role="status">Looking at the settings …</p>`
+  if (!settings) return html`<p class="quiet" role="status">Loading the settings …</p>`
   const byKey = new Map(settings.map((setting) => [setting.key, setting]))
   const named = new Set(groups.flatMap(({ labels }) => Object.keys(labels)))
   const others = settings.filter(({ key }) => !named.has(key))
-  const rest = { title: 'For those who know', labels: Object.fromEntries(others.map(({ key }) => [key, key])) }
+  const rest = { title: 'Advanced', labels: Object.fromEntries(others.map(({ key }) => [key, key])) }
   return html`
     <header class="title"><h1>Settings</h1><a class="button" href=${to('devices')}>Phones and access keys</a></header>
     <div class="stack settings">
@@ -98,7 +98,7 @@ function Setting({ name, label, explain, value, next, kind, choices, atOnce, onS
   useEffect(() => type(now), [now])
   const save = async (given) => {
     await ask('config', { key: name, value: given })
-    say(atOnce ? `${label}: saved` : `${label}: saved, and counts from the next start of potluck`)
+    say(atOnce ? `${label}: saved` : `${label}: saved; it takes effect when potluck restarts`)
     await onSet()
   }
   const id = `set-${name}`

@@ -8,6 +8,7 @@ import type { StepResult, Worker } from '../../base/worker.ts'
 import type { ActivityDeps } from '../../core/activities.ts'
 import type { Table } from '../../core/ports.ts'
 import type { Rights } from '../../core/rights.ts'
+import { counted } from '../../core/units.ts'
 import { isGroupKey, isOfPin, setOfKey } from '../group-keys.ts'
 import type { Holdings } from '../holdings.ts'
 import { LockExpiry, type LockExpiryDeps } from '../locks/expiry.ts'
@@ -74,7 +75,7 @@ export class CustodySweeper implements Worker, Disposable {
   }
 
   status(): string {
-    return `keeps ${this.#deps.custody.entries().length} removed roots`
+    return `keeps ${counted(this.#deps.custody.entries().length, 'removed root')}`
   }
 
   [Symbol.dispose](): void {

@@ -11,6 +11,7 @@ import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockStore, Table } from '../../core/ports.ts'
 import { bytes, flag, message, row } from '../../core/shapes.ts'
+import { counted } from '../../core/units.ts'
 import type { Copy, Custody } from '../custody/custody.ts'
 import { PinsError } from '../errors.ts'
 import { isOfPin } from '../group-keys.ts'
@@ -92,7 +93,7 @@ export class LocalGroups implements Worker {
   }
 
   status(): string {
-    return `${this.#pending.size} groups that were written here are not proven elsewhere yet`
+    return `${counted(this.#pending.size, 'new group is', 'new groups are')} not proven elsewhere yet`
   }
 
   get(key: string): LocalGroup | undefined {

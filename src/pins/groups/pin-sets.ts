@@ -1,6 +1,7 @@
 // Pins that are held as groups. The pin's record remains what users add, remove and restore; its wishes are copied to the
 // groups by whoever changes them, and again by the drivers in case that was interrupted. Large pins that are still held
 // whole are converted where they are, and their whole copies are released once the groups are proven.
+
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -8,6 +9,7 @@ import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
+import { counted } from '../../core/units.ts'
 import { hasAllBlocks, type WalkDeps, walkBlocks } from '../../core/walk.ts'
 import type { DriverWorker } from '../driver.ts'
 import { PinsError } from '../errors.ts'
@@ -72,7 +74,7 @@ export class PinSets implements Worker {
   }
 
   status(): string {
-    return `holds groups of ${this.#provided.size} pins`
+    return `holds groups of ${counted(this.#provided.size, 'pin')}`
   }
 
   /** A pin's record has changed. */

@@ -50,7 +50,7 @@ export function isUntracked({ report, isBehind }: GroupState): boolean {
   return !report && !isBehind
 }
 
-export const untrackedText = 'no machine that is here knows where some of its blocks are'
+export const untrackedText = 'some copies cannot be counted, because no connected machine has a record of them'
 
 export function isMoving({ report, isBehind }: Pick<GroupState, 'report' | 'isBehind'>): boolean {
   return isBehind === true || report?.holders.some(({ state }) => state === 'fetching' || state === 'asked') === true

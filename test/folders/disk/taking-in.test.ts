@@ -10,7 +10,7 @@ test('a disk says for as long as it is so that it cannot take in what is new', a
   world.state.gate = () => Promise.reject(new Error('the home is full'))
   world.save('photo', 'new')
   await world.clock.advance(10_000)
-  assert.match(world.disk.status().failure ?? '', /not taken in: the home is full/)
+  assert.match(world.disk.status().failure ?? '', /cannot be recorded: the home is full/)
   world.state.gate = gate
   await world.rest()
   assert.deepEqual([world.isInStep, world.disk.status().failure], [true, undefined])

@@ -75,7 +75,7 @@ test('a bootstrap address is dialed with longer and longer waits, for ever, unti
   assert.ok(dials.length - early >= 59 && dials.length - early <= 82, `${dials.length - early} dials in an hour`)
   up.add('far')
   await clock.advance(60_000)
-  assert.equal(meeting.status(), 'connected to 1 peers')
+  assert.equal(meeting.status(), 'connected to 1 peer')
   const answered = dials.length
   await clock.advance(3_600_000)
   assert.equal(dials.length, answered, 'who is connected is not dialed')

@@ -82,7 +82,7 @@ test('each case has its sentence, with what to do', () => {
   assert.match(say({ relayCount: 2 }), /^relayed: .*through 2 relays\. To be dialed directly, switch UPnP on/)
   assert.match(
     say({ relayCount: 1, listens: false, results: [] }),
-    /^relayed: this peer listens nowhere.*1 relay\..*--listen/,
+    /^relayed: this peer has no listening address.*1 relay\..*--listen/,
   )
   assert.match(say({ verdict: 'dialable', results: [yes('8.8.8.8')] }), /^direct: others reach this peer directly$/)
   assert.match(say({ verdict: 'dialable', results: [yes('8.8.8.8')], mapped: true }), /^direct: .*UPnP/)
@@ -95,7 +95,7 @@ test('each case has its sentence, with what to do', () => {
   assert.match(say({ verdict: 'unknown', results: [], connections: 0 }), /^unknown: no other peer is connected/)
   assert.match(say({ verdict: 'unknown', results: [] }), /^unknown: it is not known yet/)
   assert.match(say({ connections: 0 }), /^unknown: no other peer is connected/)
-  assert.match(say({ connections: 0, listens: false, results: [] }), /^unreachable: this peer listens nowhere/)
+  assert.match(say({ connections: 0, listens: false, results: [] }), /^unreachable: this peer has no listening address/)
   assert.match(say({ mapped: true }), /although the router maps a port/)
 })
 
