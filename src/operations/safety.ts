@@ -239,9 +239,10 @@ function safetyOfShared(facts: SafetyFacts): CheckResult {
     return ill(
       'copies',
       `the folder ${single.name} has ${single.copies === 0 ? 'no proven copy' : 'only one proven copy'}${single.hasDirectory === false ? '' : ': the files on this machine do not count, because an edit destroys them'}`,
-      sparseAdvice(single, facts),
+      folderAdvice(single, facts),
     )
-  if (machines < 2 && folders.some(({ copies }) => copies < 2)) return alone(which, inviteAdvice(facts))
+  const short = folders.find(({ copies, is }) => copies < 2 && !(is === 'blocked' && facts.isStorerAway))
+  if (machines < 2 && short) return alone(which, folderAdvice(short, facts))
   const blocked = folders.find(({ is }) => is === 'blocked')
   if (blocked) return blockedCheck(blocked, facts)
   const awaited = folders.filter((folder) => folder.is === 'awaited').map(({ name }) => name)
@@ -252,7 +253,7 @@ function safetyOfShared(facts: SafetyFacts): CheckResult {
     return more.length > 0 ? `the folders ${one.name} and ${more.length} more are` : `the folder ${one.name} is`
   }
   const lost = named('alone')
-  if (lost) return alone(lost, startAdvice)
+  if (lost) return alone(lost, folderAdvice({ is: 'alone' }, facts))
   if (!check.ok) return exposed ? { ...check, message: `${exposed}, and ${check.message}` } : check
   const copying = named('copying')
   const doing = folders.some(({ is, why }) => is === 'copying' && !why)
@@ -307,10 +308,11 @@ function inviteAdvice({ withoutCapacity = [] }: SafetyFacts): string {
   return `${invite}, or run 'potluck config capacity SIZE' on ${withoutCapacity.slice(0, 3).join(' or ')}, where the capacity is 0`
 }
 
-function sparseAdvice({ is, hasDirectory }: FolderCopies, facts: SafetyFacts): string {
+/** A machine that has a whole folder open holds a copy whatever its capacity, and a lean one never does. */
+function folderAdvice({ is }: Pick<FolderCopies, 'is'>, facts: SafetyFacts): string {
   if (is === 'awaited' || facts.isStorerAway) return startAdvice
-  if (hasDirectory === false || facts.withoutCapacity?.length) return inviteAdvice(facts)
-  return "add a machine with 'potluck invite', or keep the whole folder on one more machine, without --lean"
+  if (facts.machines < 2 && !facts.withoutCapacity?.length) return inviteAdvice(facts)
+  return "add a machine with 'potluck invite', or keep the whole folder on one more machine: open it there without --lean or --only, or run 'potluck folder select NAME --all' and 'potluck folder set NAME --no-lean'"
 }
 
 function blockedCheck({ name, why, isUnknown }: FolderCopies, { isStorerAway }: SafetyFacts): CheckResult {

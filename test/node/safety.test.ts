@@ -52,19 +52,25 @@ test('it speaks of folders, and never calls safe what is on one machine', () => 
 test('the advice for a single copy depends on which machines could store another', () => {
   const advice = (folder: Partial<FolderCopies>, facts: Partial<SafetyFacts> = {}) =>
     safetyOf({ ...well, folders: [{ name: 'notes', copies: 1, is: 'alone', ...folder }], ...facts }).mend!
-  assert.match(advice({ isSparse: true }, { isStorerAway: true }), /^start the machines/)
-  assert.match(advice({ isSparse: true }), /^add a machine .* without --lean$/)
-  assert.match(advice({ isSparse: true, hasDirectory: false }), /^add a machine .* automatically$/)
-  for (const isSparse of [true, false])
-    assert.match(
-      advice({ isSparse }, { machines: 1, withoutCapacity: ['laptop'] }),
-      /^add a machine .*capacity SIZE' on laptop/,
-    )
+  const withLaptop = { machines: 1, withoutCapacity: ['laptop'] }
+  for (const isSparse of [true, false]) {
+    assert.match(advice({ isSparse }, { machines: 1 }), /^add a machine .* automatically$/)
+    for (const facts of [{}, withLaptop]) {
+      assert.match(advice({ isSparse }, facts), /^add a machine .* without --lean/)
+      assert.match(advice({ isSparse }, { ...facts, isStorerAway: true }), /^start the machines/)
+    }
+  }
+  const waiting = { pins: 1, reasons: [{ why: '', cause: 'members', copies: 1, pins: 1 }], unreached: [] }
+  assert.match(advice({}, { ...withLaptop, folders: [], waiting }), /^add a machine .*capacity SIZE' on laptop/)
 })
 
 test('copies that absent machines track are reported as uncounted, not as missing', () => {
   const folders: FolderCopies[] = [{ name: 'notes', copies: 0, is: 'blocked', isUnknown: true }]
-  assert.match(said({ folders, isStorerAway: true }), /^ILL the copies of the folder notes cannot be counted/)
+  for (const machines of [1, 3])
+    assert.match(
+      said({ folders, machines, isStorerAway: true }),
+      /^ILL the copies of the folder notes cannot be counted/,
+    )
   assert.match(said({ folders }), /^ILL the folder notes has fewer copies/)
 })
 
