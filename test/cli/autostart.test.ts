@@ -1,6 +1,7 @@
 // Homes whose directories have the same name get the same service name. One must not take over the service of the other.
 import assert from 'node:assert/strict'
-import { mkdirSync, mkdtempDisposableSync, readFileSync, renameSync, symlinkSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, mkdtempDisposableSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -60,4 +61,60 @@ test('the home is read back from the file of every service manager', () => {
     assert.equal(homeIn(text), home)
     assert.equal(homeIn(''), undefined)
   }
+})
+
+test('a login item that Task Manager has disabled is reported, and installing enables it', async () => {
+  using directory = mkdtempDisposableSync(join(tmpdir(), 'potluck-service-'))
+  // Outside Windows, the path of the script is a name in the working directory.
+  using scope = new DisposableStack()
+  scope.adopt(process.cwd(), process.chdir)
+  process.chdir(directory.path)
+  const registry = new Map()
+  const autostart = autostartIn('.', 'win32', 'disk', async ([, verb, key, , name, , type, , data]) => {
+    if (verb === 'add') registry.set(key, `${type}    ${data}`)
+    if (!registry.has(key)) throw new Error('not found')
+    if (verb === 'delete') registry.delete(key)
+    return `${key}\r\n    ${name}    ${registry.get(key)}\r\n`
+  })
+  await autostart.install()
+  const approved = registry.keys().find((key) => key.includes('StartupApproved'))
+  registry.set(approved, 'REG_BINARY    03000000A0B1C2D3E4F5DA01')
+  assert.partialDeepStrictEqual(await autostart.status(), { installed: true, enabled: false })
+  await autostart.install()
+  assert.equal((await autostart.status()).enabled, true)
+  registry.delete(approved)
+  assert.equal((await autostart.status()).enabled, true)
+  await autostart.remove()
+  assert.equal(registry.size, 0)
+})
+
+const skip = process.platform === 'win32' && 'needs a POSIX shell'
+const mac = { platform: 'darwin', uid: 501, userHome: '/Users/anna', hasSystemd: false }
+const jobOf = (home: string, command = ['p']) =>
+  serviceFor(mac, { home, isDefaultHome: true, command, installId: '1' })!
+
+test('starting and removing wait until launchd has unloaded the old job', { skip }, () => {
+  const { start, remove } = jobOf('/home')
+  const fakes = `sleep() { left=$((left - 1)); }
+    launchctl() { case $1 in print) [ $left -gt 0 ];; bootstrap) [ $left = 0 ];; esac; }`
+  for (const [shell, flag, script, ...words] of [...start, ...remove]) {
+    const run = (seconds) =>
+      execFileSync(shell, [flag, `left=${seconds}; ${fakes}; ${script.replace('exec ', '')}`, ...words])
+    run(0)
+    run(20)
+    assert.throws(() => run(99))
+  }
+})
+
+test('launchd opens nothing in the home, and the log is still there', { skip }, () => {
+  using home = mkdtempDisposableSync(join(tmpdir(), 'potluck-service-'))
+  const { text, log } = jobOf(home.path, ['/bin/sh', '-c', 'echo started >&2'])
+  assert.match(text, /StandardErrorPath<\/key><string>\/Users\/anna\/Library\/Logs\/org.potluck.log</)
+  const [program, ...words] = text
+    .matchAll(/^ {4}<string>(.*)</gm)
+    .map(([, word]) => word.replaceAll('&gt;', '>').replaceAll('&amp;', '&'))
+  assert.throws(() => execFileSync(program, words))
+  writeFileSync(join(home.path, 'config.json'), '{}')
+  execFileSync(program, words)
+  assert.equal(readFileSync(log, 'utf8'), 'started\n')
 })

@@ -46,10 +46,10 @@ export class Autostart {
   async status(): Promise<ServiceStatus> {
     const service = await this.#find()
     if (!service) return { available: false, installed: false, enabled: false, running: false }
-    const { name, file, log, status, isEnabled } = service
+    const { name, file, log, status } = service
     const installed = existsSync(file) && (await this.#otherHome(service)) === undefined
     const running = installed && (await (status ? this.#succeeds(status) : isTaken(this.#home)))
-    const enabled = installed && (!isEnabled || (await this.#succeeds(isEnabled)))
+    const enabled = installed && (await this.#isEnabled(service))
     return { available: true, installed, enabled, running, name, file, log }
   }
 
@@ -100,6 +100,11 @@ export class Autostart {
     if (other === undefined || !existsSync(join(other, 'config.json'))) return undefined
     const [theirs, ours] = await Promise.all([other, this.#home.path].map((path) => realpath(path).catch(() => path)))
     return theirs === ours ? undefined : other
+  }
+
+  async #isEnabled({ isEnabled, switchedOff }: Service): Promise<boolean> {
+    if (isEnabled && !(await this.#succeeds(isEnabled))) return false
+    return !switchedOff?.output.test(await this.#system.run(switchedOff.command).catch(() => ''))
   }
 
   #succeeds(command: string[]): Promise<boolean> {

@@ -14,8 +14,8 @@ import type { Machine } from './system-services.ts'
 export interface HostSystem {
   machine(): Promise<Machine>
   command(): ServiceCommand
-  /** Throws SERVICE_FAILED. */
-  run(command: readonly string[]): Promise<void>
+  /** Returns the standard output. Throws SERVICE_FAILED. */
+  run(command: readonly string[]): Promise<string>
 }
 
 const launcher = fileURLToPath(new URL('../../../src/cli/launch.js', import.meta.url))
@@ -41,8 +41,8 @@ export const hostSystem: HostSystem = {
   },
   run: ([command = '', ...words]) =>
     new Promise((resolve, reject) => {
-      execFile(command, words, (error, _stdout, stderr) => {
-        if (!error) return resolve()
+      execFile(command, words, (error, stdout, stderr) => {
+        if (!error) return resolve(stdout)
         const why = stderr.trim() || sentenceOf(error)
         reject(new NodeError('SERVICE_FAILED', `'${[command, ...words].join(' ')}' failed: ${why}`, { cause: error }))
       })

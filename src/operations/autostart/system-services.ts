@@ -34,6 +34,8 @@ export interface Service {
   enable: string[][]
   /** Succeeds while it is registered. Undefined where the file alone registers it. */
   isEnabled?: string[]
+  /** Its output matches while the user has switched off the registered service. */
+  switchedOff?: { command: string[]; output: RegExp }
   /** Starts it now, once it is enabled. */
   start: string[][]
   /** Lets it go on without a session. Undefined where it does anyway. */
@@ -116,7 +118,12 @@ function launchd({ uid, userHome }: Machine, { home, command }: ServiceOptions, 
   const domain = forSystem ? 'system' : `gui/${uid}`
   const file = `${forSystem ? '' : userHome}/Library/${forSystem ? 'LaunchDaemons' : 'LaunchAgents'}/${name}.plist`
   const log = `${home}/service.log`
-  const start = 'test -f "$1/config.json" && shift && exec "$@"'
+  // launchd starts no job whose log it cannot open, as on an external disk. So the shell opens the log in the home.
+  const launchLog = `${forSystem ? '' : userHome}/Library/Logs/${name}.log`
+  const start = 'test -f "$1/config.json" && exec 2>>"$1/service.log" && shift && exec "$@"'
+  const isLoaded = `launchctl print ${domain}/${name} >/dev/null 2>&1`
+  // `bootout` returns before the job is gone, and until then `bootstrap` fails. launchd kills a job after 20 seconds.
+  const unload = `launchctl bootout ${domain}/${name}; for _ in $(seq 30); do ${isLoaded} || break; sleep 1; done`
   const words = [
     '/bin/sh',
     '-c',
@@ -146,12 +153,12 @@ ${words.map((word) => `    <string>${markup(word)}</string>`).join('\n')}
   <key>RunAtLoad</key><true/>
   <key>KeepAlive</key><dict><key>SuccessfulExit</key><false/></dict>
   <key>ThrottleInterval</key><integer>10</integer>
-  <key>StandardErrorPath</key><string>${markup(log)}</string>
+  <key>StandardErrorPath</key><string>${markup(launchLog)}</string>
 </dict>
 </plist>
 `,
     homeIn: (text) =>
-      /<string>([^<]*)\/service\.log</
+      /<string>--home<\/string>\s*<string>([^<]*)</
         .exec(text)?.[1]
         ?.replace(/&lt;/g, '<')
         .replace(/&gt;/g, '>')
@@ -160,13 +167,9 @@ ${words.map((word) => `    <string>${markup(word)}</string>`).join('\n')}
     enable: [],
     disable: [],
     // An older one may still be there.
-    start: [
-      ['/bin/sh', '-c', `launchctl bootout ${domain}/${name}; exec launchctl bootstrap ${domain} "$1"`, name, file],
-    ],
+    start: [['/bin/sh', '-c', `${unload}; exec launchctl bootstrap ${domain} "$1"`, name, file]],
     // One that was only enabled is not loaded before the next login.
-    remove: [
-      ['/bin/sh', '-c', `! launchctl print ${domain}/${name} >/dev/null 2>&1 || launchctl bootout ${domain}/${name}`],
-    ],
+    remove: [['/bin/sh', '-c', `${unload}; ! ${isLoaded}`]],
     // A job stays loaded after its process has stopped.
     status: ['/bin/sh', '-c', `launchctl print ${domain}/${name} | grep -q 'state = running'`],
     needsLogin: !forSystem,

@@ -5,6 +5,8 @@ import { windowsProgram } from '../../base/platform.ts'
 import { NodeError } from '../../home/errors.ts'
 
 const runKey = 'HKCU\\Software\\Microsoft\\Windows\\CurrentVersion\\Run'
+/** Task Manager's switch: 12 bytes, of which the first is odd for a disabled item. An item without a value is enabled. */
+const approvedKey = 'HKCU\\Software\\Microsoft\\Windows\\CurrentVersion\\Explorer\\StartupApproved\\Run'
 
 interface LoginOptions {
   name: string
@@ -21,6 +23,7 @@ interface LoginItem {
   log: string
   install: string[][]
   isEnabled: string[]
+  switchedOff: { command: string[]; output: RegExp }
   remove: string[][]
   launch: string[]
 }
@@ -33,6 +36,8 @@ export function windowsLoginItem({ name, userHome, home, command, installId }: L
   const [host, flags] = [windowsProgram('wscript'), ['//B', '//E:JScript']]
   const atLogin = [quoted(host), ...flags, quoted(file)].join(' ')
   const register = [windowsProgram('reg'), 'add', runKey, '/v', name, '/t', 'REG_SZ', '/d', atLogin, '/f']
+  const approval = (verb: string): string[] => [windowsProgram('reg'), verb, approvedKey, '/v', name]
+  const approve = [...approval('add'), '/t', 'REG_BINARY', '/d', '02'.padEnd(24, '0'), '/f']
   return {
     file,
     log,
@@ -57,10 +62,16 @@ while (isCurrent()) {
       const [, path] = /FileExists\(("(?:[^"\\\p{Cc}]|\\\\|\\u[\da-f]{4})*")\)/u.exec(text) ?? []
       return path && win32.dirname(JSON.parse(path))
     },
-    install: [register],
+    install: [approve, register],
     isEnabled: [windowsProgram('reg'), 'query', runKey, '/v', name],
+    switchedOff: { command: approval('query'), output: /REG_BINARY\s+\w[13579BDF]/i },
     // Deleting fails if the user has already removed the value.
-    remove: [register, [windowsProgram('reg'), 'delete', runKey, '/v', name, '/f']],
+    remove: [
+      register,
+      [windowsProgram('reg'), 'delete', runKey, '/v', name, '/f'],
+      approve,
+      [...approval('delete'), '/f'],
+    ],
     launch: [host, ...flags, file],
   }
 }
