@@ -14,6 +14,10 @@ export interface Platform {
   readonly commitNeedsFlush: boolean
   /** A program that has a file open can prevent others from opening, renaming or deleting it. */
   readonly hasSharingViolations: boolean
+  /** `link` on a symbolic link makes a hard link to its target. */
+  readonly linkFollowsSymlinks: boolean
+  /** A symbolic link is made either for a file or for a directory. */
+  readonly hasTypedSymlinks: boolean
   /** Several connections can be dialed from one local port, which hole punching needs. */
   readonly sharesDialPorts: boolean
   /** How to find the files that other programs are using. */
@@ -30,6 +34,8 @@ const unix: Omit<Platform, 'name'> = {
   syncNeedsWriteAccess: false,
   commitNeedsFlush: false,
   hasSharingViolations: false,
+  linkFollowsSymlinks: true,
+  hasTypedSymlinks: false,
   sharesDialPorts: true,
   openFilesFrom: 'lsof',
   pulse: 'none',
@@ -37,12 +43,14 @@ const unix: Omit<Platform, 'name'> = {
 }
 
 const differences: Partial<Record<NodeJS.Platform, Partial<Platform>>> = {
-  linux: { hasLinuxCalls: true, openFilesFrom: 'proc', pulse: 'socket' },
+  linux: { hasLinuxCalls: true, linkFollowsSymlinks: false, openFilesFrom: 'proc', pulse: 'socket' },
   darwin: { commitNeedsFlush: true },
   win32: {
     hasModes: false,
     syncNeedsWriteAccess: true,
     hasSharingViolations: true,
+    linkFollowsSymlinks: false,
+    hasTypedSymlinks: true,
     sharesDialPorts: false,
     openFilesFrom: 'exclusive open',
     pulse: 'named pipe',

@@ -1,12 +1,13 @@
 // The code paths of Windows and macOS, as far as they can run on any system. test/wine runs the Windows build of Node.js.
 import assert from 'node:assert/strict'
 import childProcess from 'node:child_process'
-import { existsSync, readFileSync } from 'node:fs'
+import callbacks, { existsSync, readFileSync } from 'node:fs'
 import fs from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { sharingRetry } from '../../src/base/sharing-retry.ts'
 import { shellWord } from '../../src/base/shell-word.ts'
+import { makeLink, moveNew } from '../../src/files/system/disk.ts'
 import { areInUse } from '../../src/files/system/in-use.ts'
 import { requireEntryName } from '../../src/files/write/names.ts'
 import { Home } from '../../src/home/home.ts'
@@ -153,4 +154,24 @@ test('the tidy check finds each way to read the platform', () => {
     'platform.name',
   ]
   assert.deepEqual(texts.map(found), [1, 1, 1, 0])
+})
+
+test('on macOS a symbolic link that is moved stays a symbolic link', (t) =>
+  withFolder(async (directory) => {
+    actAs(t, 'darwin')
+    const { link } = callbacks
+    t.mock.method(callbacks, 'link', (from, to, done) => link(callbacks.realpathSync(from), to, done))
+    const [file, from, to] = ['file', 'from', 'to'].map((name) => join(directory, name))
+    await fs.writeFile(file, '')
+    await fs.symlink('file', from)
+    assert.equal(await moveNew(from, file), false)
+    assert.equal(await moveNew(from, to), true)
+    assert.equal(await fs.readlink(to), 'file')
+  }))
+
+test('on Windows Node.js gets the target of a symbolic link as a string', async (t) => {
+  actAs(t, 'win32')
+  const { mock } = t.mock.method(callbacks, 'symlink', (_target, _path, done) => done())
+  await makeLink(Buffer.from('Zoë'), 'link')
+  assert.equal(mock.calls[0].arguments[0], 'Zoë')
 })

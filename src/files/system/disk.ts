@@ -259,9 +259,10 @@ export function linkFile(path: string, second: string): Promise<boolean> {
 
 /** Gives a file or link another path; false if something is there already. */
 export async function moveNew(from: string, to: string): Promise<boolean> {
-  try {
-    if (!(await linkFile(from, to))) return false
-  } catch {
+  const wouldFollow = platform.linkFollowsSymlinks && (await describe(from))?.isSymbolicLink()
+  const isLinked = wouldFollow ? undefined : await linkFile(from, to).catch(() => undefined)
+  if (isLinked === false) return false
+  if (isLinked === undefined) {
     // No second names on this disk, or none for links: a short moment is left in which somebody else may write there.
     if (await describe(to)) return false
     await rename(from, to)
@@ -294,7 +295,11 @@ export function readLink(path: string): Promise<Uint8Array> {
 
 /** Throws TARGET_EXISTS if something is there already. */
 export function makeLink(target: Uint8Array, path: string): Promise<void> {
-  return call<void>('create', path, (done) => fs.symlink(Buffer.from(target), path, done))
+  const bytes = Buffer.from(target)
+  // Node.js detects whether the target is a directory only if it is given as a string.
+  return call<void>('create', path, (done) =>
+    fs.symlink(platform.hasTypedSymlinks ? bytes.toString() : bytes, path, done),
+  )
 }
 
 /** Makes a folder; false if something is there already. */
