@@ -17,7 +17,7 @@ export interface DiskEvents {
    */
   watch(directories: readonly string[], trees: readonly string[], listener: () => void): Promise<Disposable | undefined>
   /** Calls back when any watcher of this process may have missed events. The returned function stops that. */
-  onOverflow(listener: () => void): () => void
+  onOverflow(listener: (events: number) => void): () => void
 }
 
 /** Enough to notice that files are deleted all over a tree. */
@@ -28,14 +28,14 @@ const eventsPerTurnMax = 2_048
 /** Containers, snap packages and logins mount things there all day. */
 const transientMounts = /^(?:\S+ ){4}\/(?:run\/(?!media\/)|snap\/|var\/lib\/(?:docker|containers)\/).*\n/gm
 
-const overflowListeners = new Set<() => void>()
+const overflowListeners = new Set<(events: number) => void>()
 let eventsInTurn = 0
 
 /** Every watcher calls this for each event. */
 export function countEvent(): void {
   if (eventsInTurn++ > 0) return
   setImmediate(() => {
-    if (eventsInTurn >= eventsPerTurnMax) for (const listener of overflowListeners) listener()
+    if (eventsInTurn >= eventsPerTurnMax) for (const listener of overflowListeners) listener(eventsInTurn)
     eventsInTurn = 0
   })
 }

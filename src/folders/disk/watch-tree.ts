@@ -7,7 +7,7 @@ import { lstat, readdir, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { codeOf } from '../../base/errors.ts'
 import { platform } from '../../base/platform.ts'
-import { countEvent } from '../../files/system/disk-events.ts'
+import { countEvent, diskEvents } from '../../files/system/disk-events.ts'
 import { isTemporary } from '../../files/write/temporary.ts'
 
 type Tell = (path: string | undefined) => void
@@ -33,25 +33,53 @@ interface Watched {
   watcher: FSWatcher
   /** Folders in it, by name. */
   below: Map<string, Watched>
+  identity: string | undefined
   isClosed: boolean
 }
 
 /** Directories that are listed at the same time while watching starts. */
 const listingsAtOnce = 16
+/** Three quarters of the kernel's default queue. Smaller bursts are too common to list the tree after each. */
+const overflowEvents = 12_288
 
 class WatchedTree implements Watcher {
   isStarting = true
   readonly #root: string
   readonly #tell: Tell
   readonly #fail: (error: Error) => void
-  readonly #top: Watched
+  readonly #stopListening: () => void
+  #top: Watched
+  /** After an overflow, the old watchers keep reporting until the new ones are complete. */
+  #previous: Watched | undefined
+  #hasOverflowed = false
 
   constructor(root: string, tell: Tell, fail: (error: Error) => void) {
     this.#root = root
     this.#tell = tell
     this.#fail = (error) => fail(explained(error))
     this.#top = this.#watch('')
-    void this.#start()
+    this.#stopListening = diskEvents.onOverflow((events) => {
+      this.#hasOverflowed ||= events >= overflowEvents
+      void this.#recover()
+    })
+    void this.#start().then(() => this.#recover())
+  }
+
+  /** Watches the whole tree again: a directory whose event was lost has no watcher. */
+  async #recover(): Promise<void> {
+    while (this.#hasOverflowed && !this.isStarting && !this.#previous && !this.#top.isClosed) {
+      this.#hasOverflowed = false
+      this.#previous = this.#top
+      try {
+        this.#top = this.#watch('')
+      } catch (error) {
+        return this.#fail(error as Error)
+      }
+      await this.#start()
+      close(this.#previous)
+      this.#previous = undefined
+      if (!this.#top.isClosed) this.#tell(undefined)
+    }
   }
 
   /** Not synchronous: listing a million files would block the process for seconds. */
@@ -84,18 +112,22 @@ class WatchedTree implements Watcher {
   }
 
   close(): void {
+    this.#stopListening()
     close(this.#top)
+    if (this.#previous) close(this.#previous)
   }
 
   #watch(path: string): Watched {
     const below = new Map<string, Watched>()
+    // Before watching, so that a directory that is replaced in between does not count as watched.
+    const identity = identityOf(join(this.#root, path))
     const watcher = watch(join(this.#root, path), (event, name) => {
       countEvent()
       if (name === null) return this.#tell(undefined)
       if (isTemporary(name)) return
       const place = path === '' ? name : `${path}/${name}`
       try {
-        // Whatever comes, goes or gets another name, and nothing else, is called so.
+        // Whatever comes, goes or gets another name, is called so. So is a change of a directory's attributes.
         if (event === 'rename') this.#look(self, place, name)
       } catch (error) {
         return this.#fail(error as Error)
@@ -103,7 +135,7 @@ class WatchedTree implements Watcher {
       this.#tell(place)
     })
     watcher.on('error', this.#fail)
-    const self = { watcher, below, isClosed: false }
+    const self = { watcher, below, identity, isClosed: false }
     return self
   }
 
@@ -111,6 +143,7 @@ class WatchedTree implements Watcher {
   #look(above: Watched, path: string, name: string): void {
     const known = above.below.get(name)
     if (known) {
+      if (known.identity !== undefined && known.identity === identityOf(join(this.#root, path))) return
       close(known)
       above.below.delete(name)
     }
@@ -131,6 +164,16 @@ class WatchedTree implements Watcher {
       unlessUnwatchable(error)
     }
   }
+}
+
+/**
+ * Changes when a directory is replaced, or may have become readable. Inode numbers are reused at once, so it is undefined without a
+ * creation time, and while a successor could get the same one.
+ */
+function identityOf(path: string): string | undefined {
+  const stats = lstatSync(path, { bigint: true, throwIfNoEntry: false })
+  if (!stats?.birthtimeNs || stats.ctimeNs <= stats.birthtimeNs) return undefined
+  return [stats.dev, stats.ino, stats.birthtimeNs, stats.uid, stats.gid, stats.mode & 0o555n].join()
 }
 
 /** ext4, XFS and tmpfs, where a directory with two links has no subdirectories and need not be listed. */

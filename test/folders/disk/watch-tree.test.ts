@@ -1,5 +1,6 @@
 // Changes below a real folder are heard of, wherever they are.
 import assert from 'node:assert/strict'
+import { mkdirSync, readFileSync, rmdirSync, statSync, utimesSync } from 'node:fs'
 import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -12,13 +13,13 @@ async function watched(make: (root: string) => Promise<unknown>) {
   const root = await mkdtemp(join(tmpdir(), 'potluck-watch-'))
   await make(root)
   const heard = new Set<string | undefined>()
-  const waiting = new Map<string, () => void>()
+  const waiting = new Map<string | undefined, () => void>()
   const fail = (error: Error) => assert.fail(error)
   const watcher = watchTree(
     root,
     (path) => {
       heard.add(path)
-      if (path !== undefined) waiting.get(path)?.()
+      waiting.get(path)?.()
     },
     fail,
   )
@@ -26,7 +27,8 @@ async function watched(make: (root: string) => Promise<unknown>) {
   return {
     root,
     heard,
-    until: (path: string) => (heard.has(path) ? undefined : new Promise<void>((resolve) => waiting.set(path, resolve))),
+    until: (path?: string) =>
+      heard.has(path) ? undefined : new Promise<void>((resolve) => waiting.set(path, resolve)),
     async [Symbol.asyncDispose]() {
       watcher.close()
       await rm(root, { recursive: true, force: true })
@@ -68,4 +70,39 @@ test('a folder that took the place of another one is heard of too', async () => 
   await tree.until('one/below')
   await writeFile(join(tree.root, 'one/below/file'), 'x')
   await tree.until('one/below/file')
+})
+
+const skip = process.platform !== 'linux' && 'only Linux has inotify'
+
+async function makeOld(root: string): Promise<void> {
+  const path = join(root, 'old')
+  await mkdir(join(path, 'below'), { recursive: true })
+  for (const { ctimeMs } = statSync(path); statSync(path).ctimeMs === ctimeMs; ) utimesSync(path, 1, 1)
+}
+
+test('touching a directory does not list it, but replacing it does', { skip }, async (t) => {
+  await using tree = await watched(makeOld)
+  const path = join(tree.root, 'old')
+  const { birthtimeMs, ctimeMs } = statSync(path)
+  if (!birthtimeMs || birthtimeMs === ctimeMs) return t.skip('this disk has no creation times')
+  utimesSync(path, 2, 2)
+  await tree.until('old')
+  assert.ok(!tree.heard.has('old/below'))
+  rmdirSync(join(path, 'below'))
+  rmdirSync(path)
+  mkdirSync(join(path, 'new'), { recursive: true })
+  await tree.until('old/new')
+})
+
+test('a directory that is created while the queue overflows gets a watcher', { skip }, async (t) => {
+  const queued = Number(readFileSync('/proc/sys/fs/inotify/max_queued_events', 'utf8'))
+  if (queued !== 16_384) return t.skip('the queue does not have its default size')
+  await using tree = await watched((root) => Promise.all(['0', '1'].map((name) => writeFile(join(root, name), ''))))
+  // The kernel merges equal events that follow each other.
+  for (let at = 0; at <= queued; at++) utimesSync(join(tree.root, `${at % 2}`), at, at)
+  mkdirSync(join(tree.root, 'missed'))
+  await tree.until(undefined)
+  assert.ok(!tree.heard.has('missed'))
+  await writeFile(join(tree.root, 'missed/file'), 'x')
+  await tree.until('missed/file')
 })
