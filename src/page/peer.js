@@ -77,8 +77,10 @@ export async function follow(operation, args = {}, { signal, onProgress, onResul
     last = result
     onResult?.(result)
   }
-  for await (const piece of response.body.pipeThrough(new TextDecoderStream())) {
-    const lines = (text + piece).split('\n')
+  // Safari before 27 cannot iterate over a stream.
+  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader()
+  for (let piece = await reader.read(); !piece.done; piece = await reader.read()) {
+    const lines = (text + piece.value).split('\n')
     text = lines.pop()
     for (const line of lines) take(line)
   }

@@ -2,6 +2,7 @@
 import { html } from 'htm/preact'
 import { useMemo, useState } from 'preact/hooks'
 import { nowMs } from '../clock.js'
+import { groupBy } from '../group-by.js'
 import { ask } from '../peer.js'
 import { originalsWarning } from '../upload/originals.js'
 import { dismissUploads, useUploads } from '../uploads.js'
@@ -42,7 +43,8 @@ export function Uploading() {
 }
 
 function Outcomes({ queue }) {
-  const { skipped = [], renamed = [], replaced = [] } = Object.groupBy(queue.placed, ({ outcome }) => outcome)
+  const byOutcome = groupBy(queue.placed, ({ outcome }) => outcome)
+  const { skipped = [], renamed = [], replaced = [] } = Object.fromEntries(byOutcome)
   const line = ({ file, storedAs }) => (file === storedAs ? [file] : [file, `as ${storedAs.split('/').at(-1)}`])
   const were = (some) => `${counted(some.length, 'file')} ${some.length === 1 ? 'was' : 'were'}`
   return html`
@@ -59,7 +61,7 @@ function Replace({ queue }) {
   const close = () => setLostCount(0)
   const replaceOrAsk = async () => {
     let count = 0
-    for (const [name, files] of Map.groupBy(queue.replaceable(), ({ upload }) => upload.folder))
+    for (const [name, files] of groupBy(queue.replaceable(), ({ upload }) => upload.folder))
       if ((await ask('folder/browse', { name, limit: 1 })).keepMs === 0) count += files.length
     if (count === 0) await queue.replaceOlder()
     else setLostCount(count)

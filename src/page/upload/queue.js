@@ -1,6 +1,7 @@
 // One run of uploads: a few files are sent at a time, and those that have arrived are added to their folder in batches. A file
 // that fails is kept for another try.
 import { after } from '../clock.js'
+import { groupBy } from '../group-by.js'
 import { ask } from '../peer.js'
 import { reactionTo, uploadLimits } from './policy.js'
 import { finish, transfer } from './requests.js'
@@ -72,14 +73,14 @@ export class UploadQueue {
 
   /** The renamed files that could replace an older one instead: no other file of this run wanted their name. */
   replaceable() {
-    const byPath = Map.groupBy(this.placed, ({ upload, file }) => `${upload.folder}/${file}`)
+    const byPath = groupBy(this.placed, ({ upload, file }) => `${upload.folder}/${file}`)
     const renamed = this.placed.filter(({ outcome }) => outcome === 'renamed')
     return renamed.every(({ upload, file }) => byPath.get(`${upload.folder}/${file}`)?.length === 1) ? renamed : []
   }
 
   /** Nothing is sent again: the peer finds the content under the numbered name. */
   async replaceOlder() {
-    for (const [name, all] of Map.groupBy(this.replaceable(), ({ upload }) => upload.folder))
+    for (const [name, all] of groupBy(this.replaceable(), ({ upload }) => upload.folder))
       for (let at = 0; at < all.length; at += uploadLimits.finishedTogether) {
         const some = all.slice(at, at + uploadLimits.finishedTogether)
         const uploads = some.map(({ upload }) => upload)

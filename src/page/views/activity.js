@@ -2,6 +2,7 @@
 // here they get a place and a way to what they are about.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
+import { groupBy } from '../group-by.js'
 import { useLive, useNow } from '../live.js'
 import { Icon } from '../parts/icon.js'
 import { sayWrong } from '../parts/notice.js'
@@ -22,7 +23,7 @@ export function Activity() {
     ask('activity', { most: count }).then(set, sayWrong)
   }, [now, mark, count])
   if (!all) return html`<p class="quiet" role="status">Loading the activity …</p>`
-  const days = Map.groupBy(all, ({ at }) => dayText(at, now))
+  const days = groupBy(all, ({ at }) => dayText(at, now))
   return html`
     <header class="title"><h1>Activity</h1></header>
     ${all.length === 0 && html`<${Nothing} />`}
