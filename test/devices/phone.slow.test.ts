@@ -11,12 +11,12 @@ import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { chromium } from 'playwright-core'
 import { Lab, labMissing } from '../net/lab/lab.ts'
-import { browserPath, findingsOf, noBrowser, phone } from '../page/browser.ts'
+import { browserPath, findingsOf, noChromium, phone } from '../page/browser.ts'
 import { until } from '../twins/until.ts'
 
 const launch = fileURLToPath(new URL('../../src/cli/launch.js', import.meta.url))
 const sharp = (await import('sharp').catch(() => undefined))?.default
-const skip = noBrowser || (await labMissing()) || (!sharp && 'sharp is not installed')
+const skip = noChromium('its certificate warning') || (await labMissing()) || (!sharp && 'sharp is not installed')
 
 test('a phone pairs, browses, uploads, stays paired across a restart, and is revoked during an upload', {
   skip,

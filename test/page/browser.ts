@@ -1,11 +1,9 @@
-// A peer with its page and a browser that looks at it, for tests of what people see. The browser is Chromium: the one that
-// POTLUCK_CHROMIUM names, or the first on the PATH.
-import { accessSync, constants } from 'node:fs'
+// A peer with its page and a browser that looks at it, for tests of what people see.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
-import { delimiter, join } from 'node:path'
-import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core'
+import { join } from 'node:path'
+import type { Browser, BrowserContextOptions, Page } from 'playwright-core'
 import type { Peer } from '../../src/api/operations.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import { systemRandom } from '../../src/base/random.ts'
@@ -15,27 +13,9 @@ import { type ApiServer, openApiServer } from '../../src/http/server.ts'
 import { Sessions } from '../../src/http/sessions.ts'
 import type { LocalPeer } from '../../src/operations/local-peer.ts'
 import { openPeer } from '../../src/operations/open.ts'
+import { isFirefox, launchBrowser } from './launch.ts'
 
-const names = ['chromium', 'chromium-browser', 'google-chrome', 'chrome']
-
-const found = [
-  process.env.POTLUCK_CHROMIUM ?? '',
-  ...(process.env.PATH ?? '').split(delimiter).flatMap((folder) => names.map((name) => join(folder, name))),
-].find(isProgram)
-
-export const browserPath = found
-
-/** Why tests with a browser cannot run; false if they can. */
-export const noBrowser = found === undefined && 'no Chromium on the PATH, and POTLUCK_CHROMIUM names none'
-
-function isProgram(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK)
-    return path !== ''
-  } catch {
-    return false
-  }
-}
+export { browserPath, isFirefox, noBrowser, noChromium } from './launch.ts'
 
 /** A busy machine is slow to draw. */
 const patienceMs = 60_000
@@ -83,9 +63,7 @@ export class Viewer implements AsyncDisposable {
     peer.opening.servedAt(gateway.address)
     server.serveLinks(gateway.answerLink)
     await scope.use(peer.opening.home).start(gateway.listenAtHome, '')
-    // Tests of proxies need host names, which must not leave this machine.
-    const args = ['--no-sandbox', '--no-proxy-server', '--host-resolver-rules=MAP *.test 127.0.0.1']
-    const browser = await chromium.launch({ executablePath: found!, args, timeout: patienceMs })
+    const browser = await launchBrowser(patienceMs)
     scope.defer(() => browser.close())
     const viewer = new Viewer(directory, peer, browser, scope.move())
     viewer.#server = server
@@ -118,6 +96,7 @@ export class Viewer implements AsyncDisposable {
     const context = await this.#browser.newContext({ viewport: { width: 1440, height: 900 }, ...options })
     // The policy of the page lets no other script in later.
     await context.addInitScript({ path: axe })
+    await context.addInitScript(removeNewFeatures)
     context.setDefaultTimeout(patienceMs)
     const page = await context.newPage()
     const errors: string[] = []
@@ -127,6 +106,8 @@ export class Viewer implements AsyncDisposable {
     })
     const { url } = await this.peer.ui()
     await page.goto(origin ? `${origin}/${new URL(url).hash}` : url)
+    // In Firefox, `goto` can return before the page has read the key from its address.
+    if (isFirefox) await page.locator('#page > *').first().waitFor()
     return { page, errors }
   }
 
@@ -139,6 +120,20 @@ export class Viewer implements AsyncDisposable {
 function open(directory: string, name: string): Promise<LocalPeer> {
   const flags = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false, name }
   return openPeer({ home: new Home(join(directory, `home of ${name}`)), online: true, doing: 'start', flags })
+}
+
+/** Runs in the page. Safari 16.4, the oldest supported, has none of these. */
+function removeNewFeatures(): void {
+  for (const [owner, ...names] of [
+    [Object, 'groupBy'],
+    [Map, 'groupBy'],
+    [Promise, 'withResolvers', 'try'],
+    [AbortSignal, 'any'],
+    [URL, 'canParse', 'parse'],
+    [Set.prototype, 'union', 'intersection', 'difference'],
+    [ReadableStream.prototype, 'values', Symbol.asyncIterator],
+  ])
+    for (const name of names) delete owner[name]
 }
 
 const axe = createRequire(import.meta.url).resolve('axe-core')

@@ -1,13 +1,13 @@
 // Folders and files by mouse alone: sharing a folder, putting files in, seeing them, and having back what was deleted or replaced.
 import assert from 'node:assert/strict'
-import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
 import type { Locator, Page } from 'playwright-core'
 import { settle } from '../twins/cluster.ts'
 import { until } from '../twins/until.ts'
-import { findingsOf, noBrowser, phone, Viewer } from './browser.ts'
+import { findingsOf, isFirefox, noBrowser, noChromium, phone, Viewer } from './browser.ts'
 
 const hostile = '<img src=x onerror=alert(1)> & "quoted".txt'
 
@@ -56,7 +56,8 @@ test('a folder is added, filled, looked at and mended', { skip: noBrowser }, asy
   const summer = join(viewer.directory, 'summer')
   await mkdir(summer)
   await writeFile(join(summer, '100%41.txt'), Buffer.from('\ufeffsand', 'utf16le'))
-  await dropOn(page, summer)
+  if (isFirefox) await cp(summer, join(path, 'summer'), { recursive: true })
+  else await dropOn(page, summer)
   await page.getByRole('link', { name: 'summer' }).click()
   await page.getByText('1 file, 10 bytes, 1 proven copy').waitFor()
   assert.equal(await downloaded(page, 'Download all'), 'summer.zip')
@@ -124,7 +125,9 @@ test('an archive contains the listed files even if status events lag behind', { 
   }
 })
 
-test('what is dropped goes into the folder under it, and the page stays', { skip: noBrowser }, async () => {
+test('what is dropped goes into the folder under it, and the page stays', {
+  skip: noChromium('dropping files'),
+}, async () => {
   await using viewer = await Viewer.open()
   const [path, file] = [join(viewer.directory, 'notes'), join(viewer.directory, 'list.txt')]
   await mkdir(join(path, 'old'), { recursive: true })

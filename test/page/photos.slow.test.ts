@@ -5,7 +5,7 @@ import { Readable } from 'node:stream'
 import { after, before, describe, test } from 'node:test'
 import type { Page } from 'playwright-core'
 import { heic, photo, pngOfSize } from '../thumbnails/pictures.ts'
-import { findingsOf, noBrowser, phone, Viewer } from './browser.ts'
+import { findingsOf, noChromium, phone, Viewer } from './browser.ts'
 
 const markup = 'b <img src=x onerror=alert(1)> & "#?%.jpg'
 const touchScreen = { ...phone, hasTouch: true, isMobile: true }
@@ -56,7 +56,7 @@ async function shows(page: Page, name: string, width: number): Promise<void> {
   await page.screenshot({ clip: { x: 0, y: 0, width: 1, height: 1 } })
 }
 
-describe('photos', { skip: noBrowser }, () => {
+describe('photos', { skip: noChromium('swiping') }, () => {
   let viewer: Viewer
   after(() => viewer?.[Symbol.asyncDispose]())
   before(async () => {
