@@ -38,6 +38,6 @@ export function nothingThen(names: readonly string[]): FoldersError {
 export function unknownFolder(name: string): FoldersError {
   return new FoldersError(
     'FOLDER_UNKNOWN',
-    `there is no folder '${name}' here; 'potluck folder ls' shows all that this machine may read, and 'potluck pin restore NAME' brings back a removed one`,
+    `there is no folder '${name}' here; 'potluck folder ls' shows all that this machine may read, a private one needs 'potluck folder grant' on a reader, and 'potluck pin restore NAME' brings back a removed one`,
   )
 }

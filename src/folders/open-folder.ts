@@ -195,6 +195,10 @@ export class OpenFolder implements AsyncDisposable {
     return othersOf(this.#deps.membership, this.#heads.values())
   }
 
+  isAway(peer: PeerId): boolean {
+    return this.#deps.membership.member(peer)?.liveness === 'dead'
+  }
+
   /** All ids under which the folder has been shared. */
   get ids(): readonly string[] {
     return [...this.#ids]

@@ -137,7 +137,8 @@ async function behindOf(folder: OpenFolder, head: Head, options: Abortable): Pro
     const hasSameWrites = includes(its, state.state) && includes(state.state, its)
     if (hasSameWrites && files === 0) return undefined
     const lacks = await difference(state, its.top)
-    return { machine, peer, ...lacks, why: why ?? 'it has not received the latest changes yet' }
+    const away = folder.isAway(peer) ? 'is away, and ' : ''
+    return { machine, peer, ...lacks, why: why ?? `it ${away}has not received the latest changes yet` }
   } catch {
     options.signal?.throwIfAborted()
     return { machine, peer, files: undefined, bytes: undefined, why: why ?? 'its state is not known here' }

@@ -30,7 +30,7 @@ export async function readCertificate(settings: TlsSettings): Promise<Certificat
 
 /** The certificate, or what is wrong with the pair. */
 export async function parseCertificate({ cert, key }: Certificate['pem']): Promise<X509Certificate | string> {
-  const { createSecureContext } = await import('node:tls')
+  const { createSecureContext } = process.getBuiltinModule('node:tls')
   try {
     const x509 = new X509Certificate(cert)
     if (!x509.checkPrivateKey(createPrivateKey(key))) return 'the key belongs to another certificate'

@@ -92,7 +92,8 @@ export const registerAdd: Register = (parent) =>
   })
 
 function* leftOut({ hidden, skipped }: Added, path: string): Iterable<string> {
-  if (hidden > 0) yield `${counted(hidden, 'hidden entry', 'hidden entries')} of ${path} left out; --hidden takes them`
+  if (hidden > 0)
+    yield `${counted(hidden, 'hidden entry', 'hidden entries')} left out of ${path}; --hidden includes them`
   if (skipped > 0) yield `${skipped} entries of ${path} were left out: pipes, sockets, devices or the home of this peer`
 }
 

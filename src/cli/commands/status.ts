@@ -62,7 +62,7 @@ export function shortText(status: Status): string {
   }
   const machines =
     members === 1
-      ? 'no other machine has joined yet'
+      ? 'this is the only machine in its cluster'
       : `${membersAlive} of ${members} machines ${membersAlive === 1 ? 'is' : 'are'} here`
   const given =
     replicas &&

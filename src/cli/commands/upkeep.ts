@@ -50,7 +50,8 @@ export const registerUpkeep: Register = (parent) => {
         const advice = mend === undefined ? '' : `\n    ${mend}`
         await output.result(result, `${ok ? 'ok  ' : 'MEND'} ${check}: ${message}${advice}`)
       }
-      if (found > 0) throw new NodeError('DOCTOR_FOUND', `${found} ${found === 1 ? 'thing' : 'things'} to mend`)
+      if (found > 0)
+        throw new NodeError('DOCTOR_FOUND', `${found} ${found === 1 ? 'problem needs' : 'problems need'} attention`)
     }),
   })
 }

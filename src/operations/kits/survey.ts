@@ -81,7 +81,10 @@ export async function ask<T>(
 /** Throws RECOVERY_REFUSED for a revoked or foreign kit, and DIAL_FAILED if no holder answers. */
 export async function surveyHolders(visiting: Visiting, key: KitKey, addresses: readonly string[]): Promise<Survey> {
   if (addresses.length === 0)
-    throw new NodeError('REQUEST_INVALID', 'this key has no address that can be used; name a holder with --from HOST')
+    throw new NodeError(
+      'REQUEST_INVALID',
+      'this key has no address that can be used; give its lines after the dot too, or name a holder with --from HOST',
+    )
   const asked = new Map<PeerId, Promise<Answer>>()
   const outcomes = await Promise.allSettled(
     // A holder may have several addresses.

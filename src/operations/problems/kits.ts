@@ -1,5 +1,6 @@
 // What status and alerts say about recovery kits. A kit that waits for a confirmation is a problem; making, confirming or revoking
 // one is an event, since a thief may have done it. Neither names a folder.
+import { may } from '../../core/rights.ts'
 import { awaitedHere, goneFrom } from '../../node/kits.ts'
 import type { Online } from '../../node/online.ts'
 import { kitIdOf } from '../../rights/kits.ts'
@@ -33,7 +34,10 @@ export function kitEvents({ components, machines }: Online): (Problem & { isLast
     return {
       ...{ id: `kit/${id}`, kind: 'kit', peer: author },
       what: `the recovery kit ${kitIdOf(kit)} was ${verb} on ${machines.names.get(author) ?? author}`,
-      mend: `if you do not know why, ${isOther ? "exclude that machine with 'potluck rotate --exclude' and " : ''}run 'potluck kit ${run}'`,
+      mend:
+        author !== members.self && !may(ledger, members.self, 'replaceSecret')
+          ? 'if that is unexpected, tell an admin of the cluster'
+          : `if you do not know why, ${isOther ? "exclude that machine with 'potluck rotate --exclude' and " : ''}run 'potluck kit ${run}'`,
       isLast: events.findLastIndex((other) => other.kit === kit) === at,
     }
   })
