@@ -73,7 +73,9 @@ async function fileAnswer({ folders, folder, path, query, headers: given, signal
   const version = query.get('cid') || undefined
   const { name, type, cid, size, private: isPrivate } = await folders.stat(folder, path, { cid: version, signal })
   if (type !== 'file') throw notAFile(path, type)
-  const isDownload = !['false', '0', null].includes(query.get('download'))
+  // Firefox lets a sandboxed document send its address, which has the key, as the Referer of its links.
+  const wouldLeakKey = isActive(typeOf(name)) && /\bGecko\//.test(given['user-agent'] ?? '')
+  const isDownload = wouldLeakKey || !['false', '0', null].includes(query.get('download'))
   const etag = `"${cid}"`
   const headers = {
     ...typeHeaders(typeOf(name)),

@@ -6,7 +6,7 @@ import { createServer as createHttpServer, request } from 'node:http'
 import { connect, createServer } from 'node:net'
 import { pipeline, Readable } from 'node:stream'
 import { after, test } from 'node:test'
-import { noBrowser, Viewer } from './browser.ts'
+import { isFirefox, noBrowser, noChromium, Viewer } from './browser.ts'
 
 const skip = noBrowser
 const scope = new AsyncDisposableStack()
@@ -61,6 +61,7 @@ async function browse(origin) {
     [download.suggestedFilename(), await readFile(await download.path(), 'utf8')],
     ['drawing.svg', picture],
   )
+  await download.delete()
   await page.goto(`${origin}/#/folders/notes?file=secret.txt`)
   await page.getByText('the secret').waitFor()
   await page.keyboard.press('Escape')
@@ -94,7 +95,9 @@ test('behind a reverse proxy without TLS', { skip }, async () => {
   await browse(origin)
 })
 
-test("users' HTML, SVG and XML get no script, no origin and no other file", { skip }, async () => {
+test("users' HTML, SVG and XML get no script, no origin and no other file", {
+  skip: noChromium('showing them'),
+}, async () => {
   const { page } = await viewer.look()
   await page.getByRole('link', { name: 'Folders', exact: true }).waitFor()
   const addressOf = (path) =>
@@ -150,4 +153,19 @@ test("users' HTML, SVG and XML get no script, no origin and no other file", { sk
   await tab.getByRole('link', { name: 'away' }).click()
   await tab.waitForURL(/click/)
   assert.deepEqual(seen[0], ['/click', undefined], 'the address of a file has the key')
+})
+
+test("Firefox downloads users' HTML, SVG and XML, whose links could reveal the key", {
+  skip: skip || (!isFirefox && 'needs Firefox'),
+}, async () => {
+  const { page } = await viewer.look()
+  for (const path of ['b.html', 'b.svg', 'b.xml']) {
+    await put(path, picture)
+    const downloaded = page.waitForEvent('download')
+    await page.evaluate(async (path) => {
+      const { addressOf } = await import('/page/content.js')
+      location.assign(addressOf({ folder: 'notes', path }))
+    }, path)
+    assert.equal((await downloaded).suggestedFilename(), path)
+  }
 })
