@@ -27,8 +27,10 @@ export interface Vault {
   readonly loops: readonly WorkerLoop[]
 }
 
-type VaultDeps = Omit<ClusterPorts, 'rules'> &
-  Pick<PinsDeps, 'store' | 'readable' | 'linksOf' | 'measure' | 'onLetGo' | 'diskFreeBytes' | 'lockTable'> & {
+type VaultDeps = Omit<ClusterPorts, 'rules'> & { tables: { pins: ClusterPorts['tables']['records'] } } & Pick<
+    PinsDeps,
+    'store' | 'readable' | 'linksOf' | 'measure' | 'onLetGo' | 'diskFreeBytes' | 'lockTable'
+  > & {
     ledger: Ledger
     circle: Circle
     fetcher: Fetcher
@@ -113,6 +115,7 @@ export class VaultOpener implements AsyncDisposable {
           roots: noRoots,
           ...stores,
           table: prefixed(tables.members, `${prefix}pins/`),
+          readableTable: tables.pins,
           lockTable: this.#deps.lockTable && prefixed(this.#deps.lockTable, prefix),
           standby: (peer) => ledger.roleOf(peer) === 'storage',
         },

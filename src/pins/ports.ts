@@ -102,6 +102,8 @@ export interface PinsDeps extends ActivityDeps {
   openCalls(options: { protocol: string; answer: AnswerCall }): Promise<Calls>
   /** What this peer holds, and promises to hold. */
   table: Table
+  /** For the vault: the table of the readable pins, which knows the releases of members that the vault has never met. */
+  readableTable?: Table | undefined
   /** Its locks, which stay when it leaves the cluster. Default: a part of `table`. */
   lockTable?: Table | undefined
   /** Something here is not needed any more, and may be collected. */

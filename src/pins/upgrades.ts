@@ -25,6 +25,7 @@ export interface UpgradesDeps {
   peers: Peers
   records: PinRecords
   table: Table
+  readableTable?: Table | undefined
   clock: Clock
 }
 
@@ -119,7 +120,9 @@ export class Upgrades implements Worker {
 
   async #requireLevel(level: number, feature: string, { signal }: Abortable): Promise<void> {
     await Promise.all(this.#pendingMembers(level).map((member) => this.#askPatiently(member, signal)))
-    const pending = this.#pendingMembers(level).map(({ peer }) => peer)
+    const pending = this.#pendingMembers(level)
+      .map(({ peer }) => peer)
+      .filter((peer) => levelOf(this.#deps.readableTable?.get(prefix + peer)) < level)
     if (pending.length > 0) throw new PinsError('UPGRADE_NEEDED', upgradeText(feature, pending))
   }
 

@@ -184,3 +184,13 @@ test('a kit reaches a holder that listens nowhere through the rendezvous, unless
   await fresh.peer.config('rendezvous', 'off')
   await assert.rejects(fresh.peer.kits.check(key), refusal('DIAL_FAILED', /rendezvous, which is off here/))
 })
+
+test('a laptop that has slept since before the first private folder does not hold up a kit', async () => {
+  await using cluster = await clusterOf([{ presence: 'always' }, { presence: 'sometimes' }])
+  const [desk, laptop] = cluster
+  await laptop.stop()
+  await cluster.invite(desk, 'friend', { role: 'storage' })
+  await desk.peer.folders.create('diary', { private: true })
+  const { id } = await desk.peer.kits.create()
+  assert.deepEqual(await kitsOn(desk), { [id]: 'active' })
+})
