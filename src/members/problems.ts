@@ -19,7 +19,7 @@ export function otherSecret(peer: PeerId, { isMet }: { isMet: boolean }): Troubl
 export function usedTwice(place: string): Trouble {
   return {
     what: `a copy of this home runs on another machine (${place}): the cluster treats both as one peer, although they store different data`,
-    mend: "stop one of the two; to keep both, move 'identity.key' out of the home of the one that you stopped, and start it again: it becomes a member of its own",
+    mend: "stop one of the two; to keep both, move 'identity.key' out of the home of the one that you stopped, and start it again: it becomes a member of its own, which in a cluster with roles needs a new invite",
   }
 }
 
