@@ -7,7 +7,7 @@ import { NodeError } from '../home/errors.ts'
 import { notAFile } from '../operations/folders/reads.ts'
 import { thumbnailSizeOf } from '../operations/thumbnails/sizes.ts'
 import { called, isKnown } from './content-headers.ts'
-import { isActive, refineType, typeByName } from './media-type.ts'
+import { isActive, leaksAddress, refineType, typeByName } from './media-type.ts'
 import { rangeOf } from './ranges.ts'
 import { drained } from './replies.ts'
 
@@ -73,9 +73,8 @@ async function fileAnswer({ folders, folder, path, query, headers: given, signal
   const version = query.get('cid') || undefined
   const { name, type, cid, size, private: isPrivate } = await folders.stat(folder, path, { cid: version, signal })
   if (type !== 'file') throw notAFile(path, type)
-  // Firefox lets a sandboxed document send its address, which has the key, as the Referer of its links.
-  const wouldLeakKey = isActive(typeOf(name)) && /\bGecko\//.test(given['user-agent'] ?? '')
-  const isDownload = wouldLeakKey || !['false', '0', null].includes(query.get('download'))
+  const isDownload =
+    leaksAddress(typeOf(name), given['user-agent']) || !['false', '0', null].includes(query.get('download'))
   const etag = `"${cid}"`
   const headers = {
     ...typeHeaders(typeOf(name)),

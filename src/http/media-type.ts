@@ -103,3 +103,8 @@ function isText(bytes: Uint8Array): boolean {
     return false
   }
 }
+
+/** Firefox lets a sandboxed document send its address as the Referer of its links. If that has a secret, it must be a download. */
+export function leaksAddress(type: string, userAgent: string | string[] | undefined): boolean {
+  return isActive(type) && /\bGecko\//.test(String(userAgent))
+}

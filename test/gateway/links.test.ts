@@ -49,6 +49,8 @@ test('a folder is a page in which names are text, and nothing of the content run
   assert.equal(page.headers.get('referrer-policy'), 'no-referrer')
   assert.match(String(page.headers.get('x-robots-tag')), /noindex/)
   const html = await visit(`${url}/page.html?raw`)
+  const firefox = await visit(`${url}/page.html?raw`, { headers: { 'user-agent': 'Gecko/20100101 Firefox/153.0' } })
+  assert.match(firefox.headers.get('content-disposition'), /^attachment/)
   assert.match(String(html.headers.get('content-security-policy')), /default-src 'none'.*; sandbox$/)
   assert.equal(html.headers.get('x-content-type-options'), 'nosniff')
   assert.match(await (await visit(`${url}/${encodeURIComponent(odd)}`)).text(), /&#60;script&#62;text/)

@@ -1,6 +1,7 @@
 // What a link gives to whoever has its URL: `/link/SECRET/` and the names below it. Browsers get pages; `?raw` gives the bytes of a file,
 // `?size=` its thumbnail, and `?download` saves it, or a folder as one archive; programs such as curl get that without asking. It needs
 // no token, and it knows nothing but what the link shows. upload.ts answers for links that receive files.
+
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { BlockReader } from '../../core/ports.ts'
@@ -11,6 +12,7 @@ import { unixfsOf } from '../../files/unixfs/unixfs.ts'
 import { describeError } from '../../home/errors.ts'
 import { acceptsGzip, gzipHeaders, gzipped } from '../../http/compress.ts'
 import { called, isKnown } from '../../http/content-headers.ts'
+import { leaksAddress } from '../../http/media-type.ts'
 import type { Link } from '../../operations/links/kept.ts'
 import type { Links } from '../../operations/links/links.ts'
 import type { Reading } from '../../operations/reading.ts'
@@ -185,7 +187,7 @@ async function fileReply(giving: Giving): Promise<Reply> {
     ...common,
     'content-type': type,
     'content-security-policy': bytesPolicy(type),
-    'content-disposition': `${as === 'raw' ? 'inline' : 'attachment'}${called(name)}`,
+    'content-disposition': `${as === 'raw' && !leaksAddress(type, request.headers['user-agent']) ? 'inline' : 'attachment'}${called(name)}`,
     etag: `"${found.cid}"`,
   }
   if (isKnown(request.headers['if-none-match'] as string | undefined, headers.etag)) return { status: 304, headers }
