@@ -47,7 +47,7 @@ function policy(): string {
     `script-src 'self' 'sha256-${map}'`,
     "style-src 'self'",
     "connect-src 'self'",
-    "img-src 'self'",
+    "img-src 'self' blob:",
     "media-src 'self'",
     "frame-src 'self'",
     "base-uri 'none'",

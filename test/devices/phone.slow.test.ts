@@ -74,11 +74,14 @@ test('a phone pairs, browses, uploads, stays paired across a restart, and is rev
   await until('the upload is on the disk', () => existsSync(at('photos/new.bin')), { everyMs: 50 })
   assert.ok(readFileSync(at('photos/new.bin')).equals(readFileSync(at('new.bin'))))
 
+  await page.locator('main img.loaded').waitFor()
+  page.on('request', (request) => request.url().includes('size=small') && faults.push('a thumbnail was not cached'))
   first.kill('SIGTERM')
   assert.deepEqual(await once(first, 'exit'), [0, null])
   await start()
   await page.reload()
   await page.getByRole('link', { name: /new\.bin/ }).waitFor()
+  await page.locator('main img.loaded').waitFor()
   assert.deepEqual(await findingsOf(page), [])
 
   await pocket.slow(2)

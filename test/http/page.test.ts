@@ -80,7 +80,7 @@ test('the page loads from here alone, is small, and runs no script of others', a
   const policy = String(answer.headers.get('content-security-policy'))
   const map = /<script type="importmap">(.*?)<\/script>/s.exec(text)?.[1] ?? ''
   assert.ok(policy.includes(`script-src 'self' 'sha256-${createHash('sha256').update(map).digest('base64')}';`))
-  assert.match(policy, /default-src 'none'.*img-src 'self';/)
+  assert.match(policy, /default-src 'none'.*img-src 'self' blob:;/)
   const { imports } = JSON.parse(map) as { imports: Record<string, string> }
   const waiting = [...text.matchAll(/(?:src|href)="(\/page\/[^"]+)"/g)].map(([, path]) => path!)
   const sizes = new Map<string, number>()
@@ -93,7 +93,7 @@ test('the page loads from here alone, is small, and runs no script of others', a
     sizes.set(path, Number(file.headers.get('content-length') ?? Buffer.byteLength(code)))
     if (!path.endsWith('.js')) continue
     // TypeScript files are named only in JSDoc types, which browsers do not load.
-    for (const [, name = ''] of code.matchAll(/\b(?:from|import)\s*\(?["']([^"']+)["']/g))
+    for (const [, name = ''] of code.matchAll(/\b(?:from|import)\s*\(?["']([^"'\n]+)["']/g))
       if (!name.endsWith('.ts')) waiting.push(imports[name] ?? new URL(name, `http://x${path}`).pathname)
   }
   const all = [...sizes.values()].reduce((sum, size) => sum + size, 0)

@@ -7,6 +7,7 @@ import { addressOf, kindOf } from '../content.js'
 import { useIsConnected } from '../live.js'
 import { load } from '../peer.js'
 import { Icon } from './icon.js'
+import { cachedThumbnail } from './thumbnail-cache.js'
 
 /** @typedef {import('../../api/folder-files.ts').FolderEntry} Entry */
 /** @typedef {{ name: string, path: string[], entry: Entry }} Place */
@@ -58,7 +59,11 @@ export function QueuedImage({ src, alt, fallback }) {
   useEffect(() => {
     const element = image.current
     if (!element) return
-    const start = () => element.setAttribute('src', src)
+    const left = new AbortController()
+    const show = (/** @type {string} */ address) => element.setAttribute('src', address)
+    const fail = () => left.signal.aborted || element.dispatchEvent(new Event('error'))
+    const start = () =>
+      location.protocol === 'https:' ? cachedThumbnail(src, left.signal).then(show, fail) : show(src)
     element.onload = element.onerror = (event) => {
       setState(/** @type {Event} */ (event).type === 'load' ? 'loaded' : 'failed')
       release(start)
@@ -66,6 +71,8 @@ export function QueuedImage({ src, alt, fallback }) {
     enqueue(start)
     return () => {
       element.onload = element.onerror = null
+      left.abort()
+      URL.revokeObjectURL(element.src)
       // This cancels the request.
       element.removeAttribute('src')
       release(start)
