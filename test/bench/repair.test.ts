@@ -29,7 +29,7 @@ test('what a killed member held is copied once, and seen to be', async ({ signal
     assert.ok(copied!.values[0]! > 0)
     // Nodes of the DAGs come on top of the bytes, and a fetch may ask twice for a block.
     assert.ok(copied!.values[0]! >= copied!.ceiling!.values[0]!)
-    assert.ok(copied!.values[0]! < 1.5 * copied!.ceiling!.values[0]!)
+    assert.ok(copied!.values[0]! < 1.5 * copied!.ceiling!.values[0]!, JSON.stringify(copied))
     for (const { what, values, ceiling } of figures) {
       assert.ok(values.length > 0 && values.every(Number.isFinite), what)
       if (ceiling) assert.equal(values.length, ceiling.values.length, what)

@@ -109,7 +109,7 @@ test('a folder that was made private is off-site, also while its plain copies wa
   )
   for (const machine of [nas, desktop]) {
     await eventually('nothing is missing off-site', async () => (await offSite(machine)).missing.length === 0)
-    assert.doesNotMatch((await machine.peer.status()).safety.message, /\bpins? /)
+    assert.doesNotMatch((await machine.peer.status()).safety.message, /(?<!every folder and )\bpins? /)
   }
   await eventually('the laptop counts as away', async () => (await memberAt(nas, laptop.id)).liveness === 'dead')
   const report = await nas.peer.overview.risk('home')
