@@ -7,7 +7,7 @@ import { encodeLine } from '../../src/mount/journal-format.ts'
 import { World } from './world.ts'
 
 const withFile = (name, work) =>
-  test(name, { skip: process.platform === 'win32' }, async (t) => {
+  test(name, { skip: process.platform === 'win32' && 'Windows has no mounts' }, async (t) => {
     using world = await new World(t).start()
     await world.write('f', 'first')
     await world.fs.committer.flush()

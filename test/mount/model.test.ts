@@ -130,7 +130,7 @@ class Model {
 
 test(
   'a mount shows, keeps and shares what programs wrote, and then stages nothing',
-  { skip: process.platform === 'win32' },
+  { skip: process.platform === 'win32' && 'Windows has no mounts' },
   (t) =>
     fc.assert(
       fc.asyncProperty(fc.array(step, { minLength: 30, maxLength: 80 }), async (steps) => {
