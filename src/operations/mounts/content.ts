@@ -43,10 +43,9 @@ export class MountContent implements AsyncDisposable {
     this.#deps = deps
   }
 
-  /** Lends a reader for the blocks of one file. A block that no reachable machine has fails within seconds. */
-  use<T>(folder: OpenFolder, _root: CID, signal: AbortSignal, work: (reader: BlockReader) => Promise<T>): Promise<T> {
-    const { source } = this.#open(folder)
-    return work({ get: (cid) => source.get(cid, { signal, waits: new Set() }) })
+  /** A block that no reachable machine has fails within seconds. */
+  reader(folder: OpenFolder, signal: AbortSignal): BlockReader {
+    return { get: (cid) => this.#open(folder).source.get(cid, { signal, waits: new Set() }) }
   }
 
   /** Throws the codes of `interim` while it continues. */

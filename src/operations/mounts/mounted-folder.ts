@@ -16,7 +16,7 @@ import { writable } from '../folders/files.ts'
 import type { Operations } from '../operations.ts'
 import { commitChanges } from './commit.ts'
 import { MountContent } from './content.ts'
-import { type StoreStagedDeps, storeStaged } from './store-staged.ts'
+import { storeStaged } from './store-staged.ts'
 import { lookUp, pagesOf, type Tree } from './tree.ts'
 
 export type MountedFolderDeps = ConstructorParameters<typeof MountContent>[0] & {
@@ -80,8 +80,8 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
       using stack = new DisposableStack()
       const lease = stack.use(folder.store.lease('changes of a mount'))
       await using writer = folder.store.writer(lease)
-      const withReader: StoreStagedDeps['withReader'] = (root, work) => this.#content.use(folder, root, signal, work)
-      const deps = { writer, signal, withReader, directory: this.#options.stagingDirectory }
+      const reader = this.#content.reader(folder, signal)
+      const deps = { writer, signal, reader, directory: this.#options.stagingDirectory }
       const results: Awaited<ReturnType<PeerCalls['store']>> = []
       await eachOf([...contents.keys()], 8, async (at) => {
         results[at] = await storeStaged(deps, contents[at]!).catch((error: unknown) => ({ why: sentenceOf(error) }))

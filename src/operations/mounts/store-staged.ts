@@ -15,7 +15,7 @@ import type { Stored, Unstored } from '../../mount/protocol.ts'
 export interface StoreStagedDeps {
   writer: BlockWriter
   directory: string
-  withReader<T>(root: CID, work: (reader: BlockReader) => Promise<T>): Promise<T>
+  reader: BlockReader
   signal: AbortSignal
 }
 
@@ -53,12 +53,10 @@ async function unchangedLeaves(deps: StoreStagedDeps, extents: readonly Extent[]
   for (const [start, end, source] of extents) {
     if (isStaged(source) || end - start < chunkBytes) continue
     const [root, range] = [CID.parse(source), { offset: start, length: end - start, signal: deps.signal }]
-    await deps.withReader(root, async (reader) => {
-      // A leaf that comes with bytes may be only part of its block.
-      for await (const { cid, offset, length, bytes } of leavesOf(reader, root, { ...range, skipRaw: true }))
-        if (!bytes && cid.code === codecs.raw && offset >= start && offset + length <= end)
-          found.set(offset, { cid, sizeBytes: length, tsize: length })
-    })
+    // A leaf that comes with bytes may be only part of its block.
+    for await (const { cid, offset, length, bytes } of leavesOf(deps.reader, root, { ...range, skipRaw: true }))
+      if (!bytes && cid.code === codecs.raw && offset >= start && offset + length <= end)
+        found.set(offset, { cid, sizeBytes: length, tsize: length })
   }
   return found
 }
@@ -87,12 +85,10 @@ async function readSource(deps: StoreStagedDeps, source: string, into: Buffer, o
     return (await file.read(into, 0, into.length, offset)).bytesRead
   }
   const root = CID.parse(source)
-  return await deps.withReader(root, async (reader) => {
-    let filled = 0
-    for await (const bytes of readFile(reader, root, { offset, length: into.length, signal: deps.signal })) {
-      into.set(bytes, filled)
-      filled += bytes.byteLength
-    }
-    return filled
-  })
+  let filled = 0
+  for await (const bytes of readFile(deps.reader, root, { offset, length: into.length, signal: deps.signal })) {
+    into.set(bytes, filled)
+    filled += bytes.byteLength
+  }
+  return filled
 }
