@@ -77,8 +77,7 @@ test('files of a folder on another machine are selected, moved, renamed and dele
 })
 
 test('a large directory is listed once and in pages, and all of it deleted and restored', {
-  skip: isFirefox && 'needs Chromium',
-  noBrowser,
+  skip: noBrowser,
 }, async (t) => {
   await using viewer = await Viewer.open()
   const { folders } = viewer.peer
