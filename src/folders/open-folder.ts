@@ -168,8 +168,6 @@ export class OpenFolder implements AsyncDisposable {
     folder.follow([options.id, ...ids])
     if (isNew) await folder.#publishRules()
     if (!options.isView && deps.access !== 'none') folder.#start(activity)
-    if (before?.options.isPaused && !isPaused)
-      deps.pins.pool.resume(options.id, {}).catch((error: unknown) => deps.log.debug(sentenceOf(error)))
     return folder
   }
 

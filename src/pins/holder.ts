@@ -67,6 +67,8 @@ export class HolderWorker implements Worker {
   /** By folder, the monotonic time when this peer was first asked to hold some of it. */
   readonly #heardAtMs = new Lru<string, number>(limits.holdRefusalsMax)
   readonly #gates = new Map<string, Gate>()
+  /** Keys that a gate refused, or that were released while they failed. Their drivers may be passing over this peer. */
+  readonly #hindered = new Set<string>()
   #cancelRecheck: (() => void) | undefined
   #isNoted = false
   #isClosed = false
@@ -170,7 +172,7 @@ export class HolderWorker implements Worker {
     return this.#deps.tell(some.map((held) => ({ key: held.key, ...this.#progressOf(held) })))
   }
 
-  /** The disk has space again. A driver would not ask for minutes, so it is told that the copies are on their way. */
+  /** An obstacle is gone. A driver would not ask for minutes, so it is told that the copies are on their way. */
   async #retry(keys: readonly string[]): Promise<void> {
     const { holdings, room, tell } = this.#deps
     room.changes++
@@ -181,6 +183,18 @@ export class HolderWorker implements Worker {
     await tell(open.map((key) => ({ key, state: 'fetching', doneBytes: 0, why: undefined, root: undefined })))
   }
 
+  #noteHindered(key: string): void {
+    this.#hindered.add(key)
+    if (this.#hindered.size > limits.holdRefusalsMax) this.#hindered.delete(this.#hindered.values().next().value!)
+  }
+
+  /** Of one set, or of all. */
+  #retryHindered(set?: string): void {
+    const keys = [...this.#hindered].filter((key) => set === undefined || setOfKey(key) === set)
+    for (const key of keys) this.#hindered.delete(key)
+    if (keys.length > 0 && !this.#isClosed) void this.#retry(keys)
+  }
+
   /** Applies until it is disposed of. Running fetches of the set start again. */
   gate(set: string, gate: Gate): Disposable {
     this.#gates.set(set, gate)
@@ -189,8 +203,14 @@ export class HolderWorker implements Worker {
       Object.assign(held, { retryAtMs: 0, failures: 0 })
       this.#fetching.get(held)?.abort(new Error('its folder was opened again'))
     }
+    this.#retryHindered(set)
     this.wake()
-    return { [Symbol.dispose]: () => void (this.#gates.get(set) === gate && this.#gates.delete(set)) }
+    const remove = (): void => {
+      if (this.#gates.get(set) !== gate) return
+      this.#gates.delete(set)
+      this.#retryHindered(set)
+    }
+    return { [Symbol.dispose]: remove }
   }
 
   /** A disk has gone or returned. Fetches may be waiting for blocks that are here again, so they start over. */
@@ -200,6 +220,7 @@ export class HolderWorker implements Worker {
       Object.assign(held, { retryAtMs: 0, failures: 0 })
       this.#fetching.get(held)?.abort(new Error('a disk has gone or returned'))
     }
+    this.#retryHindered()
     this.wake()
   }
 
@@ -266,6 +287,7 @@ export class HolderWorker implements Worker {
   /** Lets go of a pin, and of what was fetched of it. */
   async drop(held: HeldPin, move?: Move): Promise<void> {
     this.#toRecheck.delete(held)
+    if (isFailing(held) && !held.isFull) this.#noteHindered(held.key)
     this.#fetching.get(held)?.abort(new Error('it is not needed here any more'))
     await this.#deps.holdings.release(held, move)
     if (held.wasHeld || held.pin.group) this.#deps.room.letGo()
@@ -343,7 +365,12 @@ export class HolderWorker implements Worker {
     if (!held.pin.group) return await fetchWhole(deps, held, signal)
     held.retryAtMs = this.#firstFetchAtMs(held)
     if (held.retryAtMs > this.#deps.clock.monotonicMs()) return
-    await this.#gates.get(setOfKey(held.key))?.(signal, held.pin.sizeBytes)
+    try {
+      await this.#gates.get(setOfKey(held.key))?.(signal, held.pin.sizeBytes)
+    } catch (error) {
+      if (!signal.aborted) this.#noteHindered(held.key)
+      throw error
+    }
     await fetchGroup(deps, held, { isDoubted, signal })
   }
 

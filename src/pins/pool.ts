@@ -25,7 +25,7 @@ import type { HolderWorker } from './holder.ts'
 import { announcedRow } from './locks/formats.ts'
 import type { Locks } from './locks/locks.ts'
 import { inForce } from './locks/notices.ts'
-import { encodePin, type GroupPin, isTrash, isWanted, type Pin } from './pin.ts'
+import { type GroupPin, isTrash, isWanted, type Pin } from './pin.ts'
 import type { NamedRoots } from './ports.ts'
 import type { Sealing } from './sealing.ts'
 import { removed, restored } from './trash.ts'
@@ -110,16 +110,6 @@ export class Pool {
 
   async restore(set: string, options: Abortable): Promise<void> {
     await this.#change(set, (pin) => (isTrash(pin) ? restored(pin, this.#deps.time.nowMs()) : pin), options)
-  }
-
-  /** This machine can hold its copy of a folder again. Drivers would ask a member that has failed only after minutes. */
-  async resume(set: string, options: Abortable): Promise<void> {
-    const { groups, holder, self } = this.#deps
-    for (const [key, pin] of await groups.list(set, options)) {
-      if (!isWanted(pin) || !pin.group.placement.preferred.includes(self)) continue
-      const from = pin.holders.filter((peer) => peer !== self)
-      await holder.hold({ key, pin: encodePin(pin), others: from.length, from, again: false })
-    }
   }
 
   /** This machine has closed the folder, and is a member like any other for it. */

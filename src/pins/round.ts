@@ -7,7 +7,7 @@ import type { Log } from '../base/log.ts'
 import { limits } from '../core/limits.ts'
 import type { PeerId } from '../core/peer.ts'
 import { type DrivenPin, isStuck, isWorthAsking, noteAnswer } from './driven-pin.ts'
-import type { HoldRequest } from './messages.ts'
+import type { HolderProgress, HoldRequest } from './messages.ts'
 import type { Peers } from './peers.ts'
 import { encodePin, type Pin } from './pin.ts'
 import type { PinRecords } from './ports.ts'
@@ -83,12 +83,14 @@ async function ask(
   for (let at = 0, part = fitting(list, at); part.length > 0; at += part.length, part = fitting(list, at)) {
     try {
       const question = { kind: 'hold', pins: part.map(({ request }) => request) } as const
+      const known = part.map(({ driven }) => driven.answers.get(peer))
       const { progress } = await peers.ask(peer, question, 'progress', { signal })
       outcome.asked.push({ peer, answered: true })
       for (const [index, { driven, request }] of part.entries()) {
-        const one = progress[index]
-        if (!one) continue
+        const given = progress[index]
+        if (!given) continue
         const before = driven.answers.get(peer)
+        const one = unlessOvertaken(given, before === known[index] ? undefined : before)
         noteAnswer(driven, peer, one, clock.monotonicMs(), request.pin)
         if (one.state !== before?.state) outcome.changed.add(driven.key)
         else if (isWorthAsking(before, clock.monotonicMs())) outcome.refused.add(driven.key)
@@ -105,6 +107,12 @@ async function ask(
       return
     }
   }
+}
+
+/** A report that came while the request was under way may be newer than its answer. A failure that it contradicts is asked about again. */
+function unlessOvertaken(answer: HolderProgress, report: HolderProgress | undefined): HolderProgress {
+  const isContradicted = answer.state === 'failing' && (report?.state === 'fetching' || report?.state === 'held')
+  return isContradicted ? { ...answer, state: 'fetching', why: undefined } : answer
 }
 
 async function release(

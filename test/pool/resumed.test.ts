@@ -1,0 +1,77 @@
+// A driver passes over a failing holder for ten minutes, so the holder has to say when its obstacle is gone.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { HolderWorker } from '../../src/pins/holder.ts'
+import { poolFolder } from '../../src/sim/pool/workload.ts'
+import { fileOf, hourMs, worldOf } from './world.ts'
+
+const { name } = poolFolder
+const pair = () => worldOf([{ role: 'whole' }, { role: 'whole' }], { copies: 2 })
+
+async function assertSafe(world) {
+  const { peer, folder } = world[0].program
+  await world.call(peer.wait({ folder: name }))
+  assert.partialDeepStrictEqual(await world.call(folder.replication.status()), { state: 'safe', copies: 2 })
+}
+
+test('a resumed folder gets its copies at once, whichever message the resume overtakes', async ({ mock }) => {
+  using world = await pair()
+  const [{ program: writer }, { program: paused }] = world
+  const asked = mock.method(HolderWorker.prototype, 'hold').mock
+  for (const afterMs of [...Array.from({ length: 20 }, (_, at) => 2 * at), 5_000, 90_000]) {
+    await world.call(paused.peer.folders.pause(name))
+    await world.cluster.time.run(5_000)
+    await world.call(writer.put(`after ${afterMs}`, fileOf(`${afterMs}`, 100).bytes))
+    asked.resetCalls()
+    assert.ok(await world.cluster.time.run(60_000, () => asked.callCount() > 0))
+    await world.cluster.time.run(afterMs)
+    await world.call(paused.peer.folders.resume(name))
+    await assertSafe(world)
+  }
+})
+
+test('a late answer from the time of the pause does not undo the resume', async ({ mock }) => {
+  using world = await pair()
+  const [{ program: writer }, { program: paused }] = world
+  const { hold } = HolderWorker.prototype
+  const late = Promise.withResolvers()
+  let isDelayed = false
+  mock.method(HolderWorker.prototype, 'hold', async function (request) {
+    const answer = await hold.call(this, request)
+    isDelayed ||= answer.state === 'failing'
+    if (answer.state === 'failing') await late.promise
+    return answer
+  })
+  await world.call(paused.peer.folders.pause(name))
+  await world.call(writer.put('later', fileOf('later').bytes))
+  assert.ok(await world.cluster.time.run(60_000, () => isDelayed))
+  await world.call(paused.peer.folders.resume(name))
+  await world.cluster.time.run(1_500)
+  late.resolve()
+  await world.cluster.time.run(1_000)
+  await assertSafe(world)
+})
+
+test('a folder that is closed while paused gets its copies at once', async () => {
+  using world = await pair()
+  const [{ program: writer }, { program: paused }] = world
+  await world.call(paused.peer.folders.pause(name))
+  await world.call(writer.put('later', fileOf('later').bytes))
+  await world.pass()
+  await world.call(paused.peer.folders.close(name))
+  await assertSafe(world)
+})
+
+test('a paused machine keeps the files and versions that no third machine can take over', async () => {
+  using world = await pair()
+  const [{ program: writer }, { program: paused }] = world
+  const versions = [fileOf('first'), fileOf('second')]
+  for (const { bytes } of versions) {
+    await world.call(writer.put('file', bytes))
+    await world.pass()
+  }
+  await world.call(paused.peer.folders.pause(name))
+  await world.call(writer.put('later', fileOf('later').bytes))
+  await world.pass(hourMs, 3)
+  for (const { cid } of versions) assert.equal(world.holders(cid), 2)
+})
