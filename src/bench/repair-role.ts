@@ -14,7 +14,7 @@ import { answerParent } from './role.ts'
 
 export type RepairCommand =
   /** Opens the home's peer, or opens it again with another budget, and joins the cluster of the line if one is given. */
-  | { do: 'open'; home: string; line?: string; zone: string; capacity: number; bytesPerSecond: number }
+  | { do: 'open'; home: string; line?: string; zone: string; capacity: number; bytesPerSecond: number; graceMs: number }
   /** Waits until so many members are seen alive, this one included. */
   | { do: 'gather'; alive: number }
   /** Adds so many files of random bytes, with so many copies, and leaves the cluster once all are held. */
@@ -46,8 +46,6 @@ export interface Look {
   bytesReceived: number
 }
 
-/** A holder that has been away for longer is replaced: just longer than a busy machine takes to answer. */
-const graceMs = 1_000
 const pollMs = 50
 const gatherMs = 60_000
 const addedAtATime = 4
@@ -89,7 +87,7 @@ async function answer(command: RepairCommand): Promise<RepairAnswer> {
   }
 }
 
-async function open({ home, line, zone, capacity, bytesPerSecond }: RepairCommand & { do: 'open' }) {
+async function open({ home, line, zone, capacity, bytesPerSecond, graceMs }: RepairCommand & { do: 'open' }) {
   await peer?.[Symbol.asyncDispose]()
   const flags: Partial<Config> = {
     listen: ['/ip4/127.0.0.1/tcp/0'],

@@ -19,6 +19,8 @@ export interface RepairOptions extends BenchOptions {
   budget: number
   /** Pins of the driver that only plans. */
   plannedPins: number
+  /** A holder that is away for longer is replaced, also one that has only stalled on a busy machine. */
+  graceMs?: number
 }
 
 type MemberRole = Role<RepairCommand, RepairAnswer>
@@ -36,11 +38,11 @@ const repairMs = 1_800_000
 const plannedMembers = [20, 500]
 
 export async function benchRepair(options: RepairOptions): Promise<BenchResult> {
-  const { directory, runs, plannedPins, signal, say } = options
+  const { directory, runs, plannedPins, graceMs = 1_000, signal, say } = options
   const figures = emptyFigures(options)
   for (let run = 0; run < runs; run++) {
     say(`run ${run + 1} of ${runs}`)
-    using cluster = new Cluster(join(directory, `cluster-${run}`), signal)
+    using cluster = new Cluster(join(directory, `cluster-${run}`), graceMs, signal)
     await cluster.start(options)
     await measureRepair(cluster, options, figures)
     await measureReading(cluster, options, figures)
@@ -81,7 +83,7 @@ async function measureRepair(cluster: Cluster, options: RepairOptions, figures: 
   for (const cid of cids) fetched.push((await cluster.ask('d', { do: 'fetch', cid })).seconds!)
   say('a member is killed')
   const before = await cluster.look()
-  const lost = before.get('c')!
+  const lost = requireHolder(before, 'c')
   before.delete('c')
   const killedMs = systemClock.monotonicMs()
   cluster.kill('c')
@@ -120,6 +122,7 @@ async function measureReading(cluster: Cluster, options: RepairOptions, figures:
   const alone = await readAll()
   say('another member is killed')
   const before = await cluster.look()
+  requireHolder(before, 'e')
   cluster.kill('e')
   await cluster.until('the first pin is given to another', (looks) => looks.get('d')!.pins > before.get('d')!.pins)
   const beside = await readAll()
@@ -133,6 +136,12 @@ async function measureReading(cluster: Cluster, options: RepairOptions, figures:
     figure.ceiling.values.push(...alone[name])
     loss.values.push(100 * (1 - median(alone[name]) / median(beside[name])))
   }
+}
+
+function requireHolder(looks: ReadonlyMap<Name, Look>, name: Name): Look {
+  const look = looks.get(name)!
+  if (look.pins === 0) throw new Error('the member to be killed holds nothing: give more pins')
+  return look
 }
 
 function received(looks: ReadonlyMap<Name, Look>): number {
@@ -176,11 +185,13 @@ async function measurePlanning({
 /** Those that are alive of the five. */
 class Cluster implements Disposable {
   readonly directory: string
+  readonly #graceMs: number
   readonly #signal: AbortSignal
   readonly #roles = new Map<Name, MemberRole>()
 
-  constructor(directory: string, signal: AbortSignal) {
+  constructor(directory: string, graceMs: number, signal: AbortSignal) {
     this.directory = directory
+    this.#graceMs = graceMs
     this.#signal = signal
   }
 
@@ -193,7 +204,7 @@ class Cluster implements Disposable {
     await this.#gather()
     say(`they get ${pins} pins of ${formatSize(pinnedBytes)}`)
     using giver: MemberRole = new Role('repair-role', this.#signal)
-    const common = { zone: 'elsewhere', capacity: 0, bytesPerSecond: 0 }
+    const common = { zone: 'elsewhere', capacity: 0, bytesPerSecond: 0, graceMs: this.#graceMs }
     await giver.ask({ do: 'open', home: join(this.directory, 'giver'), line, ...common })
     await giver.ask({ do: 'gather', alive: names.length + 1 })
     await giver.ask({ do: 'give', pins, pinBytes: Math.ceil(pinnedBytes / pins), copies })
@@ -246,7 +257,7 @@ class Cluster implements Disposable {
 
   async #open(name: Name, bytesPerSecond: number, invited: { line?: string } = {}): Promise<string> {
     const place = { home: join(this.directory, name), zone: places[name], capacity, bytesPerSecond }
-    const { line } = await this.ask(name, { do: 'open', ...place, ...invited })
+    const { line } = await this.ask(name, { do: 'open', graceMs: this.#graceMs, ...place, ...invited })
     return line!
   }
 

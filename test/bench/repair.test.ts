@@ -17,7 +17,8 @@ test('what a killed member held is copied once, and seen to be', async ({ signal
       runs: 1,
       files: 1,
       sizeBytes: 50_000,
-      pins: 12,
+      pins: 36,
+      graceMs: 15_000,
       pinnedBytes: 6e6,
       budget: 20_000,
       plannedPins: 20,
@@ -29,7 +30,7 @@ test('what a killed member held is copied once, and seen to be', async ({ signal
     assert.ok(copied!.values[0]! > 0)
     // Nodes of the DAGs come on top of the bytes, and a fetch may ask twice for a block.
     assert.ok(copied!.values[0]! >= copied!.ceiling!.values[0]!)
-    assert.ok(copied!.values[0]! < 1.5 * copied!.ceiling!.values[0]!, JSON.stringify(copied))
+    assert.ok(copied!.values[0]! < 1.2 * copied!.ceiling!.values[0]!, JSON.stringify(copied))
     for (const { what, values, ceiling } of figures) {
       assert.ok(values.length > 0 && values.every(Number.isFinite), what)
       if (ceiling) assert.equal(values.length, ceiling.values.length, what)
