@@ -242,7 +242,7 @@ function safetyOfShared(facts: SafetyFacts): CheckResult {
       folderAdvice(single, facts),
     )
   const short = folders.find(({ copies, is }) => copies < 2 && !(is === 'blocked' && facts.isStorerAway))
-  if (machines < 2 && short) return alone(which, folderAdvice(short, facts))
+  if (machines < 2 && short) return withOthersAlone(alone(which, folderAdvice(short, facts)), facts)
   const blocked = folders.find(({ is }) => is === 'blocked')
   if (blocked) return blockedCheck(blocked, facts)
   const awaited = folders.filter((folder) => folder.is === 'awaited').map(({ name }) => name)
@@ -253,7 +253,7 @@ function safetyOfShared(facts: SafetyFacts): CheckResult {
     return more.length > 0 ? `the folders ${one.name} and ${more.length} more are` : `the folder ${one.name} is`
   }
   const lost = named('alone')
-  if (lost) return alone(lost, folderAdvice({ is: 'alone' }, facts))
+  if (lost) return withOthersAlone(alone(lost, folderAdvice({ is: 'alone' }, facts)), facts)
   if (!check.ok) return exposed ? { ...check, message: `${exposed}, and ${check.message}` } : check
   const copying = named('copying')
   const doing = folders.some(({ is, why }) => is === 'copying' && !why)
@@ -265,6 +265,14 @@ function safetyOfShared(facts: SafetyFacts): CheckResult {
   // An empty folder has no blocks to copy.
   const least = Math.min(...folders.map(({ copies }) => copies || machines))
   return { ...check, message: `${which} safe on ${least} ${least === 1 ? 'machine' : 'machines'}` }
+}
+
+/** The folders that are open here may not be all that is in danger. */
+function withOthersAlone(check: CheckResult, { waiting }: SafetyFacts): CheckResult {
+  const count = waiting?.reasons.reduce((sum, { pins, copies }) => sum + (copies === 1 ? pins : 0), 0)
+  if (!count) return check
+  const others = counted(count, 'other folder or pin has', 'other folders or pins have')
+  return { ...check, message: `${check.message}; ${others} only one copy too` }
 }
 
 export function copiesCheck(facts: SafetyFacts): CheckResult {

@@ -161,3 +161,15 @@ test('what does not get into a folder is said, however many copies the rest has'
     /but some files in photos cannot be shared/,
   )
 })
+
+test('it counts what has one copy and is not open here', () => {
+  const reasons = [1, 2].map((copies) => ({ why: `${copies} copies`, cause: 'members', copies, pins: 3 }))
+  for (const machines of [1, 2]) {
+    const facts = { machines, folders: foldersOf('alone', 1, 'a', 'b') }
+    assert.match(said(facts), /if its disk fails$/)
+    assert.match(
+      said({ ...facts, waiting: { pins: 6, reasons, unreached: [] } }),
+      /if its disk fails; 3 other folders or pins have only one copy too$/,
+    )
+  }
+})
