@@ -38,6 +38,21 @@ export function client(machine, name, key = grant) {
       const { items, prefixes } = await this.list(query)
       return [...items.map(({ key }) => key), ...prefixes]
     },
+    /** Adds a part to the unfinished upload of a key, or to a new one. */
+    putPart: (key, number) =>
+      using('write', async ({ folder }, served) => {
+        const [{ uploads }, note] = [machine.peer, new Uint8Array()]
+        const upload = uploads.list(folder).find((one) => one.key === key) ?? (await uploads.create(folder, key, note))
+        await using content = await served.ingest(folder, Readable.from([Buffer.from(`${key} ${number}`)]), {})
+        await uploads.putPart(folder, upload, { number, cid: content.cid, sizeBytes: content.sizeBytes, note })
+      }),
+    unfinished: () =>
+      using('read', async ({ folder }) =>
+        machine.peer.uploads
+          .list(folder)
+          .map(({ key }) => key)
+          .sort(),
+      ),
     /** The roots that keep recent commits on this machine. */
     staged: () => using('read', async ({ folder }) => folder.store.pins.names('staged/')),
   }

@@ -113,6 +113,21 @@ test('lifecycle rules expire objects and versions when their time has passed, bu
   assert.equal(await a.text('logs/a'), '1')
 })
 
+test('a lifecycle rule ends the unfinished uploads below its prefix, even if they still get parts', async () => {
+  using home = await householdOf({ folders: 0 })
+  await home.call(home[0].peer.folders.create('bucket'))
+  const a = clientOf(home, 0, 'bucket')
+  await a.do('setDocument', 'lifecycle', rulesOf({ prefix: 'logs/', abortUploadDays: 2 }))
+  let keys = ['logs/a', 'other']
+  for (let halfDays = 1; halfDays <= 7; halfDays++) {
+    for (const key of keys) await a.putPart(key, halfDays)
+    await pass(home, 0.5)
+    keys = await a.unfinished()
+    if (halfDays < 4) assert.deepEqual(keys, ['logs/a', 'other'])
+  }
+  assert.deepEqual(keys, ['other'])
+})
+
 test('a clock that jumps on a single machine expires nothing', async () => {
   using home = await householdOf({ folders: 1, capacities: [1e9] })
   const a = clientOf(home, 0, 'f0')

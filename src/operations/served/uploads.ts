@@ -74,7 +74,7 @@ export class Uploads implements Worker {
 
   /** Throws UPLOADS_FULL. IDs sort by time. */
   create(folder: OpenFolder, key: string, note: Uint8Array): Promise<Upload> {
-    const time = this.#deps.clock.nowMs().toString(16).padStart(12, '0')
+    const time = this.#nowMs.toString(16).padStart(12, '0')
     return this.#create(time + Buffer.from(this.#deps.random.bytes(10)).toString('hex'), folder, key, note)
   }
 
@@ -94,7 +94,7 @@ export class Uploads implements Worker {
         'UPLOADS_FULL',
         `this machine has ${uploadLimits.uploadsMax} unfinished uploads; abort some, or wait a day`,
       )
-    const nowMs = this.#deps.clock.nowMs()
+    const nowMs = this.#nowMs
     const upload = { id, folder: folder.options.id, key, createdMs: nowMs, activeMs: nowMs, note }
     this.#creating++
     await this.#table.write([{ put: `upload/${id}`, value: uploadRows.encode(upload) }]).finally(() => this.#creating--)
@@ -130,7 +130,7 @@ export class Uploads implements Worker {
   ): Promise<UploadPart> {
     const { id } = upload
     return this.#whileOpen(id, async () => {
-      const part = { ...given, writtenMs: this.#deps.clock.nowMs() }
+      const part = { ...given, writtenMs: this.#nowMs }
       const key = partKey(id, part.number)
       const before = this.#table.get(key)
       const replaced = before && rootName(id, partRows.decode(before))
@@ -169,12 +169,17 @@ export class Uploads implements Worker {
       signal.throwIfAborted()
       await this.#turns.run(id, async () => {
         const upload = this.#get(id)
-        if (upload && Math.abs(this.#deps.clock.nowMs() - upload.activeMs) < uploadLimits.idleMs) return
+        if (upload && Math.abs(this.#nowMs - upload.activeMs) < uploadLimits.idleMs) return
         await this.#discard(id)
         this.#deps.collectSoon()
       })
     }
     return { next: 'later', delayMs: uploadLimits.sweepMs }
+  }
+
+  /** Rows and IDs hold whole milliseconds. */
+  get #nowMs(): number {
+    return Math.floor(this.#deps.clock.nowMs())
   }
 
   #whileOpen<T>(id: string, work: () => Promise<T>): Promise<T> {
