@@ -22,6 +22,7 @@ import { fetchGroup } from './groups/fetch-group.ts'
 import { groupLimits, groupTimes } from './groups/limits.ts'
 import type { HeldPin } from './held-pin.ts'
 import { progressOf } from './held-pin.ts'
+import { type Gate, HoldObstacles } from './hold-obstacles.ts'
 import { HoldQueue } from './hold-queue.ts'
 import type { Holdings } from './holdings.ts'
 import { LossCheck } from './loss-check.ts'
@@ -46,9 +47,6 @@ export interface HolderDeps extends Pick<ProofDeps, 'linksOf' | 'random'> {
   tell: (progress: readonly Told[]) => Promise<void>
 }
 
-/** Resolves when the groups of a set may be fetched. What it throws is reported as the reason why they are not. */
-export type Gate = (signal: AbortSignal, sizeBytes: number) => Promise<void>
-
 export class HolderWorker implements Worker {
   readonly name = 'holding copies'
   readonly losses: LossCheck
@@ -66,9 +64,7 @@ export class HolderWorker implements Worker {
   readonly #refused = new Lru<string, { changes: number; why: string }>(limits.holdRefusalsMax)
   /** By folder, the monotonic time when this peer was first asked to hold some of it. */
   readonly #heardAtMs = new Lru<string, number>(limits.holdRefusalsMax)
-  readonly #gates = new Map<string, Gate>()
-  /** Keys that a gate refused, or that were released while they failed. Their drivers may be passing over this peer. */
-  readonly #hindered = new Set<string>()
+  readonly #obstacles = new HoldObstacles((keys) => void (this.#isClosed || this.#retry(keys)))
   #cancelRecheck: (() => void) | undefined
   #isNoted = false
   #isClosed = false
@@ -183,34 +179,15 @@ export class HolderWorker implements Worker {
     await tell(open.map((key) => ({ key, state: 'fetching', doneBytes: 0, why: undefined, root: undefined })))
   }
 
-  #noteHindered(key: string): void {
-    this.#hindered.add(key)
-    if (this.#hindered.size > limits.holdRefusalsMax) this.#hindered.delete(this.#hindered.values().next().value!)
-  }
-
-  /** Of one set, or of all. */
-  #retryHindered(set?: string): void {
-    const keys = [...this.#hindered].filter((key) => set === undefined || setOfKey(key) === set)
-    for (const key of keys) this.#hindered.delete(key)
-    if (keys.length > 0 && !this.#isClosed) void this.#retry(keys)
-  }
-
   /** Applies until it is disposed of. Running fetches of the set start again. */
   gate(set: string, gate: Gate): Disposable {
-    this.#gates.set(set, gate)
     for (const held of this.#deps.holdings.groups()) {
       if (setOfKey(held.key) !== set) continue
       Object.assign(held, { retryAtMs: 0, failures: 0 })
       this.#fetching.get(held)?.abort(new Error('its folder was opened again'))
     }
-    this.#retryHindered(set)
     this.wake()
-    const remove = (): void => {
-      if (this.#gates.get(set) !== gate) return
-      this.#gates.delete(set)
-      this.#retryHindered(set)
-    }
-    return { [Symbol.dispose]: remove }
+    return this.#obstacles.gate(set, gate)
   }
 
   /** A disk has gone or returned. Fetches may be waiting for blocks that are here again, so they start over. */
@@ -220,7 +197,7 @@ export class HolderWorker implements Worker {
       Object.assign(held, { retryAtMs: 0, failures: 0 })
       this.#fetching.get(held)?.abort(new Error('a disk has gone or returned'))
     }
-    this.#retryHindered()
+    this.#obstacles.retry()
     this.wake()
   }
 
@@ -287,7 +264,7 @@ export class HolderWorker implements Worker {
   /** Lets go of a pin, and of what was fetched of it. */
   async drop(held: HeldPin, move?: Move): Promise<void> {
     this.#toRecheck.delete(held)
-    if (isFailing(held) && !held.isFull) this.#noteHindered(held.key)
+    if (isFailing(held) && !held.isFull) this.#obstacles.noteHindered(held.key)
     this.#fetching.get(held)?.abort(new Error('it is not needed here any more'))
     await this.#deps.holdings.release(held, move)
     if (held.wasHeld || held.pin.group) this.#deps.room.letGo()
@@ -365,12 +342,7 @@ export class HolderWorker implements Worker {
     if (!held.pin.group) return await fetchWhole(deps, held, signal)
     held.retryAtMs = this.#firstFetchAtMs(held)
     if (held.retryAtMs > this.#deps.clock.monotonicMs()) return
-    try {
-      await this.#gates.get(setOfKey(held.key))?.(signal, held.pin.sizeBytes)
-    } catch (error) {
-      if (!signal.aborted) this.#noteHindered(held.key)
-      throw error
-    }
+    await this.#obstacles.pass(held, signal)
     await fetchGroup(deps, held, { isDoubted, signal })
   }
 
