@@ -34,9 +34,12 @@ test('a late answer from the time of the pause does not undo the resume', async 
   using world = await pair()
   const [{ program: writer }, { program: paused }] = world
   const { hold } = HolderWorker.prototype
-  const late = Promise.withResolvers()
+  const [refused, late] = [Promise.withResolvers(), Promise.withResolvers()]
   let isDelayed = false
-  mock.method(HolderWorker.prototype, 'hold', async function (request) {
+  const asked = mock.method(HolderWorker.prototype, 'hold', async function (request) {
+    // The first answer precedes the fetch that the pause refuses.
+    await hold.call(this, request)
+    await refused.promise
     const answer = await hold.call(this, request)
     isDelayed ||= answer.state === 'failing'
     if (answer.state === 'failing') await late.promise
@@ -44,6 +47,9 @@ test('a late answer from the time of the pause does not undo the resume', async 
   })
   await world.call(paused.peer.folders.pause(name))
   await world.call(writer.put('later', fileOf('later').bytes))
+  assert.ok(await world.cluster.time.run(60_000, () => asked.mock.callCount() > 0))
+  await world.cluster.time.run(1_000)
+  refused.resolve()
   assert.ok(await world.cluster.time.run(60_000, () => isDelayed))
   await world.call(paused.peer.folders.resume(name))
   await world.cluster.time.run(1_500)
