@@ -78,6 +78,8 @@ test("users' pages name no commits and no source files", () => {
 
 test('each release opens with five highlights', () => {
   for (const release of pages.get('CHANGELOG.md').split(/^## /m).slice(1)) {
+    // The last step before a release chooses them.
+    if (release.startsWith('Unreleased')) continue
     const first = release.split(/^### /m)[1]
     assert.match(first, /^Highlights/)
     assert.equal(first.match(/^- /gm).length, 5)

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { test } from 'node:test'
-import { lacksRelease, openRelease, releases } from '../twins/last-release.ts'
+import { installRelease, lacksRelease, releases } from '../twins/last-release.ts'
 import { Program } from '../twins/program.ts'
 
 for (const commit of releases)
   test(`a peer of ${commit} stops cleanly`, { skip: await lacksRelease(commit) }, async () => {
-    await using release = await openRelease(commit)
+    await using release = await installRelease(commit)
     await using old = await Program.open(release.launch)
     await using current = await Program.open()
     const peer = await old.start('anna')

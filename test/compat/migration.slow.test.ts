@@ -46,6 +46,10 @@ async function fillCluster() {
   })
   draft = await shareFolder(anna, ben, 4 * MiB)
   await writeTree(old.directory, { film, huge: randomText(capacity + MiB) })
+  // While it copies, the old release reserves the full size of each state, which can leave no room for the film.
+  await eventually('the states have their copies', async () => {
+    for (const { state } of await statePins(anna)) assert.equal(state, 'held')
+  })
   cid = String((await ok(anna, 'add', old.path('film'), '--copies', '2', '--offload')).cid)
   await eventually('Carl has both videos and the film', async () => assert.ok(carl.bytes('blocks') >= 22 * MiB))
 }

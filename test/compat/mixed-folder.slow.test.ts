@@ -62,22 +62,22 @@ for (const commit of releases.filter(hasFolders))
         )
     })
 
-const last = releases.at(-1)!
-test(`a machine that joins ${last} keeps a folder of the same name apart`, {
-  skip: (await lacksRelease(last)) ?? false,
-}, async () => {
-  await using release = await installRelease(last)
-  await using old = await Program.open(release.launch)
-  await using present = await Program.open()
-  const [anna, ben] = await Promise.all([old.start('anna'), present.start('ben', '--name', 'ben')])
-  const [annas, bens, opened] = [old.path('docs'), present.path('docs'), old.path('opened')]
-  await writeTree(annas, { a: 'a' })
-  await writeTree(bens, { b: 'b' })
-  await ok(anna, 'folder', 'share', annas)
-  await ok(ben, 'folder', 'share', bens)
-  const { renamed } = await ok(ben, 'join', String((await ok(anna, 'invite')).line))
-  assert.deepEqual(renamed, [{ from: 'docs', to: 'docs-ben' }])
-  await ok(anna, 'folder', 'open', 'docs-ben', opened)
-  await untilSynced([bens, opened], (files) => files.b === 'b')
-  assert.deepEqual([await readTree(annas), await readTree(bens)], [{ a: 'a' }, { b: 'b' }])
-})
+for (const commit of releases.slice(releases.indexOf('1de55c6')))
+  test(`a machine that joins ${commit} keeps a folder of the same name apart`, {
+    skip: (await lacksRelease(commit)) ?? false,
+  }, async () => {
+    await using release = await installRelease(commit)
+    await using old = await Program.open(release.launch)
+    await using present = await Program.open()
+    const [anna, ben] = await Promise.all([old.start('anna'), present.start('ben', '--name', 'ben')])
+    const [annas, bens, opened] = [old.path('docs'), present.path('docs'), old.path('opened')]
+    await writeTree(annas, { a: 'a' })
+    await writeTree(bens, { b: 'b' })
+    await ok(anna, 'folder', 'share', annas)
+    await ok(ben, 'folder', 'share', bens)
+    const { renamed } = await ok(ben, 'join', String((await ok(anna, 'invite')).line))
+    assert.deepEqual(renamed, [{ from: 'docs', to: 'docs-ben' }])
+    await ok(anna, 'folder', 'open', 'docs-ben', opened)
+    await untilSynced([bens, opened], (files) => files.b === 'b')
+    assert.deepEqual([await readTree(annas), await readTree(bens)], [{ a: 'a' }, { b: 'b' }])
+  })

@@ -114,3 +114,33 @@ export async function exchangeEdits(machines: Machine[], suffix = 'docs'): Promi
   for (const machine of machines) await writeTree(rootOf(machine), { [`by ${machine.name}`]: text })
   await untilSynced(machines.map(rootOf), (files) => machines.every(({ name }) => files[`by ${name}`] === text))
 }
+
+/** Fields that depend on who is online or on the time, not on what is stored. */
+const transient =
+  /^(held|holders|places|state|why|cause|note|bytes\w+|liveness|lastSeen|since|until|tolerates|latencyMs|addresses|used|free)$/
+
+async function outputsOf(machine: Machine, commands: string[]) {
+  const shown: Record<string, unknown[]> = {}
+  for (const command of commands) {
+    const { code, stderr, lines } = await machine.run(...command.split(' '))
+    assert.equal(code, 0, `${command}: ${stderr}`)
+    assert.ok(lines[0], `${command} shows nothing`)
+    shown[command] = JSON.parse(JSON.stringify(lines, (key, value) => (transient.test(key) ? undefined : value)))
+  }
+  return shown
+}
+
+/** Stops all machines and starts this one with the present program, in which the commands must show what they showed before. */
+export async function upgradeAlone(machine: Machine, { present, others, signal, commands }) {
+  const [shown, { peerId }] = [await outputsOf(machine, commands), machine.peer]
+  await Promise.all([machine.peer.end(signal), ...others.map(({ peer }) => peer.end('SIGTERM'))])
+  await machine.start(present)
+  assert.equal(machine.peer.peerId, peerId)
+  // Whatever the new release does not recognize as wanted is gone after this.
+  await ok(machine, 'gc')
+  assert.deepEqual((await ok(machine, 'verify')).problems, [])
+  for (const [command, lines] of Object.entries(await outputsOf(machine, commands))) {
+    assert.partialDeepStrictEqual({ [command]: lines }, { [command]: shown[command] })
+    assert.equal(lines.length, shown[command]!.length, command)
+  }
+}

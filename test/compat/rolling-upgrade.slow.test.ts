@@ -10,7 +10,7 @@ import { Phone } from '../devices/phone.ts'
 import { Client } from '../s3/harness.ts'
 import { installRelease, lacksRelease } from '../twins/last-release.ts'
 import { Program } from '../twins/program.ts'
-import { eventually, exchangeEdits, Machine, MiB, randomText } from './old-cluster.ts'
+import { eventually, exchangeEdits, Machine, MiB, randomText, upgradeAlone } from './old-cluster.ts'
 import { ok, readTree, untilSynced, writeTree } from './peers.ts'
 
 const commit = '1de55c6'
@@ -38,13 +38,13 @@ describe(`upgrading a cluster of ${commit}`, { skip: (await lacksRelease(commit)
     await formCluster()
     await fillCluster()
   })
-  test("a member's home opens whole after a kill", () => upgradeAlone(ben, 'SIGKILL', checkReader))
+  test("a member's home opens whole after a kill", () => upgrade(ben, 'SIGKILL', checkReader))
   test('it works beside an old admin and an old storage machine', () => checkCluster('first'))
   test('each reads a private folder that the other shares', checkNewPrivateFolders)
   test('the old release lets an append-only key only read', checkAppendOnly)
-  test("a storage machine's home opens whole", () => upgradeAlone(carl, 'SIGTERM', checkStorage))
+  test("a storage machine's home opens whole", () => upgrade(carl, 'SIGTERM', checkStorage))
   test('it holds what an old and a new writer store', () => checkCluster('second'))
-  test("the admin's home opens whole", () => upgradeAlone(anna, 'SIGTERM', checkReader))
+  test("the admin's home opens whole", () => upgrade(anna, 'SIGTERM', checkReader))
   test('objects, keys, roles and the paired phone are as they were', checkAccess)
 })
 
@@ -110,35 +110,12 @@ async function untilProven(folder: string, copies: number) {
 }
 
 const listings = ['members', 'pin ls', 'key ls', 'folder ls', 'folder versions docs', 'folder versions diary']
-/** Fields that depend on who is online, not on what is stored. */
-const transient = /^(held|holders|places|state|why|cause|note|bytes\w+|liveness|since|latencyMs|addresses|used|free)$/
 
-async function snapshot(machine: Machine) {
-  const shown: Record<string, unknown[]> = {}
-  for (const command of machine === carl ? ['members'] : listings) {
-    const { code, stderr, lines } = await machine.run(...command.split(' '))
-    assert.equal(code, 0, `${command}: ${stderr}`)
-    assert.ok(lines[0], `${command} shows nothing`)
-    shown[command] = JSON.parse(JSON.stringify(lines, (key, value) => (transient.test(key) ? undefined : value)))
-  }
-  return shown
-}
-
-async function upgradeAlone(machine: Machine, signal: 'SIGKILL' | 'SIGTERM', check: (machine: Machine) => unknown) {
+async function upgrade(machine: Machine, signal: 'SIGKILL' | 'SIGTERM', check: (machine: Machine) => unknown) {
   const others = [anna, ben, carl].filter((other) => other !== machine)
   // A lean machine is no copy.
   await untilProven('docs', 1)
-  const [shown, { peerId }] = [await snapshot(machine), machine.peer]
-  await Promise.all([machine.peer.end(signal), ...others.map(({ peer }) => peer.end('SIGTERM'))])
-  await machine.start(present)
-  assert.equal(machine.peer.peerId, peerId)
-  // Whatever the new release does not recognize as wanted is gone after this.
-  await ok(machine, 'gc')
-  assert.deepEqual((await ok(machine, 'verify')).problems, [])
-  for (const [command, lines] of Object.entries(await snapshot(machine))) {
-    assert.partialDeepStrictEqual({ [command]: lines }, { [command]: shown[command] })
-    assert.equal(lines.length, shown[command]!.length, command)
-  }
+  await upgradeAlone(machine, { present, others, signal, commands: machine === carl ? ['members'] : listings })
   await check(machine)
   await Promise.all(others.map((other) => other.start()))
   await untilAllMeet()

@@ -12,7 +12,7 @@ const argumentsMax = 5
 const printers = /\/src\/cli\/(?!commands\/config\.ts)/
 /** Members of a peer that only wire it to its own servers and workers. */
 const wiring =
-  /^export (createPeer\(\)|serve\w+\(…\)1)\.(reading|thumbnails|opening|page|served|uploads|rpc|devices|keys\.(by\w+|\w+Device|onChange)|(links|overview)\.(answer|find|name|onWork|shownBy|status|step|whileOpen))$/
+  /^export (createPeer\(\)|serve\w+\(…\)1)\.(reading|thumbnails|opening|page|served|uploads|rpc|devices|keys\.(by\w+|\w+Device|onChange)|mounts\.(all|flush|infos|requireNone)|(links|overview)\.(answer|find|isExposed|name|onWork|receive|shownBy|status|step|whileOpen))$/
 
 const alternatives = (type: Type) => (type.isUnionType() ? type.getTypes() : [type])
 

@@ -72,7 +72,7 @@ const folderListings = ['folder ls', 'folder versions docs', 'folder status docs
 const pipedListings = ['pin ls', 'name ls', 'name get album', 'ls album', 'folder ls', 'folder versions docs']
 /** Fields that depend on the time or on who is online, not on what is stored. */
 const transient =
-  /^(acks|wanted|held|holders|places|state|why|cause|note|behind|replication|bytesToGo|bytesPerSecond|extra|lastScan|lastRehash)$/
+  /^(acks|wanted|held|holders|places|state|why|cause|note|behind|replication|bytesToGo|bytesPerSecond|tolerates|extra|lastScan|lastRehash)$/
 
 /** 0.2.0 reported 1970 as the earliest date of every disk. */
 const corrected = 'earliestMs'

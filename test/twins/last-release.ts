@@ -2,14 +2,14 @@
 // out of the git history; it runs with the packages that are installed here.
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, rename, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 
 /** The commits of all supported releases, oldest first. */
-export const releases = ['8c92cc0', 'e252ece', '1de55c6']
+export const releases = ['8c92cc0', 'e252ece', '1de55c6', '4f50e2f']
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const run = promisify(execFile)
@@ -43,7 +43,9 @@ export async function openRelease(commit: string): Promise<AsyncDisposable & { s
   await git('archive', `--output=${archive}`, commit, '--', ':!test', ':!docs')
   await mkdir(source)
   await run('tar', ['-xf', archive, '-C', source])
-  await symlink(join(root, 'node_modules'), join(source, 'node_modules'))
+  for (const packages of ['node_modules', 'tools/fuse/node_modules'])
+    if (existsSync(join(source, packages, '../package.json')))
+      await symlink(join(root, packages), join(source, packages))
   return {
     source,
     launch: join(source, 'src/cli/launch.js'),
@@ -51,18 +53,30 @@ export async function openRelease(commit: string): Promise<AsyncDisposable & { s
   }
 }
 
-/** Like `openRelease`, but bundled as `npm install` does. That pays off from the second start. */
+/**
+ * Like `openRelease`, but bundled as `npm install` does. That pays off from the second start. The files of one test run share each
+ * installation, and must not change it.
+ */
 export async function installRelease(commit: string): ReturnType<typeof openRelease> {
-  await using closing = new AsyncDisposableStack()
-  const { source } = closing.use(await openRelease(commit))
+  const shared = process.env.POTLUCK_TEST_SHARED
+  const directory = shared ?? (await mkdtemp(join(tmpdir(), 'potluck-release-')))
+  const source = join(directory, commit)
+  if (!existsSync(source)) {
+    await using release = await openRelease(commit)
+    await bundle(release.source)
+    // Another test file may have been faster.
+    await rename(release.source, source).catch((error) => existsSync(source) || Promise.reject(error))
+  }
+  const dispose = async () => (shared ? undefined : rm(directory, { recursive: true, force: true, maxRetries: 3 }))
+  return { source, launch: join(source, 'launch.js'), [Symbol.asyncDispose]: dispose }
+}
+
+async function bundle(source: string): Promise<void> {
   if (existsSync(join(source, 'tools/bundle.js'))) await run(process.execPath, ['tools/bundle.js'], { cwd: source })
   else await bundleFirstRelease(source)
   // A compile cache holds one bundle, so releases that shared it would evict each other at every start.
-  const launch = join(source, 'launch.js')
-  const cache = `process.env.NODE_COMPILE_CACHE = ${JSON.stringify(join(source, 'compiled'))}`
-  await writeFile(launch, `${cache}\nawait import('./src/cli/launch.js')\n`)
-  const installed = closing.move()
-  return { source, launch, [Symbol.asyncDispose]: () => installed.disposeAsync() }
+  const cache = "process.env.NODE_COMPILE_CACHE = import.meta.dirname + '/compiled'"
+  await writeFile(join(source, 'launch.js'), `${cache}\nawait import('./src/cli/launch.js')\n`)
 }
 
 /** It has no bundler, but without its source its launcher runs dist/cli/main.js. */
