@@ -1,17 +1,22 @@
 // Runs a test suite with the test runner of Node.js, without relying on a shell to expand patterns.
 //
-//   node tools/run-tests.ts quick|slow|all [--node-flag=value...] [--except=PATH_PREFIX...] [PATH_PREFIX...]
+//   node tools/run-tests.ts quick|slow|extended|all [--record] [--node-flag=value...] [--except=PATH_PREFIX...] [PATH_PREFIX...]
+//
+// With --record, a run that passes stores the time of its files in test/costs.tsv.
 import { execFileSync, spawn } from 'node:child_process'
-import { availableParallelism } from 'node:os'
-import { join, posix } from 'node:path'
+import { once } from 'node:events'
+import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { availableParallelism, tmpdir } from 'node:os'
+import { join, posix, relative, sep } from 'node:path'
 import slowFiles from './slow-tests.json' with { type: 'json' }
-import { testFiles } from './test-files.ts'
+import { formatCosts, readCosts } from './test-costs.ts'
+import { batchesOf, testFiles } from './test-files.ts'
 
 const root = join(import.meta.dirname, '..')
 const [suite = 'quick', ...args] = process.argv.slice(2)
 const except = '--except='
 const normalized = (path: string): string => posix.normalize(path.replaceAll('\\', '/'))
-const flags = args.filter((arg) => arg.startsWith('-') && !arg.startsWith(except))
+const flags = args.filter((arg) => arg.startsWith('-') && !arg.startsWith(except) && arg !== '--record')
 const prefixes = args.filter((arg) => !arg.startsWith('-')).map(normalized)
 const excluded = args.filter((arg) => arg.startsWith(except)).map((arg) => normalized(arg.slice(except.length)))
 
@@ -32,20 +37,61 @@ if (files.length === 0) {
 
 // Tests start the program hundreds of times. A current bundle and the compile cache each halve the cost of a start.
 execFileSync(process.execPath, ['tools/bundle.js', '--if-stale'], { cwd: root, stdio: 'inherit' })
-const env = { NODE_COMPILE_CACHE: join(root, 'node_modules/.cache/compiled'), ...process.env, POTLUCK_DESKTOP: 'off' }
+// For what several test files need, such as the installations of earlier releases.
+const shared = mkdtempSync(join(tmpdir(), 'potluck-tests-'))
+const env = {
+  NODE_COMPILE_CACHE: join(root, 'node_modules/.cache/compiled'),
+  ...process.env,
+  POTLUCK_DESKTOP: 'off',
+  POTLUCK_TEST_SHARED: shared,
+}
+
+// Many tests wait for sockets or the disk, so one process per core would leave the cores idle. Slow ones also wait for timers.
+const concurrency = Math.min(availableParallelism() + (suite === 'quick' ? 1 : 2), 8)
+const costsFile = join(root, 'test/costs.tsv')
+const recorded = readCosts(costsFile)
+const secondsOf = (file: string): number => recorded.get(file)?.wallSeconds ?? 10
+const total = files.reduce((sum, file) => sum + secondsOf(file), 0)
+// These start their process again in namespaces of their own.
+const needsProcess = (file: string): boolean => /^test\/(disks\/|page\/home-links)/.test(file)
+const batches = batchesOf(files, { secondsOf, needsProcess, limit: Math.min(total / concurrency / 4, 90) })
+
+// The runner sorts its files by name, and gives each a process.
+const scratch = mkdtempSync(join(root, '.test-batches-'))
+const costLog = join(shared, 'costs.tsv')
+const entries = batches.map((batch, at) => {
+  const entry = join(scratch, `${String(at).padStart(3, '0')}-${batch[0]?.replaceAll('/', '-')}.mjs`)
+  const module = JSON.stringify(new URL('./run-batch.ts', import.meta.url))
+  writeFileSync(entry, `import { runBatch } from ${module}\nawait runBatch(...${JSON.stringify([batch, costLog])})\n`)
+  return relative(root, entry).replaceAll(sep, '/')
+})
 
 const defaults = [
-  // Many tests wait for sockets or the disk, so one file per core would leave the cores idle. Slow ones also wait for timers.
-  `--test-concurrency=${Math.min(availableParallelism() + (suite === 'slow' ? 2 : 1), 8)}`,
+  `--test-concurrency=${concurrency}`,
+  // As the program sets it (src/node/heap.ts). Otherwise tests with large buffers spend a third of their time collecting garbage.
+  '--external-memory-accounted-in-global-limit',
   `--import=${new URL('./untracked-promises.js', import.meta.url)}`,
   `--import=${new URL('./seeded-properties.js', import.meta.url)}`,
   `--test-timeout=${suite === 'quick' ? 300_000 : 900_000}`,
   ...(flags.some((flag) => flag.startsWith('--test-reporter=')) ? [] : ['--test-reporter=spec']),
 ]
-const runner = spawn(process.execPath, ['--test', ...defaults, ...flags, ...files], {
+const runner = spawn(process.execPath, ['--test', ...defaults, ...flags, ...entries], {
   cwd: root,
   env,
   stdio: 'inherit',
 })
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => runner.kill(signal))
-runner.on('exit', (code) => process.exit(code ?? 1))
+const [code] = await once(runner, 'exit')
+const measured = readCosts(costLog)
+for (const directory of [scratch, shared]) rmSync(directory, { recursive: true, force: true })
+
+// A test that ends its process would otherwise take the rest of its batch with it, unnoticed if the exit code is 0.
+const unfinished = files.filter((file) => !measured.has(file))
+if (unfinished.length > 0) console.error(`${unfinished.length} files did not run to their end: ${unfinished.join(' ')}`)
+process.exitCode = code === 0 && unfinished.length > 0 ? 1 : (code ?? 1)
+
+if (process.env.POTLUCK_TEST_COSTS) appendFileSync(process.env.POTLUCK_TEST_COSTS, formatCosts(measured))
+if (args.includes('--record') && process.exitCode === 0) {
+  const existing = testFiles(root, 'all', slowFiles)
+  writeFileSync(costsFile, formatCosts(new Map([...recorded, ...measured].filter(([file]) => existing.includes(file)))))
+}

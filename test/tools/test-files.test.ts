@@ -17,13 +17,15 @@ test('files at any depth are divided by name and by list', async () => {
   assert.throws(() => testFiles(path, 'all', []), /no test files/)
   const quick = ['test/a.test.ts', 'test/b/c/d/e.test.ts']
   const slow = ['test/listed.test.ts', 'test/named.slow.test.ts']
-  for (const file of [...quick, ...slow, 'test/fixture.ts', 'test/b/node_modules/x/x.test.ts']) {
+  const extended = ['test/z.extended.test.ts']
+  for (const file of [...quick, ...slow, ...extended, 'test/fixture.ts', 'test/b/node_modules/x/x.test.ts']) {
     await mkdir(dirname(join(path, file)), { recursive: true })
     await writeFile(join(path, file), '')
   }
   assert.deepEqual(testFiles(path, 'quick', [slow[0]]), quick)
   assert.deepEqual(testFiles(path, 'slow', [slow[0]]), slow)
-  assert.deepEqual(testFiles(path, 'all', [slow[0]]), [...quick, ...slow])
+  assert.deepEqual(testFiles(path, 'extended', [slow[0]]), extended)
+  assert.deepEqual(testFiles(path, 'all', [slow[0]]), [...quick, ...slow, ...extended])
   assert.throws(() => testFiles(path, 'quick', ['test/gone.test.ts']), /do not exist: test\/gone/)
   assert.throws(() => testFiles(path, 'fast', []), /unknown suite/)
 })
