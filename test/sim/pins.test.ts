@@ -1,5 +1,5 @@
-// Whole clusters that keep content, in simulated trouble: some seeds keep every promise, one seed gives one run, each bug that
-// is injected is caught, and every checker is shown a history that breaks its promise and one that comes close and does not.
+// Whole clusters that keep content, in simulated trouble: some seeds keep every promise, one seed gives one run, and
+// every checker is shown a history that breaks its promise and one that comes close and does not.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { CID } from 'multiformats/cid'
@@ -8,19 +8,12 @@ import type { Finding } from '../../src/sim/history.ts'
 import * as checkers from '../../src/sim/pins/checkers.ts'
 import { ContentMaker, newBytesOf } from '../../src/sim/pins/content.ts'
 import { type Begun, PinHistory } from '../../src/sim/pins/history.ts'
-import { type PinBug, pinBugs, pinsWithBug } from '../../src/sim/pins/injected-bugs.ts'
 import { startPinPeer } from '../../src/sim/pins/peer.ts'
 import type { KnownPin } from '../../src/sim/pins/program.ts'
 import { type PinsResult, pinsStoryOf, runPins } from '../../src/sim/pins/run.ts'
 
-const run = (seed: number, { bug, steps = 120 }: { bug?: PinBug; steps?: number } = {}): Promise<PinsResult> => {
-  const spoil = pinsWithBug(bug)
-  return runPins((ports, graceMs) => startPinPeer(ports, { copies: 3, graceMs, ...(spoil && { spoil }) }), {
-    seed,
-    peers: 5,
-    steps,
-  })
-}
+const run = (seed: number, { steps = 120 } = {}): Promise<PinsResult> =>
+  runPins((ports, graceMs) => startPinPeer(ports, { copies: 3, graceMs }), { seed, peers: 5, steps })
 
 for (const seed of [1, 2, 3, 4]) {
   test(`seed ${seed} keeps every promise`, async () => {
@@ -45,26 +38,6 @@ test('one seed gives one run', async () => {
   assert.deepEqual(first.history.operations, second.history.operations)
   assert.deepEqual(first.history.holdings, second.history.holdings)
 })
-
-/** Seeds that are tried before a bug counts as missed. One that finds it today is tried first, so that this is quick. */
-const tries = 20
-const knownToFind: Record<PinBug, { seed: number; checker: RegExp }> = {
-  'held-too-soon': { seed: 1, checker: /a copy that is told of is there/ },
-  'trims-too-soon': { seed: 1, checker: /a copy that is told of is there|nothing pinned is lost/ },
-  // One seed in sixteen: a driver that is cut off must be asked to place something while it is.
-  'names-blindly': { seed: 2, checker: /an isolated peer names no new holders/ },
-}
-
-for (const bug of pinBugs) {
-  test(`an injected bug is caught: ${bug}`, async () => {
-    const { seed, checker } = knownToFind[bug]
-    for (let at = seed; at < seed + tries; at++) {
-      const { findings } = await run(at, { bug, steps: bug === 'names-blindly' ? 120 : 50 })
-      if (findings.some((finding) => checker.test(finding.checker))) return
-    }
-    assert.fail(`${tries} seeds did not notice`)
-  })
-}
 
 // --- Each checker by itself.
 

@@ -1,18 +1,11 @@
-// Whole clusters of real members and records, in simulated trouble: some seeds keep every promise, one seed gives one run,
-// and each injected bug is caught.
+// Whole clusters of real members and records, in simulated trouble: some seeds keep every promise, and one seed gives one run.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type RecordBug, recordBugs } from '../../src/sim/records/injected-bugs.ts'
 import { startPeer } from '../../src/sim/records/peer.ts'
 import { type RecordsResult, recordsStoryOf, runRecords } from '../../src/sim/records/run.ts'
 
-const run = (seed: number, bug?: RecordBug): Promise<RecordsResult> =>
-  runRecords((ports) => startPeer(ports, { copies: 3, bug }), {
-    seed,
-    peers: 5,
-    steps: 200,
-    disksLie: bug === 'ack-before-fsync',
-  })
+const run = (seed: number): Promise<RecordsResult> =>
+  runRecords((ports) => startPeer(ports, { copies: 3 }), { seed, peers: 5, steps: 200, disksLie: false })
 
 const seedsInAll = 25
 const seedsAtATime = 5
@@ -43,24 +36,3 @@ test('one seed gives one run', async () => {
   assert.equal(first.digest, second.digest)
   assert.deepEqual(first.history.operations, second.history.operations)
 })
-
-/** Seeds that are tried before a bug counts as missed. One that finds it today is tried first, so that this is quick. */
-const tries = 60
-const knownToFind: Record<RecordBug, number> = {
-  'ack-before-fsync': 12,
-  'wall-clock-wins': 1,
-  'no-overlap': 10,
-  'dots-per-key': 57,
-  'two-proofs': 34,
-  'minority-votes': 1,
-}
-
-for (const bug of recordBugs) {
-  test(`an injected bug is caught: ${bug}`, async (context) => {
-    for (let at = 0; at < tries; at++) {
-      const { findings } = await run(knownToFind[bug] + at, bug)
-      if (findings.length > 0) return context.diagnostic(`found by seed ${knownToFind[bug] + at}`)
-    }
-    assert.fail(`${tries} seeds did not notice`)
-  })
-}

@@ -29,7 +29,7 @@ const emptyWords = ['util', 'utils', 'helper', 'helpers', 'manager', 'service', 
 export function fileNames(paths: string[]): Finding[] {
   return paths.flatMap((path) => {
     const folders = path.split('/').slice(1)
-    const bare = folders.map((part) => part.replace(/((\.slow)?\.test)?\.\w+$/, ''))
+    const bare = folders.map((part) => part.replace(/((\.slow|\.extended)?\.test)?\.\w+$/, ''))
     if (!/^(src|test|examples)\//.test(path) || !/\.(ts|js|mjs)$/.test(path)) return []
     const empty = bare.flatMap((part) => part.split('-')).find((word) => emptyWords.includes(word))
     if (empty) return [`${path}: '${empty}' says nothing; name it after the noun it is about`]

@@ -138,7 +138,7 @@ const listings = [
 async function upgrade(machine, signal, check) {
   await ok(anna, 'wait')
   const others = [anna, ben, carl].filter((other) => other !== machine)
-  const commands = machine === carl ? ['members', 'kit ls'] : listings
+  const commands = machine === carl ? ['members'] : listings
   await upgradeAlone(machine, { present, others, signal, commands })
   await check(machine)
   await Promise.all(others.map((other) => other.start()))

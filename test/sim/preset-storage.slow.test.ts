@@ -1,0 +1,21 @@
+// The presets of the whole-peer simulator for lost content, failing disks and locks.
+import { testPreset } from './seeds.ts'
+
+testPreset('pool', { seeds: [8], peers: 4, steps: 30 }, [
+  'claimed copies exist',
+  'nothing is lost without a fault',
+  'what exists gets its copies',
+  'what exists can be read',
+  'status names what is gone',
+  'removed content leaves all stores',
+  'capacity is respected',
+  'years of absence',
+])
+
+testPreset('disks', { seeds: [8], peers: 3, steps: 60 }, [
+  'a dead disk is reported',
+  'the blocks of a dead disk stop counting',
+  'what exists gets its copies',
+])
+
+testPreset('locks', { seeds: [4], peers: 3, steps: 12 }, ['each holder alone can read what is locked', 'locks end'])
