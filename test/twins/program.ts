@@ -6,9 +6,13 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
+import { canReuseProcess, runInReusedProcess } from './command-runner.ts'
 
 /** What starts the program that is tested. */
 const present = fileURLToPath(new URL('../../src/cli/launch.js', import.meta.url))
+
+/** The processes of the running peers, by their homes. */
+const peers = new Map<string, ChildProcess>()
 
 export interface Ran {
   code: number | null
@@ -40,10 +44,13 @@ export class Program implements AsyncDisposable {
   readonly #children = new Set<ChildProcess>()
   readonly directory: string
   readonly #launch: string
+  /** The top directory of the release. */
+  readonly #root: string
 
   private constructor(directory: string, launch: string) {
     this.directory = directory
     this.#launch = launch
+    this.#root = launch.replace(/[\\/](src[\\/]cli[\\/])?launch\.js$/, '')
   }
 
   /** The present program, or another version that `launch` starts. */
@@ -58,19 +65,22 @@ export class Program implements AsyncDisposable {
 
   /** Runs a command with `--json`; `input` goes to its stdin. */
   async run(home: string, args: string[], input?: Uint8Array): Promise<Ran> {
-    const child = this.spawn(['--home', home, '--json', ...args])
+    const all = ['--home', home, '--json', ...args]
+    const ran =
+      !input && canReuseProcess(this.#root, args, peers.get(home)?.killed === false)
+        ? await runInReusedProcess(this.#root, all, this.#children)
+        : await this.#runInNewProcess(all, input)
+    const documents = ran.stdout.trimStart().startsWith('{') ? ran.stdout.split('\n').filter(Boolean) : []
+    return { ...ran, lines: documents.map((line) => JSON.parse(line)) }
+  }
+
+  async #runInNewProcess(args: string[], input?: Uint8Array): Promise<Omit<Ran, 'lines'>> {
+    const child = this.spawn(args)
     child.stdin?.on('error', () => {})
     child.stdin?.end(input)
     const [stdout, stderr] = [collect(child, 'stdout'), collect(child, 'stderr')]
     const [code] = (await once(child, 'close')) as [number | null]
-    const text = await stdout
-    const lines = text.trimStart().startsWith('{')
-      ? text
-          .split('\n')
-          .filter(Boolean)
-          .map((line) => JSON.parse(line))
-      : []
-    return { code, stdout: text, stderr: await stderr, lines }
+    return { code, stdout: await stdout, stderr: await stderr }
   }
 
   async start(name: string, ...flags: string[]): Promise<RunningPeer> {
@@ -86,6 +96,8 @@ export class Program implements AsyncDisposable {
     const first = once(createInterface({ input: child.stdout as NodeJS.ReadableStream }), 'line')
     const [line] = (await Promise.race([first, ended])) as [string]
     const ready = JSON.parse(line) as Pick<RunningPeer, 'peerId' | 'addresses' | 'api' | 'routing' | 'gateway'>
+    peers.set(home, child)
+    child.on('exit', () => peers.get(home) === child && peers.delete(home))
     return {
       ...ready,
       home,

@@ -3,7 +3,7 @@
 import { sleep, systemClock } from '../../src/base/clock.ts'
 
 const pollMs = 5
-const restMostMs = 500
+const restMostMs = 1_500
 export const deadlineMs = 100_000
 
 /** Resolves once `holds` is true, which is looked at every so often. */
@@ -17,7 +17,7 @@ export async function until(
     const nowMs = systemClock.monotonicMs()
     if (nowMs - startMs > deadlineMs) throw new Error(`waited too long until ${what}`)
     // A costly check, such as one that starts a process, would otherwise take a whole core from the peers that it waits for.
-    await sleep(systemClock, Math.max(everyMs, Math.min(nowMs - askedMs, restMostMs)))
+    await sleep(systemClock, Math.max(everyMs, Math.min(3 * (nowMs - askedMs), restMostMs)))
   }
 }
 
