@@ -8,14 +8,14 @@ import { pathToFileURL } from 'node:url'
 import { constants, Script } from 'node:vm'
 
 // Imported, it has all that it exports read, and loads the half of it that nobody here needs.
-const { createHash } = process.getBuiltinModule('node:crypto')
+const { crc32 } = process.getBuiltinModule('node:zlib')
 
 const importModuleDynamically = constants.USE_MAIN_CONTEXT_DEFAULT_LOADER
 
 /** Gives what the program exports, and `keepCompiled`, which keeps in `cache` what has run until then, unless there is something. */
 export function runJoined(filename, cache) {
   const text = readFileSync(filename)
-  const source = digestOf(text)
+  const source = crc32(text)
   const cachedData = cache && keptOf(source, cache)
   // esbuild escapes what is not ASCII. Read as UTF-8, it would take longer.
   const script = new Script(text.toString('latin1'), { filename, cachedData, importModuleDynamically })
@@ -31,8 +31,8 @@ export function runJoined(filename, cache) {
 function keptOf(source, cache) {
   try {
     const kept = readFileSync(cache)
-    const compiled = kept.subarray(digestBytes)
-    return digestOf(source, compiled).equals(kept.subarray(0, digestBytes)) ? compiled : undefined
+    const compiled = kept.subarray(checksumBytes)
+    return checksumOf(source, compiled).equals(kept.subarray(0, checksumBytes)) ? compiled : undefined
   } catch {
     return undefined
   }
@@ -41,7 +41,7 @@ function keptOf(source, cache) {
 function keep(compiled, { source, cache }) {
   try {
     mkdirSync(dirname(cache), { recursive: true, mode: 0o700 })
-    writeFileSync(`${cache}.new`, digestOf(source, compiled), { mode: 0o600 })
+    writeFileSync(`${cache}.new`, checksumOf(source, compiled), { mode: 0o600 })
     appendFileSync(`${cache}.new`, compiled)
     renameSync(`${cache}.new`, cache)
   } catch {
@@ -49,10 +49,9 @@ function keep(compiled, { source, cache }) {
   }
 }
 
-const digestBytes = 32
+const checksumBytes = 8
 
-function digestOf(...parts) {
-  const hash = createHash('sha256')
-  for (const part of parts) hash.update(part)
-  return hash.digest()
+/** Against accidents only: whoever can write the cache can write its checksum too. SHA-256 takes a tenth of a command's time. */
+function checksumOf(source, compiled) {
+  return Buffer.from(Uint32Array.of(source, crc32(compiled)).buffer)
 }
