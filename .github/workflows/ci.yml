@@ -34,7 +34,7 @@ jobs:
           node-version: 24
           cache: npm
       - run: npm install-test
-      - run: npm run test:slow -- test/install
+      - run: npm run test:all -- test/install
         if: ${{ !cancelled() }}
       - run: npm run build:exe
       - uses: actions/upload-artifact@v4
@@ -58,4 +58,4 @@ jobs:
           node-version: 20
           package-manager-cache: false
       - name: Run every check as root, which mounts and network namespaces need
-        run: sudo env "PATH=$PATH" POTLUCK_CHROMIUM=/usr/bin/google-chrome bash .ci/run
+        run: sudo env "PATH=$PATH" POTLUCK_CHROMIUM=/usr/bin/google-chrome bash .ci/run --all
