@@ -52,6 +52,9 @@ const firefoxUserPrefs = {
   'dom.push.connection.enabled': false,
   'extensions.update.enabled': false,
   'media.gmp-manager.updateEnabled': false,
+  // The panel of downloads takes the focus, which the driver's clicks do not give back. Space then activates no button.
+  'browser.download.alwaysOpenPanel': false,
+  'browser.download.panel.shown': true,
   // Spare processes and tabs only cost time here.
   'dom.ipc.processPrelaunch.enabled': false,
   'browser.newtab.preload': false,
