@@ -80,6 +80,25 @@ test('a hung peer fails a read', async () => {
   await failing
 })
 
+test('a read waits for a slow disk, and fails if the disk hangs', async (t) => {
+  using world = await laptopWith({ note: bytesOf(500, 1) })
+  const { folders } = world.laptop.program.peer
+  await world.call(folders.select(world.laptop.program.folder.options.name, { only: ['note'] }))
+  await world.time.run(5_000)
+  const { readable } = world.laptop.program.store
+  const [disk, letGo, failures] = [Promise.withResolvers(), t.mock.fn(), []]
+  const get = t.mock.method(readable, 'get', () => disk.promise)
+  world.read('note').catch(({ code }) => failures.push(code))
+  await world.time.run(20_000)
+  assert.deepEqual(failures, [])
+  await world.time.run(15_000)
+  assert.deepEqual(failures, ['TIMED_OUT'])
+  get.mock.restore()
+  disk.resolve({ memory: { letGo } })
+  await world.call(world.read('note'))
+  assert.equal(letGo.mock.callCount(), 1, 'the memory of a late block is released')
+})
+
 test('selected files are reported while missing, followed, and released', async () => {
   using world = await laptopWith({ 'trip/a': bytesOf(500, 1), other: bytesOf(500, 2) })
   const { nas, laptop, call, time } = world

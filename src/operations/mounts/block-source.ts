@@ -1,7 +1,7 @@
 // The blocks of one mounted folder: from this machine, or fetched into the cache. A fetch fails after some seconds without a byte.
 // All files share one session, so that on a slow link a block that waits behind others does not count as stalled.
 import type { CID } from 'multiformats/cid'
-import { abortable, linkedController } from '../../base/abort.ts'
+import { abortable, linkedController, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Block } from '../../core/block.ts'
 import type { BlockWriter, FetchSession, Lease } from '../../core/ports.ts'
@@ -71,15 +71,25 @@ export class BlockSource implements AsyncDisposable {
 
   /** The memory of a leaf is used again when `work` returns. */
   async use<T>(cid: CID, request: Request, work: (block: Block) => T): Promise<T> {
-    const [{ readable = this.#folder.store }, { signal }] = [this.#folder.store, request]
     this.touch(cid)
-    const here = readable.has(cid)
-      ? await readable.get(cid, { signal, isPassing: true }).catch(() => undefined)
-      : undefined
+    const here = await this.#stored(cid, request)
     try {
       return here ? work(here) : await this.#wait(cid, request, work)
     } finally {
       here?.memory?.letGo()
+    }
+  }
+
+  /** Undefined if it has to be fetched. Throws TIMED_OUT. */
+  async #stored(cid: CID, { signal }: Request): Promise<Block | undefined> {
+    const { readable = this.#folder.store } = this.#folder.store
+    if (!readable.has(cid)) return undefined
+    const reading = readable.get(cid, { signal, isPassing: true }).catch(() => undefined)
+    try {
+      return await withDeadline(this.#clock, readLimits.diskMs, 'reading a stored block', () => reading, { signal })
+    } catch (error) {
+      void reading.then((late) => late?.memory?.letGo())
+      throw error
     }
   }
 
