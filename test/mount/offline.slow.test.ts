@@ -1,9 +1,17 @@
 // What a real mount can still do after a restart, with every other machine down.
 import assert from 'node:assert/strict'
-import { mkdir, open, readdir, readFile, readlink, symlink } from 'node:fs/promises'
+import { execFile } from 'node:child_process'
+import { mkdir, open, readFile, symlink } from 'node:fs/promises'
 import { test } from 'node:test'
+import { promisify } from 'node:util'
 import { bytesOf, clusterOf, eventually, MiB, settle } from '../twins/cluster.ts'
 import { noFuse } from './fuse.ts'
+
+/** The output of a script in a machine's mount. It runs in another process, because this one has to answer the mount. */
+async function inMount(machine, script) {
+  const options = { env: { PATH: process.env.PATH, LC_ALL: 'C' }, encoding: 'buffer', maxBuffer: 2 * MiB }
+  return (await promisify(execFile)('sh', ['-ec', `cd "$0"; ${script}`, machine.at('m')], options)).stdout
+}
 
 for (const kind of ['plain', 'private'])
   test(`${kind}: listings, links, selected and read files are there offline`, { skip: noFuse }, async () => {
@@ -21,26 +29,23 @@ for (const kind of ['plain', 'private'])
     await mkdir(laptop.at('m'))
     await laptop.peer.mounts.add('all', laptop.at('m'))
     await laptop.peer.folders.select('all', { only: ['trip'] })
-    {
-      await using file = await open(laptop.at('m/film'), 'r+')
-      await file.write('edit', 3 * MiB)
-      film.write('edit', 3 * MiB)
-    }
+    await inMount(laptop, `printf edit | dd of=film bs=1 seek=${3 * MiB} conv=notrunc`)
+    film.write('edit', 3 * MiB)
     await settle(cluster)
     assert.ok(nas.read('all/film').equals(film))
     assert.partialDeepStrictEqual(await laptop.folder('all'), { state: 'in step', replication: { state: 'safe' } })
     assert.ok(laptop.blockBytes() < 4 * MiB, 'unchanged leaves were not fetched')
     await laptop.peer.gc()
-    await readFile(laptop.at('m/read'))
+    await inMount(laptop, 'cat read')
     await laptop.stop()
     await nas.stop()
     await laptop.start()
     await laptop.peer.mounts.add('all', laptop.at('m'))
-    assert.deepEqual(await readdir(laptop.at('m/a/b')), ['link', 'unread'])
-    assert.ok(read.equals(await readFile(laptop.at('m/read'))))
-    assert.ok(kept.equals(await readFile(laptop.at('m/trip/kept'))))
-    assert.equal(await readlink(laptop.at('m/a/b/link')), 'unread')
-    await assert.rejects(readFile(laptop.at('m/a/b/unread')), { code: 'EIO' })
+    assert.equal(`${await inMount(laptop, 'ls -A a/b')}`, 'link\nunread\n')
+    assert.ok(read.equals(await inMount(laptop, 'cat read')))
+    assert.ok(kept.equals(await inMount(laptop, 'cat trip/kept')))
+    assert.equal(`${await inMount(laptop, 'readlink a/b/link')}`, 'unread\n')
+    await assert.rejects(inMount(laptop, 'cat a/b/unread'), /Input\/output error/)
   })
 
 test('a selection follows a rename, and outlasts a conversion to private', async () => {
