@@ -44,7 +44,7 @@ WORKDIR /app
 COPY --from=packages /app/node_modules node_modules
 COPY --from=build /app/dist dist
 COPY package.json ./
-COPY src/cli/joined.js src/cli/launch.js src/cli/
+COPY src/cli/diagnosis.js src/cli/joined.js src/cli/launch.js src/cli/
 COPY src/page src/page
 COPY docker/health.js docker/hub docker/member docker/
 # The volumes belong to the user of the process, as the folders do in whose place they come. Copied files keep the modes of the

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Starts the program on a Node.js that can run it. This file alone is plain JavaScript that an old Node.js understands: it
+// Starts the program on a Node.js that can run it. This file is plain JavaScript that an old Node.js understands: it
 // looks for the newer one that the project brings along, or says what is missing. An installed package and a fresh checkout run
 // what tools/bundle.js has made, which starts in half the time; a checkout that has changed runs from its source.
 import { existsSync, readFileSync } from 'node:fs'
@@ -24,22 +24,23 @@ if (major >= 24) {
     // The launcher was killed outright; whoever did that meant the program.
     process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'))
   }
-  const { enableCompileCache } = await import('node:module')
+  const { createRequire, enableCompileCache } = await import('node:module')
   const compiled = compiledAt()
   if (compiled) enableCompileCache(compiled)
   // lmdb brings a second library of machine code, for long texts in a format in which we keep numbers alone.
   process.env.MSGPACKR_NATIVE_ACCELERATION_DISABLED ??= 'true'
-  const path = await entry()
-  if (path === bundle) {
-    const { runJoined } = await import('./joined.js')
-    // A peer runs much that no other command needs, which would be read in vain.
-    const cache = compiled && `${compiled}/${process.argv.includes('start') ? 'peer' : 'command'}`
-    const { main, keepCompiled } = runJoined(fileURLToPath(new URL(bundle, root)), cache)
-    await main(keepCompiled)
-  } else {
-    const { main } = await import(new URL(path, root).href)
-    await main()
+  // A command loads lmdb only when it opens a home, and would report a failure then as a bug.
+  const { dlopen } = process
+  process.dlopen = (...args) => {
+    try {
+      return dlopen(...args)
+    } catch (error) {
+      if (!/@lmdb[\\/]/.test(args[1])) throw error
+      exitWith(createRequire(import.meta.url)('./diagnosis.js').loadFailure(error))
+    }
   }
+  const { main, keepCompiled } = await load(compiled).catch((error) => fail(({ loadFailure }) => loadFailure(error)))
+  await main(keepCompiled)
 } else {
   const brought = ['node_modules/node/bin', 'runtime']
     .map((directory) => fileURLToPath(new URL(`${directory}/${isWindows ? 'node.exe' : 'node'}`, root)))
@@ -54,17 +55,30 @@ if (major >= 24) {
     // too, and `kill` would terminate it at once.
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGBREAK'])
       process.on(signal, () => isWindows || child.kill(signal))
-    child.on('error', (error) => {
-      console.error(`potluck needs Node.js 24 or newer, and cannot run its own copy: ${error.message}`)
-      process.exit(1)
-    })
-    child.on('exit', (code, signal) => process.exit(signal ? 1 : code))
-  } else {
-    console.error(`potluck needs Node.js 24 or newer; this is ${process.versions.node}. See https://nodejs.org`)
-    const installer = fileURLToPath(new URL('tools/install-runtime.js', root))
-    console.error(`To download a copy for potluck alone, run: node "${installer}"`)
-    process.exit(1)
-  }
+    const cannotStart = () => fail(({ runtimeFailure }) => runtimeFailure(brought))
+    child.on('error', cannotStart)
+    // 127 is the exit code of the dynamic loader; the program never uses it.
+    child.on('exit', (code, signal) => (code === 127 ? cannotStart() : process.exit(signal ? 1 : code)))
+  } else await fail(({ oldNode }) => oldNode())
+}
+
+/** Prints the sentence that `explain` takes from diagnosis.js, which a successful start does not load, and exits. */
+async function fail(explain) {
+  exitWith(explain(await import('./diagnosis.js')))
+}
+
+function exitWith(sentence) {
+  console.error(sentence)
+  process.exit(1)
+}
+
+async function load(compiled) {
+  const path = await entry()
+  if (path !== bundle) return import(new URL(path, root).href)
+  const { runJoined } = await import('./joined.js')
+  // A peer runs much that no other command needs, which would be read in vain.
+  const cache = compiled && `${compiled}/${process.argv.includes('start') ? 'peer' : 'command'}`
+  return runJoined(fileURLToPath(new URL(bundle, root)), cache)
 }
 
 /** Whether to replace this process with one that has the heap flag. Only long-running commands are worth a second start. */

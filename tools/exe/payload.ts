@@ -7,7 +7,7 @@ import { buildSync } from 'esbuild'
 import nativePackages from '../native-packages.json' with { type: 'json' }
 import { root } from '../npm.js'
 
-const ownFiles = ['package.json', 'LICENSE', 'src/cli/{launch,joined}.js', 'src/page/**', 'dist/bundle/*.js']
+const ownFiles = ['package.json', 'LICENSE', 'src/cli/{launch,joined,diagnosis}.js', 'src/page/**', 'dist/bundle/*.js']
 const rendezvousFiles = `dist/hyperdht/{index.cjs,LICENSES,${process.platform}-${process.arch}/*}`
 const fuseFiles = `dist/fuse/{index.cjs,LICENSES,prebuilds/${process.platform}-${process.arch}*/*}`
 

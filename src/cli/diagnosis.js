@@ -1,0 +1,54 @@
+// Says in one sentence why the program cannot start on this system, and what to do about it. The launcher loads this file only after a
+// failure, and the install scripts use it too. Plain JavaScript, for whichever Node.js runs them.
+import { spawnSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { fileURLToPath } from 'node:url'
+
+const root = resolve(fileURLToPath(new URL('../..', import.meta.url)))
+/** @param {string} path */
+const has = (path) => existsSync(join(root, path))
+const isCheckout = has('src/cli/main.ts')
+const reinstall = "run 'npm run install:command' in a clone"
+
+/** The prebuilt library of lmdb sets this minimum. Undefined if it is met, or if the system has no glibc. */
+export function oldGlibc() {
+  const { header } = /** @type {{ header: { glibcVersionRuntime?: string } }} */ (process.report.getReport())
+  const found = header.glibcVersionRuntime
+  if (!found || found.localeCompare('2.34', 'en', { numeric: true }) >= 0) return undefined
+  return `potluck needs glibc 2.34 or newer, and this system has ${found}: upgrade to Debian 12, Ubuntu 22.04 or RHEL 9, or use Docker`
+}
+
+/** What npm leaves if it may not run install scripts. */
+function unbuilt() {
+  if (isCheckout ? has('node_modules/lmdb') : has('dist')) return undefined
+  const remedy = isCheckout ? `run 'npm run install:command' in ${root}` : reinstall
+  return `potluck is not completely installed, probably because npm did not run its install scripts: ${remedy}`
+}
+
+export function oldNode() {
+  const download = `run: node "${join(root, 'tools/install-runtime.js')}"`
+  const sentence = `potluck needs Node.js 24 or newer, and this is ${process.versions.node}: upgrade it, or to download one for potluck alone, ${download}`
+  return oldGlibc() ?? unbuilt() ?? sentence
+}
+
+/**
+ * Throws `error` if it may be a mistake in the source of a checkout, whose developer needs the stack trace.
+ *
+ * @param {Error} error
+ */
+export function loadFailure(error) {
+  const known = oldGlibc() ?? unbuilt()
+  if (process.env.POTLUCK_DEBUG || (isCheckout && !known)) throw error
+  return known ?? `potluck cannot be loaded (${error.message.split('\n')[0]}): to install it again, ${reinstall}`
+}
+
+/** @param {string} node A downloaded Node.js that does not start. */
+export function runtimeFailure(node) {
+  const { stderr, error } = spawnSync(node, ['--version'], { encoding: 'utf8' })
+  const reason = error?.message ?? stderr.split('\n')[0]
+  const remedy = reason?.includes('libatomic')
+    ? ' without libatomic: install the package libatomic1 (libatomic on Fedora and RHEL), or'
+    : ` (${reason}): install`
+  return oldGlibc() ?? `potluck's own Node.js cannot start${remedy} Node.js 24 or newer`
+}
