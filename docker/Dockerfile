@@ -24,10 +24,11 @@ COPY tools tools
 RUN npm run build && find dist -name '*.d.ts' -delete
 
 # What it needs at run time, without what only people and compilers read, and without the builds of the database for other
-# versions of Node.js and for another C library.
+# versions of Node.js and for another C library. License texts stay; those of libvips are listed in its README.
 FROM install AS packages
 RUN (npm ci --silent --omit=dev || npm install --omit=dev) \
- && find node_modules -type f \( -name '*.ts' -o -name '*.map' -o -name '*.md' -o -name '*.markdown' -o -name '*.flow' \) -delete \
+ && find node_modules -type f \( -name '*.ts' -o -name '*.map' -o -name '*.md' -o -name '*.markdown' -o -name '*.flow' \) \
+      ! -iname 'licen[cs]e*' ! -iname 'notice*' ! -path '*/sharp-libvips-*' -delete \
  && find node_modules/@lmdb \( -name '*.abi*.node' -o -name '*.musl.node' \) -delete \
  && find node_modules -type d -empty -delete
 
@@ -43,13 +44,13 @@ ENV NODE_ENV=production POTLUCK_HOME=/data
 WORKDIR /app
 COPY --from=packages /app/node_modules node_modules
 COPY --from=build /app/dist dist
-COPY package.json ./
+COPY package.json LICENSE ./
 COPY src/cli/diagnosis.js src/cli/joined.js src/cli/launch.js src/cli/
 COPY src/page src/page
 COPY docker/health.js docker/hub docker/member docker/
 # The volumes belong to the user of the process, as the folders do in whose place they come. Copied files keep the modes of the
 # clone, which may be closed to that user.
-RUN chmod -R a+rX package.json src docker \
+RUN chmod -R a+rX package.json LICENSE src docker \
  && chmod +x src/cli/launch.js \
  && ln -s /app/src/cli/launch.js /usr/local/bin/potluck \
  && install -d -o node -g node -m 700 /data /cluster

@@ -1,13 +1,14 @@
 // Joins the program and the packages that it uses into one file, `dist/bundle/main.js`: reading over a thousand modules takes most of
 // the time of a start. `npm install` and `npm pack` run this; without it the program runs from its source. Plain JavaScript, for
 // whatever Node.js runs npm.
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { stateOfSources } from '../src/cli/sources.js'
 import { buildFuse } from './fuse.js'
 import { buildHyperDht } from './hyperdht.js'
+import { licensesOf } from './licenses.js'
 
 const root = fileURLToPath(new URL('..', import.meta.url)).replace(/[\\/]$/, '')
 const outdir = `${root}/dist/bundle`
@@ -78,6 +79,7 @@ const esbuild = await import('esbuild').catch(() => undefined)
 if (esbuild) {
   const state = stateOfSources(root)
   const common = {
+    absWorkingDir: root,
     outdir,
     bundle: true,
     platform: 'node',
@@ -86,19 +88,25 @@ if (esbuild) {
     external: [...nativePackages, '@fastify/ajv-compiler', '@fastify/fast-json-stringify-compiler'],
     plugins: [ownUrls, late],
     minifyWhitespace: true,
+    metafile: true,
     logLevel: 'error',
   }
-  await esbuild.build({ ...common, ...asFunction, format: 'cjs', entryPoints: [`${root}/src/cli/main.ts`] })
+  const inputs = []
+  const build = async (options) => {
+    const { metafile } = await esbuild.build({ ...common, ...options })
+    inputs.push(...Object.keys(metafile.inputs))
+  }
+  await build({ ...asFunction, format: 'cjs', entryPoints: [`${root}/src/cli/main.ts`] })
   // Processes of benchmarks, which shall cost what a peer does.
   const roles = readdirSync(`${root}/src/bench`).filter((name) => name.endsWith('-role.ts'))
   const entryPoints = roles.map((name) => `${root}/src/bench/${name}`)
-  await esbuild.build({ ...common, banner: { js: head }, splitting: true, format: 'esm', entryPoints })
+  await build({ banner: { js: head }, splitting: true, format: 'esm', entryPoints })
   // See module-url.js. This thread hashes only with SHA-256.
   const thread = { entryPoints: [`${root}/src/files/system/file-thread.ts`], external: ['*/blake-wasm.ts'] }
-  await esbuild.build({ ...common, ...thread, format: 'esm' })
-  await esbuild.build({ ...common, format: 'esm', entryPoints: [`${root}/src/mount/mount-process.ts`] })
+  await build({ ...thread, format: 'esm' })
+  await build({ format: 'esm', entryPoints: [`${root}/src/mount/mount-process.ts`] })
   await buildFuse(esbuild)
   await buildHyperDht(esbuild)
-  mkdirSync(outdir, { recursive: true })
+  writeFileSync(`${outdir}/LICENSES`, licensesOf(inputs))
   writeFileSync(stamp, state)
 }

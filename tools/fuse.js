@@ -43,5 +43,5 @@ export async function buildFuse(esbuild) {
     recursive: true,
     filter: (path) => !path.includes('.abi127.'),
   })
-  writeFileSync(join(outdir, 'LICENSES'), licensesOf(metafile))
+  writeFileSync(join(outdir, 'LICENSES'), licensesOf(Object.keys(metafile.inputs)))
 }

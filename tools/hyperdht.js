@@ -38,5 +38,5 @@ export async function buildHyperDht(esbuild) {
     metafile: true,
     logLevel: 'error',
   })
-  writeFileSync(join(outdir, 'LICENSES'), licensesOf(metafile))
+  writeFileSync(join(outdir, 'LICENSES'), licensesOf(Object.keys(metafile.inputs)))
 }

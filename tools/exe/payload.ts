@@ -3,22 +3,35 @@
 import { existsSync, globSync, readFileSync, statSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join, relative, sep } from 'node:path'
-import { buildSync } from 'esbuild'
+import { type BuildResult, buildSync } from 'esbuild'
+import { licensesOf } from '../licenses.js'
 import nativePackages from '../native-packages.json' with { type: 'json' }
 import { root } from '../npm.js'
 
-const ownFiles = ['package.json', 'LICENSE', 'src/cli/{launch,joined,diagnosis}.js', 'src/page/**', 'dist/bundle/*.js']
+const ownFiles = [
+  'package.json',
+  'LICENSE',
+  'src/cli/{launch,joined,diagnosis}.js',
+  'src/page/**',
+  'dist/bundle/{*.js,LICENSES}',
+]
 const rendezvousFiles = `dist/hyperdht/{index.cjs,LICENSES,${process.platform}-${process.arch}/*}`
 const fuseFiles = `dist/fuse/{index.cjs,LICENSES,prebuilds/${process.platform}-${process.arch}*/*}`
 
 /** Returns the contents by path, relative to the package. */
 export function payloadFiles(): Map<string, Uint8Array> {
   const packages = withDependencies([...nativePackages, ...pagePackages()], root, new Set())
-  const patterns = [...packages].flatMap((path) => [`${path}/**/*.{js,cjs,mjs,json,node}`, `${path}/LICENSE*`])
+  const patterns = [...packages].map((path) => `${path}/**/*.{js,cjs,mjs,json,node}`)
   const files = new Map<string, Uint8Array>()
   for (const path of find([...ownFiles, rendezvousFiles, fuseFiles, ...patterns]).filter(fitsThisNode))
     files.set(path, readFileSync(join(root, path)))
-  for (const path of workerScripts()) files.set(path.replace(/^src(.*)\.ts$/, 'dist$1.js'), bundled(path))
+  const inputs = [...packages]
+  for (const path of workerScripts()) {
+    const { outputFiles, metafile } = bundled(path)
+    files.set(path.replace(/^src(.*)\.ts$/, 'dist$1.js'), outputFiles[0]!.contents)
+    inputs.push(...Object.keys(metafile.inputs))
+  }
+  files.set('node_modules/LICENSES', Buffer.from(licensesOf(inputs)))
   return files
 }
 
@@ -66,8 +79,8 @@ function workerScripts(): string[] {
   return find(['src/**/*.ts']).filter((path) => /\bparentPort\b/.test(readFileSync(join(root, path), 'utf8')))
 }
 
-function bundled(path: string): Uint8Array {
+function bundled(path: string): BuildResult<{ write: false; metafile: true }> {
   const banner = { js: "const require = process.getBuiltinModule('node:module').createRequire(import.meta.url);" }
-  const options = { bundle: true, platform: 'node', format: 'esm', write: false, banner } as const
-  return buildSync({ entryPoints: [join(root, path)], external: nativePackages, ...options }).outputFiles[0]!.contents
+  const options = { bundle: true, platform: 'node', format: 'esm', write: false, metafile: true, banner } as const
+  return buildSync({ absWorkingDir: root, entryPoints: [join(root, path)], external: nativePackages, ...options })
 }
