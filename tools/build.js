@@ -1,13 +1,17 @@
 // Builds `dist`: the library with its type declarations, and the bundle that the command runs. `npm run check` checks the types.
+// `--no-types` omits the declarations, which take most of the time and which the command does not need.
 import { execFileSync } from 'node:child_process'
 import { readdirSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { installFuse } from './fuse.js'
 import { root } from './npm.js'
 
+const hasTypes = !process.argv.includes('--no-types')
+const compile = ['node_modules/typescript/bin/tsc', '-p', 'src', '--noCheck', '--declaration', `${hasTypes}`]
+
 installFuse()
 rmSync(join(root, 'dist'), { recursive: true, force: true })
-for (const args of [['node_modules/typescript/bin/tsc', '-p', 'src', '--noCheck'], ['tools/bundle.js']])
+for (const args of [compile, ['tools/bundle.js']])
   execFileSync(process.execPath, args, { cwd: root, stdio: ['ignore', 2, 2] })
 
 // Only dist/index.js can be imported, so the declarations that it does not lead to would just take space in every installation.
@@ -19,7 +23,7 @@ const list = [
   'nodenext',
   'dist/index.d.ts',
 ]
-const listed = execFileSync(process.execPath, list, { cwd: root, encoding: 'utf8' }).split(/\r?\n/)
+const listed = hasTypes ? execFileSync(process.execPath, list, { cwd: root, encoding: 'utf8' }).split(/\r?\n/) : []
 const used = new Set(listed.map((path) => resolve(root, path)))
 const dist = join(root, 'dist')
 if (used.has(join(dist, 'index.d.ts')))

@@ -13,6 +13,12 @@ export const isGlobalInstall =
 /** Whether this is the temporary clone that npm makes to install from a git URL. */
 export const isTemporaryClone = basename(root).startsWith('git-clone')
 
+/** The Node.js that runs npm, and so will run the command. A script may be running on the one that a checkout brings. */
+export const systemNode = process.env.npm_node_execpath ?? process.execPath
+
+export const needsRuntime = () =>
+  Number.parseInt(execFileSync(systemNode, ['--version'], { encoding: 'utf8' }).slice(1), 10) < 24
+
 /** @param {string} prefix */
 export const globalPath = (prefix) => join(prefix, process.platform === 'win32' ? '' : 'lib', 'node_modules/potluck')
 
@@ -33,10 +39,24 @@ export function globalLink() {
  * @param {NodeJS.ProcessEnv} [variables]
  */
 export function installLocally(directory, args, variables) {
-  const inherited = /^npm_config_(global|location|prefix|omit|dry_run|install_links|allow_scripts)$/i
-  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !inherited.test(name)))
+  const env = environmentWithout(/^npm_config_(global|location|prefix|omit|dry_run|install_links|allow_scripts)$/i)
   npm(['install', '--no-save', ...args], { cwd: directory, env: { ...env, ...variables } })
 }
+
+/**
+ * Runs a global npm command on the package that is installed under `prefix`.
+ *
+ * @param {'rebuild' | 'uninstall'} command
+ * @param {string} prefix
+ */
+export function npmGlobally(command, prefix) {
+  const env = { ...environmentWithout(/^npm_config_prefix$/i), npm_config_prefix: prefix }
+  npm([command, '--global', '--ignore-scripts', '--loglevel=error', 'potluck'], { cwd: root, env })
+}
+
+/** @param {RegExp} names */
+const environmentWithout = (names) =>
+  Object.fromEntries(Object.entries(process.env).filter(([name]) => !names.test(name)))
 
 /**
  * Output goes to stderr, because programs read the stdout of `npm pack`.
@@ -44,9 +64,9 @@ export function installLocally(directory, args, variables) {
  * @param {string[]} args Words that need no quoting in a shell.
  * @param {{ cwd: string, env?: NodeJS.ProcessEnv }} options
  */
-export function npm(args, options) {
-  const { npm_execpath: cli, npm_node_execpath: node = process.execPath } = process.env
-  const words = [...args, '--no-audit', '--no-fund']
-  if (cli?.endsWith('npm-cli.js')) execFileSync(node, [cli, ...words], { ...options, stdio: ['ignore', 2, 2] })
+function npm(args, options) {
+  const cli = process.env.npm_execpath
+  const words = [...args, '--no-audit', '--no-fund', '--no-update-notifier']
+  if (cli?.endsWith('npm-cli.js')) execFileSync(systemNode, [cli, ...words], { ...options, stdio: ['ignore', 2, 2] })
   else execSync(`npm ${words.join(' ')}`, { ...options, stdio: ['ignore', 2, 2] })
 }

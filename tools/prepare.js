@@ -17,8 +17,8 @@ if (link && isTemporaryClone && isPacking) {
   mkdirSync(link)
 }
 
-// A global link is always followed by packing (by npm, or by postinstall.js), which runs this script again.
-const isBuiltLater = process.env.POTLUCK_PREPARING === root || (link && !isPacking)
+// npm packs its temporary clone next, which runs this script again. postinstall.js builds a copy of a globally linked checkout.
+const isBuiltLater = process.env.POTLUCK_PREPARING === root || ((link || isTemporaryClone) && !isPacking)
 if (!isBuiltLater) {
   const hasTools = ['esbuild', 'typescript'].every((name) => existsSync(join(root, 'node_modules', name)))
   const isOwnInstall = !isGlobalInstall && !isPacking && command !== 'link' && resolve(project) === root
