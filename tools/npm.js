@@ -1,6 +1,6 @@
 // Runs npm from an install script. Plain JavaScript, because install scripts run on whichever Node.js runs npm.
 import { execFileSync, execSync } from 'node:child_process'
-import { existsSync, lstatSync, realpathSync } from 'node:fs'
+import { existsSync, lstatSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
@@ -41,6 +41,22 @@ export function globalLink() {
 export function installLocally(directory, args, variables) {
   const env = environmentWithout(/^npm_config_(global|location|prefix|omit|dry_run|install_links|allow_scripts)$/i)
   npm(['install', '--no-save', ...args], { cwd: directory, env: { ...env, ...variables } })
+}
+
+/**
+ * Installs the official build of Node.js for this system below `directory`, and returns the directory of its package.
+ *
+ * @param {string} directory
+ * @param {string} version
+ */
+export function downloadNode(directory, version) {
+  const system = `${process.platform === 'win32' ? 'win' : process.platform}-${process.arch}`
+  // These are the packages that the `node` package installs.
+  const name = system === 'darwin-arm64' ? `node-bin-${system}` : `node-${system}`
+  mkdirSync(directory, { recursive: true })
+  writeFileSync(join(directory, 'package.json'), '{}')
+  installLocally(directory, ['--ignore-scripts', `${name}@${version}`])
+  return join(directory, 'node_modules', name)
 }
 
 /**

@@ -1,24 +1,21 @@
 // Builds `dist/exe/potluck`: the running Node.js with the built package embedded in it. Needs Node.js 26.
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { globSync, mkdirSync, mkdtempDisposableSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempDisposableSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { buildSync } from 'esbuild'
 import { version } from '../../src/home/version.ts'
 import { heapFlags } from '../../src/node/heap.ts'
 import { section } from '../licenses.js'
-import { root } from '../npm.js'
+import { downloadNode, root } from '../npm.js'
 import { payloadFiles } from './payload.ts'
 
-/** The `node` package keeps it in a dependency, and the official archives beside `node.exe` or `bin`. */
+/** The `node` package has no text: npm prunes the dependency that it took the binary from. That is still in npm's cache. */
 function licenseOfNode(): string {
-  const directory = dirname(process.execPath)
-  const [path] = globSync(['../node_modules/node-*/LICENSE', 'LICENSE', '../LICENSE'], { cwd: directory })
-    .map((path) => join(directory, path))
-    .filter((path) => readFileSync(path, 'utf8').startsWith('Node.js is licensed'))
-  if (!path) throw new Error(`the license of ${process.execPath} was not found: run 'npm install' first`)
-  return section(`Node.js ${process.versions.node}`, readFileSync(path, 'utf8'))
+  using download = mkdtempDisposableSync(join(tmpdir(), 'potluck-node-'))
+  const text = readFileSync(join(downloadNode(download.path, process.versions.node), 'LICENSE'), 'utf8')
+  return section(`Node.js ${process.versions.node}`, text)
 }
 
 const files = payloadFiles()
