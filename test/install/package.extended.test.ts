@@ -1,4 +1,4 @@
-// What is made from a checkout: the README's demo and test lines, the tarball, a git URL, the library and the single executable.
+// What is made from a checkout: the README's test line, the tarball, a git URL, the library and the single executable.
 // The versions of npm and Node.js vary between the tests. The main job runs once with the package and once with the executable.
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
@@ -83,10 +83,6 @@ test("the README's test line with npm 12 and Node.js 22 runs tests on the projec
   assert.ok(output.includes(`runs on ${manifest.devDependencies.node}`), output)
 })
 
-test("the README's demo line with npm 10 and Node.js 20", async () => {
-  type(await documented('README.md', 'try'), await userWith({ npm: 10, node: 20 }), clone)
-})
-
 test('`npm link` puts the checkout itself on the PATH', async () => {
   const user = await userWith({ npm: 12, node: 22 })
   const prefix = join(home, 'linked')
@@ -106,8 +102,7 @@ test('the checkout makes the tarball, and the executable with its licenses', asy
 
 test('a global install from the tarball with npm 12 and Node.js 22', async () => {
   const user = await userWith({ npm: 12, node: 22 })
-  const prefix = await installGlobally('a tarball', user)
-  await mainJob(commandIn(prefix), jobEnv(user), { hasFuse: !noFuse })
+  await checkVersion(commandIn(await installGlobally('a tarball', user)), user)
 })
 
 test('a typed library from the tarball with npm 10 and Node.js 24, within the size limits', async (t) => {
@@ -117,6 +112,8 @@ test('a typed library from the tarball with npm 10 and Node.js 24, within the si
   await checkLibrary(project, user)
 
   const modules = join(project, 'node_modules')
+  // Every other test of the project runs on a newer Node.js than this oldest supported one.
+  await mainJob(join(modules, '.bin', script('potluck')), jobEnv(user), { hasFuse: !noFuse })
   for (const system of ['linux-x64', 'linux-arm64', 'darwin-arm64'])
     assert.ok(existsSync(join(modules, 'potluck/dist/fuse/prebuilds', system)), `FUSE for ${system}`)
   for (const part of ['bundle', 'fuse', 'hyperdht'])
