@@ -27,7 +27,7 @@ if (!isBuiltLater) {
     installLocally(root, ['--include=dev', ...(isTemporaryClone ? ['--ignore-scripts'] : [])], {
       POTLUCK_PREPARING: root,
     })
-  // A checkout installed with `--omit=dev` runs from its source.
-  if (hasTools || !isOwnInstall) await import('./build.js')
+  // A checkout installed with `--omit=dev` runs from its source. So do the tests, whose runner makes the bundle if it is outdated.
+  if (!isOwnInstall || (hasTools && command !== 'install-test')) await import('./build.js')
   else installFuse()
 }

@@ -46,8 +46,8 @@ const env = {
   POTLUCK_TEST_SHARED: shared,
 }
 
-// Many tests wait for sockets or the disk, so one process per core would leave the cores idle. Slow ones also wait for timers.
-const concurrency = Math.min(availableParallelism() + (suite === 'quick' ? 1 : 2), 8)
+// Many tests wait for sockets, the disk or timers, so one process per core would leave the cores idle.
+const concurrency = Math.min(availableParallelism() + 2, 8)
 const costsFile = join(root, 'test/costs.tsv')
 const recorded = readCosts(costsFile)
 const secondsOf = (file: string): number => recorded.get(file)?.wallSeconds ?? 10
