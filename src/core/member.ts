@@ -79,10 +79,9 @@ export function viewKey(view: View): string {
 const sleepersOfView = new WeakMap<View, ReadonlySet<PeerId>>()
 
 export function sleepersOf(view: View): ReadonlySet<PeerId> {
-  return sleepersOfView.getOrInsertComputed(
-    view,
-    ({ members }) => new Set(members.flatMap(({ peer, sleeps }) => (sleeps ? [peer] : []))),
-  )
+  if (!sleepersOfView.has(view))
+    sleepersOfView.set(view, new Set(view.members.flatMap(({ peer, sleeps }) => (sleeps ? [peer] : []))))
+  return sleepersOfView.get(view)!
 }
 
 /** All joined members, sorted by PeerId, and the hash of that: equal epochs mean equal owners. */

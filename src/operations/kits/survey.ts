@@ -89,9 +89,10 @@ export async function surveyHolders(visiting: Visiting, key: KitKey, addresses: 
   const outcomes = await Promise.allSettled(
     // A holder may have several addresses.
     addresses.map((address) =>
-      ask(visiting, { address }, (next, { peer }) =>
-        asked.getOrInsertComputed(peer, () => readAnswer(next, { address, peer }, visiting, key)),
-      ),
+      ask(visiting, { address }, (next, { peer }) => {
+        if (!asked.has(peer)) asked.set(peer, readAnswer(next, { address, peer }, visiting, key))
+        return asked.get(peer)!
+      }),
     ),
   )
   visiting.signal?.throwIfAborted()

@@ -10,10 +10,11 @@ const electorates = new WeakMap<View, View>()
 
 /** The members that the layout is to consist of. It is the same object if that is all of them. */
 export function electorateOf(view: View): View {
-  return electorates.getOrInsertComputed(view, () => {
+  if (!electorates.has(view)) {
     const voters = votersOf(view.members)
-    return voters.length === view.members.length ? view : viewOf(voters)
-  })
+    electorates.set(view, voters.length === view.members.length ? view : viewOf(voters))
+  }
+  return electorates.get(view)!
 }
 
 export function hasNonVoters(view: View): boolean {
