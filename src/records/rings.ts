@@ -12,7 +12,7 @@ import { invalid } from './errors.ts'
 import { majorityOf } from './quorum.ts'
 import { ringsRow } from './rows.ts'
 import type { Rules } from './rules.ts'
-import { recordOwners } from './strict/voting.ts'
+import { recordOwners, recordOwnersIn } from './strict/voting.ts'
 
 export interface RingsDeps {
   membership: Membership
@@ -147,8 +147,9 @@ export class Rings {
     if (known) return known
     const shared: number[] = []
     this.#shared.byPeer.set(`${copies} ${peer}`, shared)
+    const ownersOf = recordOwnersIn(this.#present, copies)
     for (let partition = 0; partition < partitionCount; partition++) {
-      const owners = recordOwners(this.#present, partition, copies)
+      const owners = ownersOf(partition)
       if (owners.includes(peer) && owners.includes(self)) shared.push(partition)
     }
     return shared
@@ -175,9 +176,10 @@ export class Rings {
   #isSettled(view: View, done: ReadonlySet<PeerId>): boolean {
     const known = new Set(this.#known(view.members.map(({ peer }) => peer)))
     if (known.isSubsetOf(done)) return true
+    const [ownersThen, ownersNow] = [recordOwnersIn(view, this.#copies), recordOwnersIn(this.#present, this.#copies)]
     for (let partition = 0; partition < partitionCount; partition++) {
       let [owners, settled] = [0, 0]
-      const all = recordOwners(view, partition, this.#copies)
+      const all = ownersThen(partition)
       for (const owner of all) {
         if (!known.has(owner)) continue
         owners++
@@ -185,7 +187,7 @@ export class Rings {
       }
       if (settled >= Math.min(majorityOf(owners), owners)) continue
       // Where the owners are the same, nothing has to move.
-      const present = recordOwners(this.#present, partition, this.#copies)
+      const present = ownersNow(partition)
       if (owners !== present.length || all.some((owner) => known.has(owner) && !present.includes(owner))) return false
     }
     return true

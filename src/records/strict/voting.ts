@@ -29,10 +29,16 @@ export function isAsleep(membership: Pick<Membership, 'member' | 'view'>, peer: 
 
 /** The members that store a partition. Each voter that decides about a key also stores it, so that it needs no sleeper to read it. */
 export function recordOwners(view: View, partition: number, copies: number): readonly PeerId[] {
-  const owners = ringOf(view).owners(partition, copies)
-  if (!hasNonVoters(view)) return owners
-  const voters = ringOf(electorateOf(view)).owners(partition, copies)
-  return owners.concat(voters.filter((peer) => !owners.includes(peer)))
+  return recordOwnersIn(view, copies)(partition)
+}
+
+/** The same for a loop over all partitions, in which looking up the rings each time would cost more than the rest. */
+export function recordOwnersIn(view: View, copies: number): (partition: number) => readonly PeerId[] {
+  const [ring, voters] = [ringOf(view), hasNonVoters(view) && ringOf(electorateOf(view))]
+  return (partition) => {
+    const owners = ring.owners(partition, copies)
+    return voters ? owners.concat(voters.owners(partition, copies).filter((peer) => !owners.includes(peer))) : owners
+  }
 }
 
 /** What messages call machines. */
