@@ -121,7 +121,8 @@ async function checkOldPeer({ present, anna, cid, withFolders }: Upgrade) {
   const supported = ['status', '--verbose status', `status ${cid}`, 'members', 'peers', 'name ls', 'ls album']
   const newer = ['folder ls', 'pin ls --removed', 'add - --only-hash', 'config gateway']
   for (const command of [...supported, ...newer]) {
-    const { code, stderr } = await present.run(anna.home, command.split(' '), Buffer.from('input'))
+    const input = command.includes(' - ') ? Buffer.from('input') : undefined
+    const { code, stderr } = await present.run(anna.home, command.split(' '), input)
     if (withFolders || supported.includes(command)) assert.equal(code, 0, `${command}: ${stderr}`)
     else assert.match(stderr, /PEER_OUTDATED.*potluck 0\.1\.0.*restart the peer/, `${command}: ${stderr}`)
   }

@@ -1,4 +1,4 @@
-// The blocks that one edit reads and writes do not grow with the directory. map-cost.slow.test.ts has the large cases.
+// The blocks that one edit reads and writes do not grow with the directory. map-cost.extended.test.ts has the large cases.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { editState } from '../../src/folders/map/edits.ts'
