@@ -25,7 +25,10 @@ else uninstall(writable.find(isInstalled))
 
 /** @param {string | undefined} prefix */
 function install(prefix) {
-  if (!prefix) fail(`potluck cannot write to ${prefixes.join(' or ')}: run 'npm run install:command DIRECTORY'`)
+  if (!prefix)
+    fail(
+      `${prefixes.join(' or ')} is not a directory that you can write to: name another one after 'npm run install:command'`,
+    )
   const problem = oldGlibc()
   if (problem) fail(problem)
   console.log(`Building potluck for ${prefix}`)
@@ -51,7 +54,8 @@ function uninstall(prefix) {
     fail(foreign ? `only root can uninstall potluck from ${foreign}` : `potluck is not in ${prefixes.join(' or ')}`)
   }
   // A service that is left behind would try to start the missing program forever.
-  const service = [join(globalPath(prefix), 'src/cli/launch.js'), 'service']
+  const launcher = join(globalPath(prefix), 'src/cli/launch.js')
+  const service = [launcher, 'service']
   const { status, stdout } = spawnSync(systemNode, [...service, 'status', '--json'], { encoding: 'utf8' })
   if (status !== 0) console.error('potluck cannot report whether it has a service; if so, that remains installed')
   else if (
@@ -59,6 +63,9 @@ function uninstall(prefix) {
     spawnSync(systemNode, [...service, 'remove'], { stdio: 'inherit' }).status !== 0
   )
     fail('potluck was not uninstalled, because its service could not be removed')
+  // A peer that was started by hand would go on without its files, and without a command to stop it. 6: none is running.
+  const stop = spawnSync(systemNode, [launcher, 'stop'], { encoding: 'utf8' })
+  if (stop.status !== 6) process.stderr.write(`${stop.stdout}${stop.stderr}`)
   try {
     npmGlobally('uninstall', prefix)
   } catch {

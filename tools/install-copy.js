@@ -45,7 +45,8 @@ export function installCopy(target, finish) {
     run('starting the program', staged, [launcher, '--version'], { NODE_COMPILE_CACHE: join(workspace, 'compiled') })
     replace(target, staged, join(staging, 'earlier'), finish)
   } catch (error) {
-    failure = `${/** @type {Error} */ (error).message}`.replace(/^Command failed.*/s, 'npm failed, see above')
+    const { message, signal } = /** @type {Error & { signal?: string }} */ (error)
+    failure = signal ? 'npm was interrupted' : message.replace(/^Command failed.*/s, 'npm failed, see above')
   }
   for (const path of temporary) fs.rmSync(path, { recursive: true, force: true, maxRetries: 5 })
   if (failure === undefined) return

@@ -40,8 +40,11 @@ export function globalLink() {
  */
 export function installLocally(directory, args, variables) {
   const env = environmentWithout(/^npm_config_(global|location|prefix|omit|dry_run|install_links|allow_scripts)$/i)
-  npm(['install', '--no-save', ...args], { cwd: directory, env: { ...env, ...variables } })
+  npm(['install', '--no-save', ...args], { cwd: directory, env: { ...env, ...variables } }, [endAtCtrlC])
 }
+
+/** After Ctrl-C, npm first completes its downloads, which takes minutes if the registry does not answer. */
+const endAtCtrlC = `--import=data:text/javascript,process.on('SIGINT',()=>process.kill(process.pid,'SIGKILL'))`
 
 /**
  * Installs the official build of Node.js for this system below `directory`, and returns the directory of its package.
@@ -79,10 +82,12 @@ const environmentWithout = (names) =>
  *
  * @param {string[]} args Words that need no quoting in a shell.
  * @param {{ cwd: string, env?: NodeJS.ProcessEnv }} options
+ * @param {string[]} [nodeFlags]
  */
-function npm(args, options) {
+function npm(args, options, nodeFlags = []) {
   const cli = process.env.npm_execpath
   const words = [...args, '--no-audit', '--no-fund', '--no-update-notifier']
-  if (cli?.endsWith('npm-cli.js')) execFileSync(systemNode, [cli, ...words], { ...options, stdio: ['ignore', 2, 2] })
+  if (cli?.endsWith('npm-cli.js'))
+    execFileSync(systemNode, [...nodeFlags, cli, ...words], { ...options, stdio: ['ignore', 2, 2] })
   else execSync(`npm ${words.join(' ')}`, { ...options, stdio: ['ignore', 2, 2] })
 }
