@@ -29,7 +29,7 @@ export const readLimits = {
    * Reading a stored block fails after this long, which lets a disk spin up. The interim answers would otherwise keep a program
    * waiting for ever if the disk hangs, or if the peer's own process fills its file threads with reads of the mount.
    */
-  diskMs: 30_000,
+  diskMs: 60_000,
   /** An unused session, and a read that is not asked for again, end after this long. */
   idleMs: 2_000,
   /** Links of decoded file nodes, at about 600 bytes each: 16 GiB of content. */

@@ -89,9 +89,9 @@ test('a read waits for a slow disk, and fails if the disk hangs', async (t) => {
   const [disk, letGo, failures] = [Promise.withResolvers(), t.mock.fn(), []]
   const get = t.mock.method(readable, 'get', () => disk.promise)
   world.read('note').catch(({ code }) => failures.push(code))
-  await world.time.run(20_000)
+  await world.time.run(45_000)
   assert.deepEqual(failures, [])
-  await world.time.run(15_000)
+  await world.time.run(20_000)
   assert.deepEqual(failures, ['TIMED_OUT'])
   get.mock.restore()
   disk.resolve({ memory: { letGo } })
