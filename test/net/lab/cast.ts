@@ -1,11 +1,13 @@
 // The peers of a laboratory as seen from outside: started in their places, all members of one cluster, and asked through
 // their standard input.
 import { once } from 'node:events'
-import { copyFile, mkdir, mkdtemp, rm } from 'node:fs/promises'
+import { copyFile, mkdir, mkdtemp, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { build } from 'esbuild'
 import type { CreatePeerOptions } from '../../../src/index.ts'
+import { common, head, root } from '../../../tools/bundle-options.js'
 import type { Place } from './lab.ts'
 import type { LabCalls } from './peer.ts'
 
@@ -17,6 +19,19 @@ export interface Actor {
   ask<Name extends keyof LabCalls>(call: Name, ...asks: LabCalls[Name]['asks']): Promise<LabCalls[Name]['gets']>
   /** As a power cut would. */
   kill(): Promise<void>
+}
+
+let bundled: Promise<string> | undefined
+
+/** From the source, each peer would spend more time on loading modules than on its test. */
+async function bundlePeer(): Promise<string> {
+  const path = join(root, 'node_modules/.cache/lab-peer.mjs')
+  // Peers of another test file may be reading it.
+  const outfile = `${path}.${process.pid}`
+  const entryPoints = [join(import.meta.dirname, 'peer.ts')]
+  await build({ ...common, entryPoints, outfile, format: 'esm', banner: { js: head } })
+  await rename(outfile, path)
+  return path
 }
 
 export class Cast implements AsyncDisposable {
@@ -49,7 +64,8 @@ export class Cast implements AsyncDisposable {
       zone: place.kind,
       ...settings,
     }
-    const child = place.run([join(import.meta.dirname, 'peer.ts'), JSON.stringify(options)])
+    bundled ??= bundlePeer()
+    const child = place.run([await bundled, JSON.stringify(options)])
     const answers = createInterface({ input: child.stdout! })
     const waiting = new Map<number, PromiseWithResolvers<never>>()
     const ready = Promise.withResolvers<{ peerId: string }>()
