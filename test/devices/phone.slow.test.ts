@@ -3,7 +3,6 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, mkdtempDisposableSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -49,7 +48,6 @@ test('a phone pairs, browses, uploads, stays paired across a restart, and is rev
     args: ['--no-sandbox', '--no-proxy-server'],
   })
   const context = await browser.newContext({ ...phone, hasTouch: true, isMobile: true })
-  await context.addInitScript({ path: createRequire(import.meta.url).resolve('axe-core') })
   context.setDefaultTimeout(60_000)
   const page = await context.newPage()
   const faults: string[] = []

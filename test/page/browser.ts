@@ -1,5 +1,5 @@
 // A peer with its page and a browser that looks at it, for tests of what people see.
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -94,8 +94,8 @@ export class Viewer implements AsyncDisposable {
     ...options
   }: BrowserContextOptions & { origin?: string } = {}): Promise<{ page: Page; errors: string[] }> {
     const context = await this.#browser.newContext({ viewport: { width: 1440, height: 900 }, ...options })
-    // The policy of the page lets no other script in later.
-    await context.addInitScript({ path: axe })
+    // Browsers allow this after a click, but the headless shell does not.
+    if (!isFirefox) await context.grantPermissions(['clipboard-write'])
     await context.addInitScript(removeNewFeatures)
     context.setDefaultTimeout(patienceMs)
     const page = await context.newPage()
@@ -140,6 +140,8 @@ const axe = createRequire(import.meta.url).resolve('axe-core')
 
 /** What the accessibility checker finds, a line each; and whether something is wider than the screen. */
 export async function findingsOf(page: Page): Promise<string[]> {
+  // The policy of the page forbids a script element, but not this.
+  if (!(await page.evaluate(() => 'axe' in globalThis))) await page.evaluate(`${await readFile(axe, 'utf8')}\n;0`)
   return await page.evaluate(async () => {
     const { axe } = globalThis as unknown as { axe: { run(): Promise<{ violations: Violation[] }> } }
     interface Violation {

@@ -12,10 +12,15 @@ export const isFirefox = selected === 'firefox'
 const variable = `POTLUCK_${selected.toUpperCase()}`
 const names = isFirefox ? ['firefox-esr', 'firefox'] : ['chromium', 'chromium-browser', 'google-chrome', 'chrome']
 
-export const browserPath = [
-  process.env[variable] ?? '',
-  ...(process.env.PATH ?? '').split(delimiter).flatMap((folder) => names.map((name) => join(folder, name))),
-].find(isProgram)
+const find = (names: string[]) =>
+  [
+    process.env[variable] ?? '',
+    ...(process.env.PATH ?? '').split(delimiter).flatMap((folder) => names.map((name) => join(folder, name))),
+  ].find(isProgram)
+
+export const browserPath = find(names)
+/** The same engine without the browser around it, which costs more than most tests of the page. */
+const shellPath = find(['chromium-headless-shell'])
 
 const firefoxDriver = new URL('firefox/node_modules/playwright-core/index.mjs', import.meta.url)
 
@@ -67,5 +72,5 @@ export async function launchBrowser(timeout: number): Promise<Browser> {
     return (await import(firefoxDriver.href)).firefox.launch({ ...common, channel: 'moz-firefox', firefoxUserPrefs })
   // Tests of proxies need host names, which must not leave this machine.
   const args = ['--no-sandbox', '--no-proxy-server', '--host-resolver-rules=MAP *.test 127.0.0.1']
-  return chromium.launch({ ...common, args })
+  return chromium.launch({ ...common, executablePath: shellPath ?? browserPath, args })
 }
