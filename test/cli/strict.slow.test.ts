@@ -90,20 +90,20 @@ test('after two of six members are replaced, a quorum read gives the value or is
   )
   await Promise.all(peers.slice(4).map((peer) => peer.end('SIGKILL')))
   for (const { peerId } of peers.slice(4)) await succeeds(peers[0], 'forget', peerId)
-  const readAll = async (peer) => {
-    let found = 0
-    await eachOf(names, 8, async (name) => {
+  const readAll = async (peer, unread) => {
+    await eachOf([...unread], 8, async (name) => {
       const { status, body } = await post(peer, 'name/get', { name, r: 'quorum' })
       if (status === 503) return
       assert.equal(body.value, name)
-      found++
+      unread.delete(name)
     })
-    return found === names.length
+    return unread.size === 0
   }
   await Promise.all(
     [7, 8].map(async (index) => {
       const peer = await add(index)
-      await until('all names are read', () => readAll(peer))
+      const unread = new Set(names)
+      await until('all names are read', () => readAll(peer, unread))
     }),
   )
 })

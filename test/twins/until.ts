@@ -16,8 +16,10 @@ export async function until(
   for (let askedMs = startMs; !(await holds()); askedMs = systemClock.monotonicMs()) {
     const nowMs = systemClock.monotonicMs()
     if (nowMs - startMs > deadlineMs) throw new Error(`waited too long until ${what}`)
-    // A costly check, such as one that starts a process, would otherwise take a whole core from the peers that it waits for.
-    await sleep(systemClock, Math.max(everyMs, Math.min(3 * (nowMs - askedMs), restMostMs)))
+    // A costly check, such as one that starts a process, would otherwise take a whole core from the peers that it waits for. It gets
+    // a quarter of the time at first, and less the longer the wait lasts.
+    const restMs = (nowMs - askedMs) * Math.min(3 + (nowMs - startMs) / 250, 15)
+    await sleep(systemClock, Math.max(everyMs, Math.min(restMs, restMostMs)))
   }
 }
 
