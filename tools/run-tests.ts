@@ -51,10 +51,9 @@ const concurrency = Math.min(availableParallelism() + 2, 8)
 const costsFile = join(root, 'test/costs.tsv')
 const recorded = readCosts(costsFile)
 const secondsOf = (file: string): number => recorded.get(file)?.wallSeconds ?? 10
-const total = files.reduce((sum, file) => sum + secondsOf(file), 0)
 // These start their process again in namespaces of their own.
 const needsProcess = (file: string): boolean => /^test\/(disks\/|page\/home-links)/.test(file)
-const batches = batchesOf(files, { secondsOf, needsProcess, limit: Math.min(total / concurrency / 4, 90) })
+const batches = batchesOf(files, { secondsOf, needsProcess, concurrency })
 
 // The runner sorts its files by name, and gives each a process.
 const scratch = mkdtempSync(join(root, '.test-batches-'))

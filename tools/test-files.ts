@@ -25,27 +25,32 @@ export function testFiles(root: string, suite: string, slowFiles: string[]): str
 interface Batching {
   secondsOf(file: string): number
   needsProcess(file: string): boolean
-  /** The most seconds of a batch with several files. */
-  limit: number
+  concurrency: number
 }
 
 /**
- * Cuts `files` into runs of neighbors, which load the same modules. The longest batches come first, so that no core is idle while
- * the last one ends.
+ * Cuts `files` into runs of neighbors, which load the same modules. Every process has to load and optimize the product again, so
+ * the first batches are long. Each is limited to a share of the work that remains, and the longest come first, so that no core is
+ * idle while the last one ends.
  */
-export function batchesOf(files: string[], { secondsOf, needsProcess, limit }: Batching): string[][] {
-  const batches: { files: string[]; seconds: number }[] = []
+export function batchesOf(files: string[], { secondsOf, needsProcess, concurrency }: Batching): string[][] {
+  const batches: { files: string[]; seconds: number; limit: number }[] = []
+  const total = files.reduce((sum, file) => sum + secondsOf(file), 0)
+  const leastLimit = Math.min(total / concurrency / 4, 90)
+  let remaining = total
   let open: (typeof batches)[number] | undefined
   for (const file of files) {
     const seconds = secondsOf(file)
-    if (needsProcess(file) || seconds > limit / 2) batches.push({ files: [file], seconds })
-    else if (open && open.seconds + seconds <= limit) {
+    const limit = Math.max(remaining / concurrency / 2, leastLimit)
+    if (needsProcess(file) || seconds > limit) batches.push({ files: [file], seconds, limit })
+    else if (open && open.seconds + seconds <= open.limit) {
       open.files.push(file)
       open.seconds += seconds
     } else {
-      open = { files: [file], seconds }
+      open = { files: [file], seconds, limit }
       batches.push(open)
     }
+    remaining -= seconds
   }
   return batches.sort((a, b) => b.seconds - a.seconds).map((batch) => batch.files)
 }

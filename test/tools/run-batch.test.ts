@@ -56,20 +56,25 @@ test('a failure to load, set up or clean up fails the run, and not the next file
   assert.equal(status, 1)
 })
 
-test('batches have every file once, stay within the limit, and begin with the longest', () => {
+test('batches have every file once, leave work for the other processes, and begin with the longest', () => {
   const file = fc.record({ seconds: fc.nat(30), isAlone: fc.boolean() })
   fc.assert(
     fc.property(fc.array(file, { size: 'medium' }), (all) => {
       const files = Object.keys(all)
-      const how = { secondsOf: (at) => all[at].seconds, needsProcess: (at) => all[at].isAlone, limit: 20 }
+      const how = { secondsOf: (at) => all[at].seconds, needsProcess: (at) => all[at].isAlone, concurrency: 4 }
       const batches = batchesOf(files, how)
       assert.deepEqual(batches.flat().sort(), files.toSorted())
       const lengths = batches.map((batch) => batch.reduce((sum, at) => sum + all[at].seconds, 0))
+      const total = all.reduce((sum, { seconds }) => sum + seconds, 0)
       for (const [at, batch] of batches.entries()) {
-        assert.ok(batch.length === 1 || (lengths[at] <= 20 && !batch.some(how.needsProcess)))
+        assert.ok(batch.length === 1 || (lengths[at] <= total / 8 && !batch.some(how.needsProcess)))
         assert.ok(at === 0 || lengths[at] <= lengths[at - 1])
       }
     }),
   )
-  assert.equal(batchesOf([...'abcdef'], { secondsOf: () => 1, needsProcess: () => false, limit: 3 }).length, 2)
+  const even = batchesOf([...'abcdefgh'], { secondsOf: () => 1, needsProcess: () => false, concurrency: 1 })
+  assert.deepEqual(
+    even.map(({ length }) => length),
+    [4, 2, 2],
+  )
 })
