@@ -30,7 +30,8 @@ await giveToUser(home)
 
 export const searchPath = process.env.PATH.split(delimiter).filter((path) => !path.includes('node_modules'))
 export const onPath = (name) => searchPath.map((path) => join(path, name)).find((path) => existsSync(path))
-const fromRunner = /^(path|tmpdir|node_compile_cache|node_test_.*|xdg_.*|potluck_home|init_cwd|npm_.*)$/i
+const fromRunner =
+  /^(path|tmpdir|node_compile_cache|node_test_.*|xdg_.*|potluck_home|potluck_test_.*|init_cwd|npm_.*)$/i
 const configured = (name) => run(onPath(script('npm')), ['config', 'get', name], { cwd: top })
 const env = {
   ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !fromRunner.test(name))),
