@@ -1,6 +1,6 @@
 // Who waits for which block of a fetch, and whether anybody wants to have it in the store.
 import type { CID } from 'multiformats/cid'
-import { type Block, keyOfBlock } from '../core/block.ts'
+import { Block, keyOfBlock } from '../core/block.ts'
 
 export type Listener = (block: Block) => void
 
@@ -12,7 +12,7 @@ export interface Awaiting {
 
 interface Waiting {
   impatient: (() => void)[]
-  listeners: Listener[]
+  listeners: { cid: CID; listener: Listener }[]
   isKept: boolean
 }
 
@@ -22,7 +22,7 @@ export class Arrivals {
   add(cid: CID, listener: Listener, { isKept = true, onLacking }: Awaiting): void {
     const name = keyOfBlock(cid)
     const waiting = this.#waiting.get(name) ?? { impatient: [], listeners: [], isKept: false }
-    waiting.listeners.push(listener)
+    waiting.listeners.push({ cid, listener })
     if (onLacking) waiting.impatient.push(onLacking)
     waiting.isKept ||= isKept
     this.#waiting.set(name, waiting)
@@ -36,10 +36,12 @@ export class Arrivals {
     for (const tell of this.#waiting.get(keyOfBlock(cid))?.impatient.splice(0) ?? []) tell()
   }
 
+  /** Each listener gets the CID that it asked for. The same bytes may have been fetched with another codec, which would be misread. */
   tell(block: Block): void {
     const name = keyOfBlock(block.cid)
     const { listeners = [] } = this.#waiting.get(name) ?? {}
     this.#waiting.delete(name)
-    for (const listener of listeners) listener(block)
+    for (const { cid, listener } of listeners)
+      listener(cid === block.cid ? block : Block.known(cid, block.bytes, block.memory))
   }
 }

@@ -1,7 +1,9 @@
 // Fetches that run on one machine at the same time share their blocks, and do not depend on each other.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { CID } from 'multiformats/cid'
 import { sleep } from '../../src/base/clock.ts'
+import { codecs } from '../../src/core/block.ts'
 import { dagOf } from './dags.ts'
 import { assertHas, World } from './world.ts'
 
@@ -58,4 +60,24 @@ test('a fetch with a supplier that has stalled does not hold up one with a bette
   const [, endMs] = await world.clock.until(Promise.all([first, second]))
   assert.ok(endMs - startMs < 20_000, `${endMs - startMs} ms`)
   await assertHas(peer, dag)
+})
+
+// A group's manifest lists every block as raw.
+test('a fetch gets a block with the codec that it asked for, whichever another one asked for', async () => {
+  await using world = new World()
+  const small = dagOf({ leaves: 4 })
+  await world.provider('provider', small.blocks, line)
+  const peer = await world.peer('fetcher')
+  const raw = CID.createV1(codecs.raw, small.root.multihash)
+  using lease = peer.store.lease('fetch')
+  await using group = peer.exchange.session(raw, lease, {})
+  await using reader = peer.exchange.session(small.root, lease, {})
+  await using pin = peer.exchange.session(small.root, lease, {})
+  const all = [group.get(raw), reader.get(small.root), reader.get(raw), pin.fetchDag(small.root)]
+  const blocks = await world.clock.until(Promise.all(all))
+  assert.deepEqual(
+    blocks.slice(0, 3).map(({ cid }) => cid.code),
+    [codecs.raw, codecs.dagPb, codecs.raw],
+  )
+  await assertHas(peer, small)
 })
