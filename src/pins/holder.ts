@@ -65,6 +65,7 @@ export class HolderWorker implements Worker {
   /** By folder, the monotonic time when this peer was first asked to hold some of it. */
   readonly #heardAtMs = new Lru<string, number>(limits.holdRefusalsMax)
   readonly #obstacles = new HoldObstacles((keys) => void (this.#isClosed || this.#retry(keys)))
+  #withdrawals = Promise.resolve()
   #cancelRecheck: (() => void) | undefined
   #isNoted = false
   #isClosed = false
@@ -232,16 +233,19 @@ export class HolderWorker implements Worker {
     this.wake()
   }
 
-  /** Something of them is missing here: they are not held, and nobody is told that they are, until every byte has been read again. */
+  /**
+   * Something of them is missing here: they are not held until every byte has been read again. Resolves when the drivers have been
+   * told of these and of all earlier ones, whoever found them. The report does not wait for a disk that may be failing.
+   */
   async #setIncomplete(some: readonly HeldPin[]): Promise<void> {
     const { holdings, log } = this.#deps
     const claimed = some.filter(({ isHeld }) => isHeld)
-    if (claimed.length === 0) return
-    await Promise.all(claimed.map((held) => holdings.incomplete(held))).catch((error: unknown) =>
+    if (claimed.length === 0) return await this.#withdrawals
+    const noting = Promise.all(claimed.map((held) => holdings.incomplete(held))).catch((error: unknown) =>
       log.debug(`broken copies were not noted: ${sentenceOf(error)}`),
     )
-    this.wake()
-    await this.#report(claimed)
+    this.#withdrawals = Promise.all([this.#withdrawals, this.#report(claimed)]).then(() => {})
+    await Promise.all([noting.then(() => this.wake()), this.#withdrawals])
   }
 
   #withdraw(broken: readonly HeldPin[]): Promise<void> {

@@ -109,9 +109,15 @@ async function ask(
   }
 }
 
-/** A report that came while the request was under way may be newer than its answer. A failure that it contradicts is asked about again. */
+/**
+ * A report that came while the request was under way may be newer than its answer. A failure or a claim that it contradicts is
+ * asked about again.
+ */
 function unlessOvertaken(answer: HolderProgress, report: HolderProgress | undefined): HolderProgress {
-  const isContradicted = answer.state === 'failing' && (report?.state === 'fetching' || report?.state === 'held')
+  const isContradicted =
+    answer.state === 'held'
+      ? report !== undefined && report.state !== 'held'
+      : answer.state === 'failing' && (report?.state === 'fetching' || report?.state === 'held')
   return isContradicted ? { ...answer, state: 'fetching', why: undefined } : answer
 }
 

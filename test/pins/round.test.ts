@@ -8,7 +8,7 @@ import { partitionOf } from '../../src/core/keyspace.ts'
 import type { Member } from '../../src/core/member.ts'
 import type { PeerId } from '../../src/core/peer.ts'
 import { times } from '../../src/core/times.ts'
-import { newDriven } from '../../src/pins/driven-pin.ts'
+import { newDriven, noteAnswer } from '../../src/pins/driven-pin.ts'
 import { type DriverDeps, DriverWorker } from '../../src/pins/driver.ts'
 import { decodePin, encodePin, type Pin, pinKey } from '../../src/pins/pin.ts'
 import { carryOut, type RoundDeps } from '../../src/pins/round.ts'
@@ -41,6 +41,19 @@ test('what a driver decided is not written over a record that has changed since'
   const round = { asks: new Map([[peer, [{ driven, request }]]]), releases: new Map(), writes, removals: [] }
   await carryOut(deps, round, new AbortController().signal)
   assert.deepEqual(puts, ['pin/other same'])
+})
+
+test('an answer that claims a copy does not undo a withdrawal that has overtaken it', async () => {
+  const pin = { cid: dagOf({ leaves: 1 }).root.toString(), sizeBytes: 1, wishes: [], ended: [], holders: [] }
+  const driven = newDriven('pin/one', { pin, context: 'same', isSplit: false })
+  const ask = async () => {
+    noteAnswer(driven, 'p', { state: 'fetching', doneBytes: 0 }, 0)
+    return { progress: [{ state: 'held', doneBytes: 1 }] }
+  }
+  const request = { key: driven.key, pin: new Uint8Array(), others: 0, from: [], again: false }
+  const round = { asks: new Map([['p', [{ driven, request }]]]), releases: new Map(), writes: [], removals: [] }
+  await carryOut({ peers: { ask }, clock: systemClock, log: silentLog }, round, new AbortController().signal)
+  assert.equal(driven.answers.get('p').state, 'fetching')
 })
 
 test('when a member that was hoped to have room again has none, the pin is looked at once more for the next one', async () => {

@@ -73,6 +73,8 @@ export class World implements AsyncDisposable {
   readonly #listeners = new Set<(change: { view: boolean }) => void>()
   readonly #options: Partial<PinsSettings>
   #view: View = viewOf([])
+  /** Awaited before a holder's report arrives. */
+  reportsSlowly: (() => Promise<void>) | undefined
 
   constructor(options: Partial<PinsSettings> = {}) {
     this.#options = options
@@ -334,6 +336,7 @@ export class World implements AsyncDisposable {
         const liar = this.peers.get(peer)?.lies
         if (liar && (asked.kind === 'audit' || asked.kind === 'hold')) return await lie(asked, liar, ask)
         if (asked.kind === 'report' && this.peers.get(self)?.lies) return await ask({ kind: 'used' })
+        if (asked.kind === 'report') await this.reportsSlowly?.()
         return await other(request, self, {})
       },
       [Symbol.asyncDispose]: async () => {},

@@ -1,12 +1,17 @@
 // What a holder claims after it has lost a block or run out of disk space. Virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { sleep } from '../../src/base/clock.ts'
 import { times } from '../../src/core/times.ts'
+import { pinKey } from '../../src/pins/pin.ts'
 import { World } from '../pins/world.ts'
 
 async function heldTwice() {
   const world = await World.of(['a', 'b'], { copies: 2 })
-  const [dag, other] = [world.dag(), world.dag(4)]
+  const other = world.dag(4)
+  let dag = world.dag()
+  // The reports of b must cross the network.
+  while (world.walk(dag)[0] !== 'a') dag = world.dag()
   for (const one of [dag, other]) {
     await world.pin('a', one)
     await world.run(world.peer('a').pins.wait(one.root, 2))
@@ -26,6 +31,31 @@ test('a copy stops counting as soon as its damage is found, and the others go on
   assert.ok(!(await world.status(dag, 'a')).holders.includes('b'))
   assert.equal((await world.status(other, 'a')).held, 2)
   assert.ok(world.clock.monotonicMs() - startMs < times.holdQueueMs)
+})
+
+test('a broken copy stops counting although its disk takes no more writes', async () => {
+  const { world, dag } = await heldTwice()
+  await using _world = world
+  const { store, table } = world.peer('b')
+  const stalled = Promise.withResolvers()
+  table.write = () => stalled.promise
+  await world.run(store.verify())
+  await world.rest(100)
+  const { holders } = await world.status(dag, 'a')
+  stalled.resolve()
+  assert.ok(!holders.includes('b'))
+})
+
+test('mending waits for a withdrawal that another check has begun', async () => {
+  const { world, dag } = await heldTwice()
+  await using _world = world
+  const { store, pins } = world.peer('b')
+  const holder = pins.workers.find(({ name }) => name === 'holding copies')
+  world.reportsSlowly = () => sleep(world.clock, 500)
+  holder.lacks(pinKey(dag.root), 'a')
+  await world.run(store.verify())
+  await world.run(pins.mend())
+  assert.ok(!(await world.status(dag, 'a')).holders.includes('b'))
 })
 
 test('damage that was found while no peer ran is not claimed after the start', async () => {
