@@ -46,9 +46,10 @@ async function fillCluster() {
   })
   draft = await shareFolder(anna, ben, 4 * MiB)
   await writeTree(old.directory, { film, huge: randomText(capacity + MiB) })
-  // While it copies, the old release reserves the full size of each state, which can leave no room for the film.
+  // While it copies, the old release reserves the full size of each state, which can leave no room for the film. A state
+  // that it pinned while Ben was fetching wants two copies and only Carl can hold it, so that pin stays `waiting`.
   await eventually('the states have their copies', async () => {
-    for (const { state } of await statePins(anna)) assert.equal(state, 'held')
+    for (const { state, held } of await statePins(anna)) assert.ok(held > 0 && state !== 'copying')
   })
   cid = String((await ok(anna, 'add', old.path('film'), '--copies', '2', '--offload')).cid)
   await eventually('Carl has both videos and the film', async () => assert.ok(carl.bytes('blocks') >= 22 * MiB))
