@@ -11,6 +11,7 @@ import { Role } from '../../src/bench/role.ts'
 
 test('what a killed member held is copied once, and seen to be', async ({ signal }) => {
   const directory = await mkdtemp(join(tmpdir(), 'potluck-bench-test-'))
+  const said = []
   try {
     const { figures } = await benchRepair({
       directory,
@@ -23,14 +24,14 @@ test('what a killed member held is copied once, and seen to be', async ({ signal
       budget: 20_000,
       plannedPins: 20,
       signal,
-      say: () => {},
+      say: (line) => said.push(line),
     })
     const values = (what: RegExp) => figures.find((figure) => what.test(figure.what))
     const copied = values(/^copied/)
     assert.ok(copied!.values[0]! > 0)
     // Nodes of the DAGs come on top of the bytes, and a fetch may ask twice for a block.
     assert.ok(copied!.values[0]! >= copied!.ceiling!.values[0]!)
-    assert.ok(copied!.values[0]! < 1.2 * copied!.ceiling!.values[0]!, JSON.stringify(copied))
+    assert.ok(copied!.values[0]! < 1.2 * copied!.ceiling!.values[0]!, JSON.stringify({ copied, said }))
     for (const { what, values, ceiling } of figures) {
       assert.ok(values.length > 0 && values.every(Number.isFinite), what)
       if (ceiling) assert.equal(values.length, ceiling.values.length, what)

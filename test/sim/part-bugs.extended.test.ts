@@ -10,7 +10,7 @@ import { recordsStoryOf, runRecords } from '../../src/sim/records/run.ts'
 import { assertFound } from './seeds.ts'
 
 const recordSeeds = {
-  'ack-before-fsync': 12,
+  'ack-before-fsync': 13,
   'wall-clock-wins': 1,
   'no-overlap': 10,
   'dots-per-key': 57,
