@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
+import { heapFlags } from '../../src/node/heap.ts'
 import { canReuseProcess, runInReusedProcess } from './command-runner.ts'
 
 /** What starts the program that is tested. */
@@ -131,7 +132,9 @@ export class Program implements AsyncDisposable {
   }
 
   spawn(args: string[]): ChildProcess {
-    const child = spawn(process.execPath, [this.#launch, ...args], { stdio: ['pipe', 'pipe', 'pipe'] })
+    // Without these flags the launcher would start Node.js a second time.
+    const flags = args.includes('start') ? heapFlags : []
+    const child = spawn(process.execPath, [...flags, this.#launch, ...args], { stdio: ['pipe', 'pipe', 'pipe'] })
     this.#children.add(child)
     child.on('exit', () => this.#children.delete(child))
     return child
