@@ -1,4 +1,4 @@
-// A two-way folder between an earlier release and the present program, shared first by one and then by the other.
+// Two-way folders between an earlier release and the present program, one shared by each.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { rename, rm } from 'node:fs/promises'
@@ -9,58 +9,70 @@ import { Program } from '../twins/program.ts'
 import { until } from '../twins/until.ts'
 import { hasContents, hasFolders, ok, readTree, untilSynced, writeTree } from './peers.ts'
 
+const large = randomBytes(1_200_000).toString('hex')
+const many = Object.fromEntries(Array.from({ length: 300 }, (_, at) => [`dir0/${at}`, `file ${at}`]))
+
 for (const commit of releases.filter(hasFolders))
-  for (const sharer of [commit, 'the present program'])
-    test(`a folder shared by ${sharer} syncs both ways with ${commit}`, {
-      skip: (await lacksRelease(commit)) ?? false,
-    }, async () => {
-      await using release = await installRelease(commit)
-      await using first = await Program.open(sharer === commit ? release.launch : undefined)
-      await using second = await Program.open(sharer === commit ? undefined : release.launch)
-      const anna = await first.start('anna')
-      await ok(
-        { run: (...args) => second.run(second.path('ben'), args) },
-        'join',
-        String((await ok(anna, 'invite')).line),
-      )
-      let ben = await second.start('ben')
-      const roots = [first.path('docs'), second.path('docs')]
-      const large = randomBytes(1_200_000).toString('hex')
-      const many = Object.fromEntries(Array.from({ length: 300 }, (_, at) => [`dir0/${at}`, `file ${at}`]))
-      await writeTree(roots[0]!, { ...many, large, gone0: 'zero', gone1: 'one', note: 'base' })
-      await ok(anna, 'folder', 'share', roots[0]!)
-      await until('the folder is listed', async () => (await ok(ben, 'folder', 'ls')).name === 'docs')
-      await ok(ben, 'folder', 'open', 'docs', roots[1]!)
-      await untilSynced(roots, (files) => files.large === large && Object.keys(files).length === 304)
-
-      for (const [at, root] of roots.entries()) {
-        await writeTree(root, { note: `edit ${at}`, [`new/${at}`]: 'new' })
-        await rename(join(root, `dir${at}`), join(root, `dir${at + 1}`))
-        await rm(join(root, `gone${at}`))
-        await untilSynced(
-          roots,
-          (files) => files.note === `edit ${at}` && `dir${at + 1}/7` in files && Object.keys(files).length === 304,
-        )
-      }
-      // Each restores what the other deleted.
-      await ok(ben, 'folder', 'restore', 'docs', 'gone0')
-      await ok(anna, 'folder', 'restore', 'docs', 'gone1')
-      await untilSynced(roots, (files) => files.gone0 === 'zero' && files.gone1 === 'one')
-
-      await ben.end('SIGTERM')
-      for (const root of roots) await writeTree(root, { note: root })
-      ben = await second.again('ben', ben)
-      await untilSynced(roots, (files) => hasContents(files, ...roots))
-      const conflicts = (await ok(ben, 'folder', 'status', 'docs')).conflicts as { path: string }[]
-      assert.equal(conflicts.length, 1)
-      await ok(ben, 'folder', 'settle', 'docs', conflicts[0]!.path, '--keep', 'file')
-      await untilSynced(roots, (files) => Object.keys(files).length === 306)
-      for (const peer of [anna, ben])
-        await until(
-          'the folder is in step',
-          async () => (await ok(peer, 'folder', 'status', 'docs')).state === 'in step',
-        )
+  test(`folders shared by ${commit} and by the present program sync both ways`, {
+    skip: (await lacksRelease(commit)) ?? false,
+  }, async () => {
+    await using release = await installRelease(commit)
+    await using old = await Program.open(release.launch)
+    await using present = await Program.open()
+    const anna = await old.start('anna')
+    const { line } = await ok(anna, 'invite')
+    await ok({ run: (...args) => present.run(present.path('ben'), args) }, 'join', String(line))
+    const machines = [
+      { program: old, peer: anna },
+      { program: present, peer: await present.start('ben') },
+    ]
+    const folders = [machines, machines.toReversed()].map(([sharer, opener], at) => {
+      const name = `docs${at}`
+      return { name, sharer, opener, roots: [sharer.program.path(name), opener.program.path(name)] }
     })
+    await Promise.all(folders.map(shareAndEdit))
+    for (const folder of folders) await makeConflict(folder)
+    await Promise.all(folders.map(settleConflict))
+  })
+
+async function shareAndEdit({ name, sharer, opener, roots }) {
+  await writeTree(roots[0], { ...many, large: name + large, gone0: 'zero', gone1: 'one', note: 'base' })
+  await ok(sharer.peer, 'folder', 'share', roots[0])
+  await until('the folder is listed', async () =>
+    (await opener.peer.run('folder', 'ls')).lines.some((folder) => folder.name === name),
+  )
+  await ok(opener.peer, 'folder', 'open', name, roots[1])
+  await untilSynced(roots, (files) => files.large === name + large && Object.keys(files).length === 304)
+  for (const [at, root] of roots.entries()) {
+    await writeTree(root, { note: `edit ${at}`, [`new/${at}`]: 'new' })
+    await rename(join(root, `dir${at}`), join(root, `dir${at + 1}`))
+    await rm(join(root, `gone${at}`))
+    await untilSynced(
+      roots,
+      (files) => files.note === `edit ${at}` && `dir${at + 1}/7` in files && Object.keys(files).length === 304,
+    )
+  }
+  // Each restores what the other deleted.
+  await ok(opener.peer, 'folder', 'restore', name, 'gone0')
+  await ok(sharer.peer, 'folder', 'restore', name, 'gone1')
+  await untilSynced(roots, (files) => files.gone0 === 'zero' && files.gone1 === 'one')
+}
+
+async function makeConflict({ opener, roots }) {
+  await opener.peer.end('SIGTERM')
+  for (const root of roots) await writeTree(root, { note: root })
+  opener.peer = await opener.program.again(opener.peer.home, opener.peer)
+  await untilSynced(roots, (files) => hasContents(files, ...roots))
+}
+
+async function settleConflict({ name, sharer, opener, roots }) {
+  const { conflicts } = await ok(opener.peer, 'folder', 'status', name)
+  assert.equal(conflicts.length, 1)
+  await ok(opener.peer, 'folder', 'settle', name, conflicts[0].path, '--keep', 'file')
+  await untilSynced(roots, (files) => Object.keys(files).length === 306)
+  for (const { peer } of [sharer, opener])
+    await until('the folder is in step', async () => (await ok(peer, 'folder', 'status', name)).state === 'in step')
+}
 
 for (const commit of releases.slice(releases.indexOf('1de55c6')))
   test(`a machine that joins ${commit} keeps a folder of the same name apart`, {

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { until } from './until.ts'
 
 /** The commits of all supported releases, oldest first. */
 export const releases = ['8c92cc0', 'e252ece', '1de55c6', '4f50e2f']
@@ -61,12 +62,20 @@ export async function installRelease(commit: string): ReturnType<typeof openRele
   const shared = process.env.POTLUCK_TEST_SHARED
   const directory = shared ?? (await mkdtemp(join(tmpdir(), 'potluck-release-')))
   const source = join(directory, commit)
-  if (!existsSync(source)) {
-    await using release = await openRelease(commit)
-    await bundle(release.source)
-    // Another test file may have been faster.
-    await rename(release.source, source).catch((error) => existsSync(source) || Promise.reject(error))
-  }
+  // Test files that start together need the same release, and the one that creates the claim bundles it.
+  const claim = `${source}.claim`
+  await until(`${commit} is bundled`, async () => {
+    if (existsSync(source) || !(await mkdir(claim, { recursive: true }))) return existsSync(source)
+    try {
+      await using release = await openRelease(commit)
+      await bundle(release.source)
+      await rename(release.source, source)
+      return true
+    } catch (error) {
+      await rm(claim, { recursive: true })
+      throw error
+    }
+  })
   const dispose = async () => (shared ? undefined : rm(directory, { recursive: true, force: true, maxRetries: 3 }))
   return { source, launch: join(source, 'launch.js'), [Symbol.asyncDispose]: dispose }
 }
