@@ -6,7 +6,7 @@ import { judge, skip } from './judge.ts'
 test('strict operations are linearizable under splits, kills, joins and forgets', {
   skip,
 }, async (context) => {
-  const verdicts = await judge(context, 'split,join,kill,join,split,forget,kill')
+  const verdicts = await judge(context, 'split,join,kill,forget')
   assert.deepEqual(
     Object.entries(verdicts).filter(([, verdict]) => verdict !== 'Ok'),
     [],

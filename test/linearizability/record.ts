@@ -20,6 +20,8 @@ const members = []
 let port = 4_200
 let values = 0
 let isDone = false
+/** Clients slow down while a fault only waits for time to pass, as until a member counts as away. */
+let pauseMostMs = 100
 let lastFailure = ''
 
 assert.deepEqual(Object.keys(networkInterfaces()), [], 'this is not a new network namespace')
@@ -80,7 +82,7 @@ async function client() {
       )
     else if (read)
       await operate({ ...write, kind: 'write' }, () => ask(pick(members), 'name/set', { ...write, strict: true }))
-    await sleep(systemClock, 100 * random.unit())
+    await sleep(systemClock, pauseMostMs * random.unit())
   }
 }
 
@@ -156,7 +158,9 @@ const faults = {
     const lost = pick(members)
     const rest = members.filter((each) => each !== lost)
     await split([lost], async () => {
+      pauseMostMs = 1_000
       for (const [at, other] of [[rest[0], lost], ...rest.map((each) => [lost, each])]) await forget(at, other)
+      pauseMostMs = 100
       await progress(40, { isNeeded: false })
       members.splice(members.indexOf(lost), 1)
       await lost.peer.end('SIGKILL')

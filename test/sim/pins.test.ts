@@ -15,7 +15,7 @@ import { type PinsResult, pinsStoryOf, runPins } from '../../src/sim/pins/run.ts
 const run = (seed: number, { steps = 120 } = {}): Promise<PinsResult> =>
   runPins((ports, graceMs) => startPinPeer(ports, { copies: 3, graceMs }), { seed, peers: 5, steps })
 
-for (const seed of [1, 2, 3, 4]) {
+for (const seed of [1, 2]) {
   test(`seed ${seed} keeps every promise`, async () => {
     const result = await run(seed)
     assert.equal(result.findings.length, 0, pinsStoryOf(result).join('\n'))

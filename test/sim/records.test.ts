@@ -7,7 +7,8 @@ import { type RecordsResult, recordsStoryOf, runRecords } from '../../src/sim/re
 const run = (seed: number, steps = 200): Promise<RecordsResult> =>
   runRecords((ports) => startPeer(ports, { copies: 3 }), { seed, peers: 5, steps, disksLie: false })
 
-const seedsInAll = 25
+// more-seeds.extended.test.ts goes on from here.
+const seedsInAll = 10
 const seedsAtATime = 5
 
 for (let from = 1; from <= seedsInAll; from += seedsAtATime) {
