@@ -52,7 +52,8 @@ const costsFile = join(root, 'test/costs.tsv')
 const recorded = readCosts(costsFile)
 const secondsOf = (file: string): number => recorded.get(file)?.wallSeconds ?? 10
 // These start their process again in namespaces of their own, or have a helper that makes and removes a user's home once.
-const needsProcess = (file: string): boolean => /^test\/(disks\/|page\/home-links|install\/(clone|install|package)\.)/.test(file)
+const needsProcess = (file: string): boolean =>
+  /^test\/(disks\/|page\/home-links|install\/(clone|install|package)\.)/.test(file)
 const batches = batchesOf(files, { secondsOf, needsProcess, concurrency })
 
 // The runner sorts its files by name, and gives each a process.

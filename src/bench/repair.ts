@@ -93,7 +93,9 @@ async function measureRepair(cluster: Cluster, options: RepairOptions, figures: 
   const endedMs = await cluster.until('every pin is held again', (looks) => isWhole(looks, pins))
   const after = await cluster.look()
   await cluster.confirm(pins)
-  say(`pins held: ${Array.from(after, ([name, { pins }]) => `${name} ${before.get(name)!.pins} to ${pins}`).join(', ')}`)
+  say(
+    `pins held: ${Array.from(after, ([name, { pins }]) => `${name} ${before.get(name)!.pins} to ${pins}`).join(', ')}`,
+  )
   const copied = received(after) - received(before)
   const seconds = (endedMs - startedMs) / 1_000
   figures.rate.values.push(copied / 1e6 / seconds)
