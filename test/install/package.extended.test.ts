@@ -66,6 +66,7 @@ async function newProject(name) {
 
 async function checkLibrary(cwd, user) {
   await cp(join(import.meta.dirname, 'library-user.ts'), join(cwd, 'main.ts'))
+  await giveToUser(cwd)
   const flags = '--strict --skipLibCheck --noEmit --module nodenext --target esnext --types node'.split(' ')
   const tsc = [join(root, 'node_modules/typescript/bin/tsc'), '--typeRoots', join(root, 'node_modules/@types')]
   await run(process.execPath, [...tsc, ...flags, 'main.ts'], { cwd })
