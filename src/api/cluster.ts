@@ -189,7 +189,9 @@ export const clusterOperations = {
     allows: 'manage',
     options: {
       hub: optional(flag('invite a hub, which relays but cannot read content')),
-      role: optional(word(roles, 'role of the invited machine; default: admin')),
+      role: optional(
+        word(roles, 'role of the invited machine; default: admin for a new machine, and its present role for a member'),
+      ),
       expiresMs: optional(quantity('future', 'expiry time, milliseconds since 1970; default: never')),
       once: optional(flag('admit only one machine')),
       zone: optional(

@@ -122,6 +122,12 @@ export class MemberList {
     return entry?.kind === 'claim' && this.isAdmitted(peer) ? entry.claim : undefined
   }
 
+  /** Undefined unless this peer's own entry says that it was forgotten. */
+  get forgottenBy(): PeerId | undefined {
+    const entry = this.entries.get(this.#deps.signer.self)
+    return entry?.kind === 'forgotten' ? entry.author : undefined
+  }
+
   isForgotten(peer: PeerId): boolean {
     return this.#entries.get(peer)?.kind === 'forgotten' || this.#deps.admissions?.standingOf(peer) === 'forgotten'
   }

@@ -19,15 +19,15 @@ import type { Member, MemberState, Presence, Trouble, View } from '../core/membe
 import type { PeerId } from '../core/peer.ts'
 import type { Admission, AnswerCall, Broadcast, Calls, Membership, Network, Signer, Table } from '../core/ports.ts'
 import { times } from '../core/times.ts'
-import { counted } from '../core/units.ts'
 import { type ClaimEntry, isZone } from './claim.ts'
 import { MembersError } from './errors.ts'
 import { Handshakes } from './handshake.ts'
 import { type Admissions, claimedAddresses, MemberList, type OnNews } from './member-list.ts'
 import { protocol, type Request, requests, rumours, topic } from './messages.ts'
 import { Probing } from './probing.ts'
-import { otherSecret, sentenceOfTrouble, usedTwice } from './problems.ts'
+import { forgotten, otherSecret, sentenceOfTrouble, usedTwice } from './problems.ts'
 import { claimsToTell, Reconciling } from './reconciling.ts'
+import { membershipText } from './status-text.ts'
 
 export interface MembersDeps extends ActivityDeps {
   network: Network
@@ -61,6 +61,7 @@ export interface Members extends Membership, AsyncDisposable {
   readonly newsLeft: number
   /** One sentence about this peer's place in the cluster. */
   status(): string
+  forgetting(): Trouble
   /** Exchanges member lists with a proven member now. */
   compareWith(peer: PeerId, options: Abortable): Promise<void>
   /** Another place, or other room, from now on; durable and told when it resolves. Throws as `openMembers` does. */
@@ -233,7 +234,7 @@ class ClusterMembers implements Members {
   get trouble(): Trouble | undefined {
     const refusing = this.#memberList.claims().find(({ peer }) => this.#handshakes.hasOtherSecret(peer))
     const isOut = refusing !== undefined && this.#handshakes.provenPeers().length === 0
-    return this.#copyTrouble() ?? (isOut ? otherSecret(refusing.peer, { isMet: false }) : undefined)
+    return this.#copyTrouble() ?? (isOut ? this.#otherSecret(refusing.peer, false) : undefined)
   }
 
   meetCopy(place: string): void {
@@ -244,19 +245,14 @@ class ClusterMembers implements Members {
     return this.#handshakes.provenPeers().filter((peer) => this.#handshakes.isOlder(peer))
   }
 
+  forgetting(): Trouble {
+    return forgotten(this.#memberList.forgottenBy)
+  }
+
   status(): string {
-    const { own } = this.#memberList
     if (this.standing === 'none') return 'this peer relays for a cluster and is not a member of it'
-    if (this.standing === 'forgotten') {
-      const entry = this.#memberList.entries.get(this.self)
-      const by = entry?.kind === 'forgotten' ? entry.author : 'an admin'
-      return `this peer was forgotten by ${by} and is no longer a member; 'potluck join LINE' brings this machine back as a new one`
-    }
-    if (own?.state === 'left') return 'this peer has left its cluster; it joins again when it is started again'
-    const others = [...this.#listing().values()].filter(({ peer, state }) => peer !== this.self && state !== 'left')
-    const alive = others.filter(({ liveness }) => liveness === 'alive').length
-    const doing = own?.state === 'leaving' ? 'leaving its cluster' : 'a member of its cluster'
-    return `this peer is ${doing}; ${others.length === 0 ? 'there is no other member' : `${alive} of ${counted(others.length, 'other member is', 'other members are')} alive`}`
+    if (this.standing === 'forgotten') return sentenceOfTrouble(this.forgetting())
+    return membershipText(this.self, [...this.#listing().values()])
   }
 
   compareWith(peer: PeerId, options: Abortable): Promise<void> {
@@ -394,6 +390,10 @@ class ClusterMembers implements Members {
   #troubleOf(peer: PeerId): Trouble | undefined {
     if (peer === this.self) return this.#copyTrouble()
     if (!this.#handshakes.hasOtherSecret(peer)) return undefined
-    return otherSecret(peer, { isMet: this.#handshakes.provenPeers().length > 0 })
+    return this.#otherSecret(peer, this.#handshakes.provenPeers().length > 0)
+  }
+
+  #otherSecret(peer: PeerId, isMet: boolean): Trouble {
+    return otherSecret(peer, { isMet, role: this.#deps.admissions?.roleOf(isMet ? peer : this.self) })
   }
 }

@@ -56,7 +56,8 @@ export async function invitation(
       'REQUEST_INVALID',
       "no machine could redeem this invite here: set 'potluck config listen' first",
     )
-  const { line, rotated } = await access.tickets.issue({ role, expiresMs, once, zone, further }, { signal })
+  const terms = { role, namesRole: given !== undefined, expiresMs, once, zone, further }
+  const { line, rotated } = await access.tickets.issue(terms, { signal })
   return { line, ...noted, role, ...(rotated && { rotated }) }
 }
 

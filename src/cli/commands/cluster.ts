@@ -7,6 +7,7 @@ import { times } from '../../core/times.ts'
 import { formatTime } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { parseRole } from '../../home/parse-role.ts'
+import { inviteFor } from '../../members/problems.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import type { Output } from '../output.ts'
 import { expiresFlag } from '../typed-flags.ts'
@@ -45,7 +46,7 @@ const registerInvite: Register = (parent) =>
     name: 'invite',
     summary: 'print an invite for another machine; without --role, anyone who has it can read and change everything',
     flags: [
-      ['--role <role>', 'admin (default), member, or storage, which keeps only encrypted data'],
+      ['--role <role>', 'admin (default for a new machine), member, or storage, which keeps only encrypted data'],
       ['--expires <time>', 'expire after a duration or on a date, such as 2d (default: never)'],
       ['--once', 'admit only one machine'],
       ['--zone <name>', 'location of the new machine, such as the name of another house'],
@@ -96,7 +97,7 @@ function warningOf(role: Role | undefined, once: boolean | undefined): string {
 /** Reports a rotation that was a part of another command. */
 export function sayRotated(output: Pick<Output, 'say'>, { missed }: Rotated): void {
   output.say("the cluster has a new secret; earlier invites that start with 'potluck1-' no longer work")
-  if (missed.length > 0) output.say(missedHint(missed, false))
+  if (missed.length > 0) output.say(missedHint(missed))
 }
 
 const registerRotate: Register = (parent) =>
@@ -111,7 +112,11 @@ const registerRotate: Register = (parent) =>
       const reached = rotated.reached.length
       const having = reached === 1 ? '1 other member has it' : `${reached} other members have it`
       await output.result(rotated, `the cluster has a new secret; ${having}`)
-      if (rotated.missed.length > 0) output.say(missedHint(rotated.missed, excluded.length > 0))
+      const members =
+        rotated.missed.length > 0 && excluded.length > 0 ? await Array.fromAsync(peer.members({ signal })) : undefined
+      const roleOf = (id: string): string | undefined => members?.find(({ peerId }) => peerId === id)?.role
+      for (const [role, missed] of Map.groupBy(rotated.missed, roleOf))
+        output.say(missedHint(missed, members && inviteFor(role)))
       for (const line of affectedLines(rotated)) output.say(line)
       output.say(
         excluded.length > 0
@@ -135,8 +140,9 @@ function affectedLines({ folders = [], kits = [] }: Rotated): string[] {
   return [...ofFolders, ...ofKits]
 }
 
-function missedHint(missed: string[], shutOut: boolean): string {
+/** `invite`: the command that readmits them, if they are shut out. */
+function missedHint(missed: string[], invite?: string): string {
   const days = times.rotationOverlapMs / 86_400_000
-  const how = shutOut ? "they need a new line of 'potluck invite'" : `they get it if they come back within ${days} days`
+  const how = invite ? `each needs a new line of '${invite}'` : `they get it if they come back within ${days} days`
   return `did not answer: ${missed.join(' ')}; ${how}`
 }

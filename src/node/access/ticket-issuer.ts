@@ -41,6 +41,8 @@ export interface TicketIssuerDeps {
   log: Log
 }
 
+type TicketTerms = Pick<IssuedTicket, 'role' | 'namesRole' | 'expiresMs' | 'once'> & Pick<Ticket, 'zone' | 'further'>
+
 export class TicketIssuer implements AsyncDisposable {
   readonly #deps: TicketIssuerDeps
   readonly #store: TicketStore
@@ -64,7 +66,7 @@ export class TicketIssuer implements AsyncDisposable {
 
   /** Starts to use roles if need be. The ticket is durable when its line is returned. Throws ROLE_REFUSED, UPGRADE_NEEDED. */
   async issue(
-    { zone, further, ...terms }: Pick<IssuedTicket, 'role' | 'expiresMs' | 'once'> & Pick<Ticket, 'zone' | 'further'>,
+    { zone, further, ...terms }: TicketTerms,
     options: Abortable = {},
   ): Promise<{ line: string; rotated: Rotated | undefined }> {
     const { host, roles, random } = this.#deps

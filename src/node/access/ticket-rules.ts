@@ -5,6 +5,8 @@ import type { Standing } from '../../rights/statement.ts'
 
 export interface IssuedTicket {
   role: Role
+  /** The admin chose the role. Undefined in tickets of 0.3.0 and earlier. */
+  namesRole?: boolean | undefined
   /** Wall times of the issuer. */
   issuedMs: number
   expiresMs: number | undefined
@@ -32,7 +34,7 @@ export function endOf(ticket: IssuedTicket, { nowMs, ticketsSince }: IssuerState
   return ticket.generation < ticketsSince ? 'rotated' : undefined
 }
 
-/** The role that the machine has afterwards. A ticket never lowers a role, and a retry never restores one. */
+/** The role that the machine has afterwards. A ticket never lowers a role, raises one only if it names its own, and a retry never restores one. */
 export function decideRedemption(
   ticket: IssuedTicket,
   { peer, standing }: { peer: PeerId; standing: Standing | undefined },
@@ -44,5 +46,7 @@ export function decideRedemption(
   if (standing === 'forgotten') return { refusal: isRetry ? 'used' : 'forgotten' }
   const present = standing === 'left' ? undefined : standing
   if (isRetry && ticket.isAssigned) return present ? { role: present } : { refusal: 'used' }
+  // Admin is the default, so an earlier ticket for it may not have named it.
+  if (present && !(ticket.namesRole ?? ticket.role !== 'admin')) return { role: present }
   return { role: roles.find((role) => role === present || role === ticket.role)! }
 }

@@ -17,6 +17,7 @@ const rows = message(
     generation: count('generation'),
     usedBy: maybe(peerId),
     isAssigned: flag,
+    namesRole: maybe(flag),
   }),
   { refuse: (what) => new NodeError('HOME_INVALID', `a stored invite has ${what}`) },
 )
@@ -40,7 +41,7 @@ export class TicketStore {
   }
 
   put(token: Uint8Array, ticket: IssuedTicket): Promise<void> {
-    return this.#table.write([{ put: rowOf(token), value: rows.encode(ticket) }])
+    return this.#table.write([{ put: rowOf(token), value: rows.encode({ namesRole: undefined, ...ticket }) }])
   }
 
   /** Deletes old tickets that have ended, and recent ones too if there is no room. */

@@ -12,20 +12,22 @@ import { Cluster, eventually, meet, memberAt, offline, secretsAt } from '../../t
 
 const refusal = (message: RegExp) => ({ code: 'INVITE_REFUSED', message })
 
-test('a ticket admits only while it is open, never lowers a role, and raises one only to its own', () => {
+test('a ticket admits only while it is open, never lowers a role, and raises one only to a role that the admin named', () => {
   const tickets = fc.record({
     role: fc.constantFrom(...roles),
     expiresMs: fc.constantFrom(undefined, 9, 10, 11),
     generation: fc.constantFrom(1, 2),
     usedBy: fc.constantFrom(undefined, 'me', 'other'),
     isAssigned: fc.boolean(),
+    namesRole: fc.constantFrom(true, false, undefined),
   })
   const standings = fc.constantFrom(undefined, ...roles, 'left', 'forgotten')
   const rank = (role) => ['storage', 'member', 'admin'].indexOf(role)
   const property = fc.property(tickets, standings, (ticket, standing) => {
     const { role } = decideRedemption(ticket, { peer: 'me', standing }, { nowMs: 10, ticketsSince: 2 })
     const isOpen = (ticket.expiresMs ?? 11) > 10 && ticket.generation === 2 && ticket.usedBy !== 'other'
-    const offered = ticket.usedBy && ticket.isAssigned ? -1 : rank(ticket.role)
+    const isNamed = ticket.namesRole ?? ticket.role !== 'admin'
+    const offered = (ticket.usedBy && ticket.isAssigned) || (rank(standing) >= 0 && !isNamed) ? -1 : rank(ticket.role)
     assert.equal(rank(role), isOpen && standing !== 'forgotten' ? Math.max(offered, rank(standing)) : -1)
   })
   fc.assert(property, { seed: 1, numRuns: 2_000 })
