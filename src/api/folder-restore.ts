@@ -26,6 +26,12 @@ const restored = object({
   gaps: optional(
     object({ files: count(), listed: list(gap, 'at most 10,000') }, 'files whose history does not cover that time'),
   ),
+  kept: optional(
+    object(
+      { files: count(), paths: list(text(), 'at most 10,000') },
+      'with `affectedOnly`: damaged files that were changed again later, and stay',
+    ),
+  ),
   unavailable: optional(
     object({ files: count(), paths: list(text(), 'at most 10,000') }, 'versions that no machine that is here has'),
   ),
@@ -45,6 +51,9 @@ export const restoreOperation = operation({
     snapshot: snapshotLabel,
     deletedOnly: optional(
       flag('when restoring in place, restore only deleted files and leave existing ones unchanged'),
+    ),
+    affectedOnly: optional(
+      flag('when restoring the snapshot of a mass change in place, leave the files that it did not touch unchanged'),
     ),
     output: optional(text("restore to this path on the peer's machine and leave the folder unchanged")),
     undo: optional(

@@ -18,6 +18,7 @@ const snapshot = object({
   size: count('bytes of its files; it takes only the space of what differs from the folder'),
   cid: text('CID of its content'),
   lockedUntil: optional(text('ISO 8601: nobody can remove it before then')),
+  lostFiles: optional(count('its files that cannot be read from any machine that is here; only in the list')),
   local,
 })
 export type SnapshotInfo = TypeOf<typeof snapshot>
@@ -30,7 +31,7 @@ const massChange = object({
   deleted: count(),
   rewritten: count(),
   deletedOnly: flag('restoring with `deletedOnly` undoes it'),
-  undo: text('the command that undoes it'),
+  undo: text('the command that undoes it, and leaves other files as they are'),
   local,
 })
 export type MassChange = TypeOf<typeof massChange>
@@ -40,6 +41,7 @@ const lockedFields = {
   until: optional(text('ISO 8601: when this machine frees the last of them, at the earliest')),
   hold: optional(flag('some are under a legal hold, which has no date')),
   capped: optional(flag("this machine's `lock.max` is shorter than a lock, and ends it early")),
+  incomplete: optional(flag('this machine has lost blocks of it, and no member has given them back yet')),
 }
 export const lockedData = object(lockedFields, 'what this machine keeps of the folder because of locks')
 export type LockedData = TypeOf<typeof lockedData>

@@ -2,7 +2,7 @@
 // It is the only part of an open folder that talks to the pins. replication/legacy.ts serves members of release e252ece.
 
 import type { Replication } from '../api/pins.ts'
-import { type Abortable, abortable } from '../base/abort.ts'
+import { type Abortable, abortable, withDeadline } from '../base/abort.ts'
 import { sleep } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
 import { Scope } from '../base/scope.ts'
@@ -11,6 +11,7 @@ import { times } from '../core/times.ts'
 import type { FolderSet } from '../pins/folder-set.ts'
 import { type Scans, whileScanning } from '../pins/safety/verdict.ts'
 import { FoldersError } from './errors.ts'
+import { folderLimits } from './limits.ts'
 import { includes } from './map/join.ts'
 import type { State } from './map/types.ts'
 import type { Head } from './records.ts'
@@ -77,6 +78,27 @@ export class FolderReplication implements AsyncDisposable {
       [Symbol.dispose]: this.set.onCovered(() => void (this.set.covered?.equals(this.#folder.state.cid) && resolve())),
     }
     await abortable(promise, signal)
+  }
+
+  /**
+   * An edit destroys the content of a lean file. This copies into the store what no holder has proven yet, as far as some machine
+   * that is here has it. Throws DISK_FULL, TIMED_OUT if the state is not grouped, and what fetching throws.
+   */
+  async secureContent(signal: AbortSignal): Promise<void> {
+    const { store, clock, headroom } = this.#deps
+    const { state, options } = this.#folder
+    if (state.roots.keeps === 'all') return
+    await withDeadline(clock, folderLimits.copiesStalledMs, 'grouping', (signal) => this.untilGrouped(signal), {
+      signal,
+    })
+    const lacking = (await this.set.keepUnproven({ signal })).filter(({ cid }) => !store.has(cid))
+    const cids = lacking.map(({ cid }) => cid)
+    const absent = new Set((await this.set.probe(cids, { signal })).absent)
+    using _room = await headroom?.roomOf(options.id).claim(lacking.reduce((sum, one) => sum + one.sizeBytes, 0))
+    await state.bringAll(
+      cids.filter((cid) => !absent.has(cid)),
+      { linksOf: () => [], signal },
+    )
   }
 
   /** True if other machines have proven copies of all that a state has seen, so that this one may drop its own. */

@@ -51,6 +51,8 @@ export interface FolderSet extends StoredSet {
   survey(options: Abortable): Promise<{ states: GroupState[]; isComplete: boolean }>
   /** Reads the manifests of these groups, to give each block the lowest level of a group that lists it. */
   levels(groups: readonly (GroupState & { level: number })[], options: Abortable): Promise<BlockLevels>
+  /** The blocks of groups that no holder has proven. Copies of them in this store are kept from now on, until holders have. */
+  keepUnproven(options: Abortable): Promise<{ cid: CID; sizeBytes: number }[]>
   /** Asks the members which of these blocks they have. */
   probe(blocks: readonly CID[], options: Abortable): Promise<Probed>
 

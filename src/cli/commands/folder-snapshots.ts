@@ -96,26 +96,27 @@ function stateLine({ label, at, files, size = 0 }: NonNullable<LockedFolderInfo[
   return `${label}  ${shownTime(Date.parse(at))}${files === undefined ? '' : `  ${count(files, 'file')}, ${formatSize(size)}`}`
 }
 
-function lockedText({ size, until, hold, capped }: LockedData): string {
+function lockedText({ size, until, hold, capped, incomplete }: LockedData): string {
   const ends = [...(until ? [`until ${shownTime(Date.parse(until))}`] : []), ...(hold ? ['by a legal hold'] : [])]
-  return `${formatSize(size)} locked here ${ends.join(' and ')}${capped ? "; this machine's lock.max ends a longer lock early" : ''}`
+  const what = incomplete ? 'under a lock, and INCOMPLETE here after a loss of blocks,' : 'locked here'
+  return `${formatSize(size)} ${what} ${ends.join(' and ')}${capped ? "; this machine's lock.max ends a longer lock early" : ''}`
 }
 
 export function lockedLines(locked: readonly LockedFolderInfo[] = []): string[] {
   return locked.map((one) => oneLine(`${one.name ?? 'a private folder'}: ${lockedText(one)}`))
 }
 
-function snapshotLine({ label, at, machine, files, size, local, lockedUntil }: SnapshotInfo): string {
+function snapshotLine({ label, at, machine, files, size, local, lockedUntil, lostFiles }: SnapshotInfo): string {
   const content = `${count(files, 'file')}, ${formatSize(size)}${local ? '  (only on this machine)' : ''}`
+  const lost = lostFiles ? `  INCOMPLETE: no machine that is here has ${count(lostFiles, 'file')}` : ''
   const lock = lockedUntil ? `  locked until ${shownTime(Date.parse(lockedUntil))}` : ''
-  return oneLine(`${label}  ${shownTime(Date.parse(at))}  ${machine}  ${content}${lock}`)
+  return oneLine(`${label}  ${shownTime(Date.parse(at))}  ${machine}  ${content}${lock}${lost}`)
 }
 
 export function massChangeLines(name: string, { massChanges = [] }: Pick<FolderInfo, 'massChanges'>): string[] {
   return massChanges.flatMap((one) => [
     `  ${massChangeText(name, one).what}`,
     `    to undo it: ${one.undo}`,
-    ...(one.deletedOnly ? [] : ['      that also undoes later changes, which stay as versions; --dry-run lists them']),
     `    if it was intended: potluck folder dismiss ${shellWord(name)} ${shellWord(one.snapshot)}`,
     ...(one.local ? ['    only this machine keeps the state before it'] : []),
   ])

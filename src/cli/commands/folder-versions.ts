@@ -21,6 +21,7 @@ interface Flags {
   snapshot?: string
   output?: string
   deletedOnly?: boolean
+  affectedOnly?: boolean
   locked?: boolean
   dryRun?: boolean
   skipUnavailable?: boolean
@@ -89,6 +90,7 @@ const registerRestore: Register = (folder) =>
       ['--at <time>', `${when} (default: undo a file's last change, or the folder's last deletions)`],
       snapshotFlag,
       ['--deleted-only', 'only bring back deleted files, and leave all others as they are'],
+      ['--affected-only', 'with the snapshot of a mass change: only undo that change, and keep later work'],
       ['-o, --output <path>', 'restore to this path and leave the folder unchanged'],
       ['--locked', 'with -o: use only the locked content on this machine'],
       ['--dry-run', 'list what would change, and change nothing'],
@@ -103,7 +105,7 @@ const registerRestore: Register = (folder) =>
     ],
     async action(context, [name = '', file], flags) {
       const { output: out, signal } = context
-      const { at, snapshot: label, output, deletedOnly, dryRun, skipUnavailable, locked } = flags as Flags
+      const { at, snapshot: label, output, deletedOnly, affectedOnly, dryRun, skipUnavailable, locked } = flags as Flags
       if (locked && (at ?? label) === undefined)
         throw new NodeError('REQUEST_INVALID', '--locked needs --at or --snapshot')
       await using peer = await context.runningPeer()
@@ -113,7 +115,17 @@ const registerRestore: Register = (folder) =>
         : await pointInHistory({ peer, output: out, signal }, name, ['--at', at], label)
       const target = output === undefined ? undefined : resolve(output)
       const undeletes = (deletedOnly || (isLast && file === undefined)) && { deletedOnly: true }
-      const options = { file, snapshot, output: target, ...undeletes, dryRun, skipUnavailable, locked, signal }
+      const options = {
+        file,
+        snapshot,
+        output: target,
+        ...undeletes,
+        affectedOnly,
+        dryRun,
+        skipUnavailable,
+        locked,
+        signal,
+      }
       const undo = (isLast && file !== undefined) || undefined
       const restored = await peer.folders.restore(name, atMs, { ...options, undo }).catch((error: unknown) => {
         if (!undo || codeOf(error) !== 'PEER_OUTDATED') throw error
@@ -135,14 +147,17 @@ const gapTexts = {
 }
 const pathsShown = 20
 
-function notesOn({ note, lockedAt, gaps, unavailable }: RestoredFolder): string[] {
+function notesOn({ note, lockedAt, gaps, unavailable, kept }: RestoredFolder): string[] {
   const lacking = (unavailable?.paths ?? []).map((path) => `${oneLine(path)}: no machine that is here has that version`)
   const uncertain = (gaps?.listed ?? []).map(
     ({ path, why, restored }) =>
       `${oneLine(path)}: ${gapTexts[why]}, so ${restored ? 'the nearest earlier one is used' : why === 'clock' ? 'it is not restored unless you name it' : 'it is not restored'}`,
   )
-  const shown = [...lacking, ...uncertain].slice(0, pathsShown)
-  const more = (gaps?.files ?? 0) + (unavailable?.files ?? 0) - shown.length
+  const later = (kept?.paths ?? []).map(
+    (path) => `${oneLine(path)}: it was changed again later and stays; without --affected-only it is restored`,
+  )
+  const shown = [...lacking, ...uncertain, ...later].slice(0, pathsShown)
+  const more = (gaps?.files ?? 0) + (unavailable?.files ?? 0) + (kept?.files ?? 0) - shown.length
   return [
     ...shown,
     ...(more > 0 ? [`and ${count(more, 'more file')}; --json lists them`] : []),

@@ -9,6 +9,7 @@ import type { Pins } from '../../pins/types.ts'
 import type { OpenFolderOptions } from '../open-options.ts'
 import type { Head } from '../records.ts'
 import type { Retention } from '../retention.ts'
+import type { Headroom } from '../space/headroom.ts'
 import type { SharedState } from '../state.ts'
 import type { FolderDisk } from '../types.ts'
 import type { KeepingDeps } from './legacy.ts'
@@ -26,6 +27,7 @@ export interface ReplicationDeps extends KeepingDeps {
   pins: KeepingDeps['pins'] & Pick<Pins, 'pool' | 'history' | 'passed'>
   /** Default: everybody is an admin. */
   rights?: Rights | undefined
+  headroom?: Headroom
   table: Table
   log: Log
 }

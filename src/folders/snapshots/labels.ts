@@ -36,6 +36,12 @@ export function automaticLabel(kind: Exclude<Snapshot['kind'], 'named'>, nowMs: 
   return `${kind}-${day.slice(0, kind === 'monthly' ? -3 : -6)}`
 }
 
+/** The end of the second in which a mass change was noticed. Its label is the only record of that. */
+export function noticedMsOf(label: string): number | undefined {
+  const atMs = Date.parse(label.replace(/^mass-change-(.+)-(\d\d)(\d\d)(\d\d)$/, '$1T$2:$3:$4.999Z'))
+  return Number.isNaN(atMs) ? undefined : atMs
+}
+
 /** Oldest first. Of automatic snapshots with one label, the oldest keeps it. */
 export function listed(snapshots: readonly Snapshot[]): Listed[] {
   const inOrder = snapshots.toSorted((a, b) => a.atMs - b.atMs || compareTexts(idOf(a), idOf(b)))

@@ -49,6 +49,9 @@ export const massLimits = {
   cheapFiles: 2_000,
   /** A deleted file is no loss if a copy of it was written within this time, as by a client that moves by copying. */
   copiedMs: dayMs,
+  /** A mass change ends with a pause of so many times its mean time between two losses, and of at least this long. */
+  endPauses: 10,
+  endPauseLeastMs: 15_000,
   /** For this long at most, further losses count towards a mass change that has been reported. */
   continuesMs: dayMs,
   /** A history budget waits while this many files were lost and the last loss is this recent, but no longer than `delayMs`. */

@@ -45,7 +45,7 @@ export function massThreshold(files: number): number {
 /** Git packs and deletes its own files in bulk. */
 const isWatched = (name: string): boolean => name !== '.git'
 
-function versionOf({ dot }: FileEntry, row: Row | undefined): Version | undefined {
+export function versionOf({ dot }: FileEntry, row: Row | undefined): Version | undefined {
   return row?.past.find((version) => isSameDot(version.dot, dot))
 }
 

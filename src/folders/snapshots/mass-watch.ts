@@ -9,16 +9,17 @@ import { idOf, snapshotsOf } from '../map/snapshots.ts'
 import type { State, Vector, Version } from '../map/types.ts'
 import { isOwnWriter } from '../writers.ts'
 import { type Differing, filesOf } from './compare.ts'
+import { belongsTo, type Extent, extended, firstExtent, type MassSnapshot } from './extent.ts'
+import { automaticLabel } from './labels.ts'
 import { massLimits } from './limits.ts'
 import { type Checkpoint, LossWindow, type Stored } from './loss-window.ts'
 import { endedBetween, lostOf, type Measured, massThreshold, measureLoss } from './losses.ts'
-import type { MassReports, Report } from './reports.ts'
+import type { MassReports } from './reports.ts'
 import type { FolderSnapshots } from './snapshots.ts'
 import type { SnapshotsDeps, SnapshotsFolder } from './types.ts'
 
 const filesIn = ({ state }: Stored): number => state.top?.files ?? 0
-const massIds = (state: State): string[] =>
-  snapshotsOf(state).flatMap((one) => (one.kind === 'massChange' ? idOf(one) : []))
+const massSnapshots = (state: State): MassSnapshot[] => snapshotsOf(state).filter((one) => one.kind === 'massChange')
 
 export class MassWatch implements Worker, AsyncDisposable {
   readonly name: string
@@ -32,7 +33,7 @@ export class MassWatch implements Worker, AsyncDisposable {
   #states: Stored[]
   #isLoaded = false
   /** Writes that this has seen are in the snapshot of a mass change that may still go on. Times are monotonic. */
-  #reported: { vector: Vector; sinceMs: number; lastMs: number } | undefined
+  #reported: { vector: Vector; extent: Extent; sinceMs: number; lastMs: number } | undefined
   /** The last measurement of losses that may still turn out to be a move. */
   #suspicion: { atMs: number; moved: number; isOwn: boolean } | undefined
   #hasNewLosses = false
@@ -124,11 +125,7 @@ export class MassWatch implements Worker, AsyncDisposable {
   }
 
   async #load(): Promise<void> {
-    const { clock } = this.#deps
     const [opened] = this.#states
-    const isRecent = ({ kept }: Report): boolean =>
-      Math.abs(clock.nowMs() - kept.snapshot.atMs) < massLimits.continuesMs
-    if (opened && (await this.#reports.current()).some(isRecent)) this.#noteReported(opened.state.vector)
     const kept = await this.#snapshots.local.checkpoints()
     this.#states.unshift(...kept.filter(({ state }) => opened && includes(opened.state, state)))
     this.#isLoaded = true
@@ -152,13 +149,19 @@ export class MassWatch implements Worker, AsyncDisposable {
 
   async #compare(before: Stored, now: State): Promise<void> {
     const nowMs = this.#deps.clock.monotonicMs()
-    const known = massIds(before.state)
-    if (massIds(now).some((id) => !known.includes(id))) this.#noteReported(before.state.vector)
+    const known = massSnapshots(before.state).map(idOf)
+    const noticed = massSnapshots(now).findLast((one) => !known.includes(idOf(one)))
+    if (noticed) this.#noteReported(before.state.vector, firstExtent(noticed))
     if (isPurge(before.state, now) && this.#window.losses < massLimits.smallFilesLeast) this.#window.checkpoints = []
     // The earlier state may have been collected.
     const ended = await endedBetween(this.#folder.state.nodes, { before: before.state.top, now: now.top }).catch(
       () => [],
     )
+    if (this.#reported) {
+      const { vector, extent } = this.#reported
+      const lostAtMs = ended.flatMap(({ dot, untilMs }) => (hasSeen(vector, dot) ? untilMs : []))
+      this.#reported.extent = extended(extent, lostAtMs)
+    }
     if (this.#reported && ended.some((version) => this.#isReported(version))) this.#reported.lastMs = nowMs
     const lost = ended.filter((version) => this.#counts(version)).map(({ dot }) => dot)
     if (lost.length === 0) return
@@ -198,11 +201,13 @@ export class MassWatch implements Worker, AsyncDisposable {
     const { deleted, rewritten, added, machine, firstMs = 0 } = loss
     const facts = { loss: { deleted, rewritten, added, machine }, atMs: firstMs, purged }
     await this.#snapshots.keepBefore(start.state, facts, { signal })
+    const label = automaticLabel('massChange', this.#deps.clock.nowMs())
+    this.#noteReported(start.state.vector, firstExtent({ ...facts, label }))
     this.#deps.log.warn(
       `${lostOf(loss)} files of the folder '${this.#folder.options.name}' were deleted or rewritten; 'potluck folder status' shows how to undo that`,
     )
     await this.#examine()
-    this.#noteReported(start.state.vector)
+    this.#noteReported(start.state.vector, this.#reported!.extent)
   }
 
   async #measure(
@@ -232,13 +237,14 @@ export class MassWatch implements Worker, AsyncDisposable {
     return isNear(untilMs) && !(isNear(dismissedMs) && untilMs <= dismissedMs)
   }
 
-  #isReported({ dot }: Version): boolean {
-    return this.#reported !== undefined && hasSeen(this.#reported.vector, dot)
+  #isReported(version: Version): boolean {
+    const reported = this.#reported
+    return reported !== undefined && hasSeen(reported.vector, version.dot) && belongsTo(reported.extent, version)
   }
 
-  #noteReported(vector: Vector): void {
+  #noteReported(vector: Vector, extent: Extent): void {
     const nowMs = this.#deps.clock.monotonicMs()
-    this.#reported = { vector, sinceMs: nowMs, lastMs: nowMs }
+    this.#reported = { vector, extent, sinceMs: nowMs, lastMs: nowMs }
     this.#window.checkpoints = []
     this.#suspicion = undefined
   }

@@ -1,8 +1,11 @@
 // The mass changes of a folder that have been neither undone nor dismissed. Each is measured against the present state, so that
-// its report grows while it goes on and ends when the files are back.
+// its report grows while it goes on and ends when its own files are back.
+
 import type { Abortable } from '../../base/abort.ts'
 import { Turns } from '../../base/turns.ts'
-import type { Loss } from '../map/types.ts'
+import type { Loss, Version } from '../map/types.ts'
+import type { Differing } from './compare.ts'
+import { belongsTo, extentOf, isRolledBack, type MassSnapshot } from './extent.ts'
 import { massLimits } from './limits.ts'
 import type { Stored } from './loss-window.ts'
 import { lostOf, type Measured, massThreshold, measureLoss } from './losses.ts'
@@ -107,7 +110,7 @@ export class MassReports {
     const { cid, state } = this.#folder.state
     if (snapshot.kind !== 'massChange') return []
     const threshold = massThreshold(snapshot.top.files)
-    const now = await this.#measure(kept, options).catch(() => void options.signal?.throwIfAborted())
+    const now = await this.#measure({ ...kept, snapshot }, options).catch(() => void options.signal?.throwIfAborted())
     if (now && lostOf(now) < threshold / 2) {
       await this.#markUndone(kept)
       this.onUndone({ cid: cid!, state })
@@ -120,7 +123,7 @@ export class MassReports {
   }
 
   async #measure(
-    { name, snapshot, ids }: Kept,
+    { name, snapshot, ids }: Kept & { snapshot: MassSnapshot },
     { isFresh, signal }: Abortable & { isFresh?: boolean },
   ): Promise<Measured> {
     const { clock } = this.#deps
@@ -131,8 +134,15 @@ export class MassReports {
       return last.loss
     // An open folder gets the file lists of its snapshots in the background.
     if (this.#folder.options.isView) await this.#snapshots.open(name, { signal })
-    const loss = await measureLoss({ ...this.#deps, nodes }, { before: snapshot.top, now: state.top }, { signal })
-    const files = lostOf(loss) + loss.moved + loss.added
+    const extent = await extentOf(nodes, snapshot, state.top)
+    let compared = 0
+    const counts = (version: Version | undefined, { now }: Differing): boolean => {
+      compared++
+      return belongsTo(extent, version) && !isRolledBack(snapshot, extent, now)
+    }
+    const pair = { before: snapshot.top, now: state.top }
+    const loss = await measureLoss({ ...this.#deps, nodes }, pair, { counts, signal })
+    const files = compared + loss.moved + loss.added
     const nextMs = clock.monotonicMs() + Math.max(0, files - massLimits.cheapFiles) * massLimits.msPerFile
     this.#measured.set(ids[0]!, { loss, picture, nextMs })
     return loss

@@ -1,9 +1,9 @@
 // The snapshots of one open folder: listing, taking and removing them, and setting their schedule.
 // Callers check that this machine may write to the folder.
 import type { Abortable } from '../../base/abort.ts'
-import { codeOf } from '../../base/errors.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { equalRights, requireRight } from '../../core/rights.ts'
-import { describeDuration } from '../../core/units.ts'
+import { counted, describeDuration } from '../../core/units.ts'
 import { FoldersError } from '../errors.ts'
 import { isInForce, lockOf, untilText } from '../locks/state-locks.ts'
 import { fetchMap } from '../map/fetch.ts'
@@ -21,6 +21,8 @@ import type { SnapshotsDeps, SnapshotsFolder } from './types.ts'
 
 /** `isLocal`: only this machine keeps it. */
 export type Kept = Listed & { isLocal: boolean }
+
+type Signaled = { signal: AbortSignal }
 
 export class FolderSnapshots {
   readonly removals: Removals
@@ -85,8 +87,8 @@ export class FolderSnapshots {
     await this.#applyRemovals(options)
   }
 
-  /** Throws SNAPSHOT_INVALID, SNAPSHOT_EXISTS, LOCK_INVALID and UPGRADE_NEEDED. */
-  async take(typed: string, { lockedUntilMs, ...options }: Abortable & Pick<Snapshot, 'lockedUntilMs'>): Promise<Kept> {
+  /** Throws SNAPSHOT_INVALID, SNAPSHOT_EXISTS, LOCK_INVALID, UPGRADE_NEEDED, VERSION_UNAVAILABLE and DISK_FULL. */
+  async take(typed: string, { lockedUntilMs, ...options }: Signaled & Pick<Snapshot, 'lockedUntilMs'>): Promise<Kept> {
     const label = parseLabel(typed)
     if (lockedUntilMs !== undefined) this.#requireLockable(lockedUntilMs)
     const check = (state: State): void => {
@@ -103,6 +105,8 @@ export class FolderSnapshots {
     await this.refresh(options)
     check(this.#current)
     await this.#folder.state.requireForm3('taking a snapshot', options)
+    await this.#folder.replication.secureContent(options.signal)
+    await this.#requireRestorable(options)
     await this.#folder.state.update(async ({ nodes }, state, author) => {
       check(state)
       const top = (await withoutVersions({ nodes, form: state.form }, state.top))!
@@ -115,6 +119,8 @@ export class FolderSnapshots {
         lockedUntilMs,
       }))
     }, options)
+    // A file may have been saved meanwhile.
+    await this.#secureIfPossible(options)
     return findListed(await this.list(), label)
   }
 
@@ -125,7 +131,8 @@ export class FolderSnapshots {
   }
 
   /** Takes the snapshots that the schedule wants for this month and year. */
-  async takeDue(options: Abortable): Promise<void> {
+  async takeDue(options: Signaled): Promise<void> {
+    if (!this.isDue) return
     await this.#folder.state.update(async ({ nodes }, state, author) => {
       const due = duePeriods(listed(snapshotsOf(state)), scheduleOf(state), author.nowMs)
       if (due.length === 0 || !state.top?.files) return state
@@ -136,6 +143,7 @@ export class FolderSnapshots {
         state,
       )
     }, options)
+    await this.#secureIfPossible(options)
   }
 
   /** Keeps an earlier state, on all machines if that is possible. `purged` replaces the content that has been purged since. */
@@ -240,6 +248,22 @@ export class FolderSnapshots {
       if (codeOf(error) === 'UPGRADE_NEEDED') return false
       throw error
     }
+  }
+
+  /** Content that a machine which is away may have can be restored when it is back. */
+  async #requireRestorable(options: Abortable): Promise<void> {
+    const { lost } = await this.#folder.replication.status(options)
+    if (!lost?.files || lost.away.length > 0) return
+    const why = `no snapshot was taken, because no machine has the content of ${counted(lost.files, 'file')}, such as ${JSON.stringify(lost.paths[0])}; add them again from a backup, or delete them`
+    throw new FoldersError('VERSION_UNAVAILABLE', why)
+  }
+
+  async #secureIfPossible({ signal }: Signaled): Promise<void> {
+    await this.#folder.replication.secureContent(signal).catch((error: unknown) => {
+      signal.throwIfAborted()
+      const what = `a snapshot of the folder '${this.#folder.options.name}' has files without a copy, and an edit would destroy them`
+      this.#deps.log.warn(`${what}: ${sentenceOf(error)}`)
+    })
   }
 
   #requireLockable(untilMs: number): void {

@@ -1,5 +1,7 @@
 // What the snapshots of a folder need of the folder and of the peer.
 // Types only; they are structural, so that the folder can own its snapshots without an import cycle.
+import type { Replication } from '../../api/pins.ts'
+import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
@@ -27,5 +29,9 @@ export interface SnapshotsFolder {
   readonly access: 'write' | 'read' | 'none'
   readonly ids: readonly string[]
   readonly others: readonly Head[]
+  readonly replication: {
+    secureContent(signal: AbortSignal): Promise<void>
+    status(options: Abortable): Promise<Pick<Replication, 'lost'>>
+  }
   mergeHeads(signal: AbortSignal): Promise<MergeGaps>
 }

@@ -47,6 +47,9 @@ export function folderHistory(
         requireTimeOrSnapshot('atMs', atMs, options.snapshot)
         const request = { ...options, names: namesOf(file), atMs: atMs ?? 0, signal }
         requireFlag('locked', options.locked)
+        requireFlag('affectedOnly', options.affectedOnly)
+        if (options.affectedOnly && (options.snapshot === undefined || output !== undefined))
+          throw new NodeError('REQUEST_INVALID', '--affected-only needs --snapshot, and restores in place, without -o')
         if (options.locked && output === undefined)
           throw new NodeError('REQUEST_INVALID', '--locked writes a copy; say where with -o')
         if (output === undefined) return await restoreInPlace({ folders: needFolders(), clock }, name, request)

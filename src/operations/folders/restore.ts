@@ -24,6 +24,7 @@ import { destinationsOf } from '../../folders/map/renames.ts'
 import type { RestoreOptions, RestoreStep } from '../../folders/map/restore.ts'
 import type { Directory, Dot, Entry, Version } from '../../folders/map/types.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
+import { undoing } from '../../folders/snapshots/extent.ts'
 import { writable } from './files.ts'
 
 export interface RestoreRequest extends ChangeOptions, Pick<RestoreOptions, 'deletedOnly' | 'undo'> {
@@ -31,6 +32,7 @@ export interface RestoreRequest extends ChangeOptions, Pick<RestoreOptions, 'del
   /** Ignored with `snapshot`. */
   atMs: number
   snapshot?: string | undefined
+  affectedOnly?: boolean | undefined
   dryRun?: boolean | undefined
   skipUnavailable?: boolean | undefined
   signal: AbortSignal
@@ -46,8 +48,9 @@ export async function restoreInPlace(
   const { names, atMs, dryRun, skipUnavailable, signal } = request
   if (dryRun) {
     using handle = await folders.read(typed, signal)
-    const { report } = await plan(handle.folder, names, atMs, await optionsOf(folders, handle.folder, request))
-    return { ...placeOf(handle.folder, names), ...report }
+    const how = await optionsOf(folders, handle.folder, request)
+    const { report } = await plan(handle.folder, names, atMs, how)
+    return { ...placeOf(handle.folder, names), ...report, ...keptOf(how) }
   }
   const { folder, report } = await folders.write(typed, signal, async (folder) => {
     const { state } = writable(folder)
@@ -59,7 +62,7 @@ export async function restoreInPlace(
       allows: (step) => !skipped.has(step.path) && (how.allows?.(step) ?? true),
     })
     await folder.kept.reports.current({ signal, isFresh: true })
-    return { folder, report: { ...report, changes: undefined, files } }
+    return { folder, report: { ...report, ...keptOf(how), changes: undefined, files } }
   })
   const { changes: _, ...restored } = { ...placeOf(folder, names), ...report }
   if (names.length === 0 && (await folder.disk.wasRemoved?.())) {
@@ -74,6 +77,10 @@ export async function restoreInPlace(
   const { why: paused, failure } = folder.disk.status()
   const why = paused ?? failure
   return why === undefined ? restored : { ...restored, note: `nothing is written here for now: ${why}` }
+}
+
+function keptOf({ kept = [] }: { kept?: string[] }): Pick<Report, 'kept'> {
+  return kept.length > 0 ? { kept: { files: kept.length, paths: kept.slice(0, limits.folderRestoredListed) } } : {}
 }
 
 /** A file whose history does not say what it had is left out, and reported. */
@@ -116,13 +123,19 @@ export async function writeDirectory(
 async function optionsOf(
   folders: AllFolders,
   folder: OpenFolder,
-  { names, atMs, snapshot, deletedOnly, undo, protectsRules, signal }: RestoreRequest,
-): Promise<RestoreOptions & ChangeOptions> {
+  { names, atMs, snapshot, affectedOnly, deletedOnly, undo, protectsRules, signal }: RestoreRequest,
+): Promise<RestoreOptions & ChangeOptions & { kept?: string[] }> {
   if (snapshot !== undefined) {
-    const { top: source } = await folder.kept.snapshots.open(snapshot, { signal })
+    const kept = await folder.kept.snapshots.open(snapshot, { signal })
+    const source = kept.top
     if (names.length > 0 && !(await folder.state.nodes.shownAt(source, names)))
       throw new FoldersError('FOLDER_PATH_UNKNOWN', `the snapshot '${snapshot}' has nothing at '${names.join('/')}'`)
-    return { source, deletedOnly, protectsRules, signal }
+    if (!affectedOnly) return { source, deletedOnly, protectsRules, signal }
+    if (kept.kind !== 'massChange')
+      throw new FoldersError('SNAPSHOT_INVALID', `the snapshot '${snapshot}' does not belong to a mass change`)
+    const all = (await folder.kept.snapshots.list()).map((one) => one.snapshot)
+    const steps = await undoing({ nodes: folder.state.nodes, top: folder.state.state.top }, kept, all)
+    return { source, ...steps, deletedOnly, protectsRules, signal }
   }
   const evidence = await folders.history.evidence(folder, atMs, { signal })
   const how = { deletedOnly, undo, protectsRules, evidence, keepMs: folder.retention.keepMs, signal }

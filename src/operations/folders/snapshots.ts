@@ -1,13 +1,19 @@
 // The operations on the snapshots of a folder, and what status and doctor say about its mass changes.
 // src/folders/snapshots decides what they change, and who may run them.
+
+import type { CID } from 'multiformats/cid'
 import type { MassChange, SnapshotInfo } from '../../api/folder-snapshots.ts'
 import type { FolderInfo } from '../../api/folders.ts'
 import type { PeerFolders } from '../../api/operations.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
+import { Breaks } from '../../base/breaks.ts'
+import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { shellWord } from '../../base/shell-word.ts'
+import { incompleteFiles } from '../../files/read/incomplete.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import { folderLimits } from '../../folders/limits.ts'
+import { versionsIn } from '../../folders/map/contents.ts'
 import { machineOf } from '../../folders/map/entries.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { findListed, parseLabel } from '../../folders/snapshots/labels.ts'
@@ -59,7 +65,11 @@ export function folderSnapshots({
         using handle = await needFolders().read(name, signal)
         const { snapshots } = handle.folder.kept
         if (handle.folder.options.isView) await snapshots.refresh({ signal })
-        yield* (await snapshots.list()).map(shownSnapshot)
+        const { lost } = handle.folder.options.isView ? {} : await handle.folder.replication.status({ signal })
+        for (const one of await snapshots.list()) {
+          const lostFiles = lost ? await lostFilesIn(handle.folder, one, { clock, signal }) : 0
+          yield { ...shownSnapshot(one), ...(lostFiles > 0 && { lostFiles }) }
+        }
       }),
     removeSnapshot: (name, label, options = {}) =>
       operations.run(options, (signal) => remove(name, (all) => [findListed(all, label)], signal)),
@@ -73,6 +83,21 @@ export function folderSnapshots({
         return remove(name, choose, signal)
       }),
   }
+}
+
+async function lostFilesIn(
+  { state, replication }: OpenFolder,
+  { snapshot }: Kept,
+  { clock, signal }: Abortable & { clock: Clock },
+): Promise<number> {
+  const absent = async (blocks: readonly CID[]): Promise<readonly CID[]> =>
+    (await replication.set.probe(blocks, { signal })).absent
+  if ((await absent([snapshot.top.picture])).length > 0) return snapshot.top.files
+  const files = versionsIn(state.nodes, snapshot.top, new Breaks(clock), { signal })
+  let count = 0
+  for await (const { isCurrent } of incompleteFiles({ reader: state.reader, absent }, files, { signal }))
+    if (isCurrent) count++
+  return count
 }
 
 /** A snapshot includes what was saved just before, here and on the machines that can be reached. */
@@ -145,7 +170,7 @@ export async function massChangesOf({ kept, options }: OpenFolder, { signal }: A
     deleted: loss.deleted,
     rewritten: loss.rewritten,
     deletedOnly: isDeletion,
-    undo: `potluck folder restore ${shellWord(options.name)} --snapshot ${shellWord(name)}${isDeletion ? ' --deleted-only' : ''}`,
+    undo: `potluck folder restore ${shellWord(options.name)} --snapshot ${shellWord(name)} --affected-only${isDeletion ? ' --deleted-only' : ''}`,
     ...(isLocal && { local: true }),
   })
   return (await kept.reports.current({ signal })).map(shown)

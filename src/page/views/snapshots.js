@@ -14,7 +14,7 @@ import { counted, sizeText } from '../words.js'
 
 /** @typedef {import('../../api/folders.ts').FolderInfo} FolderInfo */
 /** @typedef {import('../../api/folder-snapshots.ts').SnapshotInfo} SnapshotInfo */
-/** @typedef {{ name: string, snapshot: string, deletedOnly?: boolean, isReadOnly: boolean, onClose: () => void }} Chosen */
+/** @typedef {{ name: string, snapshot: string, deletedOnly?: boolean, affectedOnly?: boolean, isReadOnly: boolean, onClose: () => void }} Chosen */
 
 const rowsMost = 200
 const timeText = (/** @type {string} */ at) =>
@@ -95,19 +95,23 @@ function Schedule({ name, keepMonthly = 0, keepYearly = 0 }) {
 }
 
 /** @param {Chosen} props */
-function Changes({ name, snapshot, deletedOnly = false, isReadOnly, onClose }) {
+function Changes({ name, snapshot, deletedOnly = false, affectedOnly = false, isReadOnly, onClose }) {
   /** @type {ReturnType<typeof useAnswer<import('../../api/folders.ts').FolderChange[]>>} */
   const { value, error, reload } = useAnswer('folder/diff', { name, snapshot })
   const changes = value?.filter(({ change }) => !deletedOnly || change === 'deleted')
   const restore = async (/** @type {string | undefined} */ file) => {
-    const { files } = await ask('folder/restore', { name, snapshot, file, deletedOnly })
+    const scope = file === undefined ? { affectedOnly } : { file }
+    const { files } = await ask('folder/restore', { name, snapshot, deletedOnly, ...scope })
     say(`${counted(files, 'file')} restored from ${snapshot}`)
     if (file === undefined) onClose()
     else reload()
   }
+  const undone = affectedOnly
+    ? 'the mass change on all machines, and keeps later work on other files'
+    : 'these changes on all machines'
   const effect = deletedOnly
-    ? 'Restoring brings these files back and changes nothing else.'
-    : 'Restoring all undoes these changes on all machines. What it replaces or removes stays as an earlier version.'
+    ? 'Restoring all brings back the files that the mass change deleted, and changes nothing else.'
+    : `Restoring all undoes ${undone}. What it replaces or removes stays as an earlier version.`
   return html`
     <${Dialog} title=${`Changes since ${snapshot}`} onClose=${onClose}>
       ${error && html`<p class="wrong" role="alert"><${Message} text=${error.message} /></p>`}
@@ -182,6 +186,6 @@ export function MassChange({ name, change, isReadOnly }) {
         ${(isAdmin || local) && html`<button onClick=${() => show({ View: Removal })}>Dismiss …</button>`}
       </div>
     </section>
-    ${shown && html`<${shown.View} ...${{ name, snapshot, deletedOnly, isReadOnly }} onClose=${() => show(undefined)} />`}
+    ${shown && html`<${shown.View} ...${{ name, snapshot, deletedOnly, affectedOnly: true, isReadOnly }} onClose=${() => show(undefined)} />`}
   `
 }

@@ -35,6 +35,7 @@ import {
 } from '../safety/verdict.ts'
 import { Grouping } from './grouping.ts'
 import { groupLimits } from './limits.ts'
+import { plainEntries } from './live-index.ts'
 import { LiveSet } from './live-set.ts'
 import { LostFileFinder } from './lost-files.ts'
 import { buildManifest, bytesOf, entryOf, noContents } from './manifest.ts'
@@ -160,6 +161,18 @@ export class FolderGroups extends LiveSet implements FolderSet {
       }
     }
     return { levelOf: (cid) => listed.get(cid), isHere: (cid) => readable.has(cid) || heldSealed.has(cid), isComplete }
+  }
+
+  async keepUnproven(options: Abortable): ReturnType<FolderSet['keepUnproven']> {
+    const blocks: Awaited<ReturnType<FolderSet['keepUnproven']>> = []
+    await this.sync(options)
+    for (const state of await this.states(options)) {
+      if (holdersOf(state).length > 0 || state.report?.absent?.length) continue
+      await this.deps.local.markPending(state.key)
+      const { live = [] } = (await this.contents(state.key, options)) ?? {}
+      for (const { cid, sizeBytes } of plainEntries(this.deps, live) ?? []) blocks.push({ cid, sizeBytes })
+    }
+    return blocks
   }
 
   probe(blocks: readonly CID[], options: Abortable): Promise<Probed> {

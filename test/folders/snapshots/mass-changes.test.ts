@@ -17,7 +17,7 @@ async function filled(machines = [whole, whole]) {
 
 async function undo(world, machine) {
   const [{ snapshot, deletedOnly }] = await machine.reports()
-  await machine.ask('restore', undefined, { snapshot, deletedOnly })
+  await machine.ask('restore', undefined, { snapshot, deletedOnly, affectedOnly: true })
   await world.run(20_000)
 }
 
@@ -86,6 +86,70 @@ test('undoing a deletion leaves later work alone, and a second mass change gets 
     (await anna.reports()).map(({ rewritten, files }) => [rewritten, files]),
     [[30, 52]],
   )
+})
+
+test('a reported mass change does not hide the next, and each undo touches only its own files', async () => {
+  using world = await filled()
+  const [anna, ben] = world
+  const built = numbered(30, 'dist')
+  const textAt = (path) => Buffer.from(anna.disk.bytesAt(`/shared/${path}`)).toString()
+  anna.write(built)
+  await world.run(30_000)
+  anna.write(built, (path) => `rebuilt ${path}`)
+  await world.run(30_000)
+  anna.write([paths[0], 'chapter'], () => 'good work')
+  await world.run(30_000)
+  anna.write([...paths, 'chapter'], (path) => `garbage ${path}`)
+  await world.run(30_000)
+  anna.write(['notes'], () => 'later work')
+  await world.run(3_000)
+  const reports = await anna.reports()
+  assert.deepEqual(await ben.reports(), reports)
+  const [build, damage] = reports.toSorted((a, b) => a.snapshot.localeCompare(b.snapshot))
+  assert.deepEqual([reports.length, build.rewritten, damage.rewritten], [2, 30, 31])
+  const texts = () => [paths[0], paths[1], 'chapter', 'notes', built[0]].map(textAt)
+  const good = ['good work', `the original ${paths[1]}`, 'good work', 'later work']
+  await ben.ask('restore', undefined, { snapshot: damage.snapshot, affectedOnly: true })
+  await world.run(20_000)
+  assert.deepEqual(texts(), [...good, `rebuilt ${built[0]}`])
+  await undo(world, ben)
+  assert.deepEqual(texts(), [...good, `the original ${built[0]}`])
+})
+
+for (const order of ['toSorted', 'toReversed'])
+  test(`two mass changes of the same files are undone in any order (${order}), and a later edit stays`, async () => {
+    using world = await filled([whole])
+    const [anna] = world
+    for (const damage of ['first', 'second']) {
+      anna.write(paths, (path) => `${damage} garbage ${path}`)
+      await world.run(30_000)
+    }
+    anna.write([paths[0]], () => 'typed again')
+    await world.run(3_000)
+    const [labels, kept] = [(await anna.reports()).map(({ snapshot }) => snapshot), []]
+    for (const snapshot of labels[order]()) {
+      kept.push((await anna.ask('restore', undefined, { snapshot, affectedOnly: true })).kept.paths)
+      await world.run(3_000)
+    }
+    await world.run(30_000)
+    const texts = paths.map((path) => Buffer.from(anna.disk.bytesAt(`/shared/${path}`)).toString())
+    assert.deepEqual(texts, ['typed again', ...paths.slice(1).map((path) => `the original ${path}`)])
+    assert.deepEqual([kept, await anna.reports()], [[[paths[0]], [paths[0]]], []])
+  })
+
+test('an undo right after the next mass change is no part of it', async () => {
+  using world = await filled([whole])
+  const [anna] = world
+  anna.write(numbered(30, 'e'))
+  await world.run(30_000)
+  const before = anna.disk.tree
+  anna.write(paths, (path) => `garbage ${path}`)
+  await world.run(30_000)
+  anna.disk.remove('e')
+  await world.run(6_000)
+  await undo(world, anna)
+  await undo(world, anna)
+  assert.deepEqual([anna.disk.tree, await anna.reports()], [before, []])
 })
 
 test('damage that begins right after an undo gets one complete report, also on a machine that missed the undo', async () => {

@@ -148,3 +148,39 @@ test('a member can take snapshots and raise the schedule, but cannot drop or low
   assert.equal(left.length, entries.length + 1)
   assert.deepEqual(admin.folder.kept.snapshots.schedule, { monthly: 6, yearly: 0 })
 })
+
+test('a lean machine keeps the content of a snapshot that its holder has not got yet', async () => {
+  using world = await snapshotWorld([{ role: 'lean' }, { role: 'holder' }], { copies: 2 })
+  const [laptop, nas] = world
+  await world.call(world.cluster.stop(nas.peer))
+  const { text, cid } = fileOf('as handed in')
+  laptop.write(['thesis'], () => text)
+  await world.run(3_000)
+  await laptop.ask('snapshot', 'handed-in')
+  laptop.write(['thesis'], () => 'edited later')
+  await world.pass()
+  await world.cluster.startAll([nas.peer])
+  await world.pass(0, 2)
+  assert.ok(nas.holds(cid))
+  await laptop.ask('restore', undefined, { snapshot: 'handed-in' })
+  await world.run(10_000)
+  assert.equal(Buffer.from(laptop.disk.bytesAt('/shared/thesis')).toString(), text)
+})
+
+test('the list says which snapshots lack files, and one that could not be restored is refused', async () => {
+  using world = await snapshotWorld([{ role: 'bare' }, { role: 'holder' }], { copies: 2 })
+  const [anna] = world
+  await world.call(anna.program.put('letter', letter.bytes))
+  await anna.ask('snapshot', 'first')
+  await world.call(anna.program.put('photo', photo.bytes))
+  await anna.ask('snapshot', 'second')
+  await world.pass()
+  for (const machine of world) machine.rot([photo.cid])
+  await world.call(Promise.all(world.map(({ program }) => program.scrub())))
+  await world.pass(0, 2)
+  assert.deepEqual(
+    (await anna.list('snapshots')).map(({ lostFiles }) => lostFiles),
+    [undefined, 1],
+  )
+  await assert.rejects(anna.ask('snapshot', 'third'), { code: 'VERSION_UNAVAILABLE' })
+})
