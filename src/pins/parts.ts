@@ -20,9 +20,9 @@ import { LocalGroups } from './groups/local-groups.ts'
 import { PinSets } from './groups/pin-sets.ts'
 import { HolderWorker } from './holder.ts'
 import { Holdings } from './holdings.ts'
+import { KeptCopies } from './kept-copies.ts'
 import { lockTimes } from './locks/limits.ts'
 import { Locks } from './locks/locks.ts'
-import { OwnCopies } from './own-copies.ts'
 import { Peers } from './peers.ts'
 import { pinPrefix } from './pin.ts'
 import { Pool } from './pool.ts'
@@ -51,6 +51,7 @@ export interface Parts extends PinsDeps {
   upgrades: Upgrades
   driver: DriverWorker
   holder: HolderWorker
+  kept: KeptCopies
   reconciler: ReconcileWorker
   groups: Groups
   local: LocalGroups
@@ -103,9 +104,8 @@ export async function openParts(
   const serving: ServeDeps = { ...common, driver, holder, reconciler, pinSets }
   calls = scope.use(await deps.openCalls({ protocol, answer: answerCalls(serving) }))
   const history = new History({ ...common, groups, trashMs })
-  const pool = new Pool({ ...common, groups, local, named, holder, pinSets, history, trashMs })
-  const ownCopies = new OwnCopies(common)
-  scope.defer(store.onLost(() => ownCopies.noteLoss()))
+  const kept = new KeptCopies(common)
+  const pool = new Pool({ ...common, groups, local, named, holder, kept, pinSets, history, trashMs })
   const workers = [
     driver,
     holder,
@@ -116,21 +116,22 @@ export async function openParts(
     passed,
     local,
     pinSets,
-    ownCopies,
+    kept,
     scope.use(new CustodySweeper({ ...common, groups, trashMs })),
   ]
-  const parts = { ...common, driver, holder, reconciler, groups, local, pinSets, pool, history, options, workers }
+  const parts = { ...common, driver, holder, kept, reconciler, groups, local, pinSets, pool, history, options, workers }
   connect(parts, scope)
   return parts
 }
 
 function connect(parts: Parts, scope: Scope): void {
-  const { membership, records, store, holdings, driver, holder, reconciler, upgrades, local, pinSets } = parts
+  const { membership, records, store, holdings, driver, holder, kept, reconciler, upgrades, local, pinSets } = parts
   scope.defer(() => holder.close())
   if (holdings.isRechecking) holder.recheckAll()
   const onLoss = (): void => {
     holder.losses.noteLoss()
     holder.recheckAllSoon()
+    kept.noteLoss()
   }
   // A command may have found damage while no peer was running.
   if (store.hasLosses) onLoss()
@@ -146,6 +147,7 @@ function connect(parts: Parts, scope: Scope): void {
   let { members } = membership.view()
   scope.defer(
     membership.onChange(() => {
+      kept.retry()
       const now = membership.view().members
       if (now !== members && members.some(({ peer }) => !now.some((other) => other.peer === peer)))
         reconciler.onMembersLost()

@@ -22,6 +22,7 @@ import { SealedIndex, type SealedIndexDeps } from './groups/sealed-index.ts'
 import type { SetBuilder, SetOptions } from './groups/set-builder.ts'
 import type { UpkeepDeps } from './groups/upkeep.ts'
 import type { HolderWorker } from './holder.ts'
+import type { KeptCopies } from './kept-copies.ts'
 import { announcedRow } from './locks/formats.ts'
 import type { Locks } from './locks/locks.ts'
 import { inForce } from './locks/notices.ts'
@@ -36,6 +37,7 @@ export interface PoolDeps extends Omit<UpkeepDeps, 'hooks'> {
   locks: Locks
   fetcher: Fetcher
   holder: HolderWorker
+  kept: Pick<KeptCopies, 'doubtedLocks'>
   pinSets: PinSets
   trashMs: number
 }
@@ -65,6 +67,10 @@ export class Pool {
       readable: store.readable,
       groups: this.#deps.groups.sealed(sealing),
     })
+  }
+
+  doubtedLocks(): ReturnType<KeptCopies['doubtedLocks']> {
+    return this.#deps.kept.doubtedLocks()
   }
 
   open(set: string): StoredSet {
@@ -132,17 +138,24 @@ export class Pool {
   async survey(
     id: string,
     options: Abortable,
-  ): Promise<{ groups: { manifest: string; isHeld: boolean }[]; keyIds: string[] }> {
+  ): Promise<{
+    groups: { manifest: string; isHeld: boolean }[]
+    keyIds: string[]
+    hasTrash: boolean
+    hasGaps: boolean
+  }> {
     const { groups, readable } = this.#deps
     const [found, keyIds] = [[] as { manifest: string; isHeld: boolean }[], new Set<string>()]
-    for (const pin of (await groups.list(id, options)).values()) {
-      if (!isWanted(pin)) continue
+    const all = [...(await groups.list(id, options)).values()]
+    let hasGaps = false
+    for (const pin of all.filter(isWanted)) {
       const contents = await readManifest(readable, CID.parse(pin.cid), options).catch(() => undefined)
       options.signal?.throwIfAborted()
       for (const { label } of contents?.live ?? []) keyIds.add((label && keyIdIn(label)) ?? '')
+      hasGaps ||= contents?.missing.some(({ cid }) => !readable.has(cid)) ?? false
       found.push({ manifest: pin.cid, isHeld: contents?.live.every(({ cid }) => readable.has(cid)) ?? false })
     }
-    return { groups: found, keyIds: [...keyIds].filter(Boolean) }
+    return { groups: found, keyIds: [...keyIds].filter(Boolean), hasTrash: all.some(isTrash), hasGaps }
   }
 
   /**

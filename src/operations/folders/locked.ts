@@ -37,7 +37,7 @@ function poolOf({ pins, vault }: Components, id: string): Pool {
 
 /** It reads nothing from disk. */
 export function lockedHere({ pins, vault, keys }: Components): LockedFolderInfo[] {
-  return [pins, vault()?.pins ?? []].flat().flatMap(({ pool: { locks } }) =>
+  return [pins, vault()?.pins ?? []].flat().flatMap(({ pool, pool: { locks } }) =>
     locks.sets().map(({ set: id, name: seen, sizeBytes, remainingMs, hasHold, isCapped }) => {
       const name = keys.nameOf(id) ?? seen
       return {
@@ -45,6 +45,7 @@ export function lockedHere({ pins, vault, keys }: Components): LockedFolderInfo[
         ...(remainingMs !== undefined && { until: dateOf(locks.now.wallMs + remainingMs) }),
         ...(hasHold && { hold: true }),
         ...(isCapped && { capped: true }),
+        ...(pool.doubtedLocks().get(id) === 'incomplete' && { incomplete: true }),
       }
     }),
   )
