@@ -1,6 +1,6 @@
 // The problems that a peer reports, and the alerts that it sends about them. The list itself is a field of `status`.
 import type { PeerId } from '../core/peer.ts'
-import { operation } from './operation.ts'
+import { operation, positional } from './operation.ts'
 import { list, object, optional, type TypeOf, text, word } from './schema.ts'
 
 export const problemKinds = [
@@ -20,6 +20,7 @@ export const problemKinds = [
   'upgrade',
   'kit',
   'mount',
+  'key',
 ] as const
 export type ProblemKind = (typeof problemKinds)[number]
 
@@ -50,6 +51,13 @@ const tested = object({
 export type AlertsTested = TypeOf<typeof tested>
 
 export const alertOperations = {
+  dismiss: operation({
+    path: 'alerts/dismiss',
+    summary: 'Accept, for all machines, that an off-site copy has ended',
+    allows: 'manage',
+    positional: positional<[id: string]>({ id: text('the ID of the problem') }),
+    result: object({ id: text() }),
+  }),
   test: operation({
     path: 'alerts/test',
     summary: 'Send a test alert to `alerts.url` and the desktop, and request `alerts.heartbeat`',

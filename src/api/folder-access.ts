@@ -29,6 +29,13 @@ export const recoveredFields = {
   changed: optional(text('ISO 8601: the last change in what was recovered')),
   unwritten: optional(text('why recovered files are not in the directory yet; the peer keeps trying')),
   lostFiles: count('files that the holder could not give completely'),
+  lostPaths: optional(list(text(), 'the first of the files that did not come back at all')),
+  earlier: optional(
+    object(
+      { files: count(), paths: list(text(), 'at most 10,000') },
+      'of the lost files, those that came back in an earlier version',
+    ),
+  ),
   lostVersions: count('earlier versions that it could not give completely'),
   altered: count('blocks that arrived altered and were dropped'),
 }

@@ -39,6 +39,13 @@ export const keyOperations = {
     gives: 'many',
     result: key,
   }),
+  keep: operation({
+    path: 'key/keep',
+    summary: 'Make a key work again that ended with the rights of another machine, which may still know its secret',
+    allows: 'manage',
+    positional: positional<[name: string]>({ name: text('name or ID of the key') }),
+    result: object({ ...fields, changed: flag('false if it had not ended') }),
+  }),
   remove: operation({
     path: 'key/rm',
     summary: 'Revoke an access key on all machines',

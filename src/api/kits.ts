@@ -1,6 +1,8 @@
 // Operations on recovery kits: one key that brings back all private folders of its maker.
 // All but the list want a token that allows to manage the peer.
+
 import type { PeerId } from '../core/peer.ts'
+import { finding } from './findings.ts'
 import { recoveredFields } from './folder-access.ts'
 import { operation, positional } from './operation.ts'
 import { count, flag, list, object, optional, path, quantity, type TypeOf, text, word } from './schema.ts'
@@ -42,11 +44,14 @@ const visited = {
   id: text(),
   others: count('private folders of the cluster that the kit is not meant to open'),
   holders: list(holder),
+  trash: optional(list(text(), 'removed folders that a restore with `trash` may still bring back')),
 }
 const checked = object({
   ...visited,
   state,
   folders: list(object({ name: text(), holders: list(text<PeerId>(), 'those that have all of it by themselves') })),
+  unshared: optional(list(finding, 'changes on this machine that are in no folder yet, and so in no restore')),
+  without: optional(list(text<PeerId>(), 'the machines that the drill took for lost')),
   uncovered: list(
     object({ name: text(), private: flag() }),
     'folders that this machine knows and the kit does not open',
@@ -78,7 +83,8 @@ export const kitOperations = {
   }),
   check: operation({
     path: 'kit/check',
-    summary: 'Ask the holders whether a kit would restore everything; fails with RECOVERY_INCOMPLETE if not',
+    summary:
+      'Ask the holders whether a kit would restore everything without this machine and its house; fails with RECOVERY_INCOMPLETE if not',
     allows: 'manage',
     positional: positional<[key: string]>({ key }),
     options: { from },
@@ -109,6 +115,7 @@ export const kitOperations = {
     }),
     options: {
       from,
+      trash: optional(flag('also restore the folders that are in the trash')),
       atMs: optional(
         quantity('past', 'take the locked state that the holder had at this time, in milliseconds since 1970'),
       ),

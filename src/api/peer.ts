@@ -5,6 +5,7 @@ import type { PeerId } from '../core/peer.ts'
 import { problem } from './alerts.ts'
 import { addresses } from './content.ts'
 import { ui } from './devices.ts'
+import { finding } from './findings.ts'
 import { lockedFolder } from './folder-snapshots.ts'
 import { mount } from './mounts.ts'
 import { offSite } from './off-site.ts'
@@ -31,6 +32,7 @@ const reachability = object({
   relays: list(text<PeerId>(), 'relays where it has a reservation now'),
   mapped: flag('whether a router maps a port to it'),
   why: text('how this peer is reached, and what to do about it if it is not'),
+  trouble: optional(object({ what: text(), mend: text() }, 'the two halves of `why`, if it is unreachable')),
 })
 
 const relaying = object({
@@ -101,6 +103,7 @@ export const peerStatus = object({
   peerId: optional(text<PeerId>('this and the following fields are present only for a running peer')),
   name: optional(text('machine name')),
   safety: optional(checked),
+  findings: optional(list(finding, 'what `safety` is made from, the most urgent first')),
   offSite: optional(offSite),
   mounts: optional(list(mount, 'on this machine')),
   locked: optional(list(lockedFolder, 'what this machine keeps because of locks')),

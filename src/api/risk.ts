@@ -32,6 +32,12 @@ const finding = object({
   obstacles: list(obstacle, 'why there is no proven copy elsewhere; empty if no other machine is assigned'),
   why: optional(text('an error message')),
   kits: optional(list(text(), 'the IDs of the recovery kits that open the folder')),
+  paper: optional(
+    word(
+      ['unprinted', 'outdated', 'unrecorded'],
+      'unprinted: no recovery key was ever shown, and there is no kit; outdated: no kit has the present address of a machine that would survive; unrecorded: the key or kit is from an earlier release, which did not record that',
+    ),
+  ),
 })
 export type RiskFinding = TypeOf<typeof finding>
 

@@ -36,7 +36,7 @@ const programGroups: Groups = {
     doctor: 'diagnose problems and suggest fixes',
     risk: 'show what would be lost with a machine or a zone',
     verify: 'check every stored block against its hash',
-    alerts: 'test the delivery of alerts',
+    alerts: 'test the delivery of alerts, or dismiss a problem',
     kit: 'manage recovery kits for private folders',
     recover: 'resume strict operations after losing a majority',
   },

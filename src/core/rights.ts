@@ -49,6 +49,8 @@ const table = {
   acceptLoss: { least: 'admin', text: 'accept a loss', operation: 'recover', option: 'acceptLoss' },
   createAdminKey: { least: 'admin', text: 'create an admin key' },
   removeOthersKey: { least: 'admin', text: "remove another machine's key" },
+  keepOthersKey: { least: 'admin', text: 'keep a key that has ended', operation: 'keys.keep' },
+  dismissProblem: { least: 'admin', text: 'dismiss a problem', operation: 'alerts.dismiss' },
   removeFolder: { least: 'admin', text: 'remove a folder', writes: /^folder-ended\//, removes: /^folder\// },
   restoreFolder: { least: 'admin', text: 'restore a folder from the trash' },
   makePrivate: { least: 'admin', text: 'make a folder private' },

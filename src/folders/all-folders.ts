@@ -18,6 +18,7 @@ import type { PrivateFolder } from './private/private-folder.ts'
 import type { PrivateFolders } from './private/private-folders.ts'
 import type { Ended, FolderRecords, RetentionSetting } from './records.ts'
 import type { RetentionChange } from './retention.ts'
+import type { Unopened } from './unopened.ts'
 
 interface Route {
   folders: Folders
@@ -44,6 +45,12 @@ export class AllFolders implements AsyncDisposable {
   all(): OpenFolder[] {
     const shown = this.private.all().filter(({ id }) => !this.conversions.isHidden(id))
     return [...this.plain.all(), ...shown.flatMap(({ folders }) => folders.all())]
+  }
+
+  unopened(): Unopened[] {
+    return [this.plain, ...this.private.all().map(({ folders }) => folders)].flatMap((folders) =>
+      folders.unopened.all(),
+    )
   }
 
   get(name: string): OpenFolder | undefined {

@@ -3,7 +3,6 @@
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
-import { sentenceOf } from '../base/errors.ts'
 import { Scope } from '../base/scope.ts'
 import { Turns, TurnsByKey } from '../base/turns.ts'
 import { runWorkers, WorkerLoop } from '../base/worker.ts'
@@ -28,7 +27,6 @@ import {
   requireUpgraded,
   sameLocalOptions,
   type Wish,
-  whereIs,
 } from './open-options.ts'
 import { deleteOpenRow, newWriter, openRows, putOpenRow } from './open-rows.ts'
 import { currentRoot, currentTop } from './published.ts'
@@ -37,6 +35,7 @@ import { type RetentionChange, retentionKey } from './retention.ts'
 import { SpaceWatch } from './space/watch.ts'
 import { isStateLost, withoutState } from './start-over.ts'
 import { dropState, keptState } from './state-roots.ts'
+import { UnopenedFolders } from './unopened.ts'
 import { type FolderHandle, FolderViews, type ViewOptions } from './views.ts'
 
 export class Folders implements AsyncDisposable {
@@ -44,6 +43,7 @@ export class Folders implements AsyncDisposable {
   readonly guard: FolderGuard
   readonly history: FolderHistory
   readonly names: FolderNames
+  readonly unopened: UnopenedFolders
   readonly #deps: FoldersDeps
   readonly #open = new Map<string, OpenFolder>()
   readonly #scope = new Scope()
@@ -66,6 +66,7 @@ export class Folders implements AsyncDisposable {
     this.history = new FolderHistory(deps, this)
     this.ended = new EndedFolders(deps, this.guard)
     this.#left = new LeftFolders(deps, this.#turns)
+    this.unopened = new UnopenedFolders(deps, { open: this.#open, turns: this.#turns, names: this.#names })
     runWorkers(this.#scope, deps, [this.#left])
     this.#scope.defer(() =>
       this.#turns.run(async () => {
@@ -79,19 +80,13 @@ export class Folders implements AsyncDisposable {
     this.#scope.defer(records.onFolder((folder) => this.names.heard(folder)))
   }
 
-  /** Opens what was open here before. One that cannot be opened now is passed over, and said. */
+  /** Opens what was open here before. One that cannot be opened now is reported, and tried again. */
   static async open(deps: FoldersDeps): Promise<Folders> {
     const folders = new Folders(deps)
     await folders.#views.recover()
-    for (const one of openRows(deps.table)) {
-      try {
-        const options = (await isStateLost(deps, one.id)) ? await withoutState(deps, one) : one
-        folders.#open.set(one.name, await OpenFolder.open(deps, options, []))
-      } catch (error) {
-        deps.log.warn(`the folder ${one.name}${whereIs(one)} is not open: ${sentenceOf(error)}`)
-      }
-    }
+    await folders.unopened.openAll()
     folders.#names.start()
+    if (folders.unopened.all().length > 0) runWorkers(folders.#scope, deps, [folders.unopened])
     return folders
   }
 
@@ -107,6 +102,7 @@ export class Folders implements AsyncDisposable {
   need(name: string): OpenFolder {
     const folder = this.get(name)
     if (folder) return folder
+    this.unopened.refuse(name)
     const why = `no folder '${name}' is open here; 'potluck folder ls' shows all, and 'potluck folder open' opens one`
     throw new FoldersError('FOLDER_UNKNOWN', why)
   }
@@ -275,26 +271,28 @@ export class Folders implements AsyncDisposable {
 
   /** The files stay. Throws FOLDER_UNKNOWN. */
   async close(name: string, { hasEnded = false } = {}): Promise<void> {
-    const { id } = this.need(name).options
+    const { id } = this.get(name)?.options ?? this.unopened.get(name) ?? this.need(name).options
     const { records, table, membership } = this.#deps
     await this.#turns.run(async () => {
       // Whoever ends a folder closes it, and so does whoever hears of that.
       const folder = this.get(name)
-      if (folder?.options.id !== id) return
-      this.#open.delete(folder.options.name)
-      await folder[Symbol.asyncDispose]()
+      const closing = folder?.options ?? this.unopened.get(name)
+      if (closing?.id !== id) return
+      this.#open.delete(closing.name)
+      this.unopened.giveUp(closing.name)
+      await folder?.[Symbol.asyncDispose]()
       try {
         // The others count on this machine until they hear of it: after a crash before that it is open again.
-        await records.untell(folder.options.id, membership.self)
+        await records.untell(id, membership.self)
       } finally {
         await table.write([
-          deleteOpenRow(folder.options.name),
-          { delete: retentionKey(folder.options.id) },
-          nowLeft(this.#deps.clock, folder.options, hasEnded),
+          deleteOpenRow(closing.name),
+          { delete: retentionKey(id) },
+          nowLeft(this.#deps.clock, closing, hasEnded),
         ])
         this.#left.look()
-        await folder.disk.forget()
-        await folder.state.leaveDisk()
+        await folder?.disk.forget()
+        await folder?.state.leaveDisk()
       }
     })
   }

@@ -279,6 +279,8 @@ export interface FolderDisk extends AsyncDisposable {
   accept?(options?: Choice): Promise<number>
   /** Undoes held files, and the local changes of a receive-only disk. */
   revert?(options?: Choice): Promise<Reverted>
+  /** True if anything is at this path in the directory, or that cannot be told. */
+  has?(path: string): Promise<boolean>
   /** True if the directory is the one that has been synchronized. */
   hasRoot?(): Promise<boolean>
   /** True if the folder itself has been deleted, and is not merely on a disk that is away. */

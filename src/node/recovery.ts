@@ -29,6 +29,10 @@ export function offerRecovery(
 ): () => void {
   const ledgers = [ledger, ...formerLedgers]
   const isMember = (): boolean => members.standing === 'member' && ledger.roleOf(members.self) !== undefined
+  const isLettingGo = (): boolean => {
+    const own = members.member(members.self)
+    return ledger.roleOf(members.self) === 'storage' && (own?.capacity === 0 || own?.state !== 'joined')
+  }
   const services = [
     {
       name: recoveryService,
@@ -43,7 +47,14 @@ export function offerRecovery(
       if (closers.has(name) || !isNeeded()) continue
       const handler: DoorHandler = async (channel, accept) =>
         serve(
-          { ...(await openVault()), ledger, formerLedgers, isMember: isMember(), rescues: rescues() },
+          {
+            ...(await openVault()),
+            ledger,
+            formerLedgers,
+            isMember: isMember(),
+            isLettingGo: isLettingGo(),
+            rescues: rescues(),
+          },
           channel,
           accept,
         )

@@ -13,9 +13,10 @@ import { publicBootstrapAddresses, publicBootstrapHint } from '../home/bootstrap
 import type { Reach } from '../net/reach/verdict.ts'
 import type { HubState } from '../routing/hub-index.ts'
 import type { DiskSpace } from '../store/disk-space.ts'
+import { safetyOf } from './findings/verdict.ts'
 import { freeText } from './problems/list.ts'
 import type { Problem } from './problems/problem.ts'
-import { ill, type SafetyFacts, safetyOf, well } from './safety.ts'
+import { ill, type SafetyFacts, well } from './safety.ts'
 
 /** What a running peer knows beyond its disk. */
 export interface OnlineFacts extends SafetyFacts {
@@ -114,13 +115,7 @@ function notRunning({ home }: Facts): CheckResult {
 
 export function reachCheck({ reach }: Pick<OnlineFacts, 'reach'>): CheckResult {
   // Whoever is alone, or has just started, may be so on purpose.
-  return reach.kind === 'unreachable' ? ill('reachability', ...halves(reach.why)) : well('reachability', reach.why)
-}
-
-// A sentence on what is, then those on what to do.
-function halves(why: string): [string, string] {
-  const at = why.indexOf('. ')
-  return at === -1 ? [why, 'connect to other peers'] : [why.slice(0, at), why.slice(at + 2)]
+  return reach.trouble ? ill('reachability', reach.trouble.what, reach.trouble.mend) : well('reachability', reach.why)
 }
 
 /** A peer whose address the user has set, or a hub's line, has a newer or an older secret than this one. */

@@ -32,6 +32,7 @@ import { importContent } from './content.ts'
 import { ContentReads } from './content-reads.ts'
 import { Devices, wantsPairing } from './devices/devices.ts'
 import { peerDisks } from './disks.ts'
+import { findingInfos } from './findings/verdict.ts'
 import { peerFolders, withPlaces } from './folders/folders.ts'
 import { invitation } from './invited.ts'
 import { AccessKeys } from './keys/access-keys.ts'
@@ -125,13 +126,19 @@ export class LocalPeer implements Peer {
     this.keys = new AccessKeys(parts)
     const ofFolders = { ...parts, reading: this.reading, thumbnails: this.thumbnails, uploading }
     this.folders = peerFolders(ofFolders, this.keys)
-    this.kits = peerKits({ ...withPlaces(ofFolders), config: () => this.#config })
+    const findings = async (options: Abortable) => findingInfos(await this.#monitor.safety(this.#needOnline(), options))
+    this.kits = peerKits({ ...withPlaces(ofFolders), findings, config: () => this.#config })
     this.devices = new Devices({ ...deps, keys: this.keys, config: () => this.#config })
     this.served = new ServedFolders({ ...parts, reading: this.reading, folders: this.folders })
     this.uploads = new Uploads({ ...parts, space: () => this.served.diskSpace() })
     this.rpc = new Rpc({ ...parts, peer: this, pinning: () => this.#pinning })
-    this.#monitor = new Monitor({ ...parts, ...settings, spaceSamples: () => this.overview.spaceSamples })
-    this.alerts = { test: this.#monitor.alerts.test }
+    const endedKeys = (options: Abortable) => this.keys.ended(options)
+    this.#monitor = new Monitor({ ...parts, ...settings, endedKeys, spaceSamples: () => this.overview.spaceSamples })
+    const dismiss: Peer['alerts']['dismiss'] = (id, options = {}) =>
+      this.#operations.run(options, (signal) =>
+        this.#monitor.dismiss(this.#needOnline(), id, { signal }).then(() => ({ id })),
+      )
+    this.alerts = { test: this.#monitor.alerts.test, dismiss }
     const isExposed = (zone: string, options: Abortable): Promise<boolean> => this.overview.isExposed(zone, options)
     this.#belonging = new Belonging({ ...deps, observer: this.#monitor, isExposed }, config)
     this.opening = openingOf(deps, this.#belonging)

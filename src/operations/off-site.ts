@@ -1,6 +1,7 @@
 // What has no copy in a second zone, in sentences, and what is doubtful about the zones themselves. Pure.
 // src/pins/safety/sites.ts says what counts as a second zone.
 import type { OffSite, OffSiteLack, ZoneWarning } from '../api/off-site.ts'
+import { shellWord } from '../base/shell-word.ts'
 import type { RingMember } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import type { OnOneSite } from '../pins/messages.ts'
@@ -56,12 +57,13 @@ function lackOf(
   const isExcepted = name !== undefined && except.includes(name)
   // Pins cannot be private.
   const accepted = isExcepted || cause === 'single' || (!isFolder && (cause === 'plain' || cause === 'excluded'))
-  const [why, mend, isOptional] = isExcepted ? ["it is in 'offsite.except'"] : explanations[cause]
+  const word = name === undefined ? 'NAME' : shellWord(name)
+  const [why, mend, isOptional] = isExcepted ? ["it is in 'offsite.except'"] : explanations(word)[cause]
   // The setting is replaced as a whole.
   const doWithout =
     except.length > 0
       ? "or do without one: add its name to those in the setting 'offsite.except', with commas between them"
-      : "or do without one: 'potluck config offsite.except NAME'"
+      : `or do without one: 'potluck config offsite.except ${word}'`
   const message = `${subject} no off-site copy${cause === 'copying' && !isExcepted ? ' yet' : ''}: ${why}`
   return {
     ...(name !== undefined && { folder: name }),
@@ -75,8 +77,14 @@ function lackOf(
   }
 }
 
-const explanations: Record<OffSiteLack['cause'], [why: string, mend?: string, isOptional?: true]> = {
-  plain: ['storage machines keep only private folders', "encrypt it with 'potluck folder set NAME --private'", true],
+const explanations = (
+  folder: string,
+): Record<OffSiteLack['cause'], [why: string, mend?: string, isOptional?: true]> => ({
+  plain: [
+    'storage machines keep only private folders',
+    `encrypt it with 'potluck folder set ${folder} --private'`,
+    true,
+  ],
   excluded: [
     'no machine in another zone keeps copies of it',
     'keep all of it on a machine there that is not lean',
@@ -85,7 +93,7 @@ const explanations: Record<OffSiteLack['cause'], [why: string, mend?: string, is
   single: ['only one copy is wanted'],
   room: [
     'the machines in the other zones have no room for it',
-    "raise 'capacity' on one of them, or add a machine there",
+    "make room there ('potluck doctor' shows whether the capacity is reached or a disk is full or missing), or add a machine there",
     true,
   ],
   failing: ['a machine in another zone cannot keep or prove its copy', "run 'potluck doctor' there"],
@@ -95,7 +103,7 @@ const explanations: Record<OffSiteLack['cause'], [why: string, mend?: string, is
   ],
   away: ['the machines in the other zones are away', "start one of them: 'potluck members' shows them"],
   copying: ['it is being copied'],
-}
+})
 
 function warningsOf({ members, silent }: SiteFacts): ZoneWarning[] {
   const warning = (kind: ZoneWarning['kind'], some: SiteFacts['members'], message: string, mend: string) => ({

@@ -27,8 +27,8 @@ import type { PinOptions, Pins, WaitOptions } from '../pins/types.ts'
 import { upgradeText } from '../pins/upgrades.ts'
 
 import type { Store } from '../store/open.ts'
+import { lostText } from './findings/sentences.ts'
 import { lostFilesOfPin } from './lost.ts'
-import { lostText } from './safety.ts'
 
 export interface PinningDeps {
   store: Pick<Store, 'get' | 'has' | 'sizeOf' | 'pins'>

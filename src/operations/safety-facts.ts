@@ -11,9 +11,10 @@ import { joinOnOneSite } from '../pins/one-site.ts'
 import type { Shortage } from '../pins/ports.ts'
 import { isPrivateId } from '../rights/statement.ts'
 import type { Store } from '../store/open.ts'
+import { copiesOfFolder, type FolderCopies } from './findings/folder-copies.ts'
 import { lostContent } from './lost.ts'
 import { hasSites, offSiteOf, type SiteFacts } from './off-site.ts'
-import { copiesOfFolder, type FolderCopies, type SafetyFacts } from './safety.ts'
+import type { SafetyFacts } from './safety.ts'
 
 /** What is known of the copies of everything, and of folders that are open here. */
 export async function safetyFacts(
@@ -76,6 +77,7 @@ export async function safetyFacts(
     isStorage,
     hasMetNobody: hasMetNobody(components),
     hasLostCatalog,
+    unopened: folders?.unopened() ?? [],
     ...storerFacts(members.members(), names),
   }
   const offSite = offSiteOf({ members: placed, except, ...siteFacts(shortages, open) })

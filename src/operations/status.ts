@@ -11,6 +11,7 @@ import { missingAdmission } from '../node/access/give-role.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { certificateCheck } from './certificate-check.ts'
 import { diagnose, type OnlineFacts } from './doctor.ts'
+import { findingInfos, safetyOf } from './findings/verdict.ts'
 import { lockedHere } from './folders/locked.ts'
 import type { Mounts } from './mounts/mounts.ts'
 import { mountLine } from './mounts/text.ts'
@@ -21,7 +22,7 @@ import { exclusionOf } from './problems/evidence.ts'
 import type { Monitor } from './problems/monitor.ts'
 import { infoOf } from './problems/problem.ts'
 import { type RendezvousFacts, rendezvousCheck } from './rendezvous-check.ts'
-import { ill, safetyOf, well } from './safety.ts'
+import { well } from './safety.ts'
 
 export interface OwnFacts extends Pick<OnlineDeps, 'store' | 'home' | 'clock'> {
   online: Online | undefined
@@ -69,7 +70,7 @@ async function statusOf(
   const exclusion = exclusionOf(online)
   const { replicas, offSite } = safety
   const { isCopying: _, doubt: __, ...waiting } = safety.waiting ?? { pins: 0, reasons: [], unreached: [] }
-  const verdict = exclusion ? ill('members', exclusion.what, exclusion.mend) : replicas && safetyOf(safety)
+  const verdict = (exclusion ?? replicas) && safetyOf({ ...safety, exclusion })
   const lost = [
     ...safety.folders.flatMap(({ name, lost }) => (lost ? [{ name, ...lost }] : [])),
     ...(safety.lost ?? []),
@@ -80,6 +81,7 @@ async function statusOf(
     peerId: host.network.self,
     name: machines.names.get(host.network.self),
     safety: verdict,
+    ...(verdict && { findings: findingInfos({ ...safety, exclusion }) }),
     ...(offSite && { offSite: { ...offSite, missing: offSite.missing.map(({ isPrivate: _, ...lack }) => lack) } }),
     addresses: host.network.addresses(),
     reachability: host.reach(),

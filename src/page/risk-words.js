@@ -3,7 +3,7 @@ import { to } from './place.js'
 import { counted, sizeText } from './words.js'
 
 const withoutReaders = {
-  loss: 'It has no recovery key yet.',
+  loss: 'No printed key or recovery kit would bring it back.',
   access: 'Its recovery key is the only way back.',
   unknown: 'If they are lost too, only its recovery key brings it back.',
 }
@@ -103,7 +103,7 @@ export function obstacleText({ reason, machine, peerId }) {
     offline: `${name} is offline. Start it, then check again.`,
     copying: `${name} is still copying, or has not proven its copy yet. Check again later.`,
     unproven: `${name} may have a copy, but has no current proof. Check its disk.`,
-    full: `${name} has no room. Raise “Space for others” in its settings, or add a machine.`,
+    full: `${name} has no room. Check its disks and “Space for others” in its settings, or add a machine.`,
     lean: `The files on ${name} do not count, because the folder is lean or partial there.`,
     untracked: 'No machine that is online tracks these copies. Start the others.',
     plain: `${name} is a storage machine, and keeps only private folders. Make the folder private.`,

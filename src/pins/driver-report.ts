@@ -220,7 +220,7 @@ function whyNot(
   if (isTooLarge) return tooLarge(pin, driver)
   if (full > 0) {
     const unused = pin.wishes.some(({ offload }) => offload) ? ', and the machine that offloaded it is not used' : ''
-    const why = `${full} ${full === 1 ? 'member has' : 'members have'} no room for it${unused}; raise 'capacity' on some machines, add one, or unpin what is not needed`
+    const why = `${full} ${full === 1 ? 'member has' : 'members have'} no room for it${unused}; 'potluck doctor' there shows whether its capacity is reached or a disk is full or missing; or add a machine, or unpin what is not needed`
     return { cause: 'room', why }
   }
   const seen = plan.target.filter((peer) => presence.seesPeer(peer)).length

@@ -187,6 +187,11 @@ function levelOf(value: Uint8Array | undefined): number {
 }
 
 export function upgradeText(feature: string, pending: readonly PeerId[]): string {
-  const them = pending.length === 1 ? 'it' : 'them'
-  return `${feature} needs a newer potluck on ${pending.join(', ')}: upgrade and start ${them}, or run 'potluck forget' for a machine that is gone`
+  const { what, mend } = upgradeTrouble(feature, pending)
+  return `${what}: ${mend}`
+}
+
+export function upgradeTrouble(feature: string, pending: readonly PeerId[]): { what: string; mend: string } {
+  const mend = `upgrade and start ${pending.length === 1 ? 'it' : 'them'}, or run 'potluck forget' for a machine that is gone`
+  return { what: `${feature} needs a newer potluck on ${pending.join(', ')}`, mend }
 }

@@ -6,13 +6,13 @@ import fc from 'fast-check'
 import { mergeConfig } from '../../src/home/config.ts'
 import { nextStep } from '../../src/operations/alerts/incidents.ts'
 import { routersIn } from '../../src/operations/alerts/networks.ts'
+import { safetyOf } from '../../src/operations/findings/verdict.ts'
 import { mergeAbsence } from '../../src/operations/problems/absence.ts'
 import { isDue, lacksAfter, lacksWith } from '../../src/operations/problems/content.ts'
 import { problemsOf } from '../../src/operations/problems/list.ts'
 import { Lookout } from '../../src/operations/problems/lookout.ts'
 import { forOutside } from '../../src/operations/problems/problem.ts'
 import { fullInMs } from '../../src/operations/problems/trend.ts'
-import { safetyOf } from '../../src/operations/safety.ts'
 import { evidenceOf } from './evidence.ts'
 
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000]
@@ -163,5 +163,5 @@ test('beginnings and ends alternate, follow the list, and stay few however it fl
 
 test('the way to a new majority includes new access keys', () => {
   const voting = { state: 'lost', isInUse: true, absent: [], advice: 'recover' }
-  assert.match(said({ voting }).join(), /recover\. Access keys .*'potluck key create NAME'/)
+  assert.match(said({ voting }).join(), /recover\. Access keys .*'potluck key keep NAME'/)
 })

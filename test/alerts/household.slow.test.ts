@@ -129,7 +129,7 @@ test('a laptop is calm from the moment that it wakes or starts without a network
   using house = await householdOf(['always', 'sometimes'])
   const [nas, laptop] = house
   await share(nas)
-  await laptop.ask(({ folders }) => folders.open(poolFolder.name, poolFolder.root, { only: ['elsewhere'] }))
+  await laptop.ask(({ folders }) => folders.open(poolFolder.name, poolFolder.root, { only: ['elsewhere', 'keep'] }))
   await put(nas, 'film')
   await house.run(minuteMs)
   laptop.sleep()
@@ -143,6 +143,20 @@ test('a laptop is calm from the moment that it wakes or starts without a network
       await house.run(5 * secondMs)
     }
   }
+})
+
+test('a file that gets no copy is reported on every machine, without its name, until it is moved', async () => {
+  using house = await householdOf(['always', 'always'], { 'alerts.after': 10 * secondMs })
+  const [nas, server] = house
+  await share(nas)
+  await server.ask(({ folders }) => folders.open(poolFolder.name, poolFolder.root, { only: ['kept', 'keep'] }))
+  server.disk.write('stray letter', 'text', { isPrivate: false })
+  await house.run(2 * minuteMs)
+  for (const machine of [nas, server]) assert.deepEqual(machine.events(), ['begin copies'])
+  assert.doesNotMatch(JSON.stringify([nas.alerts, await nas.status()]), /stray letter/)
+  server.disk.rename('stray letter', 'kept/letter')
+  await house.run(2 * minuteMs)
+  assert.deepEqual(nas.events(), ['begin copies', 'end copies'])
 })
 
 test('a folder whose map cannot be read hides no other problem', async () => {

@@ -70,8 +70,8 @@ const denied = `
   folder/create folder/share folder/open folder/set folder/scan folder/merge folder/accept folder/revert folder/purge folder/rm folder/close
   folder/snapshot folder/snapshot/ls folder/snapshot/rm folder/locks folder/dismiss
   kit/create kit/ls kit/check kit/confirm kit/revoke kit/restore
-  key/create key/ls key/rm link link/ls link/rm activity space settings
-  setup risk service/status service/install service/remove alerts/test disk/add disk/ls mount/add mount/ls mount/remove disk/remove
+  key/create key/ls key/keep key/rm link link/ls link/rm activity space settings
+  setup risk service/status service/install service/remove alerts/test alerts/dismiss disk/add disk/ls mount/add mount/ls mount/remove disk/remove
 `
   .trim()
   .split(/\s+/)

@@ -1,6 +1,7 @@
 // What holders keep because of locks, and when the space comes back.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Block, codecs } from '../../src/core/block.ts'
 import { lockLimits } from '../../src/pins/locks/limits.ts'
 import { dayMs, lockWorld, name } from './world.ts'
 
@@ -151,4 +152,37 @@ test('a folder that is made private keeps its locks', async () => {
   assert.equal(holder.locked().length, 2)
   assert.equal(await holder.readLocked('photo', { snapshot: 'kept' }), 'photo')
   await assert.rejects(admin.ask('remove'), { code: 'LOCKED' })
+})
+
+test('blocks that only a lock keeps are fetched again, and are reported as missing until then', async () => {
+  using world = await lockWorld(2)
+  const [other, holder] = world
+  await enable(other, { mode: 'COMPLIANCE', unit: 'Days', count: 30 })
+  await other.write('photo')
+  await world.pass(0, 10_000)
+  await erase(other, 'photo')
+  await world.pass()
+  const problems = async () => (await world.call(holder.program().peer.status())).problems.map(({ id }) => id)
+  await world.call(world.cluster.stop(other.peer))
+  holder.peer.disk.blocks.lose([Block.of(codecs.raw, Buffer.from('photo')).cid])
+  await world.call(holder.program().peer.verify())
+  await world.pass(0, 120_000)
+  assert.deepEqual([holder.locked()[0].incomplete, (await problems()).includes('locks')], [true, true])
+  await world.cluster.startAll([other.peer])
+  await world.pass()
+  assert.deepEqual([holder.holds('photo'), holder.locked()[0].incomplete], [true, undefined])
+  assert.equal((await problems()).includes('locks'), false)
+})
+
+test('a holder fetches again what it loses of a folder in the trash', async () => {
+  using world = await lockWorld(2)
+  const [other, holder] = world
+  await other.put('photo')
+  await world.pass(0, 10_000)
+  await other.ask('remove')
+  await world.pass(0, 3_000)
+  holder.peer.disk.blocks.lose([Block.of(codecs.raw, Buffer.from('photo')).cid])
+  await world.call(holder.program().peer.verify())
+  await world.pass(0, 30_000)
+  assert.ok(holder.holds('photo'))
 })

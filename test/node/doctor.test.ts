@@ -1,9 +1,11 @@
 // What doctor says: each check on facts that are well and on facts that are not, with what to do about it; and the whole
 // list, with and without a running peer.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { PeerId } from '../../src/core/peer.ts'
 import { publicBootstrapAddresses } from '../../src/home/bootstrap.ts'
+import { forgotten } from '../../src/members/problems.ts'
 import { diagnose, type Facts, type OnlineFacts } from '../../src/operations/doctor.ts'
 import { exclusionOf } from '../../src/operations/problems/evidence.ts'
 import { problemsOf } from '../../src/operations/problems/list.ts'
@@ -67,7 +69,10 @@ test('a peer that is well has nothing to mend, and every check says something', 
 const cases: [what: string, ills: () => string[], expected: RegExp][] = [
   [
     'nobody reaches it',
-    () => sick({ reach: { ...online.reach, kind: 'unreachable', why: 'it is behind a NAT. Start a hub' } }),
+    () =>
+      sick({
+        reach: { ...online.reach, kind: 'unreachable', trouble: { what: 'it is behind a NAT', mend: 'Start a hub' } },
+      }),
     /^reachability: it is behind a NAT \/ Start a hub$/,
   ],
   [
@@ -117,9 +122,8 @@ const cases: [what: string, ills: () => string[], expected: RegExp][] = [
   [
     'it was shut out',
     () => {
-      const status = () =>
-        "this peer was forgotten by ben and is no member any more; 'potluck join LINE' brings it back"
-      return troubled({ exclusion: exclusionOf({ components: { members: { standing: 'forgotten', status } } }) })
+      const forgetting = () => forgotten('ben')
+      return troubled({ exclusion: exclusionOf({ components: { members: { standing: 'forgotten', forgetting } } }) })
     },
     /^members: this peer was forgotten by ben .*nobody keeps copies.*potluck join LINE/,
   ],

@@ -5,7 +5,9 @@ import { Block, codecs } from '../../src/core/block.ts'
 import type { PeerId } from '../../src/core/peer.ts'
 import { times } from '../../src/core/times.ts'
 import { legacyStatus } from '../../src/folders/replication/legacy.ts'
-import { copiesOfFolder, type FolderCopies, type SafetyFacts, safetyOf } from '../../src/operations/safety.ts'
+import { copiesOfFolder, type FolderCopies } from '../../src/operations/findings/folder-copies.ts'
+import { safetyOf } from '../../src/operations/findings/verdict.ts'
+import type { SafetyFacts } from '../../src/operations/safety.ts'
 
 const foldersOf = (is: FolderCopies['is'], copies: number, ...names: string[]) =>
   names.map((name) => ({ name, copies, is }))

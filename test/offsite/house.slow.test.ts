@@ -41,7 +41,9 @@ test("the friend's copy stays, counts once its zone is named, and what is not th
     const report = await nas.peer.overview.risk('Home')
     assert.deepEqual([report.zone, report.machines.toSorted()], ['home', ['desktop', 'laptop', 'nas']])
     // Only the recovery key could decrypt them.
-    assert.deepEqual(findings(report), ['access soleReader diary', 'access soleAdmin'])
+    assert.deepEqual(findings(report), ['loss soleReader diary', 'access soleAdmin'])
+    await nas.peer.folders.key('diary')
+    assert.deepEqual(findings(await nas.peer.overview.risk('home')), ['access soleReader diary', 'access soleAdmin'])
     const { id } = await nas.peer.kits.create()
     assert.deepEqual((await nas.peer.overview.risk('home')).findings[0].kits, [id])
     assert.equal((await nas.peer.overview.risk(undefined, { zone: 'cabin' })).verdict, 'nothing')
@@ -112,6 +114,7 @@ test('a folder that was made private is off-site, also while its plain copies wa
     assert.doesNotMatch((await machine.peer.status()).safety.message, /(?<!every folder and )\bpins? /)
   }
   await eventually('the laptop counts as away', async () => (await memberAt(nas, laptop.id)).liveness === 'dead')
+  await nas.peer.folders.key('photos')
   const report = await nas.peer.overview.risk('home')
   assert.deepEqual(findings(report), ['unknown remote', 'access soleReader photos', 'access soleAdmin'])
   assert.deepEqual(report.findings[0].obstacles, [{ reason: 'offline', peerId: laptop.id, machine: 'laptop' }])

@@ -205,7 +205,7 @@ test('too little room, on all or on one, is said with what helps', () => {
       [ben, 'full', 0],
     ],
   }
-  assert.match(why(scene)!, /^1 member has no room for it; raise 'capacity'/)
+  assert.match(why(scene)!, /^1 member has no room for it; .*capacity is reached or a disk is full or missing/)
   assert.match(why({ ...scene, largestRoom: 50 })!, /^it has 100 B, and no member offers more than 50 B; upgrade/)
   for (const one of [scene, { ...scene, largestRoom: 50 }]) assert.equal(counted(one), 'room 1')
 })

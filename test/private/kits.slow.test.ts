@@ -151,9 +151,10 @@ test('without roles, a kit also waits for a confirmation once its maker is exclu
   assert.deepEqual((await other.peer.rotate({ exclude: [maker.id] })).kits, [id])
   await other.peer.folders.put('diary', 'new.txt', Readable.from([Buffer.from('new')]))
   await other.peer.wait({ folder: 'diary' })
-  await assert.rejects(other.peer.kits.check(key), refusal('RECOVERY_INCOMPLETE'))
+  const fresh = await machines.start('fresh')
+  await assert.rejects(fresh.peer.kits.check(key), refusal('RECOVERY_INCOMPLETE'))
   await other.peer.kits.confirm(id)
-  assert.equal((await other.peer.kits.check(key)).state, 'active')
+  assert.equal((await fresh.peer.kits.check(key)).state, 'active')
 })
 
 test('the drill fails for a kit that opens none of the private folders', async () => {

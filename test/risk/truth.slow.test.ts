@@ -115,6 +115,8 @@ test('a storage machine saves a private folder, by its key alone, and no plain o
   laptop.write('diary/today.txt', secret)
   await laptop.peer.folders.share(laptop.at('diary'), { private: true })
   await proven(laptop, 'diary', 2, 1)
+  assert.equal((await laptop.peer.overview.risk()).verdict, 'loss', 'no key is printed')
+  const { key } = await laptop.peer.folders.key('diary')
   const before = await reportWhen(laptop, ({ verdict }) => verdict === 'access')
   assert.deepEqual(kindsOf(before), ['access soleReader', 'access soleAdmin'])
   await reportWhen(friend, ({ verdict, checked }) => verdict === 'nothing' && checked.folders === 1)
@@ -124,7 +126,6 @@ test('a storage machine saves a private folder, by its key alone, and no plain o
   const report = await reportWhen(laptop, (report) => itemsOf(report, 'versions', 'loss').length > 0)
   assert.deepEqual([itemsOf(report, 'files', 'loss'), itemsOf(report, 'versions', 'loss')], [['a.txt'], ['a.txt']])
 
-  const { key } = await laptop.peer.folders.key('diary')
   await kill(laptop)
   await isOffline(friend, laptop)
   assert.deepEqual(kindsOf(await friend.peer.overview.risk()), ['unknown encrypted'])

@@ -1,10 +1,20 @@
-// `potluck alerts test`: tries every channel through which this machine sends alerts.
+// `potluck alerts`: trying every channel through which this machine sends alerts, and dismissing a problem.
 import type { AlertsTested } from '../../api/alerts.ts'
 import { NodeError } from '../../home/errors.ts'
-import { define, type Register } from '../define.ts'
+import { define, onPeer, type Register } from '../define.ts'
 
 export const registerAlerts: Register = (parent) => {
-  const alerts = parent.command('alerts').description('test the alerts that this machine sends about problems')
+  const alerts = parent.command('alerts').description('test the alerts about problems, or dismiss a problem')
+  define(alerts, {
+    name: 'dismiss',
+    args: '<id>',
+    summary: "accept, for all machines, that an off-site copy has ended; 'potluck status' shows the ID",
+    examples: ['potluck alerts dismiss off-site/12D3KooW…'],
+    action: onPeer(async ({ peer, output, signal }, [id = '']) => {
+      const dismissed = await peer.alerts.dismiss(id, { signal })
+      await output.result(dismissed, `${dismissed.id}  is dismissed`)
+    }),
+  })
   define(alerts, {
     name: 'test',
     summary: 'send a test alert to alerts.url and the desktop, and request alerts.heartbeat',

@@ -40,6 +40,21 @@ export const registerKeys: Register = (parent) => {
     }),
   })
   define(key, {
+    name: 'keep',
+    args: '<name>',
+    summary: 'make a key work again that ended when a machine was lost; do not use it if that machine was stolen',
+    examples: ['potluck key keep backup'],
+    action: onPeer(async ({ peer, output, signal }, [name = '']) => {
+      const kept = await peer.keys.keep(name, { signal })
+      await output.result(
+        kept,
+        `${kept.name}  ${kept.changed ? `works again, for ${scopeOf(kept)}` : 'has not ended, so nothing was changed; keep it after its machine is forgotten'}`,
+      )
+      if (kept.changed)
+        output.say("whoever has the lost machine's disk may know its secret; 'potluck key rm' revokes it")
+    }),
+  })
+  define(key, {
     name: 'rm',
     args: '<name>',
     summary: 'revoke an access key on all machines',

@@ -1,13 +1,15 @@
 // `potluck kit`: one printed page that brings back all private folders, and the commands that test and manage such pages.
 // All need a running peer; for a restore that is the peer of the new machine.
+
 import { resolve } from 'node:path'
 import { renderUnicodeCompact } from 'uqr'
 import type { KitChecked, KitCreated, KitInfo } from '../../api/kits.ts'
+import { shellWord } from '../../base/shell-word.ts'
 import { disclosureOf, isRendezvous, nodesIn } from '../../core/rendezvous.ts'
 import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { expandPath } from '../../home/local-path.ts'
-import { recoveredText } from '../../operations/folders/recovered-text.ts'
+import { recoveredText, trashText } from '../../operations/folders/recovered-text.ts'
 import { silentAddresses } from '../../operations/kits/silent.ts'
 import { agrees } from '../agree.ts'
 import { define, type OnPeer, onPeer, type Register } from '../define.ts'
@@ -79,7 +81,8 @@ const registerCheck: Register = (kit) =>
   define(kit, {
     name: 'check',
     args: '<key...>',
-    summary: 'ask the holders whether a kit would restore everything, without changing anything',
+    summary:
+      'ask the holders whether a kit would restore everything without this machine and its house; changes nothing',
     flags: [fromFlag],
     examples: ['potluck kit check potluckkit1-…', 'potluck kit check potluckkit1-… --from nas.example.org'],
     action: onPeer(async ({ peer, output, signal }, words, { from }) => {
@@ -97,9 +100,11 @@ const registerCheck: Register = (kit) =>
       if (state === 'unconfirmed')
         output.say(`warning: it gets no new keys until a remaining reader runs 'potluck kit confirm ${id}'`)
       if (folders.length === 0) output.say('warning: the holders have no private folder yet')
+      for (const { message } of checked.unshared ?? [])
+        output.say(`warning: a restore would lack some changes: ${oneLine(message)}`)
       for (const { name, private: isPrivate } of checked.uncovered)
         output.say(
-          `warning: this machine's folder ${oneLine(name)} is not in the kit: ${isPrivate ? "'potluck kit create' here makes one that opens it" : "it is plain; see 'potluck folder set NAME --private'"}`,
+          `warning: this machine's folder ${oneLine(name)} is not in the kit: ${isPrivate ? "'potluck kit create' here makes one that opens it" : `it is plain; see 'potluck folder set ${shellWord(name)} --private'`}`,
         )
       sayRest(output, checked)
     }),
@@ -110,15 +115,25 @@ const registerRestore: Register = (kit) =>
     name: 'restore',
     args: '<key> <dir...>',
     summary: 'restore each folder of a kit as DIR/NAME, with its versions and settings',
-    flags: [fromFlag, ['--at <time>', 'restore the locked state that the holder had at this time']],
+    flags: [
+      fromFlag,
+      ['--at <time>', 'restore the locked state that the holder had at this time'],
+      ['--trash', 'also restore the folders that are in the trash'],
+    ],
     examples: ['potluck kit restore potluckkit1-… ~/restored', 'potluck kit restore potluckkit1-… ~ --from 192.0.2.7'],
-    action: onPeer(async ({ peer, output, signal }, words, { from, at }) => {
+    action: onPeer(async ({ peer, output, signal }, words, { from, at, trash }) => {
       // The lines of a key may be pasted without quotes.
       const [key, directory] = [words.slice(0, -1).join(' '), words.at(-1)!]
       // An empty argument, as an unset variable gives, must not name the working directory.
       if (directory === '') throw new NodeError('REQUEST_INVALID', 'the directory cannot be empty')
       const atMs = at === undefined ? undefined : pastFlag(output, '--at', String(at))
-      const options = { atMs, from: from as string | undefined, signal, onProgress: output.progress }
+      const options = {
+        atMs,
+        from: from as string | undefined,
+        trash: trash as true | undefined,
+        signal,
+        onProgress: output.progress,
+      }
       const got = await peer.kits.restore(
         await agreedKey({ peer, output, signal }, key),
         resolve(expandPath(directory)),
@@ -151,7 +166,11 @@ function sayUnreached(output: OnPeer['output'], unreached: readonly string[], ef
     output.say(`warning: these machines ${effect} until they have connected: ${unreached.join(', ')}`)
 }
 
-function sayRest(output: OnPeer['output'], { holders, others }: Pick<KitChecked, 'holders' | 'others'>): void {
+function sayRest(
+  output: OnPeer['output'],
+  { holders, others, trash }: Pick<KitChecked, 'holders' | 'others' | 'trash'>,
+): void {
+  if (trash) output.say(trashText(trash))
   const silent = silentAddresses(holders)
   if (silent.length > 0)
     output.say(`no answer for this kit at ${silent.join(', ')}; what only those machines have is not included`)

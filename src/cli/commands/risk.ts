@@ -73,7 +73,7 @@ function linesOf(finding: RiskFinding, most: number, isZone: boolean): string[] 
 }
 
 function describe(
-  { kind, severity, count, bytes, obstacles, kits, folder }: RiskFinding,
+  { kind, severity, count, bytes, obstacles, kits, paper, folder }: RiskFinding,
   isZone: boolean,
 ): [what: string, advice?: string] {
   const elsewhere = isZone ? 'in another zone' : 'on another machine'
@@ -108,10 +108,12 @@ function describe(
     soleReader: [
       severity === 'unknown'
         ? 'no other reader of this private folder is online'
-        : `no ${isZone ? 'machine in another zone' : 'other machine'} can read ${folder === undefined && isZone ? 'one of the private folders' : 'this private folder'}, ${severity === 'loss' ? 'and it has no recovery key' : `so its recovery key ${kits ? 'or a kit ' : ''}is the only way back`}`,
+        : `no ${isZone ? 'machine in another zone' : 'other machine'} can read ${folder === undefined && isZone ? 'one of the private folders' : 'this private folder'}, ${severity === 'loss' ? (paper === 'outdated' ? 'and no kit has the present address of a holder that would survive' : 'and no recovery key of it was ever printed') : `so its recovery key ${kits ? 'or a kit ' : ''}is the only way back`}`,
       kits
         ? `keep the page of the kit ${kits.join(' or ')} elsewhere, and try it with 'potluck kit check'`
-        : "keep the page of 'potluck kit create' or the output of 'potluck folder key' elsewhere, or add a reader with 'potluck folder grant'",
+        : paper === 'unrecorded'
+          ? "nothing shows that its key was printed: try the key that you keep with 'potluck folder recover' on another machine, or print a kit with 'potluck kit create'"
+          : "keep the page of 'potluck kit create' or the output of 'potluck folder key' elsewhere, or add a reader with 'potluck folder grant'",
     ],
     soleAdmin: [
       severity === 'unknown'
@@ -136,7 +138,7 @@ function obstacleText({ reason, machine, peerId }: Obstacle): string {
     offline: `${name} is offline: start it`,
     copying: `${name} is still copying or proving: check again later`,
     unproven: `${name} may have a copy, but has no current proof: run 'potluck doctor' there`,
-    full: `${name} has no room: raise 'capacity' there, or add a machine`,
+    full: `${name} has no room: 'potluck doctor' there shows whether its capacity is reached or a disk is full or missing`,
     lean: `the files on ${name} do not count, because the folder is lean or partial there`,
     untracked: 'no machine that is online tracks these copies: start the others',
     plain: `${name} is a storage machine, and keeps only private folders: run 'potluck folder set NAME --private'`,

@@ -4,8 +4,8 @@ import type { CheckResult, Status } from '../../api/peer.ts'
 import { systemClock } from '../../base/clock.ts'
 import { counted, formatSize, formatTime, givenSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
+import { waitingText } from '../../operations/findings/sentences.ts'
 import { mountLine } from '../../operations/mounts/text.ts'
-import { waitingText } from '../../operations/safety.ts'
 import { define, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { pinPage, previewText } from '../pin-text.ts'
@@ -85,8 +85,9 @@ export function shortText(status: Status): string {
 }
 
 /** What the verdict has not said already. */
-function offSiteLines({ offSite, safety }: Pick<Status, 'offSite' | 'safety'>, most: number): string[] {
-  const missing = offSite?.missing.filter(({ message }) => !safety?.message.startsWith(message)) ?? []
+function offSiteLines({ offSite, findings }: Pick<Status, 'offSite' | 'findings'>, most: number): string[] {
+  const isSaid = ['offSite', 'offSitePending'].includes(findings?.[0]?.cause ?? '')
+  const missing = offSite?.missing.slice(isSaid ? 1 : 0) ?? []
   return [
     ...missing.slice(0, most).map(({ message }) => message),
     ...(missing.length > most ? ["more content has no off-site copy: see 'potluck status --verbose'"] : []),

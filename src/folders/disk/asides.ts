@@ -5,6 +5,7 @@
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
+import type { Random } from '../../base/random.ts'
 import type { Turns } from '../../base/turns.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockStore } from '../../core/ports.ts'
@@ -303,4 +304,9 @@ function keysOf({ path, cid, mtimeMs }: Pick<Aside, 'path' | 'cid' | 'mtimeMs'>)
 
 export function timeInName(atMs: number): string {
   return new Date(atMs).toISOString().slice(0, 19).replace('T', ' ').replaceAll(':', '.')
+}
+
+/** The directory that takes the local files of one `revert`. */
+export function revertedName({ clock, random }: { clock: Pick<Clock, 'nowMs'>; random: Random }): string {
+  return `reverted ${timeInName(clock.nowMs())} ${Buffer.from(random.bytes(4)).toString('hex')}`
 }

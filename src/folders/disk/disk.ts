@@ -10,7 +10,7 @@ import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { times } from '../../core/times.ts'
 import { ruleFileNames } from '../ignore/patterns.ts'
 import type { Choice, DiskOptions, DiskStatus, FolderDisk, Reverted } from '../types.ts'
-import { Asides, timeInName } from './asides.ts'
+import { Asides, revertedName } from './asides.ts'
 import { Baseline } from './baseline.ts'
 import { rehashSlice, repairStorage } from './checks.ts'
 import { Deselection, recordSelection } from './deselection.ts'
@@ -255,11 +255,10 @@ export class Disk implements FolderDisk {
   }
 
   async revert({ paths, ...options }: Choice = {}): Promise<Reverted> {
-    const { localChanges, clock, random } = this.#deps
+    const { localChanges, clock } = this.#deps
     const signal = this.#untilClosed(options)
     await this.scan({ signal })
-    const name = `reverted ${timeInName(clock.nowMs())} ${Buffer.from(random.bytes(4)).toString('hex')}`
-    const reverted = await this.#passes.run(() => localChanges.revert(name, paths))
+    const reverted = await this.#passes.run(() => localChanges.revert(revertedName(this.#deps), paths))
     this.#wakeWriter()
     while (this.#writing.isBusy && this.#paused === undefined) await sleep(clock, times.folderDiskLookMs, signal)
     return reverted
@@ -275,6 +274,8 @@ export class Disk implements FolderDisk {
   async hasRoot(): Promise<boolean> {
     return !this.#baseline.status.isPending && (await this.#root.require().then(Boolean, () => false))
   }
+
+  readonly has = (path: string): Promise<boolean> => this.#root.has(path)
 
   wasRemoved(): Promise<boolean> {
     return this.#root.wasRemoved()

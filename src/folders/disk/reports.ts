@@ -47,3 +47,9 @@ export class Reports {
     if (losses?.length && this.#losses.size < most) this.#losses.set(path, losses)
   }
 }
+
+export const specialReason = 'it is neither a file, nor a folder, nor a link'
+
+/** False for sockets and devices, which have no content, and for the directory that a file system keeps for its own repairs. */
+export const leavesFileBehind = ({ path, why }: Problem): boolean =>
+  why !== specialReason && path.split('/').at(-1) !== 'lost+found'

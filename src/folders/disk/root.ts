@@ -33,6 +33,11 @@ export class Root {
     return sep === '/' ? pathIn(this.path, path) : join(this.path, path)
   }
 
+  /** True if anything is at this path, or that cannot be told. */
+  has(path: string): Promise<boolean> {
+    return this.#files.look(this.at(path)).then(Boolean, () => true)
+  }
+
   /** Throws FOLDER_PAUSED, with the reason, if the root is not there or another one is. */
   async require(): Promise<Seen> {
     const now = await this.#files.look(this.path).catch((error: unknown) => {

@@ -1,4 +1,5 @@
 // One pass over a folder, or over some paths of it, by listing and `stat` alone. It yields the paths that may have changed.
+
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { limits } from '../../core/limits.ts'
 import { isTemporary } from '../../files/write/temporary.ts'
@@ -10,6 +11,7 @@ import type { LeftOut } from './left-out.ts'
 import { diskLimits } from './limits.ts'
 import { isHidden, type Looking, looksAtOnce, pathIn } from './looking.ts'
 import type { Reports } from './reports.ts'
+import { specialReason } from './reports.ts'
 import type { Root } from './root.ts'
 import type { Storage } from './storage.ts'
 import type { Seen, UserFiles } from './user-files.ts'
@@ -168,7 +170,7 @@ export class Walk {
       }
       if (now?.kind !== 'folder') this.files++
       if (known && !known.isMount && this.#mounts.has(root.at(path))) yield path
-      if (now?.kind === 'other') this.#deps.reports.problems.set(path, 'it is neither a file, nor a folder, nor a link')
+      if (now?.kind === 'other') this.#deps.reports.problems.set(path, specialReason)
       if (now?.kind === 'folder') {
         if (!(known?.tag && isUntouched(known.seen, now)) && (known?.tag || (await this.#isWorthIt(path, now))))
           yield path

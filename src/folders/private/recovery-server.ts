@@ -19,6 +19,8 @@ export interface RecoveryServerDeps {
   formerLedgers: readonly Ledger[]
   /** False outside the ledger's cluster. It then has no records and hears of no revocation, so it serves only locked data. */
   isMember: boolean
+  /** A storage machine that gives no space, or leaves. It still serves what it has, but no drill may count on that. */
+  isLettingGo?: boolean
   records: Records
   pins: Pins
   /** The setting `lock.rescue`. Only this machine's user can tell whether the owner or a thief has revoked a key. */
@@ -84,7 +86,10 @@ export async function serveKit(all: RecoveryServerDeps, channel: Channel, accept
   for (const { bytes } of statements) await send(channel, { kind: 'statement', statement: bytes })
   for (const id of ids) {
     if (opened.has(id)) await sendRecords(deps, channel, id, options)
-    const held = isMember ? await pins.pool.survey(id, options) : { groups: [], keyIds: [] }
+    const held = isMember
+      ? await pins.pool.survey(id, options)
+      : { groups: [], keyIds: [], hasTrash: false, hasGaps: false }
+    if (deps.isLettingGo) for (const group of held.groups) group.isHeld = false
     await send(channel, { kind: 'holding', folder: id, hasLocks: lockedIn(deps).includes(id), ...held })
   }
   await send(channel, { kind: 'end', absent: 0 })

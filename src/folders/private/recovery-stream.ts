@@ -47,6 +47,9 @@ const frame = rows('frame', 'kind', {
     ),
     keyIds: list('list of keys', text('key ID', 32), ledgerLimits.statementsMax),
     hasLocks: flag,
+    /** Some of its groups are in the trash; some list blocks that no machine had. Release 0.3.0 tells neither. */
+    hasTrash: maybe(flag),
+    hasGaps: maybe(flag),
   },
 })
 export type RecoveryFrame = TypeOf<typeof frame>

@@ -14,7 +14,8 @@ import { decodeStatement, folderIdOf } from '../../rights/statement.ts'
 import { StoreError } from '../../store/errors.ts'
 import type { AllFolders } from '../all-folders.ts'
 import { FoldersError, invalid } from '../errors.ts'
-import { includes } from '../map/join.ts'
+import { emptyState, includes, joinStates } from '../map/join.ts'
+import { Nodes } from '../map/nodes.ts'
 import { currentLinksOf } from '../map/snapshots.ts'
 import type { State } from '../map/types.ts'
 import { setReadPolicy } from '../objects/read-policy.ts'
@@ -25,6 +26,7 @@ import type { PrivateFolder } from './private-folder.ts'
 import { folderHashOf, type RecoveryKey } from './recovery-key.ts'
 import { RecoveredRecords } from './recovery-records.ts'
 import type { NextFrame } from './recovery-stream.ts'
+import { substituteEarlier } from './substitutes.ts'
 import { privateTable } from './tables.ts'
 
 /** A folder of another cluster, and the ways to get it. */
@@ -49,6 +51,8 @@ export interface Recovered {
   isLocked: boolean
   /** The machines whose last published state no holder could give. */
   behind: string[]
+  /** The files for which an earlier version stands in. */
+  substituted: string[]
 }
 
 export const lockedText = 'the holders have newer changes that this key does not open'
@@ -103,12 +107,30 @@ export async function recoverFolder(
   const fill = async (target: PrivateFolder): Promise<Recovered> => {
     using lease = target.store.lease('recover a folder')
     const { roots, ...outcome } = await new Download(folders, source, target).run(lease)
-    const folder = target.folders.get(target.name) ?? (await begin(folders, source, target, roots.shift(), chosen))
-    for (const root of roots) await folder.state.join(root, { signal })
-    return { folder, ...outcome }
+    const open = target.folders.get(target.name)
+    const folder = open ?? (await begin(folders, source, target, roots[0], chosen))
+    for (const root of roots.slice(open ? 0 : 1)) await folder.state.join(root, { signal })
+    const { table, clock } = folders.private.deps
+    const given = await joinOf(target.store, lease, roots, { signal })
+    const substituted = await substituteEarlier({ folder, table: privateTable(table, target.id), clock, signal }, given)
+    return { folder, substituted, ...outcome }
   }
   const earlier = recoveredAt(folders, source.id, wish.path)
   return await (earlier ? fill(earlier) : folders.createPrivate(chosen, fill))
+}
+
+async function joinOf(
+  store: PrivateFolder['store'],
+  lease: Lease,
+  roots: readonly CID[],
+  options: Abortable,
+): Promise<State> {
+  await using writer = store.writer(lease)
+  const nodes = new Nodes({ reader: store, writer }, options)
+  let [joined = emptyState, ...others] = await Promise.all(roots.map((root) => readState(store, root)))
+  for (const other of others) joined = await joinStates({ nodes }, joined, other)
+  await writer.flush(options)
+  return joined
 }
 
 async function begin(
@@ -155,7 +177,7 @@ class Download {
   }
 
   /** Asks one holder after another until nothing is missing. `roots` has the state with the most writes first. */
-  async run(lease: Lease): Promise<Omit<Recovered, 'folder'> & { roots: CID[] }> {
+  async run(lease: Lease): Promise<Omit<Recovered, 'folder' | 'substituted'> & { roots: CID[] }> {
     const { holders, records, signal } = this.#source
     let result: { found: Found[]; behind: string[] } | undefined
     let failure: unknown

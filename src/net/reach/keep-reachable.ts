@@ -23,7 +23,7 @@ import { isThroughRendezvous } from '../rendezvous/transport.ts'
 import { Autonat, serveAutonat } from './autonat.ts'
 import { askDialBack, dialBackProtocol, serveDialBack } from './dial-back.ts'
 import { Reachability } from './reachability.ts'
-import { kindOf, type Reach, type ReachFacts, whyOf } from './verdict.ts'
+import { kindOf, type Reach, type ReachFacts, troubleOf, whyOf } from './verdict.ts'
 
 export interface ReachOptions {
   /** Relay even if nobody has shown that this peer can be dialed: for a hub. */
@@ -144,6 +144,7 @@ function reachOf(
     relays: [...circuit.reservations.keys()],
     mapped: facts.mapped,
     why: whyOf(facts),
+    ...(kindOf(facts) === 'unreachable' && { trouble: troubleOf(facts) }),
   }
 }
 

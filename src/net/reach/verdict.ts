@@ -15,6 +15,8 @@ export interface Reach {
   mapped: boolean
   /** A sentence: how this peer is reached, and what to do about it if it is not. */
   why: string
+  /** The two halves of `why`, for a peer that is `unreachable`. */
+  trouble?: { what: string; mend: string }
 }
 
 /** The result of one peer that dialed back. */
@@ -95,11 +97,17 @@ export function whyOf(facts: ReachFacts): string {
   }
   if (facts.atRendezvous && relayCount === 0) return 'members that use the rendezvous reach this peer through it'
   if (verdict === 'unknown') return 'it is not known yet whether others can reach this peer: none has tried'
-  const hidden = whyUndialable(facts)
+  const { what, mend } = troubleOf(facts)
+  return `${what}. ${mend}`
+}
+
+/** Of a peer that cannot be dialed. */
+export function troubleOf(facts: ReachFacts): NonNullable<Reach['trouble']> {
+  const [hidden, { relayCount }] = [whyUndialable(facts), facts]
+  if (relayCount === 0) return { what: `${hidden}, and no connected peer acts as a relay`, mend: noRelayAdvice(facts) }
   const noPunching = platform.sharesDialPorts ? '' : ', and hole punching is not available on this system'
-  if (relayCount > 0)
-    return `${hidden}; others reach it through ${relayCount} ${relayCount === 1 ? 'relay' : 'relays'}${noPunching}. ${portAdvice(facts)}`
-  return `${hidden}, and no connected peer acts as a relay. ${noRelayAdvice(facts)}`
+  const relays = `${relayCount} ${relayCount === 1 ? 'relay' : 'relays'}`
+  return { what: `${hidden}; others reach it through ${relays}${noPunching}`, mend: portAdvice(facts) }
 }
 
 function whyUndialable({ listens, results, mapped }: ReachFacts): string {

@@ -24,6 +24,7 @@ import { memberNamed } from '../../node/membership.ts'
 import type { Environment, Online } from '../../node/online.ts'
 import { recoveryIdentityOf } from '../../node/recovery.ts'
 import { KeyRing } from '../../rights/keys.ts'
+import { noteKey } from '../kits/papers.ts'
 import { requireFlag, requireTime } from './arguments.ts'
 import type { FolderFilesDeps } from './files.ts'
 import { outdatedReasons, writtenOut } from './recovered.ts'
@@ -70,7 +71,7 @@ export function folderAccess(deps: AccessDeps): Pick<PeerFolders, 'grant' | 'rev
             'ROLE_REFUSED',
             `this machine no longer reads '${folder.name}', so its recovery key would not work; print one on a reader`,
           )
-        return { name: folder.name, key: await ownRecoveryKey(needOnline(), folder.id) }
+        return { name: folder.name, key: await ownRecoveryKey(needOnline(), folder.id, { isShown: true }) }
       }),
     recover: (key, path, { from, name, ...options } = { from: '' }) =>
       operations.run(options, (signal) => recover(deps, { key, path, from, name }, { ...options, signal })),
@@ -81,7 +82,7 @@ export function folderAccess(deps: AccessDeps): Pick<PeerFolders, 'grant' | 'rev
 export async function sharePrivate({ needFolders, needOnline }: AccessDeps, wish: ShareOptions): Promise<OpenFolder> {
   await needOnline().components.pins.pool.upgrades.requireRoles('a private folder', wish)
   return await needFolders().createPrivate(wish, async ({ folders, id, name }) => {
-    await ownRecoveryKey(needOnline(), id)
+    await ownRecoveryKey(needOnline(), id, { isShown: false })
     return await folders.share({ ...wish, id, name })
   })
 }
@@ -93,9 +94,14 @@ export function shownReaders({ components, machines }: Online, id: string): NonN
   })
 }
 
-export async function ownRecoveryKey({ host, components }: Online, id: string): Promise<string> {
+/** A key is registered with its folder, so that holders know it even if they are away when it is printed. */
+export async function ownRecoveryKey(online: Online, id: string, { isShown }: { isShown: boolean }): Promise<string> {
+  const { host, components } = online
   const key = recoveryKeyOf(host.signer, id)
-  await addRecoveryKey(components, id, recoveryIdentityOf(key))
+  const identity = recoveryIdentityOf(key)
+  if (!isShown && !components.ledger.state.folders.get(id)?.recovery.has(identity)) await noteKey(online, id, false)
+  await addRecoveryKey(components, id, identity)
+  if (isShown) await noteKey(online, id, true)
   return formatRecoveryKey(key)
 }
 
@@ -156,7 +162,7 @@ async function recover(
     return await recoverFolder(needFolders(), { ...options, ...source }, { name: given.name ?? source.name, path })
   }
   const recovered = await download().finally(() => channel.abort(new Error('the recovery has ended')))
-  const recoveryKey = await ownRecoveryKey(needOnline(), recovered.folder.options.id)
+  const recoveryKey = await ownRecoveryKey(needOnline(), recovered.folder.options.id, { isShown: false })
   const got = await writtenOut(recovered, { ...options, clock })
   const reasons = outdatedReasons(recovered)
   if (reasons.length === 0) return { ...got, key: recoveryKey }

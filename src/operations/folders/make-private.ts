@@ -75,7 +75,7 @@ export async function makePrivate(deps: MakePrivateDeps, name: string, options: 
   await untilMoved(deps, id, options).catch((error: unknown) => {
     throw withEnding(error, "the peer keeps trying, and 'potluck folder status' shows how far it is")
   })
-  await ownRecoveryKey(online, id)
+  await ownRecoveryKey(online, id, { isShown: false })
   return { changed: true, readers: readersIn(id), ...found }
 }
 

@@ -2,9 +2,27 @@
 // It imports only types, so the command line can load it without loading a peer.
 import type { RecoveredFolder } from '../../api/folder-access.ts'
 
-export function lossReasons({ lostFiles, lostVersions, unwritten }: RecoveredFolder): string[] {
+const pathsNamed = 20
+
+function namesText(paths: readonly string[], files: number): string {
+  const named = paths.slice(0, pathsNamed).map((path) => JSON.stringify(path))
+  return named.length === 0
+    ? ''
+    : ` (${named.join(', ')}${files > named.length ? ` and ${files - named.length} more` : ''})`
+}
+
+export function lossReasons({
+  lostFiles,
+  lostPaths = [],
+  earlier,
+  lostVersions,
+  unwritten,
+}: RecoveredFolder): string[] {
+  const { files = 0, paths = [] } = earlier ?? {}
+  const gone = lostFiles - files
   return [
-    ...(lostFiles > 0 ? [`${counted(lostFiles, 'file')} could not be recovered`] : []),
+    ...(gone > 0 ? [`${counted(gone, 'file')} could not be recovered${namesText(lostPaths, gone)}`] : []),
+    ...(files > 0 ? [`${counted(files, 'file')} came back only in an earlier version${namesText(paths, files)}`] : []),
     ...(lostVersions > 0 ? [`${counted(lostVersions, 'earlier version')} could not be recovered`] : []),
     ...(unwritten === undefined ? [] : [`not all files are written yet (${unwritten}), and the peer keeps trying`]),
   ]
@@ -18,3 +36,8 @@ export function recoveredText({ files, path, changed, lostFiles, unwritten }: Re
 }
 
 const counted = (number: number, noun: string): string => `${number} ${noun}${number === 1 ? '' : 's'}`
+
+export function trashText(names: readonly string[]): string {
+  const listed = names.map((name) => JSON.stringify(name)).join(', ')
+  return `In the trash, and left out: ${listed}. 'potluck kit restore' with --trash brings back what the holders still have of that`
+}

@@ -3,13 +3,14 @@
 import type { RecoveredFolder } from '../../api/folder-access.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
+import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
 import { lockedText, type Recovered } from '../../folders/private/recovery.ts'
 import { searchLostFiles } from '../../folders/replication/lost-files.ts'
 import { timeOf } from './history.ts'
 
 export async function writtenOut(
-  { folder, altered }: Recovered,
+  { folder, altered, substituted }: Recovered,
   { clock, signal }: Abortable & { clock: Clock },
 ): Promise<RecoveredFolder> {
   const { state, store, disk, options } = folder
@@ -30,8 +31,13 @@ export async function writtenOut(
     ...{ name: options.name, path: options.path!, files, size, altered },
     ...(latestMs !== undefined && { changed: timeOf(latestMs) }),
     ...(unwritten !== undefined && { unwritten }),
-    lostFiles: lost?.files ?? 0,
-    lostVersions: lost?.versions ?? 0,
+    ...(substituted.length > 0 && {
+      earlier: { files: substituted.length, paths: substituted.slice(0, limits.folderRestoredListed) },
+    }),
+    ...(lost?.files && { lostPaths: lost.paths }),
+    // The version that a substitute has replaced is the lost file.
+    lostFiles: (lost?.files ?? 0) + substituted.length,
+    lostVersions: Math.max(0, (lost?.versions ?? 0) - substituted.length),
   }
 }
 

@@ -1,4 +1,5 @@
 // The access keys of the cluster: creating, listing and removing them, and finding the key of a request.
+
 import { timingSafeEqual } from 'node:crypto'
 import type { UiOptions } from '../../api/devices.ts'
 import type { KeyInfo } from '../../api/keys.ts'
@@ -14,13 +15,15 @@ import { requireRight } from '../../core/rights.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import { FoldersError } from '../../folders/errors.ts'
 import { isMachineName } from '../../home/config.ts'
-import { NodeError } from '../../home/errors.ts'
 import type { Components } from '../../node/assemble.ts'
 import type { Found } from '../../records/types.ts'
 import { isPrivateId } from '../../rights/statement.ts'
 import type { Operations } from '../operations.ts'
+import { freeName, invalid, kindOf, named, newSecret, requireRoom } from './naming.ts'
 import {
   adminKeyContext,
+  type EndedKey,
+  endings,
   type Grant,
   grantOf,
   idOf,
@@ -30,7 +33,10 @@ import {
   keyLimits,
   keyPrefix,
   onlyReads,
+  type Refusal,
+  refusals,
   type StoredKey,
+  secretOf,
   storedKeys,
 } from './record.ts'
 
@@ -131,17 +137,53 @@ export class AccessKeys implements PeerKeys {
   remove: PeerKeys['remove'] = (name, options = {}) =>
     this.#deps.operations.run(options, async (signal) => {
       const { records, ledger, members } = this.#deps.needMember()
-      const found = (await this.#all({ signal })).filter(({ id, key }) => id === name || key.name === name)
-      const [known] = found
-      if (!known) throw new NodeError('KEY_UNKNOWN', `there is no key '${name}'; 'potluck key ls' shows all`)
-      if (found.length > 1)
-        throw invalid(`several keys are called '${name}'; give one of the IDs ${found.map(({ id }) => id).join(', ')}`)
+      const known = named(await this.#all({ signal }), name)
       if (known.maker !== members.self) requireRight(ledger, members.self, 'removeOthersKey')
       await records.remove(keyPrefix + known.id, { signal })
       this.#cache().delete(known.id)
       this.onChange(known.id)
       return { name: known.key.name, id: known.id }
     })
+
+  keep: PeerKeys['keep'] = (name, options = {}) =>
+    this.#deps.operations.run(options, async (signal) => {
+      const { ledger, keys, envelopes, members } = this.#deps.needMember()
+      const known = named(await this.#all({ signal }), name)
+      const { key, maker } = known
+      if (!this.#endingOf(known)) return { ...this.#infoOf(known), changed: false }
+      if (key.isAdmin || key.isDevice)
+        throw invalid(`the key '${key.name}' worked only on the machine that made it; make a new one, and remove this`)
+      const secret = secretOf({ state: ledger.state, keys, envelopes, self: members.self }, known)
+      if (typeof secret === 'string') throw invalid(`the key '${key.name}' cannot be kept here: ${refusals[secret]}`)
+      // It must not gain the rights of its new maker.
+      const mayWrite = (folder: string): boolean =>
+        !isPrivateId(folder) || ledger.state.folders.get(folder)?.readers.get(maker)?.level === 'write'
+      const narrowed = key.folders?.every(mayWrite) === false && { isReadOnly: true, isAppendOnly: false }
+      const { secret: _, ...info } = await this.#add({ ...key, ...narrowed, isKept: true }, signal, secret.text)
+      this.#cache().delete(known.id)
+      return { ...info, changed: true }
+    })
+
+  /** The keys that have stopped working without being removed. It asks nobody in a cluster in which no machine has lost a right. */
+  async ended(options: Abortable): Promise<EndedKey[]> {
+    const { ledger, members } = this.#deps.needMember()
+    const hasLostRights =
+      members.formerPeers().length > 0 ||
+      members.members().some(({ state }) => state === 'left') ||
+      ledger.state.machines
+        ?.values()
+        .some((one) => one.memberUntilMs > 0 && !['admin', 'member'].includes(one.standing)) ||
+      ledger.state.folders.values().some(({ readers }) => readers.values().some(({ level }) => level === 'none'))
+    return (hasLostRights ? await this.#all(options) : []).flatMap((known) => {
+      const [{ id, key }, why] = [known, this.#endingOf(known)]
+      return why ? { id, name: key.name, why, mayBeKept: !key.isAdmin && !key.isDevice } : []
+    })
+  }
+
+  #endingOf(known: Known): keyof typeof endings | undefined {
+    const grant = this.#grantOf(known)
+    return typeof grant === 'string' && grant in endings ? (grant as keyof typeof endings) : undefined
+  }
 
   /** Undefined for an unknown key, for one that does not work here, and for a device's. Throws if its record cannot be read. */
   async byId(id: string): Promise<Grant | undefined> {
@@ -219,12 +261,11 @@ export class AccessKeys implements PeerKeys {
     return all
   }
 
-  #grantOf(known: Known): Grant | string {
+  #grantOf(known: Known): Grant | Refusal {
     const { maker } = known
     const { ledger, keys, envelopes, members } = this.#deps.needMember()
-    if (members.isForgotten(maker) || members.member(maker)?.state === 'left')
-      return 'the machine that made it is no longer a member'
-    if (ledger.roleOf(members.self) === 'storage') return 'this is a storage machine'
+    if (members.isForgotten(maker) || members.member(maker)?.state === 'left') return 'makerGone'
+    if (ledger.roleOf(members.self) === 'storage') return 'storage'
     return grantOf({ state: ledger.state, keys, envelopes, self: members.self }, known)
   }
 
@@ -245,7 +286,7 @@ export class AccessKeys implements PeerKeys {
       made,
       ...(key.isDevice && { device: true }),
     }
-    return typeof grant === 'string' ? { ...info, problem: grant } : info
+    return typeof grant === 'string' ? { ...info, problem: refusals[grant] } : info
   }
 
   #folderNames({ folders }: KeyTerms): string[] | null {
@@ -271,14 +312,24 @@ export class AccessKeys implements PeerKeys {
     return { name, folders: named, isReadOnly: readOnly }
   }
 
-  async #add(terms: KeyTerms & Partial<StoredKey>, signal: AbortSignal): Promise<KeyInfo & { secret: string }> {
+  async #add(
+    terms: KeyTerms & Partial<StoredKey>,
+    signal: AbortSignal,
+    secret = newSecret(this.#deps.random),
+  ): Promise<KeyInfo & { secret: string }> {
     const { records, keys, envelopes, members } = this.#deps.needMember()
-    const secret = newSecret(this.#deps.random)
     let sealed: Uint8Array = Buffer.from(secret)
     if (terms.isAdmin) sealed = envelopes.seal(members.self, sealed, adminKeyContext)
     for (const folder of terms.folders?.filter(isPrivateId) ?? []) sealed = (await keys.current(folder)).seal(sealed)
     const id = idOf(secret)
-    const key = { isDevice: undefined, isAppendOnly: undefined, isAdmin: undefined, ...terms, secret: sealed }
+    const key = {
+      isDevice: undefined,
+      isAppendOnly: undefined,
+      isAdmin: undefined,
+      isKept: undefined,
+      ...terms,
+      secret: sealed,
+    }
     await records.put(keyPrefix + id, storedKeys.encode(key), { signal })
     return { ...this.#infoOf({ id, key, maker: members.self, atMs: this.#deps.clock.nowMs() }), secret }
   }
@@ -307,38 +358,6 @@ export class AccessKeys implements PeerKeys {
 }
 
 const lastDateMs = 8.64e15
-const invalid = (why: string): NodeError => new NodeError('REQUEST_INVALID', why)
-
-function kindOf(
-  flags: Record<'readOnly' | 'appendOnly' | 'admin', boolean>,
-): Pick<StoredKey, 'isReadOnly' | 'isAppendOnly' | 'isAdmin'> {
-  for (const [name, value] of Object.entries(flags))
-    if (typeof value !== 'boolean') throw invalid(`${name} must be true or false`)
-  if (Object.values(flags).filter(Boolean).length > 1)
-    throw invalid('a key can be only one of read-only, append-only and admin')
-  return { isReadOnly: flags.readOnly || flags.appendOnly, isAppendOnly: flags.appendOnly, isAdmin: flags.admin }
-}
-
-function requireRoom(names: readonly string[], name: string): void {
-  if (names.includes(name))
-    throw new NodeError('KEY_EXISTS', `there is a key '${name}' already; 'potluck key rm' removes it`)
-  if (names.length >= keyLimits.keysMax) throw invalid(`a cluster can have at most ${keyLimits.keysMax} keys`)
-}
-
-/** `phone`, `phone-2`, `phone-3` … */
-function freeName(stem: string, taken: readonly string[]): string {
-  let name = stem
-  for (let number = 2; taken.includes(name); number++) name = `${stem}-${number}`
-  return name
-}
-
-/** Letters and digits only, so that it needs no quoting in a shell, a URL or a configuration file. */
-function newSecret(random: Random): string {
-  return Buffer.from(random.bytes(keyLimits.secretBytes))
-    .toString('base64url')
-    .replaceAll('-', 'x')
-    .replaceAll('_', 'y')
-}
 
 /** A removal wins over a concurrent write. */
 function knownIn({ key, siblings }: Found): Known | undefined {

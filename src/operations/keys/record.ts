@@ -39,6 +39,8 @@ const stored = map('access key', {
   isAppendOnly: maybe(flag),
   /** The secret is encrypted to the machine that made it, beneath the keys of any private folders. */
   isAdmin: maybe(flag),
+  /** An admin has taken it over from a machine that may still know its secret. */
+  isKept: maybe(flag),
 })
 export type StoredKey = TypeOf<typeof stored>
 /** What a key is called and what it allows. */
@@ -85,41 +87,75 @@ export interface Known {
   atMs: number
 }
 
-/** The grant, or why the key does not work on this machine. */
-export function grantOf({ state, keys, envelopes, self }: Rights, known: Known): Grant | string {
-  const { id, key, maker } = known
-  if ((roleIn(state, maker) ?? 'storage') === 'storage') return 'the machine that made it has lost its rights'
-  if (key.isAdmin && maker !== self) return 'an admin key works only on the machine that made it'
+/** Why a key has ended on all machines, although nobody has removed it. */
+export const endings = {
+  makerGone: 'the machine that made it is no longer a member',
+  makerDemoted: 'the machine that made it has lost its rights',
+  makerRevoked: 'the machine that made it no longer reads its private folder',
+  exposed: 'a former reader of its private folder knows its secret',
+}
+export const refusals = {
+  ...endings,
+  storage: 'this is a storage machine',
+  adminElsewhere: 'an admin key works only on the machine that made it',
+  unreadable: 'this machine does not read its private folder',
+  damaged: 'its record is damaged',
+}
+export type Refusal = keyof typeof refusals
+
+/** Decrypts the secret. `isExposed`: a machine that no longer reads one of its private folders could do the same. */
+export function secretOf(
+  { state, keys, envelopes, self }: Rights,
+  { id, key }: Known,
+): { text: string; isExposed: boolean } | 'unreadable' | 'damaged' {
   let secret: Uint8Array | undefined = key.secret
+  let isExposed = false
   for (const folder of (key.folders ?? []).filter(isPrivateId).reverse()) {
-    if (levelIn(state, folder, maker) === 'none') return 'the machine that made it no longer reads its private folder'
     const used: FolderKey | undefined =
       secret && levelIn(state, folder, self) !== 'none' ? keys.keyFor(folder, secret) : undefined
-    if (!used || !secret) return 'this machine does not read its private folder'
+    if (!used || !secret) return 'unreadable'
     const holders = keys.held(folder).find((one) => one.key.id === used.id)?.holders
-    if (!holders?.isSubsetOf(new Set(recipientsIn(state, folder))))
-      return 'a former reader of its private folder knows its secret; create a new key'
+    isExposed ||= !holders?.isSubsetOf(new Set(recipientsIn(state, folder)))
     secret = used.open(secret)?.plain
   }
   if (key.isAdmin) secret &&= envelopes.open(secret, adminKeyContext)
   const text = Buffer.from(secret ?? []).toString()
-  if (idOf(text) !== id) return 'its record is damaged'
+  return idOf(text) === id ? { text, isExposed } : 'damaged'
+}
+
+/** The grant, or why the key does not work on this machine. */
+export function grantOf(rights: Rights, known: Known): Grant | Refusal {
+  const [{ state, self }, { id, key, maker }] = [rights, known]
+  if ((roleIn(state, maker) ?? 'storage') === 'storage') return 'makerDemoted'
+  if (key.isAdmin && maker !== self) return 'adminElsewhere'
+  if (key.folders?.some((folder) => isPrivateId(folder) && levelIn(state, folder, maker) === 'none'))
+    return 'makerRevoked'
+  const secret = secretOf(rights, known)
+  if (typeof secret === 'string') return secret
+  if (secret.isExposed) return 'exposed'
   const mayWrite = (folder: string): boolean => !isPrivateId(folder) || levelIn(state, folder, maker) === 'write'
   const folders = key.folders && new Map(key.folders.map((folder) => [folder, mayWrite(folder)]))
-  const rights = {
+  const allowed = {
     isReadOnly: onlyReads(key),
     isAppendOnly: key.isAppendOnly === true,
     isAdmin: isAdmins(state, known),
   }
-  return { id, name: key.name, secret: text, ...rights, folders }
+  return { id, name: key.name, secret: secret.text, ...allowed, folders }
 }
 
 export const onlyReads = (key: StoredKey): boolean => key.isReadOnly && !key.isAppendOnly
 
 /** A key has the rights of an admin only while every machine that may have read its secret is an admin. */
 export function isAdmins(state: State, { key, maker, atMs }: Known): boolean {
-  if (roleIn(state, maker) !== 'admin' || key.isReadOnly || key.isDevice) return false
+  if (roleIn(state, maker) !== 'admin' || key.isReadOnly || key.isDevice || key.isKept) return false
   if (key.isAdmin) return true
   const others = [...(state.machines?.values() ?? [])].filter(({ standing }) => standing !== 'admin')
   return !key.folders && others.every(({ standing, memberUntilMs }) => standing !== 'member' && memberUntilMs < atMs)
+}
+
+export interface EndedKey {
+  id: string
+  name: string
+  why: keyof typeof endings
+  mayBeKept: boolean
 }

@@ -23,8 +23,12 @@ export interface KitFolder {
   problem: string | undefined
 }
 
+type Unplaced = Omit<KitFolder, 'directory'>
+
 export interface Contents {
   folders: KitFolder[]
+  /** Removed folders that a holder may still have. */
+  trash: KitFolder[]
   /** Folders that cannot be restored at all, as sentences. */
   problems: string[]
   /** Private folders of the cluster that the kit was never meant to open. */
@@ -34,7 +38,7 @@ export interface Contents {
 /** `isLockedOnly`: the folders of which a holder has locked states, even if they have been removed. */
 export function contentsOf(survey: Survey, nowMs: number, { isLockedOnly = false } = {}): Contents {
   const { state, statements, ring, answers } = survey
-  const found: Omit<KitFolder, 'directory'>[] = []
+  const [found, trash]: [Unplaced[], Unplaced[]] = [[], []]
   const [unknown, locked]: [string[], boolean[]] = [[], []]
   const withLocks = new Set<string>()
   for (const [at, statement] of statements.entries()) {
@@ -52,6 +56,7 @@ export function contentsOf(survey: Survey, nowMs: number, { isLockedOnly = false
     const { isDefined, isRemoved } = folder.records
     if (hasLocks && !isRemoved) withLocks.add(name)
     if (isLockedOnly || isDefined || (hasGroups && !isRemoved)) found.push(folder)
+    else if (isRemoved && folder.answers.some(({ folders }) => folders.get(id)?.hasTrash !== false)) trash.push(folder)
     // Later the record of its removal may have been deleted.
     else if (!isRemoved && nowMs - statement.atMs < times.removalsKeptMs) unknown.push(name)
   }
@@ -60,9 +65,10 @@ export function contentsOf(survey: Survey, nowMs: number, { isLockedOnly = false
   const absent = [...new Set([...unknown, ...(found.length === 0 ? withLocks : [])])].filter(
     (name) => !found.some((folder) => folder.name === name),
   )
-  const directories = directoriesOf(found.map(({ name }) => name))
+  const directories = directoriesOf([...found, ...trash].map(({ name }) => name))
   return {
     folders: found.map((folder, at) => ({ ...folder, directory: directories[at]! })),
+    trash: trash.map((folder, at) => ({ ...folder, directory: directories[found.length + at]! })),
     problems: [
       ...(isLockedOnly && found.length === 0 ? ['the holders that answered have no locked states'] : []),
       ...absent.map(
@@ -88,7 +94,7 @@ function isOwed({ state, statements, kit }: Survey, id: string, at: number): boo
   return getsKeys(state, kit, id) || (isOrphaned(state, kit) && at > lostAt)
 }
 
-function folderOf({ ring, answers, state }: Survey, id: string, name: string): Omit<KitFolder, 'directory'> {
+function folderOf({ ring, answers, state }: Survey, id: string, name: string): Unplaced {
   const recordsOf = (holdings: readonly Holding[]): RecoveredRecords => {
     const records = new RecoveredRecords(ring, id)
     for (const { frames } of holdings) for (const frame of frames) records.take(frame)
@@ -111,16 +117,19 @@ function folderOf({ ring, answers, state }: Survey, id: string, name: string): O
     holding.keyIds.some((keyId) => !ring.byId(keyId) && !rejected.has(keyId)),
   )
   const isPartial = lacking > 0 || (records.hasFiles && wanted.size === 0)
+  const problems: [boolean, string][] = [
+    [isLocked || records.hasLockedSettings, lockedText],
+    [isPartial, 'the holders that answered do not have all of it'],
+    [
+      ranked[0]?.holding.hasGaps === true,
+      "some of its files or earlier versions are on no machine, as 'potluck folder status' shows; the rest would come back",
+    ],
+  ]
   return {
     ...{ id, name, records, rejected },
     answers: ranked.map(({ answer }) => answer),
     holders: isPartial ? [] : ranked.flatMap(({ answer, held }) => (wanted.isSubsetOf(held) ? [answer.peer] : [])),
-    problem:
-      isLocked || records.hasLockedSettings
-        ? lockedText
-        : isPartial
-          ? 'the holders that answered do not have all of it'
-          : undefined,
+    problem: problems.find(([holds]) => holds)?.[1],
   }
 }
 

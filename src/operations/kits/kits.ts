@@ -3,7 +3,6 @@
 import type { KitCreated, KitInfo } from '../../api/kits.ts'
 import type { Peer } from '../../api/operations.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
-import { withoutPeerId } from '../../core/address.ts'
 import { CoreError } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { formatKitKey } from '../../folders/private/kit-key.ts'
@@ -19,6 +18,7 @@ import { type Kit, levelIn } from '../../rights/state.ts'
 import type { AccessDeps } from '../folders/access.ts'
 import { timeOf } from '../folders/history.ts'
 import { chooseAddresses, worksFromAfar } from './addresses.ts'
+import { addressesOf, noteKit } from './papers.ts'
 import { checkKit, type KitsDeps, restoreKit } from './restore.ts'
 
 /** Each valid kit adds an envelope to every new key. */
@@ -63,6 +63,7 @@ async function create(deps: AccessDeps, signal: AbortSignal): Promise<KitCreated
   const holders = holdersOf(online)
   const addresses = holders.map(({ address }) => packAddress(address))
   const key = formatKitKey({ secret, id: kitIdOf(statement.id), addresses })
+  await noteKit(online, kitIdOf(statement.id), holders)
   const isFar = holders.some(({ peerId, address }) => peerId !== statement.author && worksFromAfar(address))
   return { ...(await infoOf(online, statement.id, signal)), key, holders, unreached, localOnly: !isFar }
 }
@@ -75,18 +76,16 @@ async function requireUpgraded({ components }: Online, options: Abortable): Prom
     await pool.upgrades.requireForm3('a recovery kit', options)
 }
 
-function holdersOf({ components: { members, ledger }, host }: Online): KitCreated['holders'] {
-  const connected = host.network.connected()
+function holdersOf(online: Online): KitCreated['holders'] {
+  const { members, ledger } = online.components
   const candidates = members
     .members()
     .filter(({ state }) => state === 'joined')
-    .map((member) => {
-      const { peer, addresses } = member
-      const known =
-        peer === members.self ? host.network.addresses() : connected.find((one) => one.peer === peer)?.addresses
-      const all = [...addresses, ...(known ?? [])].map(withoutPeerId)
-      return { ...member, addresses: all, isStorage: ledger.roleOf(peer) === 'storage' }
-    })
+    .map((one) => ({
+      ...one,
+      addresses: addressesOf(online, one.peer),
+      isStorage: ledger.roleOf(one.peer) === 'storage',
+    }))
   return chooseAddresses(candidates, members.member(members.self)!)
 }
 

@@ -1,12 +1,14 @@
 // Using a kit: the drill, which only asks the holders, and the restore, which recovers each folder as a recovery key does.
 
 import { join } from 'node:path'
+import type { FindingInfo } from '../../api/findings.ts'
 import type { KitChecked, KitRestored } from '../../api/kits.ts'
 import type { LongOptions } from '../../api/operation.ts'
+import type { Abortable } from '../../base/abort.ts'
 import { CodedError, sentenceOf } from '../../base/errors.ts'
 import { isRendezvous, underSetting } from '../../core/rendezvous.ts'
 import { FoldersError } from '../../folders/errors.ts'
-import { parseKitKey } from '../../folders/private/kit-key.ts'
+import { type KitKey, parseKitKey } from '../../folders/private/kit-key.ts'
 import { recoveredAt, recoverFolder, type Source } from '../../folders/private/recovery.ts'
 import { seedOf } from '../../folders/private/recovery-key.ts'
 import { type Config, readSettings } from '../../home/config.ts'
@@ -17,18 +19,20 @@ import type { OnlineDeps } from '../../node/online.ts'
 import { foldersAwaiting, isOrphaned } from '../../rights/kits.ts'
 import { isPrivateId } from '../../rights/statement.ts'
 import { type AccessDeps, ownRecoveryKey } from '../folders/access.ts'
-import { requireTime } from '../folders/arguments.ts'
+import { requireFlag, requireTime } from '../folders/arguments.ts'
 import { outdatedReasons, writtenOut } from '../folders/recovered.ts'
-import { lossReasons, recoveredText } from '../folders/recovered-text.ts'
+import { lossReasons, recoveredText, trashText } from '../folders/recovered-text.ts'
 import { type Contents, contentsOf, type KitFolder } from './contents.ts'
+import { lostInDrill, problemsWithout } from './drill.ts'
 import { silentAddresses } from './silent.ts'
-import { ask, type Survey, surveyHolders, type Visiting } from './survey.ts'
+import { ask, type Survey, surveyHolders, surveyOf, type Visiting } from './survey.ts'
 
 export interface KitsDeps extends AccessDeps, Pick<OnlineDeps, 'home' | 'flags'> {
   config: () => Config
+  findings: (options: Abortable) => Promise<FindingInfo[]>
 }
 
-type Options = Pick<Source, 'atMs'> & LongOptions & { from?: string | undefined }
+type Options = Pick<Source, 'atMs'> & LongOptions & { from?: string | undefined; trash?: boolean | undefined }
 
 /** More than `kit create` writes. */
 const addressesMax = 64
@@ -37,7 +41,7 @@ async function visit(
   deps: KitsDeps,
   typed: string,
   { atMs, from, signal, onProgress }: Options,
-): Promise<{ id: string; visiting: Visiting; survey: Survey; contents: Contents }> {
+): Promise<{ key: KitKey; visiting: Visiting; survey: Survey; contents: Contents }> {
   const { environment, needOnline, clock } = deps
   const key = parseKitKey(String(typed))
   const given = from === undefined ? [] : [typedAddress(String(from))]
@@ -58,12 +62,7 @@ async function visit(
         ". The kit also has addresses at the rendezvous, which is off here: see 'potluck config rendezvous'"
     throw error
   })
-  return {
-    id: key.id,
-    visiting,
-    survey,
-    contents: contentsOf(survey, clock.nowMs(), visiting),
-  }
+  return { key, visiting, survey, contents: contentsOf(survey, clock.nowMs(), visiting) }
 }
 
 /** Undefined unless the user has set it. */
@@ -72,14 +71,17 @@ async function chosenRendezvous({ config, flags, home }: KitsDeps): Promise<stri
   return rendezvous !== 'off' || flags?.rendezvous !== undefined ? rendezvous : (await readSettings(home)).rendezvous
 }
 
-/** Throws RECOVERY_INCOMPLETE unless a restore from the holders that answer would be complete. */
-export async function checkKit(deps: KitsDeps, key: string, options: Options): Promise<KitChecked> {
-  const { id, survey, contents } = await visit(deps, key, options)
-  const { folders, others } = contents
-  const problems = [
-    ...folders.flatMap(({ name, problem }) => (problem ? `${name}: ${problem}` : [])),
-    ...contents.problems,
-  ]
+/** Throws RECOVERY_INCOMPLETE unless a restore from the holders that answer, and would survive, would be complete. */
+export async function checkKit(deps: KitsDeps, typed: string, options: Options): Promise<KitChecked> {
+  const { key, visiting, survey, contents } = await visit(deps, typed, options)
+  const [{ id }, { folders, others }] = [key, contents]
+  const without = lostInDrill(deps.needOnline(), survey.answers)
+  const answers = survey.answers.filter(({ peer }) => !without.includes(peer))
+  const left = answers.length > 0 ? { ...survey, ...surveyOf(visiting, key, answers) } : undefined
+  const problems = problemsWithout(contents, left && contentsOf(left, deps.clock.nowMs(), visiting))
+  const findings = without.length > 0 ? await deps.findings(options) : []
+  // The second house is gone, and the machines that are left would burn together.
+  for (const { cause, message, mend } of findings) if (cause === 'offSiteEnded') problems.push(`${message}; ${mend}`)
   const isWaiting = isOrphaned(survey.state, survey.kit) || foldersAwaiting(survey, survey.kit).length > 0
   const advice = `it gets no new keys until a remaining reader runs 'potluck kit confirm ${id}'`
   if (problems.length > 0)
@@ -89,7 +91,21 @@ export async function checkKit(deps: KitsDeps, key: string, options: Options): P
     )
   const shown = folders.map(({ name, holders }) => ({ name, holders }))
   const uncovered = await uncoveredBy(deps, contents, options)
-  return { id, state: isWaiting ? 'unconfirmed' : 'active', folders: shown, uncovered, others, holders: survey.holders }
+  const state = isWaiting ? 'unconfirmed' : 'active'
+  const unshared = findings.filter(
+    ({ subject, folder }) => subject === 'changes' && folders.some(({ name }) => name === folder),
+  )
+  const rest = {
+    holders: survey.holders,
+    without,
+    ...(unshared.length > 0 && { unshared }),
+    ...trashIn(contents.trash),
+  }
+  return { id, state, folders: shown, uncovered, others, ...rest }
+}
+
+function trashIn(trash: readonly KitFolder[]): Pick<KitRestored, 'trash'> {
+  return trash.length > 0 ? { trash: trash.map(({ name }) => name) } : {}
 }
 
 function silenceIn({ holders }: Survey): string[] {
@@ -110,13 +126,14 @@ async function uncoveredBy(
 }
 
 /** Restores as much as it can. Then throws RECOVERY_INCOMPLETE if anything is missing. */
-export async function restoreKit(deps: KitsDeps, key: string, path: string, options: Options): Promise<KitRestored> {
+export async function restoreKit(deps: KitsDeps, typed: string, path: string, options: Options): Promise<KitRestored> {
   const { needOnline, placeOf, clock } = deps
   if (typeof path !== 'string' || path === '') throw new NodeError('REQUEST_INVALID', 'say into which directory')
   if (options.atMs !== undefined) requireTime('atMs', options.atMs)
+  requireFlag('trash', options.trash)
   const parent = await placeOf(path)
   await needOnline().components.pins.pool.upgrades.requireRoles('a private folder', options)
-  const { id, visiting, survey, contents } = await visit(deps, key, options)
+  const { key, visiting, survey, contents } = await visit(deps, typed, options)
   const restored: KitRestored['folders'] = []
   const problems = [...contents.problems]
   let [earlierBytes, doneBytes] = [0, 0]
@@ -124,7 +141,7 @@ export async function restoreKit(deps: KitsDeps, key: string, path: string, opti
     doneBytes = earlierBytes + progress.done
     options.onProgress?.({ ...progress, done: doneBytes })
   }
-  for (const folder of contents.folders) {
+  for (const folder of [...contents.folders, ...(options.trash ? contents.trash : [])]) {
     earlierBytes = doneBytes
     const holders = folder.answers.map(
       ({ address }): Source['holders'][number] =>
@@ -134,7 +151,7 @@ export async function restoreKit(deps: KitsDeps, key: string, path: string, opti
     try {
       const source = { ...folder, ring: survey.ring, holders, atMs: options.atMs, signal: options.signal, onProgress }
       const recovered = await recoverFolder(deps.needFolders(), source, await placeFor(deps, folder, parent, options))
-      await ownRecoveryKey(needOnline(), recovered.folder.options.id)
+      await ownRecoveryKey(needOnline(), recovered.folder.options.id, { isShown: false })
       const got = await writtenOut(recovered, { ...options, clock })
       restored.push(got)
       problems.push(...[...outdatedReasons(recovered), ...lossReasons(got)].map((why) => `${folder.name}: ${why}`))
@@ -143,11 +160,13 @@ export async function restoreKit(deps: KitsDeps, key: string, path: string, opti
       problems.push(`${folder.name}: ${sentenceOf(error)}`)
     }
   }
-  if (problems.length === 0) return { id, folders: restored, others: contents.others, holders: survey.holders }
+  const left = trashIn(options.trash ? [] : contents.trash)
+  if (problems.length === 0)
+    return { id: key.id, folders: restored, others: contents.others, holders: survey.holders, ...left }
   const came = restored.length > 0 ? restored.map(recoveredText).join('; ') : 'nothing'
   throw new FoldersError(
     'RECOVERY_INCOMPLETE',
-    `the restore is incomplete: ${[...problems, ...silenceIn(survey)].join('; ')}. Restored: ${came}. Run it again once that is fixed, or with another holder in --from; it adds what is missing`,
+    `the restore is incomplete: ${[...problems, ...silenceIn(survey)].join('; ')}. Restored: ${came}. Run it again once that is fixed, or with another holder in --from; it adds what is missing${left.trash ? `. ${trashText(left.trash)}` : ''}`,
   )
 }
 

@@ -106,13 +106,18 @@ export async function surveyHolders(visiting: Visiting, key: KitKey, addresses: 
   const revoked = failures.find((error) => error instanceof RevokedError)
   if (revoked && (!visiting.isLockedOnly || answers.length === 0)) throw revoked
   if (answers.length === 0) throw unanswered(failures, holders)
+  return { ...surveyOf(visiting, key, answers), holders }
+}
+
+/** What these answers show by themselves. Throws RECOVERY_REFUSED for a revoked kit. */
+export function surveyOf(visiting: Visiting, key: KitKey, answers: Answer[]): Omit<Survey, 'holders'> {
   const graph = new Graph()
   for (const { statements } of answers) for (const statement of statements) graph.add(statement)
   const [kit, statements] = [kitIn(graph.state, key), graph.statements()]
   if (!kit || (kit.isRevoked && !visiting.isLockedOnly)) throw new RevokedError()
   const ring = new KeyRing(visiting.visitor.identity, visiting.visitor.envelopes)
   ring.read(statements)
-  return { kit, state: graph.state, statements, ring, answers, holders }
+  return { kit, state: graph.state, statements, ring, answers }
 }
 
 class RevokedError extends FoldersError {

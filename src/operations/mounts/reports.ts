@@ -1,7 +1,6 @@
 // What mounts add to the reports of a peer. A staged change has no copy, and one that cannot be counted is assumed to exist. Pure.
 import type { FolderInfo } from '../../api/folders.ts'
 import type { MountInfo } from '../../api/mounts.ts'
-import type { CheckResult } from '../../api/peer.ts'
 import type { RiskFinding } from '../../api/risk.ts'
 import type { WaitReason } from '../../api/wait.ts'
 import { shellWord } from '../../base/shell-word.ts'
@@ -10,19 +9,9 @@ import { isPrivateId } from '../../rights/statement.ts'
 import { inFolder, type Problem } from '../problems/problem.ts'
 import { findingOf } from '../risk/decide.ts'
 import type { MountRow } from './rows.ts'
-import { stagedText } from './text.ts'
+import { stagedAdvice, stagedIn } from './text.ts'
 
 const hasStaged = ({ staged }: MountInfo): boolean => staged !== 0
-const stagedIn = (mount: MountInfo): string => `in the mount of ${mount.name} at ${mount.path}, ${stagedText(mount)}`
-const stagedAdvice = ({ path }: MountInfo): string =>
-  `changes stay on this machine and are shared once that is fixed; if the folder or the right to change it is gone for good, 'potluck unmount --force ${shellWord(path)}' saves them as ordinary files`
-
-export function safetyWithMounts(check: CheckResult, mounts: readonly MountInfo[]): CheckResult {
-  const mount = mounts.find(({ stagedWhy }) => stagedWhy) ?? mounts.find(hasStaged)
-  if (!mount || !check.ok) return check
-  const verdict = mount.stagedWhy ? { ok: false, mend: stagedAdvice(mount) } : { ok: true, copying: true }
-  return { check: check.check, message: stagedIn(mount), ...verdict }
-}
 
 export function folderWithMounts(folder: FolderInfo, mounts: MountInfo[]): FolderInfo {
   if (!mounts.some(hasStaged)) return mounts.length > 0 ? { ...folder, mounts } : folder

@@ -73,9 +73,9 @@ export class Overview implements PeerOverview, Worker {
   /** For another machine that checks a zone. */
   isExposed(zone: string, options: Abortable): Promise<boolean> {
     return this.#deps.operations.run(options, async (signal) => {
-      const { verdict, self } = await this.#risk({ machine: undefined, zone, isOwnPart: true, signal })
-      // If it takes itself to be elsewhere, it has not looked at its disks.
-      return !self || verdict === 'loss' || verdict === 'unknown'
+      const { findings, self } = await this.#risk({ machine: undefined, zone, isOwnPart: true, signal })
+      // If it takes itself to be elsewhere, it has not looked at its disks. The machine that asks knows the readers itself.
+      return !self || findings.some(({ kind, severity }) => severity !== 'access' && kind !== 'soleReader')
     })
   }
 

@@ -1,6 +1,12 @@
-// Which content lacks copies according to the safety model, and for how long it has. Pure.
+// Which findings about content are problems, and for how long they have lasted. Pure.
+
+import type { Trouble } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { copiesCheck, type FolderCopies, isOnSleepers, lostTrouble, type SafetyFacts } from '../safety.ts'
+import type { Finding } from '../findings/causes.ts'
+import { findingsOf, isOnSleepers } from '../findings/list.ts'
+import { adviceFor, lapseId } from '../findings/remedies.ts'
+import { sentenceOfFinding } from '../findings/sentences.ts'
+import type { SafetyFacts } from '../safety.ts'
 import { problemLimits } from './limits.ts'
 import { inFolder, type Problem, seeStatus } from './problem.ts'
 
@@ -53,52 +59,71 @@ export function lacksWith(before: readonly Lack[], facts: SafetyFacts, patience:
 }
 
 function foundIn(facts: SafetyFacts, patience: Patience): Found[] {
-  const { folders, lost = [] } = facts
-  const unreadable = [
-    ...folders.flatMap((folder) => (folder.lost?.files ? [{ ...folder, lost: folder.lost, isFolder: true }] : [])),
-    ...lost.map(({ name, ...lost }) => ({ name, lost, isFolder: false })),
-  ].map(({ lost, isFolder, ...folder }): Found => {
-    const summary = (it: string): string => `some files in ${it} cannot be read from any machine that is here`
-    const details = lostTrouble({ ...lost, name: folder.name })
-    const text = isFolder
-      ? inFolder(folder, details, summary)
-      : { ...details, outside: { what: summary(folder.name), mend: seeStatus } }
-    const waitMs = isOnSleepers(lost, facts) ? problemLimits.lackingMs : Math.max(...lost.away.map(patience.allowedMs))
-    const allowedMs = Math.min(problemLimits.lackingMs, Math.max(patience.lostMs, waitMs))
-    return { problem: { id: `content/${folder.name}`, kind: 'lost', ...text }, allowedMs }
-  })
-  const short = [...folders.flatMap((folder) => ofFolder(folder, facts)), ...ofPins(facts)]
-  short.push(...offSite(facts, short))
-  const all = [...short.map((problem) => ({ problem, allowedMs: problemLimits.lackingMs })), ...unreadable]
+  const findings = findingsOf(facts)
+  const short = findings.flatMap((one) => lacking(one, facts) ?? [])
+  // One problem for all, since the cause is usually the same. A folder that lacks copies altogether is reported as that.
+  const offSite = findings.find((one) => 'lack' in one && !short.some(({ folder }) => folder === one.folder))
+  if (offSite) short.push(offSiteProblem(troubleOf(offSite, facts)))
+  const all = [
+    ...short.map((problem) => ({ problem, allowedMs: problemLimits.lackingMs })),
+    ...findings.flatMap((one) => ('lost' in one && one.lost.files > 0 ? unreadable(one, facts, patience) : [])),
+    ...findings.flatMap((one) => ended(one, facts) ?? []).map((problem) => ({ problem, allowedMs: 0 })),
+  ]
   return [...new Map(all.map((one) => [one.problem.id, one])).values()]
 }
 
-function ofFolder(folder: FolderCopies, { machines }: SafetyFacts): Problem[] {
-  const { name, is, copies, why, isUnknown, hasOnlyStorage } = folder
-  if (is === 'safe' || is === 'lost' || isUnknown || (is === 'copying' && copies > 1)) return []
+function troubleOf(finding: Finding, facts: SafetyFacts): Trouble {
+  const mend = adviceFor(finding, facts)?.text ?? 'keep the machines on until it is done'
+  return { what: sentenceOfFinding(finding, { facts, findings: [] }), mend }
+}
+
+function unreadable(finding: Finding<'unreadable' | 'asleep'>, facts: SafetyFacts, patience: Patience): Found {
+  const { folder, lost, copies } = finding
+  const summary = (it: string): string => `some files in ${it} cannot be read from any machine that is here`
+  const details = troubleOf({ ...finding, cause: 'unreadable' }, facts)
+  const text = copies
+    ? inFolder(copies, details, summary)
+    : { ...details, outside: { what: summary(folder), mend: seeStatus } }
+  const waitMs = isOnSleepers(lost, facts) ? problemLimits.lackingMs : Math.max(...lost.away.map(patience.allowedMs))
+  const allowedMs = Math.min(problemLimits.lackingMs, Math.max(patience.lostMs, waitMs))
+  return { problem: { id: `content/${folder}`, kind: 'lost', ...text }, allowedMs }
+}
+
+function lacking(finding: Finding, facts: SafetyFacts): Problem | undefined {
   const summary = (it: string): string => `${it} has lacked copies for more than a day`
-  const mend = hasOnlyStorage
-    ? "storage machines keep only private folders: add a member with 'potluck invite'"
-    : machines < 2
-      ? "add a machine with 'potluck invite'"
-      : "start the machines that are away, or give them more room: 'potluck members' shows which are away or full"
+  if (finding.cause === 'pinsShort' || finding.cause === 'pinsSingle') {
+    // Their reasons are other members' sentences, which may name anything.
+    const [details, what] = [troubleOf(finding, facts), 'some pins or folders have lacked copies for more than a day']
+    return {
+      id: 'content',
+      kind: 'copies',
+      ...details,
+      what: `${what}: ${details.what}`,
+      outside: { ...details, what },
+    }
+  }
+  if (!('copies' in finding) || 'lost' in finding) return undefined
+  const { name, is, copies, why, isUnknown } = finding.copies
+  if (is === 'safe' || is === 'lost' || isUnknown || (is === 'copying' && copies > 1)) return undefined
   const what = summary(`the folder ${name}`) + (why === undefined ? '' : ` (${why})`)
-  return [{ id: `content/${name}`, kind: 'copies', ...inFolder(folder, { what, mend }, summary) }]
+  return {
+    id: `content/${name}`,
+    kind: 'copies',
+    ...inFolder(finding.copies, { ...troubleOf(finding, facts), what }, summary),
+  }
 }
 
-/** Pins, and folders that are not open here. Their reasons are other members' sentences, which may name anything. */
-function ofPins(facts: SafetyFacts): Problem[] {
-  const { ok, message, mend = '' } = copiesCheck(facts)
-  const what = 'some pins or folders have lacked copies for more than a day'
-  return ok ? [] : [{ id: 'content', kind: 'copies', what: `${what}: ${message}`, mend, outside: { what, mend } }]
-}
-
-/** One problem for all, since the cause is usually the same. A folder that lacks copies altogether is reported as that. */
-function offSite({ offSite }: SafetyFacts, short: readonly Problem[]): Problem[] {
-  const isNew = ({ folder }: { folder?: string | undefined }): boolean => !short.some((one) => one.folder === folder)
-  const first = offSite?.missing.find((one) => !one.accepted && isNew(one))
-  if (!first) return []
+function offSiteProblem({ what: details, mend }: Trouble): Problem {
   const what = 'some content has had no off-site copy for more than a day'
-  const details = { what: `${what}; ${first.message}`, mend: first.mend ?? 'keep the machines on until it is done' }
-  return [{ id: 'off-site', kind: 'copies', ...details, outside: { what, mend: seeStatus } }]
+  return { id: 'off-site', kind: 'copies', what: `${what}; ${details}`, mend, outside: { what, mend: seeStatus } }
+}
+
+/** A protection that has ended is a problem at once. */
+function ended(finding: Finding, facts: SafetyFacts): Problem | undefined {
+  const trouble = (): Trouble => troubleOf(finding, facts)
+  if (finding.cause === 'offSiteEnded') return { id: lapseId(finding.lapse.peer), kind: 'copies', ...trouble() }
+  if (finding.cause === 'keyEnded') return { id: `key/${finding.key.id}`, kind: 'key', ...trouble() }
+  if (finding.cause !== 'kitOutdated') return undefined
+  const what = 'no recovery kit has the present address of a holder that would survive'
+  return { id: 'kit-addresses', kind: 'kit', ...trouble(), outside: { ...trouble(), what } }
 }

@@ -5,12 +5,15 @@ import type { Clock } from '../../base/clock.ts'
 import type { Trouble } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { may } from '../../core/rights.ts'
+import { leavesFileBehind } from '../../folders/disk/reports.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { Config } from '../../home/config.ts'
 import { missingAdmission } from '../../node/access/give-role.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
-import { upgradeText } from '../../pins/upgrades.ts'
+import { upgradeTrouble } from '../../pins/upgrades.ts'
+import { isPrivateId } from '../../rights/statement.ts'
 import { outdatedSecret } from '../doctor.ts'
+import { lockedHere } from '../folders/locked.ts'
 import { massChangeText } from '../folders/mass-change-text.ts'
 import { massChangesOf } from '../folders/snapshots.ts'
 import { spaceOf } from '../folders/space.ts'
@@ -52,6 +55,8 @@ export async function localEvidence(deps: EvidenceDeps, options: Abortable): Pro
     folders: await Promise.all(
       open.map((folder) => folderEvidence(folder, outdatedFor(folder), { ...options, clock })),
     ),
+    unopened: online?.folders?.unopened().map((one) => ({ ...one, isPrivate: isPrivateId(one.id) })),
+    hasIncompleteLocks: online && lockedHere(online.components).some(({ incomplete }) => incomplete),
     disks: [
       ...(space ? [{ path: home.path, ...space, fullInMs: added ? undefined : trend }] : []),
       ...(added?.totalBytes ? [{ path: undefined, ...added, fullInMs: trend }] : []),
@@ -74,7 +79,7 @@ export function exclusionOf({ components, host }: Online): Trouble | undefined {
   const refusal = members.standing === 'none' ? outdatedSecret(host.status().refusing) : undefined
   const trouble = missingAdmission(components) ?? members.trouble ?? refusal
   if (trouble || members.standing !== 'forgotten') return trouble
-  const [what, mend = ''] = members.status().split('; ')
+  const { what, mend } = members.forgetting()
   return { what: `${what}, so nobody keeps copies for it`, mend }
 }
 
@@ -114,13 +119,15 @@ async function folderEvidence(
   options: Abortable & { clock: Clock },
 ): Promise<FolderEvidence> {
   const { id, name, isPaused } = folder.options
-  const { state, why, failure, held } = folder.disk.status()
-  const [what = '', ...advice] = upgradeText(`opening the folder ${name}`, outdated).split('; ')
+  const { state, why, failure, held, problems } = folder.disk.status()
+  // A file that only looks damaged, or that others have deleted or replaced, has its copy.
+  const isHeld = held?.reasons.some(({ reason }) => reason === 'different' || reason === 'rolledBack')
   return {
     ...{ id, name, failure, isPrivate: folder.isPrivate },
     pause: state === 'paused' && !isPaused && folder.access !== 'none' ? why : undefined,
     suspects: held?.reasons.find(({ reason }) => reason === 'suspect')?.files ?? 0,
     ...(await measure(folder, options)),
-    outdated: outdated.length > 0 ? { what, mend: advice.join('; ') } : undefined,
+    stranded: isHeld ? 'held' : problems.some(leavesFileBehind) ? 'unshareable' : undefined,
+    outdated: outdated.length > 0 ? upgradeTrouble(`opening the folder ${name}`, outdated) : undefined,
   }
 }

@@ -8,7 +8,8 @@ import { formatSize, givenSize } from '../../core/units.ts'
 import type { Voting } from '../../records/types.ts'
 import type { DiskSpace } from '../../store/disk-space.ts'
 import type { DiskStatus } from '../../store/disks/disks.ts'
-import { lostCatalog } from '../safety.ts'
+import { findLockedBlocks, heldAdvice, restoreHome, unshareableAdvice } from '../findings/remedies.ts'
+import { incompleteLockText, lostCatalogText } from '../findings/sentences.ts'
 import { type AbsenceSettings, allowedMs } from './absence.ts'
 import { problemLimits } from './limits.ts'
 import { type FolderName, inFolder, onMachine, type Problem, spanText } from './problem.ts'
@@ -26,6 +27,9 @@ export interface Evidence {
   /** For how long this machine has run without any other, on a network where it does not expect one. */
   isolatedMs: number
   folders: readonly FolderEvidence[]
+  /** Folders that should be open here, and why they are not. */
+  unopened?: readonly (FolderName & { id: string; why: string })[] | undefined
+  hasIncompleteLocks?: boolean | undefined
   /** Content that has lacked copies for too long (content.ts). */
   content: readonly Problem[]
   /** Kits that wait for this machine's confirmation. */
@@ -59,6 +63,8 @@ export interface FolderEvidence extends FolderName {
   failure?: string | undefined
   /** Files whose content changed although their size and times did not. */
   suspects: number
+  /** Files on the disk have no copy, because they wait for a decision or cannot be read. */
+  stranded?: 'held' | 'unshareable' | undefined
   massChanges: readonly (Trouble & { snapshot: string })[]
   shortage?: Trouble | undefined
   /** Why some members cannot open it. */
@@ -81,7 +87,8 @@ const rows: readonly ((evidence: Evidence) => Problem[])[] = [
   ({ content }) => [...content],
   diskFailures,
   damage,
-  ({ folders, self }) => folders.flatMap((folder) => ofFolder(folder, self)),
+  unopenedFolders,
+  ({ folders, self }) => folders.flatMap((folder) => [...ofFolder(folder, self), ...strandedFiles(folder, self)]),
   ({ mounts = [] }) => [...mounts],
   ({ kits = [] }) => [...kits],
   fullDisks,
@@ -135,7 +142,7 @@ function majority({ voting, machines, settings, exclusion, mayForget = true }: E
     voting.state === 'lost'
       ? 'strict operations and S3 writes have lost their majority'
       : `strict operations and S3 writes fail without ${absent.map(({ name }) => name).join(', ')}`
-  const advice = `${voting.advice}. Access keys that a forgotten machine made stop working; 'potluck key create NAME' makes a new one`
+  const advice = `${voting.advice}. Access keys that a forgotten machine made stop working until you run 'potluck key keep NAME'`
   const mend = mayForget ? advice : `${advice}. Only an admin can forget a machine or recover`
   return [{ id: 'majority', kind: 'majority', what, mend }]
 }
@@ -165,13 +172,31 @@ function diskFailures({ failedDisks = [], self: peer }: Evidence): Problem[] {
   })
 }
 
-function damage({ rotten, hasLostCatalog, self: peer }: Evidence): Problem[] {
+function unopenedFolders({ unopened = [], self: peer }: Evidence): Problem[] {
+  return unopened.map((folder) => ({
+    ...{ id: `paused/${folder.id}`, kind: 'paused', peer },
+    ...inFolder(
+      folder,
+      {
+        what: `the folder ${folder.name} cannot be opened: ${folder.why}`,
+        mend: 'it opens by itself once that is fixed',
+      },
+      (it) => `${it} cannot be opened`,
+    ),
+  }))
+}
+
+function damage({ rotten, hasLostCatalog, hasIncompleteLocks, self: peer }: Evidence): Problem[] {
+  const locks = { what: incompleteLockText, mend: findLockedBlocks.text }
   const rot = {
     what: `${rotten} ${rotten === 1 ? 'block was' : 'blocks were'} found damaged or missing`,
     mend: "they are fetched again if another machine has them; 'potluck verify' reads all blocks, and ends this report if it finds no more damage; replace a disk on which this recurs",
   }
   return [
-    ...(hasLostCatalog ? [{ id: 'catalog', kind: 'catalog', peer, ...lostCatalog } as const] : []),
+    ...(hasLostCatalog
+      ? [{ id: 'catalog', kind: 'catalog', peer, what: lostCatalogText, mend: restoreHome.text } as const]
+      : []),
+    ...(hasIncompleteLocks ? [{ id: 'locks', kind: 'lost', peer, ...locks } as const] : []),
     ...(rotten > 0 ? [{ id: 'rot', kind: 'rot', peer, ...rot } as const] : []),
   ]
 }
@@ -188,10 +213,10 @@ function ofFolder(folder: FolderEvidence, peer: PeerId | undefined): Problem[] {
       'paused',
       inFolder(folder, { what: stop, mend }, (it) => `${it} has paused itself`),
     )
-  const [word, files] = [shellWord(name), suspects === 1 ? '1 file' : `${suspects} files`]
+  const files = suspects === 1 ? '1 file' : `${suspects} files`
   const rot = {
     what: `${files} in the folder ${name} changed without an edit, and may be damaged`,
-    mend: `'potluck folder status ${word}' lists them; 'potluck folder revert ${word}' restores them, and 'potluck folder accept ${word}' shares them as they are`,
+    mend: heldAdvice(name),
   }
   if (suspects > 0)
     add(
@@ -212,6 +237,17 @@ function ofFolder(folder: FolderEvidence, peer: PeerId | undefined): Problem[] {
     add('upgrade', { ...text, peer: undefined })
   }
   return problems
+}
+
+function strandedFiles(folder: FolderEvidence, peer: PeerId | undefined): Problem[] {
+  if (!folder.stranded) return []
+  const [why, advice] =
+    folder.stranded === 'held' ? ['wait for a decision', heldAdvice] : ['cannot be shared', unshareableAdvice]
+  const summary = (it: string): string => `some files in ${it} have no copy, because they ${why}`
+  const details = { what: summary(`the folder ${folder.name}`), mend: advice(folder.name) }
+  return [
+    { id: `stranded/${folder.id}`, kind: 'copies', peer, ...inFolder(folder, details, summary, { isHarmless: true }) },
+  ]
 }
 
 export function freeText({ path, freeBytes, totalBytes }: DiskEvidence): string {

@@ -7,6 +7,7 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Observer } from '../../node/observer.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
 import { Alerts } from '../alerts/alerts.ts'
+import { lockedHere } from '../folders/locked.ts'
 import type { Operations } from '../operations.ts'
 import type { SafetyFacts } from '../safety.ts'
 import { safetyFacts } from '../safety-facts.ts'
@@ -17,6 +18,7 @@ import { type EvidenceDeps, localEvidence } from './evidence.ts'
 import { ReportExchange } from './exchange.ts'
 import { emptyState, isKnownKind, type MonitorState, monitorStates, type Report, reports } from './formats.ts'
 import { kitEvents } from './kits.ts'
+import { Lapses, type LapsesDeps } from './lapses.ts'
 import { problemLimits, soon } from './limits.ts'
 import { type MachineEvidence, problemsOf } from './list.ts'
 import { Lookout } from './lookout.ts'
@@ -24,7 +26,10 @@ import { Notices } from './notices.ts'
 import { forOutside, type Problem } from './problem.ts'
 import { StoredRow } from './stored.ts'
 
-export interface MonitorDeps extends EvidenceDeps, Pick<OnlineDeps, 'random' | 'log' | 'environment'> {
+export interface MonitorDeps
+  extends EvidenceDeps,
+    Pick<LapsesDeps, 'endedKeys'>,
+    Pick<OnlineDeps, 'random' | 'log' | 'environment'> {
   operations: Operations
 }
 
@@ -38,6 +43,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   readonly #row: StoredRow<MonitorState>
   readonly #lookout: Lookout
   readonly #notices: Notices
+  readonly #lapses: Lapses
   readonly #copies: CopiesWatch
   readonly #exchange: ReportExchange
   readonly #reported: Map<PeerId, Reported>
@@ -61,6 +67,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const state = this.#row.read() ?? emptyState
     this.#lookout = new Lookout(state)
     this.#notices = new Notices(deps)
+    this.#lapses = new Lapses(deps)
     this.#lacks = state.lacks.map((lack) => ({ ...lack, isConfirmed: false }))
     this.#rot = state.rot
     this.#listed = new Set(state.listed)
@@ -120,6 +127,13 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     this.#wake()
   }
 
+  /** Throws REQUEST_INVALID for a problem that cannot be dismissed. */
+  async dismiss(online: Online, id: string, options: Abortable): Promise<void> {
+    await this.#lapses.dismiss(online, id, options)
+    this.#lacks = this.#lacks.filter(({ problem }) => problem.id !== id)
+    this.wake()
+  }
+
   /** For each member, the wall time at which this one or another last saw it. */
   lastSeen(): ReadonlyMap<PeerId, number | undefined> {
     this.#observe()
@@ -135,6 +149,8 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
       .all()
       .map(({ info }) => info)
     const found = await safetyFacts(online, own, options)
+    const protections = await this.#lapses.find(online, options)
+    if (lockedHere(online.components).some(({ incomplete }) => incomplete)) protections.push({ cause: 'lock' })
     this.#observe()
     const mayBeGoneMs = (peer: PeerId): number => allowedMs(online.components.members.member(peer)?.presence, config())
     const others = this.#others()
@@ -144,6 +160,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const facts = {
       ...found,
       mounts,
+      protections,
       isOffline: this.#lookout.isOffline,
       hasNoPresence: config().presence === '',
       isAlone: away.length > 0 && away.length === others.length,
@@ -193,6 +210,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
       this.#started = { online, atMs: clock.monotonicMs() }
       this.#copies.checkSoon()
     }
+    if (online && this.#lapses.observe(online)) this.#copies.checkSoon()
     const beganMs = clock.monotonicMs()
     const problems = await this.list({ signal })
     this.#steppedMs = clock.monotonicMs()

@@ -16,10 +16,10 @@ import type { Online } from '../../node/online.ts'
 import { groupPrefix, isOfPin, keysOfSet, setOfKey } from '../../pins/group-keys.ts'
 import { type Pin, pinKey, pinPrefix } from '../../pins/pin.ts'
 import { type Exposure, levels, worstOf } from '../../pins/safety/exposure.ts'
-import { kitsOpening } from '../../rights/kits.ts'
+import { lostCatalogText, unmetText } from '../findings/sentences.ts'
+import { wayBack } from '../kits/papers.ts'
 import type { Mounts } from '../mounts/mounts.ts'
 import { mountRisks } from '../mounts/reports.ts'
-import { lostCatalog, unmetText } from '../safety.ts'
 import { absentHeirs, conclude, exposureOfRecord, findingOf, repeats, Tally, untracked } from './decide.ts'
 import { type Check, exposureOfState, recordsBelow, statesOf, wantedPin } from './evidence.ts'
 import { contentRisk, diskRisk, type FolderCheck } from './folder-risk.ts'
@@ -87,7 +87,7 @@ export async function riskReport(
   const sets = new Map([...plain, ...(vault ? await folderSets(vault, check) : [])])
   const folders = await folderRisk(online, sets, check)
   const obstacles = hidden.map((peerId) => ({ reason: 'offline', peerId }) as const)
-  const ignorance = hasLostCatalog ? [lostCatalog.what] : hasMetNobody(components) ? [unmetText] : []
+  const ignorance = hasLostCatalog ? [lostCatalogText] : hasMetNobody(components) ? [unmetText] : []
   const remote = isOwnPart ? [] : peers.filter((peer) => peer !== self && ledger.roleOf(peer) !== 'storage')
   const content = [...folders.findings, ...staged, ...pinned.findings, ...named.findings]
   const { verdict, findings } = conclude([
@@ -182,13 +182,9 @@ async function folderRisk(online: Online, sets: Map<string, GroupSet>, check: Fo
   const { ledger } = components
   const all = await foldersOf(online, check)
   const soleReads = ledger.soleReaderOf(...check.targets)
-  const readerRisk = (id: string): RiskFinding[] => {
+  const readerRisk = async (id: string): Promise<RiskFinding[]> => {
+    if (soleReads.includes(id)) return [findingOf('soleReader', 'loss', await wayBack(online, id, check))]
     const readers = readersOf(components, id)
-    if (soleReads.includes(id)) {
-      const kits = kitsOpening(ledger.state, id)
-      const hasKey = readers.some(({ hasRecoveryKey }) => hasRecoveryKey)
-      return [findingOf('soleReader', hasKey ? 'access' : 'loss', kits.length > 0 ? { kits } : {})]
-    }
     const heirs = readers.flatMap(({ peer }) => (check.targets.has(peer) ? [] : [peer]))
     return heirs.length < readers.length ? absentHeirs('soleReader', heirs, isAbsent(components.members, check)) : []
   }
@@ -210,14 +206,15 @@ async function folderRisk(online: Online, sets: Map<string, GroupSet>, check: Fo
     for (const one of isPlain && check.isZone ? content : [])
       if (one.kind === 'files' || one.kind === 'versions')
         one.obstacles = [...one.obstacles, ...onlyStorage(components, check)]
-    findings.push(...[...content, ...onDisk, ...ids.flatMap(readerRisk)].map((one) => ({ ...one, folder: name })))
+    const ofReaders = (await Promise.all(ids.map(readerRisk))).flat()
+    findings.push(...[...content, ...onDisk, ...ofReaders].map((one) => ({ ...one, folder: name })))
   }
   const readable = new Set(all.flatMap(({ ids, open }) => (open?.access === 'none' ? [] : ids)))
   const encrypted = new Tally('encrypted')
   const sealed = [...sets].filter(([id]) => !readable.has(id) && ledger.state.folders.has(id))
   for (const [id, set] of sealed) {
     encrypted.add(set, undefined, set.exposedBytes)
-    findings.push(...readerRisk(id))
+    findings.push(...(await readerRisk(id)))
   }
   return { checked: all.length + sealed.length, findings: [...findings, ...encrypted.findings] }
 }

@@ -6,8 +6,8 @@ import type { WaitReason } from '../../api/wait.ts'
 import type { Membership } from '../../core/ports.ts'
 import type { Doubt } from '../../pins/messages.ts'
 import type { Pins } from '../../pins/types.ts'
+import { doubts, incompleteLockText } from '../findings/sentences.ts'
 import { listPins, type PinningDeps } from '../pins.ts'
-import { doubts } from '../safety.ts'
 import { obstacleOf, pinReasons, sufficeWithSleepers } from './decide.ts'
 import { waitLimits } from './limits.ts'
 
@@ -70,6 +70,7 @@ export async function holdingReasons(
 ): Promise<WaitReason[]> {
   const { reasons, isCopying, doubt, unreached } = await pins.waiting({ except, signal })
   const { reservedBytes } = pins.summary()
+  const locks = new Set(pins.pool.doubtedLocks().values())
   const blocked = reasons.filter(
     ({ cause, copies: kept = 0 }) =>
       cause !== 'members' && (cause !== 'away' || !sufficeWithSleepers(membership, kept, copies)),
@@ -82,7 +83,8 @@ export async function holdingReasons(
   }
   return [
     ...(reservedBytes > 0 ? [{ kind: 'holding' as const, bytes: reservedBytes }] : []),
-    ...(isCopying ? [{ kind: 'copying' as const }] : []),
+    ...(isCopying || locks.has('checking') ? [{ kind: 'copying' as const }] : []),
+    ...(locks.has('incomplete') ? [{ kind: 'failing' as const, why: incompleteLockText }] : []),
     ...(doubt ? [doubtReasons[doubt]] : []),
     ...blocked.map(({ cause, why }) => ({ kind: obstacleOf(cause), why })),
   ]

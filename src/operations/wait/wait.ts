@@ -125,6 +125,7 @@ class Waiting {
     const isStorage = components.ledger.roleOf(components.members.self) === 'storage'
     await folders?.private.current()
     await this.#mounts()
+    await this.#unopened()
     // A folder without a directory leaves nothing here when this machine loses it.
     const isLost = ({ access, isKnown }: OpenFolder): boolean => access === 'none' || isKnown === false
     const open = (folders?.all() ?? []).filter((one) => one.options.path !== undefined || !isLost(one))
@@ -148,6 +149,7 @@ class Waiting {
     refuseOnStorage(this.#online)
     const folders = this.#deps.needFolders()
     const name = typedFolderName(typed, this.#deps.needFolders)
+    if (!(await this.#unopened(name))) return []
     const open = folders.get(name)
     if (open) await this.#mounts(open)
     if (open) return await this.#folder(open)
@@ -161,6 +163,16 @@ class Waiting {
       if (this.#reasons.size > 0 && codeOf(error) === 'FOLDER_UNKNOWN') return []
       throw error
     }
+  }
+
+  /** Waits for the folders that could not be opened so far, or for one of them. False if it is still not open. */
+  async #unopened(only?: string): Promise<boolean> {
+    const reasons = (): WaitReason[] =>
+      (this.#online.folders?.unopened() ?? [])
+        .filter(({ name }) => name === (only?.normalize('NFC') ?? name))
+        .map(({ name, why }) => ({ kind: 'failed', folder: name, why }))
+    if (reasons().length > 0) await this.#follow(async () => reasons())
+    return reasons().length === 0
   }
 
   async #mounts(folder?: OpenFolder): Promise<void> {

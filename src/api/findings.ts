@@ -1,0 +1,44 @@
+// What would not come back after which loss, why, and what to do about it. `status` lists these as data, and its verdict, the problems
+// about content and the checks of `doctor` are made from the same list.
+import type { PeerId } from '../core/peer.ts'
+import { list, object, optional, type TypeOf, text, word } from './schema.ts'
+
+const remedy = object({
+  action: word(
+    [
+      ...[
+        'start',
+        'invite',
+        'inviteStorage',
+        'keepWhole',
+        'giveSpace',
+        'makePrivate',
+        'nameZone',
+        'printKit',
+        'keepKey',
+      ],
+      ...['replaceKey', 'addAgain', 'restoreHome', 'rejoin', 'repair', 'decide', 'inspect'],
+    ] as const,
+    'docs/reference/monitoring.md describes each; later releases may add actions',
+  ),
+  peers: optional(list(text<PeerId>(), 'the machines that it applies to, where they are known')),
+})
+export type Remedy = TypeOf<typeof remedy>
+
+export const finding = object({
+  cause: text('why; docs/reference/monitoring.md lists the causes, and later releases may add some'),
+  level: word(
+    ['unsafe', 'unchecked', 'unknown', 'pending', 'note'],
+    'unsafe and unchecked need action; unknown and pending end by themselves; a note is an exception to "safe"',
+  ),
+  subject: word(
+    ['files', 'changes', 'versions', 'pins', 'locks', 'key'],
+    'what would not come back; changes are not shared yet',
+  ),
+  loss: word(['none', 'machine', 'zone'], 'after which loss; none if it is unavailable already'),
+  folder: optional(text()),
+  message: text(),
+  remedy: optional(remedy),
+  mend: optional(text('the remedy as a sentence')),
+})
+export type FindingInfo = TypeOf<typeof finding>

@@ -1,0 +1,143 @@
+// When a recovery lacks the content of a file, the newest earlier version that arrived stands in for it. That is an edit of the
+// recovered folder, and is recorded, so that a later recovery replaces it with the newest version unless the user has changed the file.
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { Breaks } from '../../base/breaks.ts'
+import type { Clock } from '../../base/clock.ts'
+import { chunksOf } from '../../base/parallel.ts'
+import { sha256 } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import type { Table, TableOperation } from '../../core/ports.ts'
+import { count, list, message, row, type TypeOf, text } from '../../core/shapes.ts'
+import { incompleteFiles } from '../../files/read/incomplete.ts'
+import { invalid } from '../errors.ts'
+import { versionsIn } from '../map/contents.ts'
+import { addEntry, contentKey, endEntries, hasSeen, isSameDot } from '../map/entries.ts'
+import { changeRows, rowsAt } from '../map/paths.ts'
+import { successorOf } from '../map/renames.ts'
+import type { Dot, Entry, Row, State } from '../map/types.ts'
+import type { OpenFolder } from '../open-folder.ts'
+
+const dot = row('dot', { writer: text('writer', limits.folderWriterCharactersMax), count: count('count') })
+const substitute = row('substitute', {
+  path: text('path', Number.POSITIVE_INFINITY),
+  /** The writes that put the substitutes there, and those whose content was missing. */
+  own: list('dots', dot, Number.POSITIVE_INFINITY),
+  replaced: list('dots', dot, Number.POSITIVE_INFINITY),
+})
+type Substitute = TypeOf<typeof substitute>
+const substitutes = message(substitute, { refuse: invalid })
+const rowOf = (path: string): string => `substitute/${Buffer.from(sha256(Buffer.from(path))).toString('base64url')}`
+
+export interface SubstitutesDeps extends Abortable {
+  folder: OpenFolder
+  table: Table
+  clock: Clock
+}
+
+/** The versions that a file had before its present ones, newest first. A file that was deleted there is another one. Pure. */
+export function predecessorsIn(row: Row): Entry[] {
+  const end = row.past.findIndex((one) => one.item.type === 'folder' || !successorOf(row, one))
+  return row.past.slice(0, end === -1 ? undefined : end)
+}
+
+/** `source`: the join of the states that the holders gave. Returns the paths at which an earlier version stands in. */
+export async function substituteEarlier(deps: SubstitutesDeps, source: State): Promise<string[]> {
+  const { folder, table, signal } = deps
+  const stored = Array.from(table.range({ from: 'substitute/', to: 'substitute0' }), ([, value]) =>
+    substitutes.decode(value),
+  )
+  const standing = new Map(stored.map((one) => [one.path, one]))
+  const paths = new Set([...standing.keys(), ...(await lackingPaths(deps))])
+  if (paths.size === 0) return []
+  const theirs = await rowsAt(folder.state.nodes, source.top, paths)
+  const best = new Map<string, readonly Entry[]>()
+  for (const path of paths) best.set(path, await bestOf(deps, theirs.get(path)))
+  await folder.state.update(
+    async (parts, state, { writer, nowMs }) => {
+      let written = state.vector.get(writer) ?? 0
+      const next = (): Dot => ({ writer, count: ++written })
+      const top = await changeRows({ ...parts, form: state.form }, state.top, paths, (path, row) => {
+        const { own = [], replaced = [] } = standing.get(path) ?? {}
+        const isOwn = (entry: Entry): boolean => own.some((dot) => isSameDot(dot, entry.dot))
+        // The user has changed or deleted the file.
+        if (own.length > 0 && !row.live.some(isOwn)) standing.delete(path)
+        const isKnown = [...replaced, ...row.live.flatMap((one) => (isOwn(one) ? [] : one.dot))].every((dot) =>
+          hasSeen(source.vector, dot),
+        )
+        if (!isKnown || (own.length > 0 && !standing.has(path))) return row
+        const changed = withContents(row, best.get(path)!, { next, nowMs })
+        const newest = theirs.get(path)?.live ?? []
+        const earlier = best.get(path)!.filter((one) => !newest.includes(one))
+        const dots = changed.live.flatMap((one) => (earlier.some((old) => isAlike(old, one)) ? one.dot : []))
+        if (dots.length > 0) standing.set(path, { path, own: dots, replaced: newest.map(({ dot }) => dot) })
+        else standing.delete(path)
+        return changed
+      })
+      await record(table, stored, standing)
+      return top === state.top ? state : { ...state, vector: new Map(state.vector).set(writer, written), top }
+    },
+    { signal },
+  )
+  return [...standing.keys()].sort()
+}
+
+const isAlike = (a: Entry, b: Entry): boolean => contentKey(a.item) === contentKey(b.item)
+
+/** The current files that lack a block, and are not on the disk either: a file there may be newer than any that arrived. */
+async function lackingPaths(deps: SubstitutesDeps): Promise<string[]> {
+  const { folder, clock } = deps
+  const { nodes, state } = folder.state
+  async function* current(): AsyncGenerator<{ cid: CID; path: string }> {
+    for await (const file of versionsIn(nodes, state.top, new Breaks(clock), deps)) if (file.isCurrent) yield file
+  }
+  const paths: string[] = []
+  for await (const { path } of incomplete(deps, current()))
+    if ((await folder.disk.has?.(path)) === false) paths.push(path)
+  return paths
+}
+
+function incomplete<T extends { cid: CID }>(
+  { folder: { store }, signal }: SubstitutesDeps,
+  files: AsyncIterable<T>,
+): AsyncGenerator<T> {
+  const absent = async (blocks: readonly CID[]): Promise<CID[]> => blocks.filter((cid) => !store.has(cid))
+  return incompleteFiles({ reader: store, absent }, files, { signal })
+}
+
+/** The row's live entries. If none of them is complete, its newest complete predecessor, where there is one. */
+async function bestOf(deps: SubstitutesDeps, row: Row | undefined): Promise<readonly Entry[]> {
+  if (!row?.live.length) return []
+  const earlier = predecessorsIn(row)
+  async function* files(): AsyncGenerator<{ cid: CID; entry: Entry }> {
+    for (const entry of [...row!.live, ...earlier])
+      if (entry.item.type !== 'folder') yield { cid: entry.item.cid, entry }
+  }
+  const lacking = new Set(await Array.fromAsync(incomplete(deps, files()), ({ entry }) => entry))
+  const found = row.live.every((one) => lacking.has(one)) && earlier.find((one) => !lacking.has(one))
+  return found ? [{ ...found, isCopy: row.live[0]!.isCopy }] : row.live
+}
+
+function withContents(row: Row, wanted: readonly Entry[], { next, nowMs }: { next: () => Dot; nowMs: number }): Row {
+  const coming = wanted.filter((one) => !row.live.some((live) => isAlike(live, one)))
+  const isOver = (live: Entry): boolean => !wanted.some((one) => isAlike(one, live))
+  if (coming.length === 0 && !row.live.some(isOver)) return row
+  const first = next()
+  return coming.reduce(
+    (row, { item, isCopy }, at) => addEntry(row, { dot: at === 0 ? first : next(), item, atMs: nowMs, isCopy }),
+    endEntries(row, isOver, first, nowMs),
+  )
+}
+
+/** It precedes the state. After a crash in between, the recorded writes are not in the folder, and the rows count as the user's. */
+async function record(
+  table: Table,
+  before: readonly Substitute[],
+  now: ReadonlyMap<string, Substitute>,
+): Promise<void> {
+  const writes: TableOperation[] = [
+    ...before.flatMap(({ path }) => (now.has(path) ? [] : { delete: rowOf(path) })),
+    ...now.values().map((one) => ({ put: rowOf(one.path), value: substitutes.encode(one) })),
+  ]
+  for (const some of chunksOf(writes, limits.tableBatchMax)) await table.write(some)
+}

@@ -1,0 +1,94 @@
+// The causes of findings, the most urgent first, and the details that each has. To add one, give it a row here, find it in list.ts,
+// and word it in sentences.ts and remedies.ts.
+import type { FindingInfo } from '../../api/findings.ts'
+import type { MountInfo } from '../../api/mounts.ts'
+import type { OffSiteLack } from '../../api/off-site.ts'
+import type { LostFiles } from '../../api/pins.ts'
+import type { Trouble } from '../../core/member.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Doubt } from '../../pins/messages.ts'
+import type { EndedKey } from '../keys/record.ts'
+import type { FolderCopies } from './folder-copies.ts'
+
+type Traits = [FindingInfo['level'], FindingInfo['subject'], FindingInfo['loss']]
+
+export const causes = {
+  excluded: ['unsafe', 'changes', 'machine'],
+  unmet: ['unchecked', 'files', 'machine'],
+  catalog: ['unsafe', 'versions', 'none'],
+  unreadable: ['unsafe', 'files', 'none'],
+  unopened: ['unsafe', 'changes', 'machine'],
+  failing: ['unsafe', 'changes', 'machine'],
+  onlyStorage: ['unsafe', 'files', 'machine'],
+  sparse: ['unsafe', 'files', 'machine'],
+  onlyMachine: ['unsafe', 'files', 'machine'],
+  blocked: ['unsafe', 'files', 'machine'],
+  single: ['unsafe', 'files', 'machine'],
+  pinsShort: ['unsafe', 'pins', 'machine'],
+  pinsSingle: ['unsafe', 'pins', 'machine'],
+  offSiteEnded: ['unsafe', 'files', 'zone'],
+  stuck: ['unsafe', 'changes', 'machine'],
+  offline: ['unknown', 'files', 'machine'],
+  asleep: ['unknown', 'files', 'none'],
+  offSite: ['unsafe', 'files', 'zone'],
+  hidden: ['unchecked', 'pins', 'machine'],
+  doubt: ['unknown', 'files', 'machine'],
+  staged: ['pending', 'changes', 'machine'],
+  sleepers: ['pending', 'files', 'machine'],
+  unconnected: ['pending', 'files', 'machine'],
+  copying: ['pending', 'files', 'machine'],
+  awaited: ['pending', 'files', 'machine'],
+  pinsCopying: ['pending', 'pins', 'machine'],
+  offSitePending: ['pending', 'files', 'zone'],
+  revoked: ['note', 'changes', 'machine'],
+  versions: ['note', 'versions', 'none'],
+  paused: ['note', 'changes', 'machine'],
+  held: ['note', 'changes', 'machine'],
+  unshareable: ['note', 'changes', 'machine'],
+  localChanges: ['note', 'changes', 'machine'],
+  recent: ['note', 'changes', 'machine'],
+  lock: ['note', 'locks', 'none'],
+  keyEnded: ['note', 'key', 'none'],
+  kitOutdated: ['note', 'key', 'zone'],
+  keyUnprinted: ['note', 'key', 'zone'],
+} as const satisfies Record<string, Traits>
+export type Cause = keyof typeof causes
+
+export type CopiesCause = 'onlyStorage' | 'sparse' | 'onlyMachine' | 'blocked' | 'single' | 'copying' | 'awaited'
+export type FolderNote = 'revoked' | 'versions' | 'paused' | 'held' | 'unshareable' | 'localChanges' | 'recent'
+
+/** A machine that kept the only off-site copy. */
+export interface Lapse {
+  peer: PeerId
+  name: string
+  site: string
+  how: 'left' | 'noSpace' | 'moved'
+}
+
+type Details = Record<CopiesCause, { folder: string; copies: FolderCopies }> &
+  Record<FolderNote, { folder: string }> &
+  Record<'unreadable' | 'asleep', { folder: string; lost: LostFiles; copies?: FolderCopies }> &
+  Record<'unopened' | 'failing', { folder: string; why: string }> &
+  Record<'stuck' | 'staged', { folder: string; mount: MountInfo }> &
+  Record<'offSite' | 'offSitePending', { lack: OffSiteLack }> &
+  Record<'kitOutdated' | 'keyUnprinted', { folder: string; loss: 'machine' | 'zone' }> & {
+    excluded: { trouble: Trouble }
+    pinsSingle: { count: number }
+    offSiteEnded: { lapse: Lapse }
+    doubt: { doubt: Doubt }
+    keyEnded: { key: EndedKey }
+  }
+
+interface Common {
+  folder?: string | undefined
+  /** It only waits for a machine to wake or to reconnect. */
+  isExcused?: boolean
+}
+
+export type Finding<C extends Cause = Cause> = {
+  [K in C]: { cause: K } & Common & (K extends keyof Details ? Details[K] : unknown)
+}[C]
+
+export function levelOf({ cause, isExcused }: Finding): FindingInfo['level'] {
+  return isExcused ? 'pending' : causes[cause][0]
+}
