@@ -23,7 +23,7 @@ export abstract class Clients<P extends AsyncDisposable, O extends OperationBase
   protected abstract giveUp(operation: O, error: string): void
 
   /** Peers that can be asked now; none while many operations are under way. */
-  protected awake(): SimulatedPeer<P>[] {
+  awake(): SimulatedPeer<P>[] {
     if (this.#inFlight.size >= inFlightMax) return []
     return this.cluster.running().filter(({ run }) => !run!.clock.asleep)
   }

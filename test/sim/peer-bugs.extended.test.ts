@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { HouseholdWorkload } from '../../src/sim/household/workload.ts'
-import { bugNames } from '../../src/sim/peer/injected-bugs.ts'
+import { bugNames, claimBugs } from '../../src/sim/peer/injected-bugs.ts'
 import { PeerProgram } from '../../src/sim/peer/program.ts'
 import { runPeers } from '../../src/sim/peer/run.ts'
 import { assertFound } from './seeds.ts'
@@ -12,6 +12,7 @@ const sizes = {
   pool: { peers: 4, steps: 25 },
   rights: { peers: 5, steps: 20 },
   history: { peers: 4, steps: 20 },
+  claims: { peers: 3, steps: 24 },
 }
 /** The preset, the seed, the check, and the steps if few are enough. */
 const expected = {
@@ -26,6 +27,9 @@ const expected = {
   'reuses-counters': ['history', 18, 'a file stays until it is replaced'],
   'keeps-old-key': ['rights', 1, 'the keys of a revoked machine open nothing newer'],
   'ignores-read-only': ['rights', 2, 'rejected edits reach nobody'],
+  'counts-unprinted-keys': ['claims', 5, "the restore works if 'risk home' said so"],
+  'hides-the-trash': ['claims', 82, "the restore works if 'risk home' said so"],
+  'snapshots-no-content': ['claims', 98, 'an acknowledged snapshot keeps its files'],
 }
 
 function assertCaught([preset, recorded, checker, steps = sizes[preset].steps], bug?) {
@@ -44,7 +48,8 @@ function replaceOperations(t, operationsOf) {
   })
 }
 
-for (const bug of bugNames) test(`an injected bug is caught: ${bug}`, () => assertCaught(expected[bug], bug))
+for (const bug of [...bugNames, ...claimBugs])
+  test(`an injected bug is caught: ${bug}`, () => assertCaught(expected[bug], bug))
 
 test('a status that always says safe is caught', async (t) => {
   replaceOperations(t, ({ peer }) => {

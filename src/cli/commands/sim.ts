@@ -3,6 +3,7 @@
 import { formatTime } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { countBuffersAsHeap } from '../../node/heap.ts'
+import { pairPrefix } from '../../sim/claims/features.ts'
 import type { Preset, PresetName } from '../../sim/peer/presets.ts'
 import type { RunOptions } from '../../sim/run.ts'
 import type { Outcome as SeedOutcome, SeedsOptions, SeedsReport } from '../../sim/seeds.ts'
@@ -14,14 +15,26 @@ import { networkFlags, simNetwork } from './sim-network.ts'
 import { scaleFlags, simScale } from './sim-scale.ts'
 import { simSweep, sweepFlags } from './sim-sweep.ts'
 
-const wholePeer = ['peer', 'folders', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights', 'kits']
+const wholePeer = [
+  'peer',
+  'claims',
+  'folders',
+  'disks',
+  'history',
+  'household',
+  'pool',
+  'conversion',
+  'locks',
+  'rights',
+  'kits',
+]
 
 export const registerSim: Register = (parent) =>
   define(parent, {
     name: 'sim',
     args: '<name>',
     summary:
-      "run a simulation: 'peer', 'records', 'pins', 'folders', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights' or 'kits' (fault simulations, which check guarantees under injected faults), 'members' (traffic by cluster size), 'network' (lookups, latency and memory of hundreds of real peers with churn), 'lookup' (routing among ten million nodes), 'sweep' (announcing a million CIDs), 'scale' (cost per member in clusters of up to 1,000) or 'groups' (cost of 100 TB on 50 members)",
+      "run a simulation: 'peer', 'claims', 'records', 'pins', 'folders', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights' or 'kits' (fault simulations, which check guarantees under injected faults), 'members' (traffic by cluster size), 'network' (lookups, latency and memory of hundreds of real peers with churn), 'lookup' (routing among ten million nodes), 'sweep' (announcing a million CIDs), 'scale' (cost per member in clusters of up to 1,000) or 'groups' (cost of 100 TB on 50 members)",
     flags: [
       [
         '--seeds <count>',
@@ -33,11 +46,11 @@ export const registerSim: Register = (parent) =>
       ],
       [
         '--peers <count>',
-        'fault simulations: initial number of peers (default 5; peer, history, household, conversion, kits: 4; rights: 6; disks, locks: 3)',
+        'fault simulations: initial number of peers (default 5; peer, history, household, conversion, kits: 4; rights: 6; claims, disks, locks: 3)',
       ],
       [
         '--steps <count>',
-        'fault simulations: client operations per run (default 200; pool, disks: 60; rights: 40; kits: 16; locks: 12; peer, history, conversion: 30; household: 6, the number of days simulated in its year)',
+        'fault simulations: client operations per run (default 200; pool, disks: 60; rights: 40; claims: 24; kits: 16; locks: 12; peer, history, conversion: 30; household: 6, the number of days simulated in its year)',
       ],
       [
         '--members <counts>',
@@ -45,7 +58,7 @@ export const registerSim: Register = (parent) =>
       ],
       [
         '--bug <name>',
-        'inject a bug that must be found; records: ack-before-fsync, wall-clock-wins, no-overlap, dots-per-key, two-proofs or minority-votes; pins: held-too-soon, trims-too-soon or names-blindly; pool: skips-a-block, drops-own-writes, never-releases or ignores-capacity; rights, kits: keeps-old-key, ignores-read-only, trusts-storage or asks-by-plain-cid; history: reuses-counters; peer: those of pool, rights and history, stages-nothing or overwrites-the-register',
+        'inject a bug that must be found; records: ack-before-fsync, wall-clock-wins, no-overlap, dots-per-key, two-proofs or minority-votes; pins: held-too-soon, trims-too-soon or names-blindly; pool: skips-a-block, drops-own-writes, never-releases or ignores-capacity; rights, kits: keeps-old-key, ignores-read-only, trusts-storage or asks-by-plain-cid; history: reuses-counters; claims: counts-unprinted-keys, snapshots-no-content or hides-the-trash; peer: those of pool, rights and history, stages-nothing or overwrites-the-register',
       ],
       ['--plant <name>', 'the same as --bug'],
       ...networkFlags,
@@ -165,7 +178,14 @@ async function tell(output: Output, report: SeedsReport & { moved?: unknown }, m
   const { seeds, failures, operations, acknowledged, faults, simulatedHours, seconds } = report
   const ran = `${seeds} seeds, ${operations} operations (${acknowledged} acknowledged), ${faults} faults, ${simulatedHours.toFixed(1)} simulated hours in ${formatTime(seconds * 1000)}`
   const held = failures.length === 0 ? 'every promise held' : `${failures.length} failed`
-  for (const [checker, cases] of Object.entries(report.judged)) output.say(`${cases} cases judged: ${checker}`)
+  const { pairs = [], checkers = [] } = Object.groupBy(Object.entries(report.judged), ([name]) =>
+    name.startsWith(pairPrefix) ? 'pairs' : 'checkers',
+  )
+  for (const [checker, cases] of checkers) output.say(`${cases} cases judged: ${checker}`)
+  for (const [isCovered, some] of Map.groupBy(pairs, ([, cases]) => cases > 0))
+    output.say(
+      `${some.length} pairs of features ${isCovered ? 'covered' : 'not covered'}: ${some.map(([name]) => name.slice(pairPrefix.length)).join(', ')}`,
+    )
   await output.result(report, `${ran}: ${held}${more === undefined ? '' : `\n${more}`}`)
   if (failures.length === 0) return
   throw new NodeError(

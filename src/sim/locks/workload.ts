@@ -16,10 +16,11 @@ export function onBucket<T>(
   program: PeerProgram,
   work: (bucket: Bucket) => Promise<T>,
   key: Partial<Grant> = {},
+  bucket = name,
 ): Promise<T> {
   return program.call(({ served }, options) =>
     served.run(options, async (signal) =>
-      work(await served.buckets.open({ ...grant, ...key }, name, 'write', { signal })),
+      work(await served.buckets.open({ ...grant, ...key }, bucket, 'write', { signal })),
     ),
   )
 }

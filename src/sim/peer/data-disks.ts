@@ -4,6 +4,7 @@ import { codeOf } from '../../base/errors.ts'
 import { storeTimes } from '../../store/limits.ts'
 import { pick } from '../random.ts'
 import type { Peer } from './program.ts'
+import type { Stage } from './stage.ts'
 import type { World } from './world.ts'
 
 const volumeBytes = 1e11
@@ -14,7 +15,7 @@ function addedPaths({ run }: Peer): string[] {
 
 /** Runs an operation that a fault may interrupt or the peer may refuse. */
 async function attempt(
-  { history }: World,
+  { history }: Stage,
   peer: Peer,
   what: string,
   work: Promise<unknown> | undefined,
@@ -24,7 +25,7 @@ async function attempt(
 }
 
 /** Adds new disks until the machine has two. */
-export async function addDisks(world: World, peer: Peer): Promise<void> {
+export async function addDisks(world: Stage, peer: Peer): Promise<void> {
   const { volumes } = peer.disk.blocks.memory
   for (let count = addedPaths(peer).length; count < 2; count++) {
     const path = `/disk${volumes.size + 1}`

@@ -109,7 +109,43 @@ const ofFolders = {
   },
 } satisfies Record<string, Bug['folder']>
 
-export type BugName = keyof typeof ofFolders | keyof typeof ofPins | keyof typeof ofRights | keyof typeof ofCommits
+/** What release 0.3.0 did. */
+const ofClaims = {
+  // A key counts as a way back although it was never shown.
+  'counts-unprinted-keys': {
+    components(real) {
+      const put: Components['records']['put'] = (key, value, options) =>
+        real.records.put(key.replace('key-shown/', 'unread/'), value, options)
+      return { ...real, records: overriding(real.records, { put }) }
+    },
+  },
+  // A snapshot of a lean folder only refers to the user's files.
+  'snapshots-no-content': {
+    folder({ replication }) {
+      replication.secureContent = async () => {}
+    },
+  },
+  // A holder does not tell a kit what is in its trash.
+  'hides-the-trash': {
+    components: (real) => ({
+      ...real,
+      vault() {
+        const pool = real.vault()?.pins.pool
+        const survey = pool && !Object.hasOwn(pool, 'survey') && pool.survey.bind(pool)
+        if (survey) pool.survey = async (...given) => ({ ...(await survey(...given)), hasTrash: false })
+        return real.vault()
+      },
+    }),
+  },
+} satisfies Record<string, Partial<Bug>>
+
+export const claimBugs = Object.keys(ofClaims) as BugName[]
+export type BugName =
+  | keyof typeof ofClaims
+  | keyof typeof ofFolders
+  | keyof typeof ofPins
+  | keyof typeof ofRights
+  | keyof typeof ofCommits
 export const poolBugs = Object.keys(ofPins) as BugName[]
 export const rightsBugs = Object.keys(ofRights) as BugName[]
 export const historyBugs = Object.keys(ofFolders) as BugName[]
@@ -117,7 +153,8 @@ export const bugNames = [...poolBugs, ...rightsBugs, ...historyBugs, ...Object.k
 
 export function bugNamed(name: BugName): Bug {
   const [spoils, tampers]: [Record<string, Spoil>, Record<string, Tamper>] = [ofPins, { ...ofRights, ...ofCommits }]
-  return { pins: spoils[name], components: tampers[name], folder: (ofFolders as Record<string, Bug['folder']>)[name] }
+  const folder = (ofFolders as Record<string, Bug['folder']>)[name]
+  return { pins: spoils[name], components: tampers[name], folder, ...(ofClaims as Record<string, Partial<Bug>>)[name] }
 }
 
 function withWriters(state: State): State {

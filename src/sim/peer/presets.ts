@@ -1,8 +1,9 @@
 // The simulations that `potluck sim` offers on the whole peer. Each draws the shape of a run from its seed.
 import type { Random } from '../../base/random.ts'
+import { drawFeatures } from '../claims/features.ts'
 import { pick } from '../random.ts'
 import type { FaultName } from './faults.ts'
-import { type BugName, bugNames, historyBugs, poolBugs, rightsBugs } from './injected-bugs.ts'
+import { type BugName, bugNames, claimBugs, historyBugs, poolBugs, rightsBugs } from './injected-bugs.ts'
 import type { Role } from './program.ts'
 import { dayMs, type Shape } from './stage.ts'
 
@@ -56,7 +57,12 @@ function historyOf(random: Random): ReturnType<Preset['shapeOf']> {
   }
 }
 
+function claimsOf(random: Random): ReturnType<Preset['shapeOf']> {
+  return { ...paceOf(random), zones: 1, trouble: 'still', claims: drawFeatures(random), faults: ['cutPowerInWrite'] }
+}
+
 export const presets = {
+  claims: { peers: 3, steps: 24, peersMin: 3, bugs: claimBugs, shapeOf: claimsOf },
   // Admissions are not simulated, so the members of a cluster with roles neither come nor go.
   peer: {
     ...{ peers: 4, steps: 30, peersMin: 4, bugs: bugNames },
@@ -64,6 +70,7 @@ export const presets = {
       const common = { ...paceOf(random), faultEverySteps: 7, bucket: true, lossesMost: 1 } as const
       const kind = random.unit()
       if (kind >= 0.5 && kind < 0.8) return historyOf(random)
+      if (kind >= 0.85) return claimsOf(random)
       if (kind < 0.3)
         return {
           ...common,

@@ -4,6 +4,7 @@ import { type Random, seededRandom } from '../../base/random.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
 import { custodyTimes } from '../../pins/custody/limits.ts'
+import { ClaimsRun } from '../claims/run.ts'
 import type { MachinePorts } from '../cluster.ts'
 import { Faults } from '../faults.ts'
 import { type Finding, storyOf } from '../history.ts'
@@ -50,7 +51,7 @@ export function runPeers(
         return model
       },
     },
-    { ...options, peers: peers - ((shape.rights ?? shape.conversion)?.storageMachines ?? 0) },
+    { ...options, peers: peers - (shape.claims ? 1 : ((shape.rights ?? shape.conversion)?.storageMachines ?? 0)) },
   )
 }
 
@@ -83,16 +84,16 @@ class PeerModel extends Model<PeerProgram, Operation> {
   start(ports: MachinePorts, bug: BugName | undefined): Promise<PeerProgram> {
     const peer = this.cluster.byName(ports.name)!
     const [{ workloads }, ticket] = [this.clients, this.#world.storage.get(peer)]
-    const { household } = this.#world
+    const { household, claims } = this.#world
     const how = { isStorage: ticket !== undefined }
     return PeerProgram.start(ports, {
       ...{
         ticket,
         ...(this.#world.locks && { copies: limits.copiesMax }),
         bug: bug && bugNamed(bug),
-        settings: household?.settingsOf(peer),
+        settings: (household ?? claims)?.settingsOf(peer),
       },
-      doors: this.#world.kits?.doors,
+      doors: (this.#world.kits ?? claims)?.doors,
       onAlert: household && ((alert) => household.alerts.receive(peer, alert)),
       disks: workloads.flatMap(({ machines }) => machines?.start(ports, peer.disk.blocks, how).disk ?? []),
       onComponents(components) {
@@ -130,7 +131,8 @@ class PeerModel extends Model<PeerProgram, Operation> {
   }
 
   override async work(steps: number): Promise<void> {
-    const { pool, shape, history, versions, household } = this.#world
+    const { pool, shape, history, versions, household, claims } = this.#world
+    if (claims) return await new ClaimsRun(this.#world, claims, (some) => super.work(some)).live(steps)
     if (household) return await new Year(this.#world, household).live(steps)
     if (versions) {
       await super.work(steps)
@@ -167,6 +169,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
   async judge(): Promise<Finding[]> {
     const { history, ledger, pool, shape } = this.#world
     this.clients.isWorking = false
+    if (shape.claims) return this.judged.findings
     // Skipped time would end the calls that are under way.
     await this.cluster.time.run(round.runMs, () => this.clients.isIdle)
     await this.#check('healed', this.judged)

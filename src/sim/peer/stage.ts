@@ -1,4 +1,5 @@
 // What all workloads, faults and checks of a run have in common: its shape, which a preset draws from the seed, and its cluster.
+import type { Features } from '../claims/features.ts'
 import type { Trouble } from '../faults.ts'
 import type { Judged } from '../judged.ts'
 import type { ModelDeps } from '../run.ts'
@@ -35,6 +36,8 @@ export interface Shape {
   bucket?: true
   /** Locked objects or snapshots, and a hostile admin at the end. */
   locks?: { kind: 'bucket' | 'plain' | 'private'; hasRoles: boolean }
+  /** A household with these features, one of whose claims is tested by the loss that it speaks of. */
+  claims?: Features
   /** A NAS and machines that sleep, for a year. Each step is a day. */
   household?: { copies: number }
   /** A folder whose versions are recorded and restored, and a name, on machines that may be rolled back. */

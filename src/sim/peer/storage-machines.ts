@@ -5,10 +5,15 @@ import { type Peer, programOf } from './program.ts'
 import type { Stage } from './stage.ts'
 
 /** Resolves when all machines agree on the members. */
-export async function addStorageMachines({ cluster, storage }: Stage, admin: Peer, count: number): Promise<void> {
+export async function addStorageMachines(
+  { cluster, storage }: Stage,
+  admin: Peer,
+  count: number,
+  place?: { zone: string; capacity: number },
+): Promise<void> {
   const { access, host, components } = programOf(admin).online
   for (let added = 0; added < count; added++) {
-    const peer = cluster.add()
+    const peer = cluster.add(place)
     await access!.roles.assign(peer.peer, () => 'storage')
     const { current, generation } = host.secrets()!
     const secrets = secretsOf({ kind: 'storage', bytes: keysOf(current).networkKey }, generation)

@@ -1,5 +1,6 @@
 // The workloads of one run. Its shape says which of them there are.
 import { BucketWorkload } from '../buckets/workload.ts'
+import { ClaimsWorkload } from '../claims/workload.ts'
 import { ConversionWorkload } from '../conversion/workload.ts'
 import type { Faults } from '../faults.ts'
 import { DisksWorkload } from '../folders/workload.ts'
@@ -24,6 +25,7 @@ export interface World extends Stage {
   versions: HistoryWorkload | undefined
   household: HouseholdWorkload | undefined
   conversion: ConversionWorkload | undefined
+  claims: ClaimsWorkload | undefined
 }
 
 export function worldOf(stage: Stage, faults: World['faults']): World {
@@ -40,6 +42,7 @@ export function worldOf(stage: Stage, faults: World['faults']): World {
     household: shape.household && new HouseholdWorkload(own(), shape.household),
     conversion: shape.conversion && new ConversionWorkload(own(), shape.conversion),
     locks: shape.locks && new LocksWorkload(own(), shape.locks),
+    claims: shape.claims && new ClaimsWorkload(own(), shape.claims),
   }
   users.workloads.push(...Object.values(workloads).filter((workload) => workload !== undefined))
   return { ...own(), ...workloads, faults }
