@@ -18,7 +18,7 @@ const snapshot = object({
   size: count('bytes of its files; it takes only the space of what differs from the folder'),
   cid: text('CID of its content'),
   lockedUntil: optional(text('ISO 8601: nobody can remove it before then')),
-  lostFiles: optional(count('its files that cannot be read from any machine that is here; only in the list')),
+  lostFiles: optional(count('its files that cannot be read from any machine that is here')),
   local,
 })
 export type SnapshotInfo = TypeOf<typeof snapshot>

@@ -75,6 +75,8 @@ export async function announce(
     if (cause === 'failing') throw new FoldersError('FOLDER_PAUSED', `its blocks cannot be encrypted: ${why}`)
     return { waitingFor: 'move' }
   }
+  // A reader that survives this machine finds the state only through its head.
+  await open.publishNow(signal)
   deps.plain.guard.requireRight('makePrivate')
   const rights = deps.private.deps
   for (const peer of futureReaders(deps))

@@ -58,7 +58,11 @@ export function folderSnapshots({
         const announced = (signal: AbortSignal): Promise<void> => folder.replication.untilGrouped(signal)
         if (lockMs !== undefined)
           await withDeadline(clock, folderLimits.lockAnnouncedMs, 'locking', announced, { signal }).catch(() => {})
-        return shownSnapshot(taken)
+        // Another machine's lean files are on its disk alone until they are proven, and only it could keep them.
+        const hasLean = folder.others.some(({ keeps }) => keeps === 'files')
+        const mayLack = hasLean && (await folder.replication.status({ signal })).state !== 'safe'
+        const lostFiles = mayLack ? await lostFilesIn(folder, taken, { clock, signal }) : 0
+        return { ...shownSnapshot(taken), ...(lostFiles > 0 && { lostFiles }) }
       }),
     snapshots: (name, options = {}) =>
       operations.stream(options, async function* (signal) {

@@ -112,16 +112,27 @@ export async function riskReport(
 }
 
 /** Also adds the definitions and heads of plain folders to `records`, except of those that have ended or are `replaced`. */
-async function nameRisk(circle: Circle, records: Tally, check: Check, replaced: readonly string[]): Promise<Section> {
+async function nameRisk(
+  circle: Components,
+  records: Tally,
+  check: Check,
+  replaced: readonly string[],
+): Promise<Section> {
   const names = new Tally('names')
   let checked = 0
   for await (const { key, copies } of recordsBelow(circle.records, 'name/', check)) {
     checked++
     names.add(exposureOfRecord(copies, check), key.slice('name/'.length))
   }
-  for await (const found of recordsBelow(circle.records, folderPrefix, check))
-    if (!definitionOf(found)?.isEnded)
+  // A survivor finds a folder that was made private only through the record of the plain one.
+  const hasSurvivor = circle.circles.readable.membership
+    .members()
+    .some(({ peer, state }) => state === 'joined' && !check.targets.has(peer))
+  for await (const found of recordsBelow(circle.records, folderPrefix, check)) {
+    const { isEnded, converted = [] } = definitionOf(found) ?? {}
+    if (!isEnded || (hasSurvivor && converted.length > 0))
       records.add(untracked(exposureOfRecord(found.copies, check)), found.key.slice(folderPrefix.length))
+  }
   for await (const { key, copies } of recordsBelow(circle.records, 'folder-head/', check))
     if (!replaced.includes(key.split('/')[1]!)) records.add(untracked(exposureOfRecord(copies, check)), undefined)
   return { checked, findings: names.findings }

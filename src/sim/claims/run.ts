@@ -62,7 +62,7 @@ export class ClaimsRun {
 
   /** The loss of a disk may have taken the only copy. */
   async #checkSnapshots(): Promise<void> {
-    const { laptop, snapshots } = this.#claims
+    const { laptop, snapshots, incomplete } = this.#claims
     if (this.#hasLostDisk || snapshots.size === 0) return
     const listed = (await this.#ask(Array.fromAsync(programOf(laptop).peer.folders.snapshots(folder.name)))) ?? []
     for (const label of snapshots.keys()) {
@@ -70,7 +70,7 @@ export class ClaimsRun {
       const what = found ? `lacks ${found.lostFiles} files` : 'is gone'
       this.#world.judged.check(
         checkers.snapshots,
-        found !== undefined && !found.lostFiles,
+        found !== undefined && (!found.lostFiles || incomplete.has(label)),
         `the snapshot ${label} ${what}`,
       )
     }

@@ -39,6 +39,8 @@ export class ClaimsWorkload implements Workload {
   readonly used = new Set<Feature>()
   /** By label, the files of the user who took it. */
   readonly snapshots = new Map<string, Expected>()
+  /** The snapshots that were said to lack files when they were taken. */
+  readonly incomplete = new Set<string>()
   /** What a person has on paper, the newest last. */
   readonly papers: { kind: 'kit' | 'key'; key: string }[] = []
   readonly #files = new Map<Peer, Expected>()
@@ -174,7 +176,9 @@ export class ClaimsWorkload implements Workload {
     const isDone = await this.stage.users.call(
       peer,
       `takes the ${lockMs ? 'locked ' : ''}snapshot ${label}`,
-      ({ folders }, options) => folders.snapshot(name, label, { ...options, lockMs }),
+      async ({ folders }, options) => {
+        if ((await folders.snapshot(name, label, { ...options, lockMs })).lostFiles) this.incomplete.add(label)
+      },
     )
     if (!isDone) return
     this.snapshots.set(label, files)
