@@ -67,6 +67,7 @@ const joined = object({
   connected: flag('true if the running peer has switched to the cluster; false if it will at the next start'),
   zone: optional(text('the zone that this machine has taken from the invite')),
   rendezvous: optional(text('the setting of that name, if this machine has taken it from the invite')),
+  keptRole: optional(text('the role that this member has kept, if the invite is for another')),
   visible: optional(visible),
   members: optional(list(text<PeerId>(), 'the other machines of a new cluster, once connected')),
   renamed: optional(

@@ -31,6 +31,7 @@ const finding = object({
   items: list(text(), 'paths, labels or names; at most `itemsMax`'),
   obstacles: list(obstacle, 'why there is no proven copy elsewhere; empty if no other machine is assigned'),
   why: optional(text('an error message')),
+  unreadable: optional(flag('true for files that no machine that answers can give even now')),
   kits: optional(list(text(), 'the IDs of the recovery kits that open the folder')),
   paper: optional(
     word(

@@ -1,6 +1,7 @@
 // The signal that a peer has finished its work, and the reasons why it has not. Reasons are typed data;
 // src/operations/wait/text.ts turns them into sentences.
 import type { PeerId } from '../core/peer.ts'
+import { finding } from './findings.ts'
 import { type OptionsOf, operation } from './operation.ts'
 import { count, list, nullable, object, optional, quantity, type TypeOf, text, word } from './schema.ts'
 
@@ -39,6 +40,7 @@ export type SettledFolder = TypeOf<typeof settledFolder>
 const settled = object({
   folders: list(settledFolder),
   pins: count('pins that were checked'),
+  findings: optional(list(finding, 'what is unsafe although all possible work is done, as in `status`')),
 })
 export type Settled = TypeOf<typeof settled>
 

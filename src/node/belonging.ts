@@ -124,8 +124,13 @@ export class Belonging implements AsyncDisposable {
 
   async #joinOnce(line: string, { signal }: Abortable): Promise<Joined> {
     const options = { signal, chosen: this.#chosenRendezvous }
-    const { bootstrap, change, isSame, zone, rendezvous } = await joining(this.#deps, line, this.#online, options)
-    const visible = !isSame && { visible: this.visible }
+    const { bootstrap, change, isSame, zone, rendezvous, keptRole } = await joining(
+      this.#deps,
+      line,
+      this.#online,
+      options,
+    )
+    const visible = isSame ? keptRole && { keptRole } : { visible: this.visible }
     const placed = { ...(zone !== undefined && { zone }), ...(rendezvous !== undefined && { rendezvous }) }
     if (!this.#online && !this.#wayOnline) {
       await changeHome(this.#deps, change)

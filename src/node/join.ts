@@ -7,6 +7,7 @@ import type { Abortable } from '../base/abort.ts'
 import { codeOf } from '../base/errors.ts'
 import type { Random } from '../base/random.ts'
 import { nodesIn, underSetting } from '../core/rendezvous.ts'
+import type { Role } from '../core/rights.ts'
 import { publicBootstrap } from '../home/bootstrap.ts'
 import type { Change } from '../home/change.ts'
 import { mergeConfig, parseSetting, readSettings, settingsText } from '../home/config.ts'
@@ -20,6 +21,8 @@ import { decodeInvite, type Invite, type Ticket } from '../net/secrets/invite.ts
 import { decodeSecrets, encodeSecrets, type Secrets, secretsOf } from '../net/secrets/secrets.ts'
 import { Ed25519Signer } from '../net/signer.ts'
 import { Ledger, ledgerRows } from '../rights/ledger.ts'
+import { Graph } from '../rights/resolve.ts'
+import { roleIn } from '../rights/state.ts'
 import { decodeStatement } from '../rights/statement.ts'
 import type { Store } from '../store/open.ts'
 import { type OwnLedger, requireNoPrivateFolders, requireNoReadableContent } from './access/own-content.ts'
@@ -45,6 +48,8 @@ interface Joining {
   zone: string | undefined
   /** The setting that this machine takes from the invite. */
   rendezvous?: string | undefined
+  /** The role that this machine has kept, if the invite is for another. */
+  keptRole?: Role | undefined
 }
 
 /** `chosen`: a setting `rendezvous` that goes before config.json. */
@@ -158,7 +163,11 @@ async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, optio
   await check(isSame, redeemed.secrets.current.kind === 'storage' && !(isSame && ledger?.roleOf(self)))
   const joined = await changeTo(home, redeemed, ticket, isSame)
   if (identity !== present) joined.change.files['identity.key'] = secretText(identity)
-  return { ...joined, change: await keepingRights(deps, joined.change, identity) }
+  const graph = new Graph()
+  for (const bytes of isSame ? redeemed.statements : []) graph.add(decodeStatement(bytes))
+  const role = isSame ? roleIn(graph.state, peerIdOf(identity)) : undefined
+  const keptRole = role === ticket.role ? undefined : role
+  return { ...joined, keptRole, change: await keepingRights(deps, joined.change, identity) }
 }
 
 /** A machine that stays in its cluster keeps its ledger, and gets the rest when it connects. */

@@ -13,7 +13,7 @@ import { publicBootstrapAddresses, publicBootstrapHint } from '../home/bootstrap
 import type { Reach } from '../net/reach/verdict.ts'
 import type { HubState } from '../routing/hub-index.ts'
 import type { DiskSpace } from '../store/disk-space.ts'
-import { safetyOf } from './findings/verdict.ts'
+import { problemOfVerdict, safetyOf } from './findings/verdict.ts'
 import { freeText } from './problems/list.ts'
 import type { Problem } from './problems/problem.ts'
 import { ill, type SafetyFacts, well } from './safety.ts'
@@ -69,9 +69,7 @@ export function diagnose(facts: Facts): CheckResult[] {
   const nameOf = ({ kind, folder }: Problem): string =>
     kind === 'space' && folder === undefined ? 'disk' : (checkNames[kind] ?? kind)
   const found = facts.problems.map((problem) => ill(nameOf(problem), problem.what, problem.mend))
-  const isCovered = ({ check, ok, message }: CheckResult): boolean =>
-    found.some((one) => one.message === message || (ok && one.check === check))
-  const checks = checksOf(facts).filter((check) => !isCovered(check))
+  const checks = checksOf(facts).filter(({ check, ok }) => !ok || !found.some((one) => one.check === check))
   return facts.online ? [...found, ...checks] : [...checks, ...found]
 }
 
@@ -80,9 +78,12 @@ function checksOf(facts: Facts): CheckResult[] {
   const spaces = [{ ...disk, path: home }, ...(added ? [{ ...added, path: undefined }] : [])]
   const local = [well('disk', spaces.map(freeText).join('; ')), capacityCheck(facts)]
   if (!online) return [notRunning(facts), ...local]
+  // A machine that is no member is excluded by a refusal, which is then a problem.
+  const isRefusalListed =
+    !online.replicas && online.refusing?.length && facts.problems.some(({ finding }) => finding?.cause === 'excluded')
   const network = [
     reachCheck(online),
-    online.isOpen ? openBootstrapCheck(online) : bootstrapCheck(online),
+    ...(isRefusalListed ? [] : [online.isOpen ? openBootstrapCheck(online) : bootstrapCheck(online)]),
     ...online.hubs.map(hubCheck),
   ]
   // Nobody answers a laptop on a train, or a machine whose only companions sleep.
@@ -91,7 +92,7 @@ function checksOf(facts: Facts): CheckResult[] {
     ...(isExpected ? network.map(({ check, message }) => well(check, message)) : network),
     clockCheck(online),
     membersCheck(online),
-    safetyOf(online),
+    ...(problemOfVerdict(online, facts.problems) ? [] : [safetyOf(online)]),
     ...zoneChecks(online),
     ...local,
     well('store', 'no block was found damaged or missing lately'),

@@ -126,7 +126,8 @@ export class LocalPeer implements Peer {
     this.keys = new AccessKeys(parts)
     const ofFolders = { ...parts, reading: this.reading, thumbnails: this.thumbnails, uploading }
     this.folders = peerFolders(ofFolders, this.keys)
-    const findings = async (options: Abortable) => findingInfos(await this.#monitor.safety(this.#needOnline(), options))
+    const safety = (options: Abortable) => this.#monitor.safety(this.#needOnline(), options)
+    const findings = (options: Abortable) => safety(options).then(findingInfos)
     this.kits = peerKits({ ...withPlaces(ofFolders), findings, config: () => this.#config })
     this.devices = new Devices({ ...deps, keys: this.keys, config: () => this.#config })
     this.served = new ServedFolders({ ...parts, reading: this.reading, folders: this.folders })
@@ -145,12 +146,12 @@ export class LocalPeer implements Peer {
     const linked = { reading: this.reading, opening: this.opening, peer: this.#belonging }
     this.links = new Links({ ...parts, ...linked, requireRoom: (sizeBytes) => this.uploads.requireRoom(sizeBytes) })
     const pins = (options: Abortable) => listPins(this.#pinning, options)
-    this.overview = new Overview({ ...parts, ...settings, pins })
+    this.overview = new Overview({ ...parts, ...settings, pins, safety })
     this.service = peerService(parts)
     this.disks = peerDisks({ ...parts, followDisks: () => this.#belonging.followDisks() })
     const trash = { pinning: () => this.#pinning, online: () => this.#online }
     this.#trash = peerTrash({ ...trash, operations: this.#operations, reading: this.reading })
-    this.wait = peerWait({ ...parts, ...settings, ...trash })
+    this.wait = peerWait({ ...parts, ...settings, ...trash, findings })
     this.#startedMs = deps.clock.monotonicMs()
     this.page = new PageLinks(deps)
     this.#live = new Live(

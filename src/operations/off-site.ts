@@ -64,7 +64,9 @@ function lackOf(
     except.length > 0
       ? "or do without one: add its name to those in the setting 'offsite.except', with commas between them"
       : `or do without one: 'potluck config offsite.except ${word}'`
-  const message = `${subject} no off-site copy${cause === 'copying' && !isExcepted ? ' yet' : ''}: ${why}`
+  // The one zone may be the friend's.
+  const lack = cause === 'excluded' ? 'no copy in a second zone' : 'no off-site copy'
+  const message = `${subject} ${lack}${cause === 'copying' && !isExcepted ? ' yet' : ''}: ${why}`
   return {
     ...(name !== undefined && { folder: name }),
     kind,
@@ -86,8 +88,8 @@ const explanations = (
     true,
   ],
   excluded: [
-    'no machine in another zone keeps copies of it',
-    'keep all of it on a machine there that is not lean',
+    'the machines of only one zone keep copies of it',
+    'keep all of it on a machine in another zone that is not lean',
     true,
   ],
   single: ['only one copy is wanted'],

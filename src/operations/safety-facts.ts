@@ -75,6 +75,7 @@ export async function safetyFacts(
   const copies = await Promise.all(open.map(copiesOf))
   const machine = {
     isStorage,
+    isOnlyReader: readable.membership.members().every(({ peer, state }) => peer === members.self || state === 'left'),
     hasMetNobody: hasMetNobody(components),
     hasLostCatalog,
     unopened: folders?.unopened() ?? [],

@@ -24,6 +24,8 @@ export interface SafetyFacts {
   revoked?: readonly string[]
   mounts?: readonly MountInfo[]
   isStorage?: boolean
+  /** All other members are storage machines. */
+  isOnlyReader?: boolean
   offSite?: OffSiteFacts | undefined
   /** Why the others do not count on this machine. */
   exclusion?: Trouble | undefined

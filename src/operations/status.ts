@@ -11,7 +11,7 @@ import { missingAdmission } from '../node/access/give-role.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { certificateCheck } from './certificate-check.ts'
 import { diagnose, type OnlineFacts } from './doctor.ts'
-import { findingInfos, safetyOf } from './findings/verdict.ts'
+import { findingInfos, problemOfVerdict, safetyOf } from './findings/verdict.ts'
 import { lockedHere } from './folders/locked.ts'
 import type { Mounts } from './mounts/mounts.ts'
 import { mountLine } from './mounts/text.ts'
@@ -71,6 +71,7 @@ async function statusOf(
   const { replicas, offSite } = safety
   const { isCopying: _, doubt: __, ...waiting } = safety.waiting ?? { pins: 0, reasons: [], unreached: [] }
   const verdict = (exclusion ?? replicas) && safetyOf({ ...safety, exclusion })
+  const stated = verdict && problemOfVerdict({ ...safety, exclusion }, problems)
   const lost = [
     ...safety.folders.flatMap(({ name, lost }) => (lost ? [{ name, ...lost }] : [])),
     ...(safety.lost ?? []),
@@ -91,7 +92,7 @@ async function statusOf(
     dhtServers: host.dht.size(),
     membership: missingAdmission(components)?.what ?? components.members.status(),
     problems: problems.map(infoOf),
-    troubles: problems.filter(({ what }) => what !== verdict?.message).map(sentenceOfTrouble),
+    troubles: problems.filter((one) => one !== stated).map(sentenceOfTrouble),
     ...(notices.length > 0 && { notices }),
     ...(components.members.standing === 'member' && { voting: { state, voters, absent } }),
     ...(components.members.member(host.network.self)?.state === 'leaving' && { leaving: true }),

@@ -29,7 +29,7 @@ const addZone = {
  * @param {boolean} [isZone]
  * @returns {Description}
  */
-export function describeFinding({ kind, severity, folder, count, bytes, obstacles, kits }, isZone = false) {
+export function describeFinding({ kind, severity, folder, count, bytes, obstacles, kits, unreadable }, isZone = false) {
   const [elsewhere, addOne] = isZone ? ['in another zone', addZone] : ['on another machine', addMachine]
   const amount = (/** @type {string} */ word) => `${counted(count, word)}${bytes > 0 ? ` (${sizeText(bytes)})` : ''}`
   const lack = `with no ${severity === 'loss' ? '' : 'proven '}copy ${elsewhere}`
@@ -37,7 +37,12 @@ export function describeFinding({ kind, severity, folder, count, bytes, obstacle
   const remedy = hasCandidate ? { link: ['See the machines', to('machines')] } : addOne
   const open = folder === undefined ? {} : { link: ['Open the folder', to('folders', folder)] }
   const descriptions = {
-    files: { title: `${amount('file')} ${lack}`, ...remedy },
+    files: unreadable
+      ? {
+          title: `${amount('file')} cannot be read even now`,
+          ...(!hasCandidate && { advice: 'Add them again from a backup, unless a missing disk has them.' }),
+        }
+      : { title: `${amount('file')} ${lack}`, ...remedy },
     versions: { title: `${amount('earlier version')} ${lack}`, ...remedy },
     pins: { title: `${amount('pin')} ${lack}`, ...remedy },
     names: { title: `${amount('name')} ${lack}`, ...remedy },

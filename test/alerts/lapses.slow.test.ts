@@ -31,6 +31,10 @@ test('the end of the only off-site copy is reported, across a restart, until it 
   await friend.peer.config('capacity', '0')
   assert.match((await problem(nas, 'copies', /off-site copy.*friend.*no space/)).mend, /config capacity/)
   assert.equal((await nas.peer.status()).safety.ok, false)
+  assert.partialDeepStrictEqual((await nas.peer.wait()).findings, [{ cause: 'offSiteEnded' }])
+  const [burnt] = (await nas.peer.overview.risk('home')).findings
+  assert.partialDeepStrictEqual(burnt, { kind: 'files', obstacles: [{ reason: 'full', machine: 'friend' }] })
+  assert.deepEqual((await nas.peer.status()).troubles, [], 'the verdict has said it')
   await drillFails()
   const visitor = await cluster.start('visitor')
   assert.ok(!(await visitor.peer.kits.check(key)).folders[0].holders.includes(friend.id))
@@ -96,6 +100,7 @@ test('a folder whose disk comes after the start is reported, and opens by itself
   await nas.start()
   await problem(nas, 'paused', /docs/)
   await assert.rejects(nas.peer.wait({ folder: 'docs', timeoutMs: 1_000 }))
+  assert.partialDeepStrictEqual((await nas.peer.overview.risk()).findings, [{ kind: 'paused', folder: 'docs' }])
   rmSync(nas.at('data'))
   renameSync(nas.at('unmounted'), nas.at('data'))
   desktop.write('docs/later', 'two')

@@ -65,7 +65,7 @@ test('every kind of reason has a sentence, also without its details', () => {
 
 test('a disk says whether its writes go on, are refused or cannot even be listed', async (context) => {
   const world = await started(context)
-  const kinds = () => diskReasons(world.disk.status()).map(({ kind }) => kind)
+  const kinds = () => diskReasons(world.disk.status(), 'docs').map(({ kind }) => kind)
   await world.rest()
   assert.deepEqual(kinds(), [])
   world.refuses = () => true

@@ -39,6 +39,8 @@ export const registerJoin: Register = (parent) =>
       await output.result(joined, `joined; ${next}`)
       if (isHub) return
       if (joined.rendezvous) output.say("the rendezvous is on; 'potluck config rendezvous off' turns it off")
+      if (joined.keptRole)
+        output.say(`this machine keeps its role, ${joined.keptRole}; 'potluck role' on an admin changes that`)
       if (joined.zone)
         output.say(`this machine is now in the zone ${joined.zone}; 'potluck config zone NAME' changes that`)
       for (const text of joinedLines(joined)) output.say(text)

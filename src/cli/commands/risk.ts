@@ -73,7 +73,7 @@ function linesOf(finding: RiskFinding, most: number, isZone: boolean): string[] 
 }
 
 function describe(
-  { kind, severity, count, bytes, obstacles, kits, paper, folder }: RiskFinding,
+  { kind, severity, count, bytes, obstacles, kits, paper, folder, unreadable }: RiskFinding,
   isZone: boolean,
 ): [what: string, advice?: string] {
   const elsewhere = isZone ? 'in another zone' : 'on another machine'
@@ -87,7 +87,9 @@ function describe(
     advice,
   ]
   const texts: Record<RiskFinding['kind'], [string, string?]> = {
-    files: exposed('file'),
+    files: unreadable
+      ? [`${counted(count, 'file')} cannot be read even now`, hasCandidate ? '' : "'potluck status' says what to do"]
+      : exposed('file'),
     versions: exposed('earlier version'),
     pins: exposed('pin'),
     names: exposed('name'),

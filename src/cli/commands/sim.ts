@@ -58,7 +58,7 @@ export const registerSim: Register = (parent) =>
       ],
       [
         '--bug <name>',
-        'inject a bug that must be found; records: ack-before-fsync, wall-clock-wins, no-overlap, dots-per-key, two-proofs or minority-votes; pins: held-too-soon, trims-too-soon or names-blindly; pool: skips-a-block, drops-own-writes, never-releases or ignores-capacity; rights, kits: keeps-old-key, ignores-read-only, trusts-storage or asks-by-plain-cid; history: reuses-counters; claims: counts-unprinted-keys, snapshots-no-content or hides-the-trash; peer: those of pool, rights and history, stages-nothing or overwrites-the-register',
+        'inject a bug that must be found; records: ack-before-fsync, wall-clock-wins, no-overlap, dots-per-key, two-proofs or minority-votes; pins: held-too-soon, trims-too-soon or names-blindly; pool: skips-a-block, drops-own-writes, never-releases or ignores-capacity; rights, kits: keeps-old-key, ignores-read-only, trusts-storage or asks-by-plain-cid; history: reuses-counters; claims: counts-unprinted-keys, snapshots-no-content or hides-the-trash; peer: those of pool, rights, history and claims, stages-nothing or overwrites-the-register',
       ],
       ['--plant <name>', 'the same as --bug'],
       ...networkFlags,
@@ -92,7 +92,7 @@ export const registerSim: Register = (parent) =>
       else
         throw new NodeError(
           'REQUEST_INVALID',
-          `there is no simulation '${name}'; there are 'peer', 'records', 'pins', 'folders', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights', 'kits', 'members', 'network', 'lookup', 'sweep', 'scale' and 'groups'`,
+          `there is no simulation '${name}'; there are 'peer', 'claims', 'records', 'pins', 'folders', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights', 'kits', 'members', 'network', 'lookup', 'sweep', 'scale' and 'groups'`,
         )
     },
   })
@@ -138,8 +138,8 @@ async function simPins(output: Output, signal: AbortSignal, flags: Flags): Promi
 
 async function simPeers(name: PresetName, output: Output, signal: AbortSignal, flags: Flags): Promise<void> {
   const size: Preset = (await import('../../sim/peer/presets.ts')).presets[name]
-  const { peerStoryOf: storyOf, runPeers } = await import('../../sim/peer/run.ts')
-  const run = (options: Parameters<typeof runPeers>[1]) => runPeers(name, options)
+  const { peerStoryOf: storyOf, runSeed } = await import('../../sim/peer/run.ts')
+  const run = (options: Parameters<typeof runSeed>[1]) => runSeed(name, options)
   await tell(output, await runSeeded({ name, size, bugs: size.bugs, run, storyOf }, output, signal, flags))
 }
 

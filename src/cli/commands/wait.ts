@@ -2,7 +2,6 @@
 // elsewhere. The peer applies `--timeout` itself, so that it can answer with the reasons.
 
 import { resolve } from 'node:path'
-import type { FindingInfo } from '../../api/findings.ts'
 import { define, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { count } from './folder-versions.ts'
@@ -26,11 +25,7 @@ export const registerWait: Register = (parent) =>
       )
       if (settled.pins > 0) lines.push(`${count(settled.pins, 'pin')} with all possible copies`)
       await output.result(settled, ['done', ...lines].join('\n  '))
-      // All possible work can be done and the off-site copy still be missing. The result stands if the status cannot be had.
-      const { findings = [] } = (await peer.status({ signal }).catch(() => undefined)) ?? {}
-      const concerns = ({ folder }: FindingInfo): boolean =>
-        !typed || !folder || settled.folders.some(({ name }) => name === folder)
-      const unsafe = findings.find((one) => one.level === 'unsafe' && one.loss === 'zone' && concerns(one))
+      const [unsafe] = settled.findings ?? []
       if (unsafe) output.say(oneLine(`NOT SAFE all the same: ${unsafe.message}; ${unsafe.mend}`))
     },
   })

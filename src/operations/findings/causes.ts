@@ -1,11 +1,12 @@
 // The causes of findings, the most urgent first, and the details that each has. To add one, give it a row here, find it in list.ts,
-// and word it in sentences.ts and remedies.ts.
+// word it in sentences.ts and remedies.ts, and say in views.ts what it means for `wait` and `risk`.
 import type { FindingInfo } from '../../api/findings.ts'
 import type { MountInfo } from '../../api/mounts.ts'
 import type { OffSiteLack } from '../../api/off-site.ts'
 import type { LostFiles } from '../../api/pins.ts'
 import type { Trouble } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
+import type { LocalChange } from '../../folders/types.ts'
 import type { Doubt } from '../../pins/messages.ts'
 import type { EndedKey } from '../keys/record.ts'
 import type { FolderCopies } from './folder-copies.ts'
@@ -55,7 +56,16 @@ export const causes = {
 export type Cause = keyof typeof causes
 
 export type CopiesCause = 'onlyStorage' | 'sparse' | 'onlyMachine' | 'blocked' | 'single' | 'copying' | 'awaited'
-export type FolderNote = 'revoked' | 'versions' | 'paused' | 'held' | 'unshareable' | 'localChanges' | 'recent'
+
+/** Files on a disk that are not in the folder. `paths` may be only the first of them. */
+export interface UnsharedFiles {
+  folder: string
+  files: number
+  paths: readonly string[]
+  /** Some of them have content that exists nowhere else. */
+  isStranded: boolean
+  why?: string | undefined
+}
 
 /** A machine that kept the only off-site copy. */
 export interface Lapse {
@@ -66,16 +76,20 @@ export interface Lapse {
 }
 
 type Details = Record<CopiesCause, { folder: string; copies: FolderCopies }> &
-  Record<FolderNote, { folder: string }> &
+  Record<'revoked' | 'versions', { folder: string }> &
+  Record<'held' | 'unshareable', UnsharedFiles> &
   Record<'unreadable' | 'asleep', { folder: string; lost: LostFiles; copies?: FolderCopies }> &
   Record<'unopened' | 'failing', { folder: string; why: string }> &
   Record<'stuck' | 'staged', { folder: string; mount: MountInfo }> &
   Record<'offSite' | 'offSitePending', { lack: OffSiteLack }> &
   Record<'kitOutdated' | 'keyUnprinted', { folder: string; loss: 'machine' | 'zone' }> & {
     excluded: { trouble: Trouble }
+    paused: { folder: string; why: string | undefined }
+    localChanges: { folder: string; changes: readonly LocalChange[] }
+    recent: { folder: string; files: number }
     pinsSingle: { count: number }
     offSiteEnded: { lapse: Lapse }
-    doubt: { doubt: Doubt }
+    doubt: { doubt: Doubt; unreached: readonly PeerId[] }
     keyEnded: { key: EndedKey }
   }
 

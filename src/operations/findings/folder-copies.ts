@@ -26,7 +26,7 @@ export interface FolderCopies {
   /** It is plain, and all other machines with space are storage machines. */
   hasOnlyStorage?: boolean
   /** What does not get from this disk into the folder has no copies at all. */
-  disk?: Pick<DiskStatus, 'state' | 'failure' | 'problems' | 'pending' | 'localChanges' | 'held'>
+  disk?: Pick<DiskStatus, 'state' | 'why' | 'failure' | 'problems' | 'pending' | 'localChanges' | 'held'>
 }
 
 /** Pure. `isExpected`: a machine that has the folder open is away, and not for long yet. */

@@ -1,10 +1,11 @@
 // The one list of findings: what would not come back after which loss, and why. It has no sentences of its own. Pure.
-// The first finding is the verdict of `status`, and problems/content.ts reports those that last.
+// The first finding is the verdict of `status`, problems/content.ts reports those that last, and views.ts serves `wait` and `risk`.
 import type { LostFiles } from '../../api/pins.ts'
 import { isTemporary } from '../off-site.ts'
 import type { SafetyFacts } from '../safety.ts'
-import { type Cause, type CopiesCause, causes, type Finding, type FolderNote } from './causes.ts'
+import { type Cause, type CopiesCause, causes, type Finding } from './causes.ts'
 import type { FolderCopies } from './folder-copies.ts'
+import { diskFindings, mountFindings, unopenedFindings } from './unshared.ts'
 
 const order = Object.keys(causes) as Cause[]
 const rankOf = ({ cause, isExcused }: Finding): number =>
@@ -33,7 +34,7 @@ function* ofMachine({ exclusion, hasMetNobody, hasLostCatalog, machines, waiting
   // Other members know what they keep, so their evidence decides.
   if (hasLostCatalog && machines < 2) yield { cause: 'catalog' }
   if (waiting?.isPartial) yield { cause: 'hidden' }
-  if (waiting?.doubt) yield { cause: 'doubt', doubt: waiting.doubt }
+  if (waiting?.doubt) yield { cause: 'doubt', doubt: waiting.doubt, unreached: waiting.unreached }
 }
 
 function* ofCopies(facts: SafetyFacts): Generator<Finding> {
@@ -105,23 +106,12 @@ function* ofSites({ offSite }: SafetyFacts): Generator<Finding> {
     if (!lack.accepted) yield { cause: isTemporary(lack) ? 'offSitePending' : 'offSite', folder: lack.folder, lack }
 }
 
-/** What does not get from a disk or a mount into its folder has no copies at all. */
 function* ofDisks({ unopened = [], revoked = [], mounts = [], folders }: SafetyFacts): Generator<Finding> {
-  for (const { name, why } of unopened) yield { cause: 'unopened', folder: name, why }
+  yield* unopenedFindings(unopened)
   for (const folder of revoked) yield { cause: 'revoked', folder }
-  for (const mount of mounts)
-    if (mount.stagedWhy || mount.staged !== 0)
-      yield { cause: mount.stagedWhy ? 'stuck' : 'staged', folder: mount.name, mount }
+  yield* mountFindings(mounts)
   for (const { name: folder, disk, lostVersions } of folders) {
-    if (disk?.failure !== undefined) yield { cause: 'failing', folder, why: disk.failure }
-    const conditions: [FolderNote, unknown][] = [
-      ['versions', lostVersions],
-      ['paused', disk?.state === 'paused'],
-      ['held', disk?.held],
-      ['unshareable', disk?.problems.length],
-      ['localChanges', disk?.localChanges?.length],
-      ['recent', disk?.pending],
-    ]
-    for (const [cause, holds] of conditions) if (holds) yield { cause, folder }
+    if (lostVersions) yield { cause: 'versions', folder }
+    if (disk) yield* diskFindings(folder, disk)
   }
 }

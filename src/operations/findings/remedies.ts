@@ -11,6 +11,11 @@ export type Advice = Remedy & { text: string }
 
 const invite = "add a machine with 'potluck invite'"
 const start: Advice = { action: 'start', text: "start the machines that are away: 'potluck members' shows them" }
+const whoIsAway = "'potluck members' shows which machines are away"
+const makeRoom: Advice = {
+  action: 'giveSpace',
+  text: `'potluck members' shows how full each machine is; if 'potluck doctor' there finds no disk missing or full, run 'potluck config capacity SIZE' there, or ${invite}`,
+}
 const printKit: Advice = {
   action: 'printKit',
   text: "print a recovery kit with 'potluck kit create', and keep it outside your home",
@@ -53,18 +58,13 @@ const remedies: { [C in Cause]?: (finding: Finding<C>, facts: SafetyFacts) => Ad
   single: forSingle,
   awaited: () => start,
   blocked: ({ copies: { isUnknown, cause } }, { isStorerAway }) =>
-    isUnknown && isStorerAway
-      ? start
-      : {
-          action: cause === 'room' ? 'giveSpace' : 'inspect',
-          text: "'potluck members' shows which machines are away or full",
-        },
-  pinsShort: (_, { isStorage, waiting }) => ({
-    action: waiting?.reasons.some(({ cause }) => cause === 'room') ? 'giveSpace' : 'inspect',
-    text: isStorage
-      ? "'potluck members' shows which machines are away"
-      : "'potluck pin ls' lists them, and 'potluck members' shows which machines are away or full",
-  }),
+    isUnknown && isStorerAway ? start : cause === 'room' ? makeRoom : { action: 'inspect', text: whoIsAway },
+  pinsShort: (_, { isStorage, waiting }) => {
+    const advice: Advice = waiting?.reasons.some(({ cause }) => cause === 'room')
+      ? makeRoom
+      : { action: 'inspect', text: whoIsAway }
+    return isStorage ? advice : { ...advice, text: `'potluck pin ls' lists them; ${advice.text}` }
+  },
   pinsSingle: (_, facts) => forTooFew(facts),
   offSiteEnded: ({ lapse }) => forLapse(lapse),
   stuck: ({ mount }) => ({ action: 'repair', text: stagedAdvice(mount) }),
@@ -109,9 +109,13 @@ function forLost(
 }
 
 /** A machine that has a whole folder open holds a copy whatever its capacity, and a lean one never does. */
-function forSingle({ folder, copies }: Finding<'sparse' | 'onlyMachine' | 'single'>, facts: SafetyFacts): Advice {
+function forSingle(
+  { cause, folder, copies }: Finding<'sparse' | 'onlyMachine' | 'single'>,
+  facts: SafetyFacts,
+): Advice {
   if (copies.is === 'awaited' || facts.isStorerAway) return start
-  if (facts.machines < 2 && !facts.withoutCapacity?.length) return forTooFew(facts)
+  const canBeOpened = facts.withoutCapacity?.length && (cause === 'sparse' || !facts.isOnlyReader)
+  if (facts.machines < 2 && !canBeOpened) return forTooFew(facts)
   const word = shellWord(folder)
   return {
     action: 'keepWhole',

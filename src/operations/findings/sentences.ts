@@ -54,7 +54,8 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
       ? `the copies of the folder ${folder} cannot be counted while other machines are away`
       : `the folder ${folder} has fewer copies than wanted, and no more are made for now (${why})`,
   single: (finding, context) => `${withAlike(finding, context)} ${alone}${othersAlone(context)}`,
-  pinsShort: (_, context) => afterAwaited(context) + waitingText(context.facts.waiting!),
+  pinsShort: (_, context) =>
+    afterAwaited(context) + waitingText(context.facts.waiting!, context.facts.isStorage ? 'private folder' : 'pin'),
   pinsSingle: ({ count }, context) =>
     `${afterAwaited(context)}${counted(count, 'pin is', 'pins are')} on one machine alone, and lost if its disk fails`,
   offSiteEnded: ({ lapse: { name, site, how } }) =>
@@ -125,8 +126,8 @@ export function lostText({ files, paths }: Pick<LostFiles, 'files' | 'paths'>): 
 }
 
 /** How many pins have too few copies, and why. */
-export function waitingText({ pins, reasons }: Shortage): string {
-  const which = pins === 1 ? '1 pin has' : `${pins} pins have`
+export function waitingText({ pins, reasons }: Shortage, noun = 'pin'): string {
+  const which = pins === 1 ? `1 ${noun} has` : `${pins} ${noun}s have`
   const why = reasons.map((reason) => (reasons.length > 1 ? `${reason.pins} of them: ${reason.why}` : reason.why))
   return `${which} fewer copies than wanted, and no more are made for now (${why.join(' · ')})`
 }

@@ -2,6 +2,7 @@
 // metrics and the page say the same. Pure.
 import type { FindingInfo } from '../../api/findings.ts'
 import type { CheckResult } from '../../api/peer.ts'
+import type { Problem } from '../problems/problem.ts'
 import type { SafetyFacts } from '../safety.ts'
 import { causes, type Finding, levelOf } from './causes.ts'
 import { findingsOf } from './list.ts'
@@ -20,6 +21,13 @@ export function safetyOf(facts: SafetyFacts): CheckResult {
   if (level === 'unsafe' || level === 'unchecked')
     return { check, ok: false, message, mend: adviceFor(first, facts)!.text, ...unknown }
   return { check, ok: true, message: message + notesText(context), copying: true, ...unknown }
+}
+
+/** The problem that a bad verdict states already. */
+export function problemOfVerdict(facts: SafetyFacts, problems: readonly Problem[]): Problem | undefined {
+  const first = findingsOf(facts).find((one) => levelOf(one) !== 'note')
+  if (!first || levelOf(first) !== 'unsafe') return undefined
+  return problems.find(({ finding }) => finding?.cause === first.cause && finding.folder === first.folder)
 }
 
 export function findingInfos(facts: SafetyFacts): FindingInfo[] {

@@ -140,7 +140,13 @@ async function readAnswer(
 ): Promise<Answer> {
   const [graph, folders] = [new Graph(), new Map<string, Holding>()]
   let frames: RecoveryFrame[] = []
-  for (let frame = await next(); frame.kind !== 'end'; frame = await next()) {
+  // A holder sends its ledger first, and ends the visit if it cannot read the records that list the folders.
+  const explained = (error: unknown): never => {
+    if (codeOf(error) === 'TIMED_OUT' || !kitIn(graph.state, key)) throw error
+    const why = `it knows this kit, but did not list its folders (${sentenceOf(error)}); a machine that gives no space cannot`
+    throw new NetError('DIAL_FAILED', why, { retryable: true })
+  }
+  for (let frame = await next(); frame.kind !== 'end'; frame = await next().catch(explained)) {
     if (frame.kind === 'refused')
       throw frame.isRevoked ? new RevokedError() : new FoldersError('RECOVERY_REFUSED', foreignText)
     if (graph.size > ledgerLimits.statementsMax || frames.length > limits.membersMax * limits.recordSiblingsHeldMax)

@@ -1,13 +1,10 @@
 // What mounts add to the reports of a peer. A staged change has no copy, and one that cannot be counted is assumed to exist. Pure.
 import type { FolderInfo } from '../../api/folders.ts'
 import type { MountInfo } from '../../api/mounts.ts'
-import type { RiskFinding } from '../../api/risk.ts'
-import type { WaitReason } from '../../api/wait.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { isPrivateId } from '../../rights/statement.ts'
 import { inFolder, type Problem } from '../problems/problem.ts'
-import { findingOf } from '../risk/decide.ts'
 import type { MountRow } from './rows.ts'
 import { stagedAdvice, stagedIn } from './text.ts'
 
@@ -21,21 +18,6 @@ export function folderWithMounts(folder: FolderInfo, mounts: MountInfo[]): Folde
     ...(state !== 'paused' && { state: 'syncing', why: folder.why ?? why }),
     ...(replication?.state === 'safe' && { replication: { ...replication, state: 'copying', why } }),
   }
-}
-
-export function mountReasons(mounts: readonly MountInfo[]): WaitReason[] {
-  return mounts.filter(hasStaged).map(({ name, path, staged, open, stagedWhy }) => ({
-    kind: stagedWhy ? 'staged' : open > 0 ? 'changing' : 'scanning',
-    ...{ folder: name, files: staged ?? undefined, paths: [path], why: stagedWhy },
-  }))
-}
-
-export function mountRisks(mounts: readonly MountInfo[]): RiskFinding[] {
-  return mounts
-    .filter(hasStaged)
-    .map(({ name: folder, staged, stagedWhy: why }) =>
-      findingOf('staged', staged === null ? 'unknown' : 'loss', { folder, count: staged ?? 0, why }),
-    )
 }
 
 export function mountProblems({ row, info }: { row: MountRow; info: MountInfo }, peer: PeerId | undefined): Problem[] {
@@ -53,6 +35,7 @@ export function mountProblems({ row, info }: { row: MountRow; info: MountInfo },
     {
       id: `mount/${row.id}`,
       kind: 'mount',
+      finding: stagedWhy ? { cause: 'stuck', folder: name } : undefined,
       peer,
       ...inFolder({ name, isPrivate: isPrivateId(row.folderId) }, details, summary),
     },

@@ -31,7 +31,7 @@ import { finder, matchesInFolder } from './search.ts'
 import { describeSettings } from './settings.ts'
 import { type Sample, SpaceLog } from './space-log.ts'
 
-export interface OverviewDeps {
+export interface OverviewDeps extends Pick<RiskQuestion, 'safety'> {
   home: Home
   mounts: () => Mounts
   store: Pick<Store, 'table' | 'stats' | 'get' | 'lease' | 'hasLostCatalog' | 'disks'>
@@ -79,11 +79,14 @@ export class Overview implements PeerOverview, Worker {
     })
   }
 
-  #risk(question: Omit<RiskQuestion, 'copies' | 'hasLostCatalog' | 'clock' | 'mounts'>): Promise<RiskReport> {
+  #risk(
+    question: Omit<RiskQuestion, 'copies' | 'hasLostCatalog' | 'clock' | 'mounts' | 'safety'>,
+  ): Promise<RiskReport> {
     const { clock, config, needOnline, store } = this.#deps
     return riskReport(needOnline(), {
       ...question,
       mounts: this.#deps.mounts(),
+      safety: this.#deps.safety,
       copies: config().copies,
       hasLostCatalog: store.hasLostCatalog,
       clock,

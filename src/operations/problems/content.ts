@@ -86,7 +86,7 @@ function unreadable(finding: Finding<'unreadable' | 'asleep'>, facts: SafetyFact
     : { ...details, outside: { what: summary(folder), mend: seeStatus } }
   const waitMs = isOnSleepers(lost, facts) ? problemLimits.lackingMs : Math.max(...lost.away.map(patience.allowedMs))
   const allowedMs = Math.min(problemLimits.lackingMs, Math.max(patience.lostMs, waitMs))
-  return { problem: { id: `content/${folder}`, kind: 'lost', ...text }, allowedMs }
+  return { problem: { id: `content/${folder}`, kind: 'lost', ...text, finding }, allowedMs }
 }
 
 function lacking(finding: Finding, facts: SafetyFacts): Problem | undefined {
@@ -121,7 +121,8 @@ function offSiteProblem({ what: details, mend }: Trouble): Problem {
 /** A protection that has ended is a problem at once. */
 function ended(finding: Finding, facts: SafetyFacts): Problem | undefined {
   const trouble = (): Trouble => troubleOf(finding, facts)
-  if (finding.cause === 'offSiteEnded') return { id: lapseId(finding.lapse.peer), kind: 'copies', ...trouble() }
+  if (finding.cause === 'offSiteEnded')
+    return { id: lapseId(finding.lapse.peer), kind: 'copies', ...trouble(), finding }
   if (finding.cause === 'keyEnded') return { id: `key/${finding.key.id}`, kind: 'key', ...trouble() }
   if (finding.cause !== 'kitOutdated') return undefined
   const what = 'no recovery kit has the present address of a holder that would survive'

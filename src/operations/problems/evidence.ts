@@ -5,7 +5,6 @@ import type { Clock } from '../../base/clock.ts'
 import type { Trouble } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { may } from '../../core/rights.ts'
-import { leavesFileBehind } from '../../folders/disk/reports.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { Config } from '../../home/config.ts'
 import { missingAdmission } from '../../node/access/give-role.ts'
@@ -13,6 +12,7 @@ import type { Online, OnlineDeps } from '../../node/online.ts'
 import { upgradeTrouble } from '../../pins/upgrades.ts'
 import { isPrivateId } from '../../rights/statement.ts'
 import { outdatedSecret } from '../doctor.ts'
+import { diskFindings } from '../findings/unshared.ts'
 import { lockedHere } from '../folders/locked.ts'
 import { massChangeText } from '../folders/mass-change-text.ts'
 import { massChangesOf } from '../folders/snapshots.ts'
@@ -119,15 +119,15 @@ async function folderEvidence(
   options: Abortable & { clock: Clock },
 ): Promise<FolderEvidence> {
   const { id, name, isPaused } = folder.options
-  const { state, why, failure, held, problems } = folder.disk.status()
-  // A file that only looks damaged, or that others have deleted or replaced, has its copy.
-  const isHeld = held?.reasons.some(({ reason }) => reason === 'different' || reason === 'rolledBack')
+  const disk = folder.disk.status()
+  const { state, why, failure, held } = disk
+  const stranded = diskFindings(name, disk).find((one) => 'isStranded' in one && one.isStranded)
   return {
     ...{ id, name, failure, isPrivate: folder.isPrivate },
     pause: state === 'paused' && !isPaused && folder.access !== 'none' ? why : undefined,
     suspects: held?.reasons.find(({ reason }) => reason === 'suspect')?.files ?? 0,
     ...(await measure(folder, options)),
-    stranded: isHeld ? 'held' : problems.some(leavesFileBehind) ? 'unshareable' : undefined,
+    stranded: stranded && (stranded.cause === 'held' ? 'held' : 'unshareable'),
     outdated: outdated.length > 0 ? upgradeTrouble(`opening the folder ${name}`, outdated) : undefined,
   }
 }

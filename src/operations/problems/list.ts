@@ -102,7 +102,17 @@ export function problemsOf(evidence: Evidence): Problem[] {
 
 function exclusions({ exclusion, machines }: Evidence): Problem[] {
   const all = [{ peer: undefined, trouble: exclusion }, ...machines].flatMap(({ peer, trouble }): Problem[] =>
-    trouble ? [{ id: `membership/${peer ?? 'self'}`, kind: 'membership', peer, ...trouble }] : [],
+    trouble
+      ? [
+          {
+            id: `membership/${peer ?? 'self'}`,
+            kind: 'membership',
+            peer,
+            ...trouble,
+            finding: peer ? undefined : { cause: 'excluded' },
+          },
+        ]
+      : [],
   )
   // A machine that is shut out has the same trouble with every other.
   return Array.from(Map.groupBy(all, ({ what }) => what).values(), ([first]) => first!)
@@ -174,7 +184,7 @@ function diskFailures({ failedDisks = [], self: peer }: Evidence): Problem[] {
 
 function unopenedFolders({ unopened = [], self: peer }: Evidence): Problem[] {
   return unopened.map((folder) => ({
-    ...{ id: `paused/${folder.id}`, kind: 'paused', peer },
+    ...{ id: `paused/${folder.id}`, kind: 'paused', peer, finding: { cause: 'unopened', folder: folder.name } },
     ...inFolder(
       folder,
       {
@@ -194,7 +204,16 @@ function damage({ rotten, hasLostCatalog, hasIncompleteLocks, self: peer }: Evid
   }
   return [
     ...(hasLostCatalog
-      ? [{ id: 'catalog', kind: 'catalog', peer, what: lostCatalogText, mend: restoreHome.text } as const]
+      ? [
+          {
+            id: 'catalog',
+            kind: 'catalog',
+            peer,
+            what: lostCatalogText,
+            mend: restoreHome.text,
+            finding: { cause: 'catalog' },
+          } as const,
+        ]
       : []),
     ...(hasIncompleteLocks ? [{ id: 'locks', kind: 'lost', peer, ...locks } as const] : []),
     ...(rotten > 0 ? [{ id: 'rot', kind: 'rot', peer, ...rot } as const] : []),
@@ -209,10 +228,10 @@ function ofFolder(folder: FolderEvidence, peer: PeerId | undefined): Problem[] {
   const mend = 'it resumes by itself once that is fixed'
   const stop = pause === undefined ? `in the folder ${name} ${failure}` : `the folder ${name} has paused: ${pause}`
   if (pause !== undefined || (failure !== undefined && !shortage))
-    add(
-      'paused',
-      inFolder(folder, { what: stop, mend }, (it) => `${it} has paused itself`),
-    )
+    add('paused', {
+      ...inFolder(folder, { what: stop, mend }, (it) => `${it} has paused itself`),
+      finding: { cause: pause === undefined ? 'failing' : 'paused', folder: name },
+    })
   const files = suspects === 1 ? '1 file' : `${suspects} files`
   const rot = {
     what: `${files} in the folder ${name} changed without an edit, and may be damaged`,

@@ -339,7 +339,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     this.#saved = { signature: this.#signature, atMs: this.#deps.clock.monotonicMs() }
     await this.#row.write({
       ...this.#lookout.state,
-      lacks: this.#lacks.map(({ problem: { folder, outside, isPrivate = false, ...rest }, ...times }) => ({
+      lacks: this.#lacks.map(({ problem: { folder, outside, isPrivate = false, finding: _, ...rest }, ...times }) => ({
         ...times,
         problem: { ...rest, folder, outside, isPrivate },
       })),

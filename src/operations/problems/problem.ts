@@ -2,6 +2,7 @@
 import type { ProblemInfo, ProblemKind } from '../../api/alerts.ts'
 import type { Trouble } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
+import type { Finding } from '../findings/causes.ts'
 
 export interface Problem extends Trouble {
   /** Unique in the list, and the same while the problem lasts. */
@@ -14,6 +15,8 @@ export interface Problem extends Trouble {
   outside?: Trouble | undefined
   /** Its folder must not be named outside. */
   isPrivate?: boolean | undefined
+  /** The finding of this machine that it states in the same words. */
+  finding?: Pick<Finding, 'cause' | 'folder'> | undefined
 }
 
 export interface FolderName {

@@ -1,5 +1,5 @@
-// What one folder would lose with a machine: the files and versions with a block that no other machine has proven, and what is on
-// the local disk without being in the folder. The folder is walked only if some of its groups lack proof.
+// What one folder would lose with a machine: the files and versions with a block that no other machine has proven.
+// The folder is walked only if some of its groups lack proof.
 import type { CID } from 'multiformats/cid'
 import type { Obstacle, RiskFinding } from '../../api/risk.ts'
 import { withDeadline } from '../../base/abort.ts'
@@ -29,31 +29,17 @@ export interface FolderCheck extends Check {
 
 type Judged = GroupState & Exposure
 
-/** What is on this machine's disk and not in the folder. It scans first, because a watcher can miss changes. */
-export async function diskRisk({ disk, options }: OpenFolder, { clock, signal }: FolderCheck): Promise<RiskFinding[]> {
-  if (options.path === undefined) return []
-  const before = disk.status()
-  if (before.state === 'paused') return [findingOf('paused', 'unknown', { why: before.why })]
-  let failure: string | undefined
-  const isScanned = await withDeadline(clock, riskLimits.scanMs, 'the scan', (signal) => disk.scan({ signal }), {
-    signal,
-  }).then(
-    () => true,
-    (error: unknown) => {
-      if (codeOf(error) !== 'TIMED_OUT') failure = sentenceOf(error)
-      return false
-    },
-  )
-  signal.throwIfAborted()
-  const { problems, localChanges = [], pending = 0, state, ...status } = disk.status()
-  const [unshareable, unsent] = [new Tally('unshareable'), new Tally('localChanges')]
-  const lost = { level: levels.loss, obstacles: [] }
-  for (const { path } of [...problems, ...(status.held?.paths ?? [])]) unshareable.add(lost, path)
-  for (const { path, change } of localChanges) if (change !== 'deleted') unsent.add(lost, path)
-  const why = failure ?? status.failure ?? status.why
-  const isComplete = isScanned && pending === 0 && why === undefined && state !== 'scanning'
-  const unscanned = isComplete ? [] : [findingOf('unscanned', 'unknown', { count: pending, why })]
-  return [...unshareable.findings, ...unsent.findings, ...unscanned]
+/** Scans a directory, because a watcher can miss changes. What the scan leaves behind is in the list of findings. */
+export async function scanRisk({ disk, options }: OpenFolder, check: FolderCheck): Promise<RiskFinding[]> {
+  if (options.path === undefined || disk.status().state === 'paused') return []
+  const unscanned = (why?: string): RiskFinding[] => [findingOf('unscanned', 'unknown', { folder: options.name, why })]
+  try {
+    await withDeadline(check.clock, riskLimits.scanMs, 'the scan', (signal) => disk.scan({ signal }), check)
+    return disk.status().state === 'scanning' ? unscanned() : []
+  } catch (error) {
+    check.signal.throwIfAborted()
+    return unscanned(codeOf(error) === 'TIMED_OUT' ? undefined : sentenceOf(error))
+  }
 }
 
 export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promise<RiskFinding[]> {

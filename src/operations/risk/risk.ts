@@ -2,7 +2,7 @@
 // reports as unknown whatever it cannot check. It changes nothing, apart from scanning this machine's folders.
 
 import type { Obstacle, RiskFinding, RiskReport } from '../../api/risk.ts'
-import { withDeadline } from '../../base/abort.ts'
+import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -16,14 +16,16 @@ import type { Online } from '../../node/online.ts'
 import { groupPrefix, isOfPin, keysOfSet, setOfKey } from '../../pins/group-keys.ts'
 import { type Pin, pinKey, pinPrefix } from '../../pins/pin.ts'
 import { type Exposure, levels, worstOf } from '../../pins/safety/exposure.ts'
-import { lostCatalogText, unmetText } from '../findings/sentences.ts'
+import { findingsOf } from '../findings/list.ts'
 import { wayBack } from '../kits/papers.ts'
 import type { Mounts } from '../mounts/mounts.ts'
-import { mountRisks } from '../mounts/reports.ts'
+import { exclusionOf } from '../problems/evidence.ts'
+import type { SafetyFacts } from '../safety.ts'
 import { absentHeirs, conclude, exposureOfRecord, findingOf, repeats, Tally, untracked } from './decide.ts'
 import { type Check, exposureOfState, recordsBelow, statesOf, wantedPin } from './evidence.ts'
-import { contentRisk, diskRisk, type FolderCheck } from './folder-risk.ts'
+import { contentRisk, type FolderCheck, scanRisk } from './folder-risk.ts'
 import { riskLimits } from './limits.ts'
+import { withListed } from './listed.ts'
 import { remoteRisk } from './remote.ts'
 import { subjectOf } from './subject.ts'
 
@@ -48,6 +50,7 @@ export interface RiskQuestion {
   copies: number
   hasLostCatalog: boolean
   mounts: Pick<Mounts, 'flush'>
+  safety: (options: Abortable) => Promise<SafetyFacts>
   /** Another machine of the zone asks, and sees to the others itself. */
   isOwnPart?: boolean
   clock: Clock
@@ -57,7 +60,7 @@ export interface RiskQuestion {
 /** Throws NO_MEMBER, and REF_NOT_FOUND for an unknown machine. */
 export async function riskReport(
   online: Online,
-  { machine, zone: asked, mounts, copies, hasLostCatalog, isOwnPart = false, clock, signal }: RiskQuestion,
+  { machine, zone: asked, mounts, safety, copies, hasLostCatalog, isOwnPart = false, clock, signal }: RiskQuestion,
 ): Promise<RiskReport> {
   const components = requireMember(online.components)
   const { members, ledger, pins } = components
@@ -75,7 +78,12 @@ export async function riskReport(
     hasOutdatedMembers: pins.pool.upgrades.pending().length > 0,
   }
   const isStorage = ledger.roleOf(self) === 'storage'
-  const staged = targets.has(self) ? mountRisks(await mounts.flush(signal)) : []
+  const scans: RiskFinding[] = []
+  const flushed = targets.has(self) ? await mounts.flush(signal) : []
+  for (const open of (targets.has(self) && online.folders?.all()) || []) scans.push(...(await scanRisk(open, check)))
+  // It runs beside the rest, since both wait for members that do not answer.
+  const facts = safety(check)
+  facts.catch(() => {})
   const records = new Tally('records')
   const replaced = (!isStorage && (await online.folders?.conversions.replaced(check))) || []
   const named = isStorage ? none : await nameRisk(components, records, check, replaced)
@@ -87,14 +95,16 @@ export async function riskReport(
   const sets = new Map([...plain, ...(vault ? await folderSets(vault, check) : [])])
   const folders = await folderRisk(online, sets, check)
   const obstacles = hidden.map((peerId) => ({ reason: 'offline', peerId }) as const)
-  const ignorance = hasLostCatalog ? [lostCatalogText] : hasMetNobody(components) ? [unmetText] : []
+  const listed = findingsOf({ ...(await facts), mounts: flushed, exclusion: exclusionOf(online) })
+  // Other members may know what it kept, but not what only its catalog listed.
+  if (hasLostCatalog && !listed.some(({ cause }) => cause === 'catalog')) listed.push({ cause: 'catalog' })
   const remote = isOwnPart ? [] : peers.filter((peer) => peer !== self && ledger.roleOf(peer) !== 'storage')
-  const content = [...folders.findings, ...staged, ...pinned.findings, ...named.findings]
+  const detailed = [...folders.findings, ...scans, ...pinned.findings, ...named.findings]
+  const content = withListed(detailed, listed, { isSelfLost: targets.has(self), targets, isOwnPart })
   const { verdict, findings } = conclude([
     ...content,
     ...records.findings.filter((finding) => !repeats(finding, content)),
     ...(hidden.length > 0 ? [findingOf('unchecked', 'unknown', { obstacles })] : []),
-    ...ignorance.map((why) => findingOf('unchecked', 'unknown', { why })),
     ...(await remoteRisk(online, { remote, zone, signal })),
     ...adminRisk(components, check),
   ])
@@ -207,7 +217,6 @@ async function folderRisk(online: Online, sets: Map<string, GroupSet>, check: Fo
       using view = await online.folders!.read(ids.find((id) => ledger.state.folders.has(id)) ?? name, signal)
       return await contentRisk(view.folder, { ...check, signal })
     }
-    const onDisk = open && check.targets.has(check.self) ? await diskRisk(open, check) : []
     const checking = open || isExposed ? withDeadline(check.clock, riskLimits.folderMs, 'the check', work, check) : []
     const content = await Promise.resolve(checking).catch((error: unknown) => {
       check.signal.throwIfAborted()
@@ -218,7 +227,7 @@ async function folderRisk(online: Online, sets: Map<string, GroupSet>, check: Fo
       if (one.kind === 'files' || one.kind === 'versions')
         one.obstacles = [...one.obstacles, ...onlyStorage(components, check)]
     const ofReaders = (await Promise.all(ids.map(readerRisk))).flat()
-    findings.push(...[...content, ...onDisk, ...ofReaders].map((one) => ({ ...one, folder: name })))
+    findings.push(...[...content, ...ofReaders].map((one) => ({ ...one, folder: name })))
   }
   const readable = new Set(all.flatMap(({ ids, open }) => (open?.access === 'none' ? [] : ids)))
   const encrypted = new Tally('encrypted')

@@ -6,8 +6,9 @@ import type { Membership } from '../../core/ports.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import type { DiskStatus } from '../../folders/types.ts'
+import { diskFindings } from '../findings/unshared.ts'
+import { waitReasonsOf } from '../findings/views.ts'
 import { failureOf, replicationReasons, sufficeWithSleepers } from './decide.ts'
-import { waitLimits } from './limits.ts'
 
 export class FolderWork {
   readonly folder: OpenFolder
@@ -30,7 +31,7 @@ export class FolderWork {
   async check(signal: AbortSignal, onStep: (reason: WaitReason) => void): Promise<WaitReason[]> {
     const { folder } = this
     const { name, isPaused, isView } = folder.options
-    if (folder.access === 'none') return [{ kind: 'revoked' }]
+    if (folder.access === 'none') return waitReasonsOf([{ cause: 'revoked', folder: name }])
     if (isPaused) return [{ kind: 'paused' }]
     this.#isMerged &&= !this.#isReadElsewhere
     const merging = this.#isMerged ? [] : await this.#merge(signal, onStep)
@@ -40,7 +41,7 @@ export class FolderWork {
     if (!isView && this.#isScanned) await folder.kept.watch.check(signal, { isComplete: true })
     const { root } = folder.state
     const { top } = folder.state.state
-    const onDisk = scanning.length > 0 ? scanning : diskReasons(folder.disk.status())
+    const onDisk = scanning.length > 0 ? scanning : diskReasons(folder.disk.status(), name)
     if (onDisk[0]?.kind === 'scanning') return [...merging, ...onDisk]
     if (onDisk[0]?.kind === 'writing') return [...merging, ...(await this.#whileWriting(onDisk[0], signal))]
     const replication = await folder.replication.status({ signal })
@@ -118,24 +119,16 @@ export class FolderWork {
   }
 }
 
-/** Pure. */
-export function diskReasons(disk: DiskStatus): WaitReason[] {
-  const { missing, problems, localChanges = [], deselecting, held } = disk
+/** The work in progress, or else the findings. Pure. */
+export function diskReasons(disk: DiskStatus, folder: string): WaitReason[] {
+  const { missing, deselecting } = disk
   const { files, bytes, cause, why } = missing
-  if (disk.state === 'paused') return [{ kind: 'directory', why: disk.why }]
-  if (disk.failure !== undefined) return [{ kind: 'failed', why: disk.failure }]
+  const reasons = waitReasonsOf(diskFindings(folder, disk))
+  if (disk.state === 'paused' || disk.failure !== undefined) return reasons.slice(0, 1)
   if (disk.state === 'scanning') return [{ kind: 'scanning' }]
   if (disk.isWriting && disk.writeError !== undefined) return [failureOf(disk.writeError)]
   if (disk.isWriting) return [{ kind: 'writing', files, bytes }]
-  const named = (all: readonly { path: string }[]): Pick<WaitReason, 'files' | 'paths'> => ({
-    files: all.length,
-    paths: all.slice(0, waitLimits.pathsNamed).map(({ path }) => path),
-  })
-  const reasons: WaitReason[] = []
-  if (held) reasons.push({ kind: 'held', ...named(held.paths), files: held.files })
-  if (cause) reasons.push({ kind: cause === 'full' ? 'full' : 'unwritten', files, bytes, why })
-  if (problems[0]) reasons.push({ kind: 'unshareable', ...named(problems), why: problems[0].why })
-  if (localChanges.length > 0) reasons.push({ kind: 'localChanges', ...named(localChanges) })
+  if (cause) reasons.splice(disk.held ? 1 : 0, 0, { kind: cause === 'full' ? 'full' : 'unwritten', files, bytes, why })
   if (deselecting) reasons.push({ kind: 'deselecting', files: deselecting.files, bytes: deselecting.bytes })
   return reasons
 }

@@ -4,9 +4,8 @@ import { CID } from 'multiformats/cid'
 import type { PinInfo } from '../../api/pins.ts'
 import type { WaitReason } from '../../api/wait.ts'
 import type { Membership } from '../../core/ports.ts'
-import type { Doubt } from '../../pins/messages.ts'
 import type { Pins } from '../../pins/types.ts'
-import { doubts, incompleteLockText } from '../findings/sentences.ts'
+import { waitReasonsOf } from '../findings/views.ts'
 import { listPins, type PinningDeps } from '../pins.ts'
 import { obstacleOf, pinReasons, sufficeWithSleepers } from './decide.ts'
 import { waitLimits } from './limits.ts'
@@ -75,17 +74,11 @@ export async function holdingReasons(
     ({ cause, copies: kept = 0 }) =>
       cause !== 'members' && (cause !== 'away' || !sufficeWithSleepers(membership, kept, copies)),
   )
-  const doubtReasons: Record<Doubt, WaitReason> = {
-    records: { kind: 'untracked', why: doubts.records },
-    damage: { kind: 'asking' },
-    presence: { kind: 'asking' },
-    silence: { kind: 'unreached', peers: unreached },
-  }
   return [
     ...(reservedBytes > 0 ? [{ kind: 'holding' as const, bytes: reservedBytes }] : []),
     ...(isCopying || locks.has('checking') ? [{ kind: 'copying' as const }] : []),
-    ...(locks.has('incomplete') ? [{ kind: 'failing' as const, why: incompleteLockText }] : []),
-    ...(doubt ? [doubtReasons[doubt]] : []),
+    ...waitReasonsOf(locks.has('incomplete') ? [{ cause: 'lock' }] : []),
+    ...waitReasonsOf(doubt ? [{ cause: 'doubt', doubt, unreached }] : []),
     ...blocked.map(({ cause, why }) => ({ kind: obstacleOf(cause), why })),
   ]
 }

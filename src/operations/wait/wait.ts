@@ -2,9 +2,10 @@
 // the pins until they are done or blocked. It exists only during a call, so a peer that nobody waits for pays nothing.
 
 import { isAbsolute } from 'node:path'
+import type { FindingInfo } from '../../api/findings.ts'
 import type { Peer } from '../../api/operations.ts'
 import type { Settled, SettledFolder, WaitOptions, WaitReason } from '../../api/wait.ts'
-import { abortable, withDeadline } from '../../base/abort.ts'
+import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -19,9 +20,10 @@ import { missingAdmission } from '../../node/access/give-role.ts'
 import { catchUp } from '../../node/catch-up.ts'
 import { requireMember } from '../../node/membership.ts'
 import type { Online } from '../../node/online.ts'
+import { mountFindings, unopenedFindings } from '../findings/unshared.ts'
+import { waitReasonsOf } from '../findings/views.ts'
 import { requireCount, typedFolderName } from '../folders/arguments.ts'
 import type { Mounts } from '../mounts/mounts.ts'
-import { mountReasons } from '../mounts/reports.ts'
 import type { Operations } from '../operations.ts'
 import type { PinningDeps } from '../pins.ts'
 import { refuseOnStorage } from '../role-guard.ts'
@@ -39,13 +41,23 @@ export interface WaitDeps extends ActivityDeps {
   mounts: () => Mounts
   pinning: () => PinningDeps
   config: () => Pick<Config, 'bootstrap'>
+  findings: (options: Abortable) => Promise<FindingInfo[]>
 }
 
 type Check = (onStep: (reason: WaitReason) => void) => Promise<WaitReason[]>
 
 /** The method throws UNSETTLED, FOLDER_UNKNOWN, NO_MEMBER and NO_PEER. */
 export function peerWait(deps: WaitDeps): Peer['wait'] {
-  return (options = {}) => deps.operations.run(options, (signal) => waitForWork(deps, { ...options, signal }))
+  return (options = {}) =>
+    deps.operations.run(options, async (signal) => {
+      const settled = await waitForWork(deps, { ...options, signal })
+      // All possible work can be done, and a second machine or the off-site copy still be missing. The result stands without the list.
+      const all = await deps.findings({ signal }).catch(() => [])
+      const concerns = ({ folder }: FindingInfo): boolean =>
+        options.folder === undefined || folder === undefined || settled.folders.some(({ name }) => name === folder)
+      const findings = all.filter((one) => one.level === 'unsafe' && concerns(one))
+      return findings.length > 0 ? { ...settled, findings } : settled
+    })
 }
 
 async function waitForWork(deps: WaitDeps, { folder, timeoutMs, ...options }: WaitOptions): Promise<Settled> {
@@ -106,7 +118,7 @@ class Waiting {
     const { members } = components
     const peers = await catchUp(this.#online, this.#deps.clock, this.#signal)
     const trouble = missingAdmission(components) ?? members.trouble
-    if (trouble) return [{ kind: 'excluded', why: `${trouble.what}; ${trouble.mend}` }]
+    if (trouble) return waitReasonsOf([{ cause: 'excluded', trouble }])
     if (peers.length > 0) return [{ kind: 'unreached', peers }]
     if (this.#deps.config().bootstrap.length === 0 || members.claims().length > 1) return []
     // The only address of a cluster's first machine may be that of a hub.
@@ -168,9 +180,9 @@ class Waiting {
   /** Waits for the folders that could not be opened so far, or for one of them. False if it is still not open. */
   async #unopened(only?: string): Promise<boolean> {
     const reasons = (): WaitReason[] =>
-      (this.#online.folders?.unopened() ?? [])
-        .filter(({ name }) => name === (only?.normalize('NFC') ?? name))
-        .map(({ name, why }) => ({ kind: 'failed', folder: name, why }))
+      waitReasonsOf(unopenedFindings(this.#online.folders?.unopened() ?? [])).filter(
+        ({ folder }) => folder === (only?.normalize('NFC') ?? folder),
+      )
     if (reasons().length > 0) await this.#follow(async () => reasons())
     return reasons().length === 0
   }
@@ -180,7 +192,7 @@ class Waiting {
     if (mounts.all(folder).length === 0) return
     await this.#follow(async (onStep) => {
       onStep({ kind: 'scanning' })
-      return mountReasons(await mounts.flush(this.#signal, folder))
+      return waitReasonsOf(mountFindings(await mounts.flush(this.#signal, folder)))
     })
   }
 

@@ -18,8 +18,6 @@ const { name } = folder
 export async function isClaimed({ papers }: ClaimsWorkload, peer: Peer, kind: ClaimKind): Promise<boolean> {
   const asking = programOf(peer).call(async (local, options) => {
     if (kind === 'risk' || kind === 'risk home') {
-      // It speaks of what the loss would take, and `status` of what is gone already.
-      if ((await local.status(options)).findings!.some(({ cause }) => cause === 'unreadable')) return false
       const zone = kind === 'risk' ? undefined : peer.machine.zone
       return ['nothing', 'access'].includes((await local.overview.risk(undefined, { ...options, zone })).verdict)
     }

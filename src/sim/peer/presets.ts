@@ -65,12 +65,11 @@ export const presets = {
   claims: { peers: 3, steps: 24, peersMin: 3, bugs: claimBugs, shapeOf: claimsOf },
   // Admissions are not simulated, so the members of a cluster with roles neither come nor go.
   peer: {
-    ...{ peers: 4, steps: 30, peersMin: 4, bugs: bugNames },
+    ...{ peers: 4, steps: 30, peersMin: 4, bugs: [...bugNames, ...claimBugs] },
     shapeOf(random) {
       const common = { ...paceOf(random), faultEverySteps: 7, bucket: true, lossesMost: 1 } as const
       const kind = random.unit()
       if (kind >= 0.5 && kind < 0.8) return historyOf(random)
-      if (kind >= 0.85) return claimsOf(random)
       if (kind < 0.3)
         return {
           ...common,

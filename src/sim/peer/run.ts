@@ -34,10 +34,22 @@ const monthMs = 27 * dayMs
 const eventsPerSecondMax = 200
 const atRest = 'the cluster comes to rest'
 
-export function runPeers(
-  preset: PresetName,
-  { bug, peers, ...options }: RunOptions & { bug?: BugName | undefined },
-): Promise<PeerResult> {
+type PeerOptions = RunOptions & { bug?: BugName | undefined }
+
+/** A seed of `peer` also draws a household and tests its claims. That destroys machines, so it gets a cluster of its own. */
+export async function runSeed(preset: PresetName, options: PeerOptions): Promise<PeerResult> {
+  const first = await runPeers(preset, options)
+  if (preset !== 'peer' || first.findings.length > 0) return first
+  const second = await runPeers('claims', { ...options, peers: presets.claims.peers, steps: presets.claims.steps })
+  if (second.findings.length > 0) return second
+  for (const [checker, cases] of Object.entries(second.judged))
+    first.judged[checker] = (first.judged[checker] ?? 0) + cases
+  first.history.operations.push(...second.history.operations)
+  first.history.events.push(...second.history.events)
+  return { ...first, events: first.events + second.events, simulatedMs: first.simulatedMs + second.simulatedMs }
+}
+
+export function runPeers(preset: PresetName, { bug, peers, ...options }: PeerOptions): Promise<PeerResult> {
   const random = seededRandom(options.seed ^ 0x9001)
   const shape: ReturnType<Preset['shapeOf']> = presets[preset].shapeOf(random)
   let model: PeerModel
