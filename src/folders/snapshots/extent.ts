@@ -4,11 +4,11 @@ import { isSameContent, isSameDot } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
 import { successorOf } from '../map/renames.ts'
 import type { RestoreStep } from '../map/restore.ts'
-import type { Directory, Entry, Row, Snapshot, Summary, Version } from '../map/types.ts'
+import type { Directory, Dot, Entry, Row, Snapshot, Summary, Version } from '../map/types.ts'
 import { differingFiles } from './compare.ts'
 import { noticedMsOf } from './labels.ts'
 import { massLimits } from './limits.ts'
-import { lostOf, versionOf } from './losses.ts'
+import { isRestore, lostOf, versionOf } from './losses.ts'
 
 export type MassSnapshot = Extract<Snapshot, { kind: 'massChange' }>
 
@@ -17,7 +17,13 @@ export interface Extent {
   endMs: number
   /** A longer pause ends it. */
   pauseMs: number
+  /** The writes that have undone an earlier mass change since. What they deleted or brought back is no part of this one. */
+  undos?: ReadonlySet<string>
 }
+
+const keyOfWrite = ({ writer }: Dot, atMs: number): string => `${writer} ${atMs}`
+const isUndo = ({ undos }: Pick<Extent, 'undos'>, dot: Dot | undefined, atMs: number): boolean =>
+  dot !== undefined && undos?.has(keyOfWrite(dot, atMs)) === true
 
 /** The extent of a mass change when it was noticed. Slow damage has long pauses by nature. Pure. */
 export function firstExtent({ label, atMs, loss }: Pick<MassSnapshot, 'label' | 'atMs' | 'loss'>): Extent {
@@ -36,26 +42,29 @@ export function extended({ endMs, pauseMs }: Extent, lostAtMs: readonly number[]
 }
 
 /** `version`: of a file in the snapshot. One that has expired or was purged cannot tell, and counts. Pure. */
-export function belongsTo({ endMs }: Extent, version: Version | undefined): boolean {
-  return version === undefined || version.untilMs <= endMs
+export function belongsTo(extent: Extent, version: Version | undefined): boolean {
+  return version === undefined || (version.untilMs <= extent.endMs && !isUndo(extent, version.by, version.untilMs))
 }
 
 /** Reads the history and not the present files, so that restoring some of them does not change the result. */
 export async function extentOf(nodes: Nodes, snapshot: MassSnapshot, top: Directory | undefined): Promise<Extent> {
-  const [first, lostAtMs] = [firstExtent(snapshot), [] as number[]]
+  const [first, losses, undos] = [firstExtent(snapshot), [] as Version[], new Set<string>()]
   const isLater = ({ latestMs }: Summary): boolean => latestMs > first.endMs
   const visit = async (directory: Directory | undefined): Promise<void> => {
     if (!directory || directory.oldestMs === undefined || !isLater(directory)) return
     for await (const rows of nodes.groupsWhere(directory.names, isLater))
       for (const [, row] of rows) {
         const lost = row.past.filter(({ atMs, untilMs }) => atMs < snapshot.atMs && untilMs > first.endMs)
-        // The undo of an earlier mass change is no part of this one.
-        for (const version of lost) if (!isReturn(row, successorOf(row, version))) lostAtMs.push(version.untilMs)
+        losses.push(...lost.filter((version) => !isReturn(row, successorOf(row, version))))
+        for (const entry of [...row.live, ...row.past])
+          if (entry.atMs > first.endMs && isRestore(entry.dot) && isReturn(row, entry))
+            undos.add(keyOfWrite(entry.dot, entry.atMs))
         await visit(row.below)
       }
   }
   await visit(top)
-  return extended(first, lostAtMs)
+  const lostAtMs = losses.flatMap(({ by, untilMs }) => (isUndo({ undos }, by, untilMs) ? [] : untilMs))
+  return { ...extended(first, lostAtMs), undos }
 }
 
 /** True if the entry brings back content that the file had before. */
@@ -97,8 +106,9 @@ export async function undoing(
       if (versions.includes(undefined) || (versions.length > 0 && isDamaged(now!))) damaged.add(path)
       else if (versions.length > 0 && !isRolledBack(snapshot, extent, now)) kept.push(path)
     }
+  const isAddedByIt = ({ dot, atMs }: Entry): boolean =>
+    atMs <= extent.endMs + massLimits.pauseMs && !isUndo(extent, dot, atMs)
   const allows = ({ path, coming, going, isFile }: RestoreStep): boolean =>
-    damaged.has(path) ||
-    (coming.length > 0 ? !isFile : going.every(({ atMs }) => atMs <= extent.endMs + massLimits.pauseMs))
+    damaged.has(path) || (coming.length > 0 ? !isFile : going.every(isAddedByIt))
   return { allows, kept }
 }

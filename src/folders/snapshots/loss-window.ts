@@ -59,7 +59,7 @@ export class LossWindow {
     const best = Math.max(...scores)
     const pauses = all.map((_, at) => this.#pauseBefore(at))
     const isStart = (one: Checkpoint, at: number): boolean => {
-      const isApart = pauses[at]! > 4 * Math.max(0, ...pauses.slice(at + 1))
+      const isApart = pauses[at]! > Math.max(massLimits.pauseMs, ...pauses.slice(at + 1).map((ms) => 4 * ms))
       const leastScore = isApart ? best - Math.max(2, best / 10) : best
       return scores[at]! >= Math.max(leastScore, massThreshold(filesIn(one)))
     }

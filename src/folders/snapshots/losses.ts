@@ -101,7 +101,7 @@ export async function measureLoss(deps: LossesDeps, { before, now }: Pair, how: 
 }
 
 /** Restores have a writer of their own, which they share with other changes that need no disk. */
-const isRestore = ({ writer }: Dot): boolean => /r(-\d+)?$/.test(writer)
+export const isRestore = ({ writer }: Dot): boolean => /r(-\d+)?$/.test(writer)
 
 function take(counts: BlockIndex, { item }: FileEntry): boolean {
   const left = counts.get(item.cid) ?? 0

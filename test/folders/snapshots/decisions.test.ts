@@ -93,6 +93,15 @@ test('the start of steady damage is found at any pace, after any ordinary work',
   fc.assert(property, seeded)
 })
 
+test('damage that adds a file for each one that it deletes begins with the first', () => {
+  const window = new LossWindow()
+  for (let file = 1; file <= 60; file++) {
+    const state = { vector: new Map([['w', 200 + file]]), top: { files: file < 4 ? 200 : 201 } }
+    window.add({ state }, [{ writer: 'w', count: file }], file * 50)
+  }
+  assert.equal(window.start.state.vector.get('w'), 201)
+})
+
 test('--at takes a time or a label, and refuses a word that is both', async () => {
   const peer = { folders: { snapshots: () => ['audit', '2020-01-02'].map((label) => ({ label })) } }
   const context = { peer, output: { say() {} }, signal: new AbortController().signal }

@@ -152,6 +152,28 @@ test('an undo right after the next mass change is no part of it', async () => {
   assert.deepEqual([anna.disk.tree, await anna.reports()], [before, []])
 })
 
+test('what an undo deletes and brings back is no part of the mass change just before it', async () => {
+  using world = await filled([whole])
+  const [anna] = world
+  const others = numbered(30, 'e')
+  anna.write(others)
+  await world.run(30_000)
+  const before = anna.disk.tree
+  for (const [some, pauseMs] of [
+    [paths, 30_000],
+    [others, 6_000],
+  ]) {
+    anna.write(some.map((path) => `${path}.locked`))
+    for (const path of some) anna.disk.remove(path)
+    await world.run(pauseMs)
+  }
+  for (const snapshot of (await anna.reports()).map((one) => one.snapshot).sort()) {
+    await anna.ask('restore', undefined, { snapshot, affectedOnly: true })
+    await world.run(20_000)
+  }
+  assert.deepEqual([anna.disk.tree, await anna.reports()], [before, []])
+})
+
 test('damage that begins right after an undo gets one complete report, also on a machine that missed the undo', async () => {
   using world = await filled()
   const [anna, ben] = world
