@@ -84,12 +84,7 @@ export function describeFinding({ kind, severity, folder, count, bytes, obstacle
         : `${withoutReaders[severity]} Store the key away from the machine, or grant another machine access.`,
       ...open,
     },
-    soleAdmin: {
-      title:
-        severity === 'unknown' ? 'No other admin is online' : isZone ? 'All admins are there' : 'It is the only admin',
-      advice: 'Nobody could add or remove machines or change roles any more. Make another machine an admin.',
-      link: ['See the machines', to('machines')],
-    },
+    soleAdmin: soleAdmin(severity, isZone),
     unchecked: { title: 'Not everything could be checked' },
     remote: {
       title: isZone
@@ -99,6 +94,19 @@ export function describeFinding({ kind, severity, folder, count, bytes, obstacle
     },
   }
   return /** @type {Description} */ (descriptions[kind])
+}
+
+/**
+ * @param {RiskFinding['severity']} severity
+ * @param {boolean} isZone
+ */
+function soleAdmin(severity, isZone) {
+  return {
+    title:
+      severity === 'unknown' ? 'No other admin is online' : isZone ? 'All admins are there' : 'It is the only admin',
+    advice: 'Nobody could add or remove machines or change roles any more. Make another machine of your own an admin.',
+    link: ['See the machines', to('machines')],
+  }
 }
 
 /** @param {import('../api/risk.ts').Obstacle} obstacle */

@@ -121,7 +121,7 @@ function describe(
       severity === 'unknown'
         ? 'no other admin is online'
         : `${isZone ? 'all admins are there' : 'it is the only admin'}: nobody could invite, forget or change roles any more`,
-      "make another machine an admin with 'potluck role MACHINE admin'",
+      "make another machine of your own an admin with 'potluck role MACHINE admin'",
     ],
     unchecked: ['not everything could be checked'],
     remote: isZone

@@ -64,7 +64,7 @@ function ofFolder(copies: FolderCopies, { machines, isStorerAway }: SafetyFacts)
   const conditions: [CopiesCause, boolean | undefined][] = [
     ['onlyStorage', hasOnlyStorage && isSingle],
     ['sparse', isSparse && (is === 'alone' || is === 'awaited')],
-    ['onlyMachine', machines < 2 && isSingle && !(is === 'blocked' && isStorerAway)],
+    ['onlyMachine', machines < 2 && isSingle && !(is === 'blocked' && (isStorerAway || isSparse))],
     ['blocked', is === 'blocked'],
     ['single', is === 'alone'],
     ['copying', is === 'copying'],

@@ -68,7 +68,7 @@ function awaitsZone(state: GroupState, zoneOf: ZoneOf): boolean {
 export function isDown(state: GroupState): boolean {
   const { pin, report, isBehind } = state
   if (isBehind || holdersOf(state).length > 0 || pin?.group.blocks === 0) return false
-  if (!report || pin?.proven?.length) return true
+  if (!report || pin?.proven?.length || (report.cause === 'room' && report.holders.length === 0)) return true
   return report.holders.some(({ state }) => state === 'failing') || (!isMoving(state) && report.holders.length > 0)
 }
 
