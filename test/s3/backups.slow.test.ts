@@ -132,6 +132,18 @@ test('an append-only key adds objects and changes nothing else', async () => {
   await assert.rejects(peer.keys.create('both', { appendOnly: true, admin: true }), { code: 'REQUEST_INVALID' })
 })
 
+test('an append-only key may repeat an upload with its locks, and not tighten them that way', async () => {
+  await client.send('PUT', '/repeated', '', withLock)
+  const locked = { ...lock('COMPLIANCE', inDays(1)), 'x-amz-object-lock-legal-hold': 'ON' }
+  await expect(await withKey('repeating', { appendOnly: true }), [
+    ['200', 'PUT', '/repeated/a', 'x', locked],
+    ['200', 'PUT', '/repeated/a', 'x', locked],
+    ['403 AccessDenied', 'PUT', '/repeated/a', 'y', locked],
+    ['403 AccessDenied', 'PUT', '/repeated/a', 'x', lock('COMPLIANCE', inDays(2))],
+  ])
+  assert.equal((await client.send('GET', '/repeated?versions=')).all('VersionId').length, 1)
+})
+
 test('restic backs up with an append-only key, and cannot forget', { skip }, async () => {
   await using program = await Program.open()
   const nas = await program.start('nas', '--s3', '127.0.0.1:0', '--gateway', '127.0.0.1:0')

@@ -1,6 +1,7 @@
 // Folders as buckets of objects. Each write is a commit, and is checked against the state that it is committed on.
 
 import { sameBytes } from '../../base/bytes.ts'
+import type { KeyVersion } from '../../folders/bucket/key-versions.ts'
 import { infoOf, KeyVersions } from '../../folders/bucket/key-versions.ts'
 import { bucketLimits } from '../../folders/bucket/limits.ts'
 import {
@@ -82,7 +83,7 @@ class FolderBucket extends BucketReads implements Bucket {
           current?.content.cid.equals(item.cid) &&
           current.extension &&
           sameBytes(current.extension, item.extension) &&
-          !hasLock(annotations)
+          hasLocksOf(current, annotations)
         )
           return []
         throw appendOnly('replace an object')
@@ -177,6 +178,13 @@ class FolderBucket extends BucketReads implements Bucket {
   #asker(bypasses = false): Asker {
     return { ...this.#objects.asker(), isAdmin: this.#grant.isAdmin === true, bypasses }
   }
+}
+
+/** True if the version is locked at least as the request asks. */
+function hasLocksOf(version: KeyVersion, { retention, hold }: Annotations): boolean {
+  const own = version.retention
+  const isRetained = !retention || (own?.mode === retention.mode && own.untilMs >= retention.untilMs)
+  return isRetained && (hold !== 'ON' || version.hold === 'ON')
 }
 
 const hasLock = ({ retention, hold }: Annotations): boolean => retention !== undefined || hold !== undefined
