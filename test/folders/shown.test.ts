@@ -3,9 +3,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { nameBeside } from '../../src/folders/map/conflict-names.ts'
 import { isName } from '../../src/folders/map/encoding.ts'
 import { emptyRow } from '../../src/folders/map/entries.ts'
-import { nameBeside, shownIn } from '../../src/folders/map/shown.ts'
+import { shownIn } from '../../src/folders/map/shown.ts'
 import { fileOf } from './machines.ts'
 
 const tail = 'conflict of ben, 2026-12-24 18.05.11'

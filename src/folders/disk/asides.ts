@@ -13,8 +13,8 @@ import { times } from '../../core/times.ts'
 import { discardingWriter } from '../../files/add/add.ts'
 import { AddRun } from '../../files/add/add-file.ts'
 import { defaultProfile } from '../../files/unixfs/profiles.ts'
+import { conflictName, timeInName } from '../map/conflict-names.ts'
 import { machineOf } from '../map/entries.ts'
-import { nameBeside } from '../map/shown.ts'
 import type { Deselecting, DiskOptions, FolderState, Wanted } from '../types.ts'
 import type { AsidePlaces } from './aside-places.ts'
 import type { Damage } from './damage.ts'
@@ -258,7 +258,7 @@ export class Asides {
     const part = await files.add(new AddRun(writer, { profile: defaultProfile, signal }), place)
     await writer.flush({ signal })
     const folder = folderOf(aside.path)
-    const name = nameBeside(nameOf(aside.path), `conflict of ${machineOf(this.#deps)}, ${timeInName(aside.atMs)}`)
+    const name = conflictName(nameOf(aside.path), machineOf(this.#deps), aside.atMs)
     const item = itemOf(undefined, now, contentOf(part), volumes.containing(folder)!)
     await state.edit([{ path: pathIn(folder, name), before: undefined, now: item, copyOfMs: aside.atMs }], { signal })
   }
@@ -300,10 +300,6 @@ export class Asides {
 function keysOf({ path, cid, mtimeMs }: Pick<Aside, 'path' | 'cid' | 'mtimeMs'>): string[] {
   const key = `${Buffer.from(cid!.bytes).toString('latin1')} ${mtimeMs}`
   return [`${key} ${nameOf(path)}`, key]
-}
-
-export function timeInName(atMs: number): string {
-  return new Date(atMs).toISOString().slice(0, 19).replace('T', ' ').replaceAll(':', '.')
 }
 
 /** The directory that takes the local files of one `revert`. */

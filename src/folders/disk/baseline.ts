@@ -11,11 +11,10 @@ import { AddRun } from '../../files/add/add-file.ts'
 import { defaultProfile } from '../../files/unixfs/profiles.ts'
 import { symlinkBlock } from '../../files/unixfs/unixfs.ts'
 import { ruleFileNames } from '../ignore/patterns.ts'
+import { conflictName } from '../map/conflict-names.ts'
 import { machineOf } from '../map/entries.ts'
-import { nameBeside } from '../map/shown.ts'
 import { parseTag } from '../map/tags.ts'
 import type { Comparison, DiskOptions, HoldReason, PathVersion, SharedLookup } from '../types.ts'
-import { timeInName } from './asides.ts'
 import { baselineOver, closedIndex, pendingKey, type Relocation, relocationOf, saveIndex } from './closed-index.ts'
 import type { Damage } from './damage.ts'
 import { isUntouched } from './decide.ts'
@@ -188,8 +187,8 @@ export class Baseline {
     // Under another name, ignore rules would not apply until they are shared.
     if (this.#options.mode === 'receive' || ruleFileNames.includes(path)) return []
     if (now.kind === 'folder') await this.#holdBelow(path)
-    const tail = `conflict of ${machineOf({ writer: this.#options.id })}, ${timeInName(clock.nowMs())}`
-    const copy = pathIn(folderOf(path), nameBeside(nameOf(path), tail))
+    const name = conflictName(nameOf(path), machineOf({ writer: this.#options.id }), clock.nowMs())
+    const copy = pathIn(folderOf(path), name)
     const isMovable = this.#options.mode === 'both' && now.kind !== 'folder' && found.journals.paths.length === 0
     if (!isMovable || !leftOut.tracked.has(copy) || (await looking.inUse([found])).size > 0)
       return this.#hold(found, reason)

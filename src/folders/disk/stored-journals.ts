@@ -2,15 +2,15 @@
 // a disk must not delete them: they follow a renamed database, and keep a copy of a database that is overwritten.
 import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
-import { nameBeside } from '../map/shown.ts'
+import { nameBeside, timeInName } from '../map/conflict-names.ts'
 import type { Edit, Item } from '../types.ts'
-import { timeInName } from './asides.ts'
-import { type Databases, hasDatabaseSize, journalPaths } from './databases.ts'
+import type { Databases } from './databases.ts'
 import { isSameContent } from './decide.ts'
 import { folderOf, type Known, type Memory, nameOf } from './known.ts'
 import { diskLimits } from './limits.ts'
 import { pathIn } from './looking.ts'
 import type { Read } from './reading.ts'
+import { hasDatabaseSize, journalPaths } from './sqlite-journals.ts'
 import { walHeaderBytes } from './sqlite-wal.ts'
 import type { Seen } from './user-files.ts'
 

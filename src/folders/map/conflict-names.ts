@@ -1,6 +1,10 @@
-// Reads the names of conflict copies: `notes (conflict of ben, 2026-12-24 18.05.11).txt`, and `main.conflict-ben-1a2b3c4d` for
+// Builds and parses the names of conflict copies: `notes (conflict of ben, 2026-12-24 18.05.11).txt`, and `main.conflict-ben-1a2b3c4d` for
 // git refs, whose names cannot contain spaces. Pure.
+import { extname } from 'node:path'
+import { limits } from '../../core/limits.ts'
 
+const copyMark = ' (conflict of '
+const lastDateMs = 8.64e15
 const fileSuffix = / \(conflict of ([^/(),]*)[^/()]*\)(\.[^./]*)?$/
 const refSuffix = /\.conflict-([^/.]+)-[0-9a-f]{8}$/
 
@@ -17,4 +21,46 @@ export function machineOfCopy(path: string): string | undefined {
 
 export function conflictRefName(ref: string, machine: string, hash: string): string {
   return `${ref}.conflict-${machine.replace(/[^\p{L}\d]+/gu, '-') || 'machine'}-${hash.slice(0, 8)}`
+}
+
+/** These names are part of a state's CID, so every release must build the same. `more` tells copies of one machine and time apart. */
+export function conflictName(name: string, machine: string, atMs: number, more?: string): string {
+  return nameBeside(name, `conflict of ${machine}, ${timeInName(atMs)}${more === undefined ? '' : `, ${more}`}`)
+}
+
+/** In UTC. */
+export function timeInName(atMs: number): string {
+  return new Date(Math.min(atMs, lastDateMs)).toISOString().slice(0, 19).replace('T', ' ').replaceAll(':', '.')
+}
+
+/** False if no conflict copy can be given this name. */
+export function mayBeCopyName(name: string): boolean {
+  return name.includes(copyMark)
+}
+
+/** Names of the rows that could have a conflict copy of this name, unless it was shortened. */
+export function rowsBehind(name: string): string[] {
+  // The inserted text ends the name or precedes its extension.
+  const ends = [name.length, name.lastIndexOf('.')].filter((end) => name[end - 1] === ')')
+  const rows: string[] = []
+  for (let at = name.indexOf(copyMark); at >= 0; at = name.indexOf(copyMark, at + 1))
+    for (const end of ends) if (end > at) rows.push(name.slice(0, at) + name.slice(end))
+  return rows
+}
+
+/** Shortening stops as soon as a name fits, and a character has at most four bytes. */
+export function mayBeShortened(name: string): boolean {
+  return mayBeCopyName(name) && Buffer.byteLength(name) > limits.nameBytesMax - 4
+}
+
+/** Before the extension, and cut so that the whole is not too long for a name. */
+export function nameBeside(name: string, tail: string): string {
+  // What follows the last dot of `Dr. Who and …` may leave no room for anything else.
+  const fits = Buffer.byteLength(` (${tail})${extname(name)}`) <= limits.nameBytesMax
+  const extension = fits ? extname(name) : ''
+  const end = `(${tail})${extension}`
+  let stem = name.slice(0, name.length - extension.length)
+  while (stem !== '' && Buffer.byteLength(`${stem} ${end}`) > limits.nameBytesMax)
+    stem = [...stem].slice(0, -1).join('')
+  return `${stem} ${end}`
 }

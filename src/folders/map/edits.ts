@@ -1,10 +1,10 @@
 // What somebody did on a disk, written into the map. An edit replaces only what was on that disk: what others wrote meanwhile stays
-// beside it. Whoever edits a file keeps its name: other contents of that name get entries of their own under the names by which
-// they are shown.
+// beside it. Whoever edits, deletes or renames a file gives the other contents of that name rows of their own, under the names by
+// which they are shown. Otherwise one of them would take the file's name.
 import { sameBytes } from '../../base/bytes.ts'
 import type { Edit } from '../types.ts'
 import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './directories.ts'
-import { addEntry, emptyRow, endEntries, isSameContent, isSuspect, keyOfDot } from './entries.ts'
+import { addEntry, emptyRow, endEntries, isSameContent, isSameDot, isSuspect, keyOfDot } from './entries.ts'
 import { withExtensions } from './extensions.ts'
 import { departureOf, lastOf, linkRenames, type Rename, type Stranded } from './renames.ts'
 import { hasConflict, isShown, shownOf } from './shown.ts'
@@ -16,6 +16,8 @@ export interface Author {
   nowMs: number
   /** Knows the disk's edits under earlier writers too. Default: all of `writer`. */
   disk?: { isFromDisk(dot: Dot): boolean } | undefined
+  /** The edits only take entries to where they belong, so what stays at a name is its file. */
+  isMover?: boolean | undefined
 }
 
 /**
@@ -97,9 +99,12 @@ class Editing {
     })
     await takeSome([...edits.map(({ names }) => names[level]!), ...here.flatMap(({ tag }) => tag?.row ?? [])])
     await takeCopyNames(here.map(({ name }) => name))
+    // A copy that is deleted with its file needs no row.
+    const deleted = new Set(here.flatMap(({ edit, tag }) => (edit.now || !tag ? [] : [...tag.dots])))
     for (const { edit, name, tag } of here) {
       // Earlier edits of this batch may have changed the answer.
       if (hasConflict(rows.get(name)!)) await takeCopyNames([name])
+      if (!edit.now && tag?.row === name && !this.#author.isMover) this.#beforeDeletion(rows, name, tag, deleted)
       const result = edit.isSuspect ? this.#addSuspect(rows, name, edit.now!) : this.#edit(rows, name, tag, edit)
       if (result !== undefined) this.tags.set(edit.index, result)
     }
@@ -142,6 +147,14 @@ class Editing {
     rows.set(name, addEntry(rows.get(name)!, entry))
     if (origin) this.#renames.push({ from: origin, entry })
     return tagOf({ entries: rows.get(name)!.live.filter(({ item }) => isSameContent(item, now)), row: name })
+  }
+
+  #beforeDeletion(rows: Rows, name: string, { dots }: Tag, deleted: ReadonlySet<string>): void {
+    const row = rows.get(name)!
+    if (!hasConflict(row)) return
+    const gone = writtenSince([row], dots, this.#author)
+    // A directory may be there for its contents alone.
+    if (gone.size > 0 || row.below?.items) this.#giveNames(rows, name, gone.union(deleted))
   }
 
   /** A version that its own write has ended. */
@@ -203,7 +216,7 @@ function isTakenBeside(rows: Rows, name: string): (other: string) => boolean {
 
 /**
  * Those of the writes that still stand, or what this disk itself wrote in their place: after a crash it may not have noted the
- * tag of its last edit.
+ * tag of its last edit. A conflict copy that has got a row of its own meanwhile is still the same write.
  */
 function writtenSince(rows: readonly Row[], dots: ReadonlySet<string>, { writer, disk }: Author): Set<string> {
   const isOwn = (dot: Dot): boolean => disk?.isFromDisk(dot) ?? dot.writer === writer
@@ -213,8 +226,10 @@ function writtenSince(rows: readonly Row[], dots: ReadonlySet<string>, { writer,
   const seen = new Set(waiting)
   for (let key = waiting.pop(); key !== undefined; key = waiting.pop()) {
     if (live.some(({ dot }) => keyOfDot(dot) === key)) standing.add(key)
-    const next = past.find(({ dot }) => keyOfDot(dot) === key)?.by
-    if (!next || !isOwn(next) || seen.has(keyOfDot(next))) continue
+    const { by: next, item } = past.find(({ dot }) => keyOfDot(dot) === key) ?? {}
+    if (!next || seen.has(keyOfDot(next))) continue
+    const isNamed = (one: Entry): boolean => one.isCopy && isSameDot(one.dot, next) && isSameContent(one.item, item!)
+    if (!isOwn(next) && !(rows.length > 1 && live.some(isNamed))) continue
     seen.add(keyOfDot(next))
     waiting.push(keyOfDot(next))
   }

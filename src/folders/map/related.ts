@@ -3,17 +3,10 @@
 // for them. Applied to the rows found here, `shownIn` gives the same result as for the whole directory.
 import type { CID } from 'multiformats/cid'
 import { Lru } from '../../base/lru.ts'
+import { mayBeCopyName, mayBeShortened, rowsBehind } from './conflict-names.ts'
 import { compareTexts } from './entries.ts'
 import { mapLimits } from './limits.ts'
-import {
-  hasConflict,
-  mayBeCopyName,
-  mayBeShortened,
-  mayHaveShortenedCopy,
-  rowsBehind,
-  type Shown,
-  shownIn,
-} from './shown.ts'
+import { hasConflict, mayHaveShortenedCopy, type Shown, shownIn } from './shown.ts'
 import type { Difference, NamedRow, Row } from './types.ts'
 
 interface RowSource {

@@ -2,12 +2,13 @@
 // file records such links and follows them in both directions. A search reads only nodes that changed around or after the rename.
 import { posix } from 'node:path'
 import type { Edit } from '../types.ts'
+import { mayBeCopyName } from './conflict-names.ts'
 import type { UpdateDeps } from './directories.ts'
 import { addEntry, endEntries, isSameDot, keyOfDot } from './entries.ts'
 import { mapLimits } from './limits.ts'
 import type { Nodes } from './nodes.ts'
 import { changeRows, searchRows } from './paths.ts'
-import { isShown, mayBeCopyName } from './shown.ts'
+import { isShown } from './shown.ts'
 import { parseTag } from './tags.ts'
 import type { Directory, Dot, Entry, Row, Summary, Version } from './types.ts'
 

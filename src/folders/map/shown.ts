@@ -2,10 +2,9 @@
 // first, then the lowest CID, and the others stand beside it under names made from machine and time. Every machine that knows the same
 // comes to the same names. Pure.
 
-import { extname } from 'node:path'
 import { sha256Text } from '../../core/block.ts'
-import { limits } from '../../core/limits.ts'
 import type { Item } from '../types.ts'
+import { conflictName, mayBeShortened } from './conflict-names.ts'
 import { compareTexts, contentKey, isSameContent, keyOfDot, machineOf } from './entries.ts'
 import type { Directory, Entry, NamedRow, Row } from './types.ts'
 
@@ -99,57 +98,19 @@ function isLater(a: Entry, b: Entry): boolean {
   return a.atMs !== b.atMs ? a.atMs > b.atMs : compareTexts(keyOfDot(a.dot), keyOfDot(b.dot)) > 0
 }
 
-/** `report (conflict of anna-laptop, 2026-12-17 14.05.09).txt` */
 function freeName({ row, entries, item }: Shown, isTaken: (name: string) => boolean): string {
   const { dot, atMs } = entries.toSorted((a, b) => (isLater(a, b) ? -1 : 1))[0]!
-  const machine = machineOf(dot)
-  const time = new Date(Math.min(atMs, lastDateMs)).toISOString().slice(0, 19).replace('T', ' ').replaceAll(':', '.')
-  const tail = `conflict of ${machine}, ${time}`
-  const name = nameBeside(row, tail)
+  const nameWith = (more?: string): string => conflictName(row, machineOf(dot), atMs, more)
+  const name = nameWith()
   if (!isTaken(name)) return name
   // The CID says which one it is, should there be several of one machine and time.
-  const byContent = nameBeside(row, `${tail}, ${contentKey(item).slice(0, 59).slice(-12)}`)
+  const byContent = nameWith(contentKey(item).slice(0, 59).slice(-12))
   if (!isTaken(byContent)) return byContent
   // Long names may differ only in what is cut off.
-  return nameBeside(row, `${tail}, ${sha256Text(`${row}/${contentKey(item)}`, 'hex').slice(0, 12)}`)
-}
-
-const lastDateMs = 8.64e15
-const copyMark = ' (conflict of '
-
-/** False if no conflict copy can be given this name. */
-export function mayBeCopyName(name: string): boolean {
-  return name.includes(copyMark)
-}
-
-/** Names of the rows that could have a conflict copy of this name, unless it was shortened. */
-export function rowsBehind(name: string): string[] {
-  // The inserted text ends the name or precedes its extension.
-  const ends = [name.length, name.lastIndexOf('.')].filter((end) => name[end - 1] === ')')
-  const rows: string[] = []
-  for (let at = name.indexOf(copyMark); at >= 0; at = name.indexOf(copyMark, at + 1))
-    for (const end of ends) if (end > at) rows.push(name.slice(0, at) + name.slice(end))
-  return rows
-}
-
-/** Shortening stops as soon as a name fits, and a character has at most four bytes. */
-export function mayBeShortened(name: string): boolean {
-  return mayBeCopyName(name) && Buffer.byteLength(name) > limits.nameBytesMax - 4
+  return nameWith(sha256Text(`${row}/${contentKey(item)}`, 'hex').slice(0, 12))
 }
 
 /** True if the longest name that one of the row's copies can get is shortened. */
 export function mayHaveShortenedCopy(row: NamedRow): boolean {
   return shownOf(row, () => true).some(({ name }) => mayBeShortened(name))
-}
-
-/** Before the extension, and cut so that the whole is not too long for a name. */
-export function nameBeside(name: string, tail: string): string {
-  // What follows the last dot of `Dr. Who and …` may leave no room for anything else.
-  const fits = Buffer.byteLength(` (${tail})${extname(name)}`) <= limits.nameBytesMax
-  const extension = fits ? extname(name) : ''
-  const end = `(${tail})${extension}`
-  let stem = name.slice(0, name.length - extension.length)
-  while (stem !== '' && Buffer.byteLength(`${stem} ${end}`) > limits.nameBytesMax)
-    stem = [...stem].slice(0, -1).join('')
-  return `${stem} ${end}`
 }

@@ -16,6 +16,9 @@ import type { Directory, Entry, Row, State, Vector } from './types.ts'
 /** Undefined on a machine that must not change the folder by itself. */
 export type Mover = (() => Author) | undefined
 
+/** The directories into which desktops, file servers and applications such as Obsidian, Logseq and digiKam move deleted files. */
+const inTrash = /(^|\/)([._]?d?trash(es|-\d+)?|[.#@$]recycle(\.bin)?)\//i
+
 interface Side {
   row: Row
   vector: Vector
@@ -126,13 +129,15 @@ async function moveAll(
   for (const [{ path, base, entries }, { path: to, found }] of deepestFirst) {
     // Two machines could move such entries back and forth for ever.
     if (sources.has(to) || to.startsWith(`${path}/`)) continue
+    // For the user that was a deletion, and an edit wins over that.
+    if (inTrash.test(to) && !inTrash.test(path)) continue
     const { live, below } = rows.get(path)!
     const files = live.filter((one) => one.item.type !== 'folder' && isAmong(entries ?? live, one))
     if (base) move(path, to, files, isSameContent(found.item, base.item) ? found : undefined)
     else if (found.item.type === 'folder')
       for await (const [end, row] of shownBelow(nodes, below)) move(path + end, to + end, row.live)
   }
-  return edits.length === 0 ? state : (await editState(deps, state, edits, mover())).state
+  return edits.length === 0 ? state : (await editState(deps, state, edits, { ...mover(), isMover: true })).state
 }
 
 function tagAt(path: string, entry: Entry): string {

@@ -3,7 +3,7 @@
 import type { FolderEntry } from '../../api/folder-files.ts'
 import type { PlacedFile } from '../../api/folder-uploads.ts'
 import { foldedName } from '../../files/write/names.ts'
-import { nameBeside } from '../../folders/map/shown.ts'
+import { nameBeside } from '../../folders/map/conflict-names.ts'
 
 type Occupant = Pick<FolderEntry, 'type' | 'cid'>
 type Occupants = ReadonlyMap<string, Occupant>

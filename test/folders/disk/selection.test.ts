@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { Block, codecs } from '../../../src/core/block.ts'
 import { Selection } from '../../../src/folders/disk/selection.ts'
-import { nameBeside } from '../../../src/folders/map/shown.ts'
+import { nameBeside } from '../../../src/folders/map/conflict-names.ts'
 import { root, textAt, World } from './world.ts'
 
 const everything = ['a/b/one', 'a/b/two', 'a/c/three', 'a/four', 'd/five', 'six']
