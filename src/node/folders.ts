@@ -39,7 +39,7 @@ interface FoldersPorts extends ActivityDeps {
 export async function openFolders(deps: FoldersPorts, components: Components): Promise<AllFolders | undefined> {
   const { store, home, onLetGo, settings, openDisk, beforeFolderRename, observer, clock, random, log } = deps
   if (components.members.standing !== 'member') return undefined
-  const headroom = new Headroom({ space: () => blockSpace({ home, store }), collect: onLetGo, clock, log })
+  const headroom = new Headroom({ space: () => blockSpace({ home, store }), collect: onLetGo, store, clock, log })
   const ports = {
     store,
     headroom,

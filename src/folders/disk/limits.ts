@@ -30,8 +30,12 @@ export const diskLimits = {
   deselectedPauseFactor: 10,
   /** Vanished files that are remembered to recognize renames, and new paths that a scan holds back for that. */
   originsKept: 100_000,
+  /** Files of a directory that is to go, which are looked for among those that are to come. Any of them may have changed too. */
+  moveSamples: 8,
   /** A file that is read this soon after a change may still be mapped by a program that potluck cannot see. */
   justChangedMs: 1_000,
+  /** A large file whose changes are closer than this is still being written. It covers the pauses of a download. */
+  restlessMs: 3_000,
   /** A database that changes all the time is read at about this average rate. */
   databaseBytesPerMs: 5_000,
   /** A database that is locked this long after its last write is reported, and left to the next change or scan. */

@@ -3,10 +3,12 @@
 import type { Clock } from '../../base/clock.ts'
 import { Listeners } from '../../base/listeners.ts'
 import type { Log } from '../../base/log.ts'
+import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
 import { formatSize } from '../../core/units.ts'
 import { FilesError } from '../../files/errors.ts'
 import { type DiskSpace, reserveOf, spareOf } from '../../store/disk-space.ts'
+import type { Store } from '../../store/open.ts'
 
 /** What a folder's disk sees of it. */
 export interface StoreRoom {
@@ -17,6 +19,12 @@ export interface StoreRoom {
   claim(mostBytes: number, exactBytes?: () => Promise<number>): Promise<Disposable>
 }
 
+interface HeadroomDeps extends Pick<Headroom, 'space' | 'collect'> {
+  store: Pick<Store, 'garbage' | 'gc'>
+  clock: Clock
+  log: Log
+}
+
 export class Headroom {
   /** By folder ID, the size of the last claim that was refused. */
   readonly refused = new Map<string, number>()
@@ -25,12 +33,15 @@ export class Headroom {
   /** Has the store collected soon. */
   readonly collect: () => void
   readonly #clock: Clock
+  readonly #store: Pick<Store, 'garbage' | 'gc'>
+  #collecting: Promise<unknown> | undefined
   /** Of claims that are open. */
   #claimedBytes = 0
   /** The last reading, less what was granted since. */
   #estimate = { spareBytes: 0, atMs: Number.NEGATIVE_INFINITY }
 
-  constructor({ space, collect, clock, log }: Pick<Headroom, 'space' | 'collect'> & { clock: Clock; log: Log }) {
+  constructor({ space, collect, store, clock, log }: HeadroomDeps) {
+    this.#store = store
     this.collect = collect
     this.space = space
     this.#clock = clock
@@ -50,6 +61,7 @@ export class Headroom {
     const isFresh = this.#clock.monotonicMs() - this.#estimate.atMs < times.spaceKnownMs
     if (!isFresh || bytes > this.#estimate.spareBytes / 2) await this.#read()
     if (bytes > this.#estimate.spareBytes) bytes = await exactBytes()
+    if (bytes > Math.max(0, this.#estimate.spareBytes)) await this.#collectFor(bytes)
     if (bytes > Math.max(0, this.#estimate.spareBytes)) {
       this.refused.set(id, bytes)
       this.refusals.tell()
@@ -66,6 +78,17 @@ export class Headroom {
       this.#claimedBytes -= bytes
     }
     return { [Symbol.dispose]: release }
+  }
+
+  /** The estimate counts only what was written since the last collection, so a disk that stays full is not collected again. */
+  async #collectFor(bytes: number): Promise<void> {
+    const lackingBytes = Math.max(bytes - this.#estimate.spareBytes, limits.blockBytesMax)
+    if (!this.#collecting && this.#store.garbage().bytes < lackingBytes) return
+    this.#collecting ??= this.#store.gc().finally(() => {
+      this.#collecting = undefined
+    })
+    await this.#collecting.catch(() => {})
+    await this.#read()
   }
 
   /** A disk that does not tell its free space refuses the write itself. */

@@ -1,7 +1,7 @@
 // What people save does not always get into the folder at once: then the disk says so, or it follows soon.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { World } from './world.ts'
+import { root, started, World } from './world.ts'
 
 test('a disk says for as long as it is so that it cannot take in what is new', async () => {
   const world = await World.open()
@@ -28,4 +28,18 @@ test('a file that grows all the time is taken in once a minute, and as soon as i
   await world.clock.advance(1_000)
   assert.ok(world.isInStep)
   await world.kill()
+})
+
+test('a large file that is filled in any order is not read again for each piece', async (t) => {
+  const world = await started(t)
+  const bytes = Buffer.alloc(2 ** 20 + 1)
+  for (let piece = 0; piece < 40; piece++) {
+    bytes[(piece * 389_017) % bytes.length] = 1
+    world.files.put(`${root}/film.part`, Buffer.from(bytes))
+    await world.clock.advance(1_200)
+  }
+  assert.ok(world.state.told.size <= 4, `${world.state.told.size} versions`)
+  await world.clock.advance(20_000)
+  assert.ok(world.state.live.has('film.part'))
+  assert.deepEqual(world.disk.status().problems, [])
 })
