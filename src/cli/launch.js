@@ -15,9 +15,11 @@ const heapFlag = '--max-semi-space-size=4'
 const hasHeapFlag = /--max[-_]semi[-_]space[-_]size/.test(`${process.execArgv} ${process.env.NODE_OPTIONS}`)
 const nodeArgs = [...(hasHeapFlag ? [] : [heapFlag]), ...process.execArgv]
 const restartArgs = [...nodeArgs, fileURLToPath(import.meta.url), ...process.argv.slice(2)]
+// Node.js reads this only at startup too. A disk that hangs keeps some of the threads (see src/base/disk-calls.ts).
+const restartEnv = process.argv.includes('start') ? { UV_THREADPOOL_SIZE: '16', ...process.env } : process.env
 
 if (major >= 24) {
-  if (needsRestart()) process.execve(process.execPath, [process.execPath, ...restartArgs], process.env)
+  if (needsRestart()) process.execve(process.execPath, [process.execPath, ...restartArgs], restartEnv)
   if (process.env.POTLUCK_LAUNCHED && process.channel) {
     delete process.env.POTLUCK_LAUNCHED
     process.channel.unref()
@@ -49,7 +51,7 @@ if (major >= 24) {
     const { spawn } = await import('node:child_process')
     const child = spawn(brought, restartArgs, {
       stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
-      env: { ...process.env, POTLUCK_LAUNCHED: '1' },
+      env: { ...restartEnv, POTLUCK_LAUNCHED: '1' },
     })
     // The child ends in its own time: a signal for this process is passed on. On Windows the console signals the child
     // too, and `kill` would terminate it at once.

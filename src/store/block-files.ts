@@ -10,6 +10,7 @@
 import { constants } from 'node:fs'
 import { chmod, copyFile, lstat, mkdir, open, readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { boundedCalls, type DiskCalls, onDisk, unbounded } from '../base/disk-calls.ts'
 import { codeOf } from '../base/errors.ts'
 import { whenFree } from '../base/open-files.ts'
 import type { Random } from '../base/random.ts'
@@ -93,6 +94,8 @@ export class DiskFiles implements BlockFiles {
   readonly #tag: string
   readonly memory: BlockMemory
   readonly #durable: DurableFiles
+  /** Nothing goes on without the home, so only an added disk is bounded. */
+  readonly #calls: DiskCalls
   readonly #shards = new Map<string, Promise<void>>()
   /** Makes the names of all shards durable that have been used so far; undefined while some is not. */
   #shardNamesSynced: Promise<void> | undefined
@@ -107,6 +110,7 @@ export class DiskFiles implements BlockFiles {
     this.#quarantine = join(added?.directory ?? home, 'quarantine')
     this.#tag = added?.tag ?? homeTag
     this.memory = deps.memory ?? new BlockMemory(limits.fileWritesMax)
+    this.#calls = added ? boundedCalls() : unbounded
     this.#durable = new DurableFiles(this.memory)
     this.#random = deps.random
     this.#home = deps.home
@@ -116,7 +120,7 @@ export class DiskFiles implements BlockFiles {
     const fileId = newFileId(this.#random, this.#tag, { isPack: key.byteLength === 0 })
     this.#underway.add(fileId)
     try {
-      await this.#writeTo(shardOf({ key, fileId }), this.#path({ key, fileId }), bytes)
+      await this.#calls(() => this.#writeTo(shardOf({ key, fileId }), this.#path({ key, fileId }), bytes))
     } catch (error) {
       this.#underway.delete(fileId)
       throw writeError(error, this.#directory)
@@ -138,8 +142,12 @@ export class DiskFiles implements BlockFiles {
   }
 
   async clone(path: string): Promise<Clone | undefined> {
-    const disk = (await lstat(path).catch(() => undefined))?.dev
+    const disk = (await onDisk(path, () => lstat(path)).catch(() => undefined))?.dev
     if (disk === undefined || this.#strange.has(disk)) return undefined
+    return await this.#calls(() => this.#clone(path, disk))
+  }
+
+  async #clone(path: string, disk: number): Promise<Clone | undefined> {
     const fileId = newFileId(this.#random, this.#tag)
     const name = cloneName(fileId)
     const to = this.#path(name)
@@ -163,10 +171,13 @@ export class DiskFiles implements BlockFiles {
   async syncShards(names: FileName[]): Promise<void> {
     try {
       const written = names.filter((name) => !isClone(name) || isPack(name.fileId))
-      await this.#durable.sync(written.map((name) => this.#path(name)))
+      await this.#durable.sync(
+        written.map((name) => this.#path(name)),
+        this.#calls,
+      )
       await this.#syncShardNames()
       const shards = new Set(names.map(shardOf))
-      await Promise.all(Array.from(shards, (shard) => syncDirectory(join(this.#directory, shard))))
+      await Promise.all(Array.from(shards, (shard) => this.#calls(() => syncDirectory(join(this.#directory, shard)))))
     } catch (error) {
       if (codeOf(error) !== 'ENOENT') throw writeError(error, this.#directory)
       this.#home.requireBlocks()
@@ -181,7 +192,7 @@ export class DiskFiles implements BlockFiles {
 
   async sizeOf(name: FileName): Promise<number | undefined> {
     try {
-      return (await lstat(this.#path(name))).size
+      return (await this.#calls(() => lstat(this.#path(name)))).size
     } catch (error) {
       if (codeOf(error) !== 'ENOENT') throw error
       this.#home.requireBlocks()
@@ -189,7 +200,11 @@ export class DiskFiles implements BlockFiles {
     }
   }
 
-  async read(name: FileName, place?: Place): Promise<Uint8Array | undefined> {
+  read(name: FileName, place?: Place): Promise<Uint8Array | undefined> {
+    return this.#calls(() => this.#read(name, place))
+  }
+
+  async #read(name: FileName, place: Place | undefined): Promise<Uint8Array | undefined> {
     try {
       await using file = await retry(() => whenFree(() => open(this.#path(name), 'r')))
       const { size } = await file.stat()
@@ -204,7 +219,11 @@ export class DiskFiles implements BlockFiles {
     }
   }
 
-  async readInto(bytes: Uint8Array, name: FileName, offset: number): Promise<number | undefined> {
+  readInto(bytes: Uint8Array, name: FileName, offset: number): Promise<number | undefined> {
+    return this.#calls(() => this.#readInto(bytes, name, offset))
+  }
+
+  async #readInto(bytes: Uint8Array, name: FileName, offset: number): Promise<number | undefined> {
     await using file = await retry(() => whenFree(() => open(this.#path(name), 'r')))
     // Before the bytes: what changes them later has another time.
     const { ctimeMs, mtimeMs } = await file.stat()
@@ -216,7 +235,9 @@ export class DiskFiles implements BlockFiles {
     // Those of another home are not ours to delete.
     if (names.length > 0) this.#home.requireBlocks()
     for (let at = 0; at < names.length; at += 64)
-      await Promise.all(names.slice(at, at + 64).map((name) => retry(() => rm(this.#path(name), { force: true }))))
+      await Promise.all(
+        names.slice(at, at + 64).map((name) => retry(() => this.#calls(() => rm(this.#path(name), { force: true })))),
+      )
   }
 
   async quarantine(name: FileName): Promise<void> {
@@ -231,8 +252,8 @@ export class DiskFiles implements BlockFiles {
 
   // Files with other names are not ours and are passed over.
   async *list(): AsyncGenerator<FileName[]> {
-    for (const shard of await namesIn(this.#directory)) {
-      const names = shard === 'quarantine' ? [] : await namesIn(join(this.#directory, shard))
+    for (const shard of await this.#calls(() => namesIn(this.#directory))) {
+      const names = shard === 'quarantine' ? [] : await this.#calls(() => namesIn(join(this.#directory, shard)))
       yield names.map((name) => parseFileName(name, this.#tag)).filter((name) => name !== undefined)
     }
   }
@@ -242,7 +263,7 @@ export class DiskFiles implements BlockFiles {
   }
 
   #syncShardNames(): Promise<void> {
-    const synced = this.#shardNamesSynced ?? syncDirectory(this.#directory)
+    const synced = this.#shardNamesSynced ?? this.#calls(() => syncDirectory(this.#directory))
     this.#shardNamesSynced = synced
     synced.catch(() => {
       if (this.#shardNamesSynced === synced) this.#shardNamesSynced = undefined

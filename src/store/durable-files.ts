@@ -6,6 +6,7 @@
 // Directly written files are synced later and together, which is cheaper than syncing between writes. Other files are synced at once,
 // because the kernel may forget an error of buffered writing once the file is closed.
 import { constants, type FileHandle, open, rm } from 'node:fs/promises'
+import { type DiskCalls, unbounded } from '../base/disk-calls.ts'
 import { codeOf } from '../base/errors.ts'
 import { whenFree } from '../base/open-files.ts'
 import { eachOf } from '../base/parallel.ts'
@@ -46,12 +47,14 @@ export class DurableFiles {
     }
   }
 
-  async sync(paths: string[]): Promise<void> {
+  async sync(paths: string[], calls: DiskCalls = unbounded): Promise<void> {
     if (!this.#direct && !this.#hasWrittenDirectly) return
-    await eachOf(paths, limits.fileWritesMax, async (path) => {
-      await using file = await whenFree(() => open(path, 'r'))
-      await file.datasync()
-    })
+    await eachOf(paths, limits.fileWritesMax, (path) =>
+      calls(async () => {
+        await using file = await whenFree(() => open(path, 'r'))
+        await file.datasync()
+      }),
+    )
   }
 
   /** False if there are no direct writes here. */

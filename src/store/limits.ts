@@ -53,6 +53,10 @@ export const storeTimes = {
   noDisksMs: 24 * 3_600_000,
   /** A disk that takes longer to answer has failed. One that has to spin up takes up to half of this. */
   diskAnswerMs: 60_000,
+  /** A status or a write waits this long for the check of a disk, and then goes by its last one. */
+  diskBriefMs: 1_000,
+  /** After this long without an answer, its waiting writes go to another disk. */
+  diskSlowMs: 5_000,
   /** A disk that has failed with errors is tried again after this long. */
   diskRetryMs: 60_000,
   /** How often a removal looks whether the last writes to its disk have been committed. */

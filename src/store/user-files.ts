@@ -1,6 +1,7 @@
 // Reads users' files for the blocks that are stored in them. The files can change or disappear at any time, so callers verify
 // every byte. A simulation supplies its own implementation.
 import { constants, open, stat } from 'node:fs/promises'
+import { onDisk } from '../base/disk-calls.ts'
 import { isTooMany, whenFree } from '../base/open-files.ts'
 
 export interface UserFiles {
@@ -14,23 +15,24 @@ export interface UserFiles {
 const readFlags = constants.O_RDONLY | (constants.O_NONBLOCK ?? 0)
 
 export const diskUserFiles: UserFiles = {
-  async read(path, offset, bytes) {
-    try {
-      await using file = await whenFree(() => open(path, readFlags))
-      let filled = 0
-      while (filled < bytes.byteLength) {
-        const { bytesRead } = await file.read(bytes, filled, bytes.byteLength - filled, offset + filled)
-        if (bytesRead === 0) break
-        filled += bytesRead
+  read: (path, offset, bytes) =>
+    onDisk(path, async () => {
+      try {
+        await using file = await whenFree(() => open(path, readFlags))
+        let filled = 0
+        while (filled < bytes.byteLength) {
+          const { bytesRead } = await file.read(bytes, filled, bytes.byteLength - filled, offset + filled)
+          if (bytesRead === 0) break
+          filled += bytesRead
+        }
+        return filled
+      } catch (error) {
+        if (isTooMany(error)) throw error
+        return undefined
       }
-      return filled
-    } catch (error) {
-      if (isTooMany(error)) throw error
-      return undefined
-    }
-  },
+    }),
   mtimeMs: (path) =>
-    stat(path).then(
+    onDisk(path, () => stat(path)).then(
       (stats) => (stats.isFile() ? stats.mtimeMs : undefined),
       () => undefined,
     ),

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { Slots } from '../../src/base/slots.ts'
 import { Lanes } from '../../src/files/lanes.ts'
-import { Slots } from '../../src/files/slots.ts'
 
 test('no more tasks run at a time than there are lanes', async () => {
   await using lanes = new Lanes(3, {})

@@ -1,11 +1,13 @@
 // Added disks in memory under seeded faults, and the pure division of their space.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { noteMounts, onDisk } from '../../src/base/disk-calls.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { spareOf } from '../../src/store/disk-space.ts'
 import { chooseDisk, sharesOf, totalOf } from '../../src/store/disks/shares.ts'
 import { openMemoryStore } from '../../src/store/memory.ts'
 import { MemoryDisk } from '../../src/store/memory-disk.ts'
+import { VirtualClock } from '../twins/clock.ts'
 import { deps, node, putAll, raw } from './stores.ts'
 
 const paths = ['/a', '/b', '/c']
@@ -101,6 +103,36 @@ test('a dead disk costs its own blocks, which are stored again on the others; a 
     ],
   )
   assert.equal((await store.diskChanges.remove('/b')).movedBytes, 160_000)
+})
+
+test('a write that waits for a disk that hangs goes to another one, and only that disk fails', async (t) => {
+  const [random, disk, clock] = [seededRandom(1), machine(), new VirtualClock()]
+  const store = await openMemoryStore({ ...deps, clock, disk })
+  for (const path of ['/a', '/b']) await clock.until(store.diskChanges.add(path))
+  t.mock.method(store.disks.all()[1].files, 'write', () => new Promise(() => {}))
+  const blocks = Array.from({ length: 12 }, () => raw(random.bytes(40_000)))
+  const startMs = clock.monotonicMs()
+  await clock.until(pin(store, blocks))
+  assert.ok(clock.monotonicMs() - startMs < 10_000)
+  await clock.advance(60_000)
+  assert.deepEqual(
+    (await clock.until(store.disks.statuses())).slice(1).map(({ state, usedBytes }) => [state, usedBytes / 40_000]),
+    [
+      ['failed', 0],
+      ['ok', 12],
+    ],
+  )
+})
+
+test('calls to one file system that hangs leave threads for the others', async (t) => {
+  t.after(() => noteMounts(new Map()))
+  noteMounts(new Map(Object.entries({ '/': 'root', '/mnt/share': 'hanging', '/mnt/share/usb': 'healthy' })))
+  const [hang, call] = [Promise.withResolvers(), t.mock.fn(() => hang.promise)]
+  const waiting = Array.from({ length: 50 }, (_, at) => onDisk(`/mnt/share/${at}`, call))
+  for (const path of ['/mnt/share/usb/a', '/mnt/shared']) assert.equal(await onDisk(path, async () => path), path)
+  assert.ok(call.mock.callCount() <= 4)
+  hang.resolve()
+  await Promise.all(waiting)
 })
 
 test('a writer does not acknowledge blocks whose disk has gone since their commit', async () => {

@@ -2,12 +2,12 @@
 // operation share; a file that changes under our hands is refused, because half of each version is neither.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
+import { Slots } from '../../base/slots.ts'
 import { Block, type LentMemory } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockWriter, Clone, OnProgress } from '../../core/ports.ts'
 import { FilesError } from '../errors.ts'
 import { Seen } from '../read/dag.ts'
-import { Slots } from '../slots.ts'
 import { closeFile, describe, describeExactly, describeOpen, openToRead, readAt } from '../system/disk.ts'
 import { attributeBytes } from '../unixfs/attributes.ts'
 import { FileLayout } from '../unixfs/layout.ts'

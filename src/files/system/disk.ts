@@ -3,13 +3,14 @@
 
 import fs from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
+import { onDisk } from '../../base/disk-calls.ts'
 import { codeOf } from '../../base/errors.ts'
 import { whenFree } from '../../base/open-files.ts'
 import { platform } from '../../base/platform.ts'
 import { sharingRetry } from '../../base/sharing-retry.ts'
+import { Slots } from '../../base/slots.ts'
 import { limits } from '../../core/limits.ts'
 import { diskError, FilesError } from '../errors.ts'
-import { Slots } from '../slots.ts'
 import type { Place } from '../write/placed.ts'
 import { makeFolders as makeAll } from './make-folders.ts'
 import { isAttributeRefusal } from './refusals.ts'
@@ -19,14 +20,19 @@ const noFollow = fs.constants.O_NOFOLLOW ?? 0
 const noWait = fs.constants.O_NONBLOCK ?? 0
 
 function call<T>(doing: string, path: string, start: (done: (error: unknown, value?: T) => void) => void): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const done = (error: unknown, value?: T) => (error ? reject(diskError(error, doing, path)) : resolve(value as T))
-    try {
-      start(done)
-    } catch (error) {
-      done(error)
-    }
-  })
+  return onDisk(
+    path,
+    () =>
+      new Promise((resolve, reject) => {
+        const done = (error: unknown, value?: T) =>
+          error ? reject(diskError(error, doing, path)) : resolve(value as T)
+        try {
+          start(done)
+        } catch (error) {
+          done(error)
+        }
+      }),
+  )
 }
 
 const retry = sharingRetry()
@@ -47,7 +53,7 @@ async function openFile(
       new Promise<number>((resolve, reject) => {
         fs.open(path, how.flags, how.mode, (error, descriptor) => (error ? reject(error) : resolve(descriptor)))
       })
-    const descriptor = await retry(() => whenFree(opening))
+    const descriptor = await retry(() => whenFree(() => onDisk(path, opening)))
     open.set(descriptor, giveBack)
     return descriptor
   } catch (error) {
@@ -321,7 +327,7 @@ export function removeFolder(path: string): Promise<boolean> {
 
 /** Makes a folder and those above it; true if it is new. Links on the way are the user's own and are followed. */
 export async function makeFolders(path: string): Promise<boolean> {
-  return await makeAll(path).catch((error) => {
+  return await onDisk(path, () => makeAll(path)).catch((error) => {
     throw diskError(error, 'create', path)
   })
 }

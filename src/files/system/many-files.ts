@@ -3,6 +3,7 @@
 
 import { Worker } from 'node:worker_threads'
 import { systemClock } from '../../base/clock.ts'
+import { diskOf } from '../../base/disk-calls.ts'
 import { platform } from '../../base/platform.ts'
 import type { Random } from '../../base/random.ts'
 import { cidFrom } from '../../core/cid.ts'
@@ -56,11 +57,14 @@ class FileThread {
   }
 }
 
-let thread: FileThread | undefined
+/** By disk, so that one that hangs holds up no other. */
+const threads = new Map<string, FileThread>()
 
 function perform(task: Task, transfer: ArrayBuffer[] = []): Promise<Done> {
-  if (!thread?.isOpen) thread = new FileThread()
-  return thread.perform(task, transfer)
+  const first = 'paths' in task ? task.paths[0] : 'moves' in task ? task.moves[0]?.to : task.files[0]?.path
+  const disk = diskOf(first ?? '')
+  if (!threads.get(disk)?.isOpen) threads.set(disk, new FileThread())
+  return threads.get(disk)!.perform(task, transfer)
 }
 
 function begin(): Worker {

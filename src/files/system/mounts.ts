@@ -3,11 +3,14 @@
 
 import { statfsSync } from 'node:fs'
 import { readFile, statfs } from 'node:fs/promises'
+import { noteMounts, onDisk } from '../../base/disk-calls.ts'
 import { platform } from '../../base/platform.ts'
 
 /** Device numbers as `major:minor`, by mount point. A bind mount is listed although `stat` cannot tell it from a directory. */
 export async function readMounts(): Promise<ReadonlyMap<string, string>> {
-  return parseMounts(await readFile('/proc/self/mountinfo', 'utf8').catch(() => ''))
+  const mounts = parseMounts(await readFile('/proc/self/mountinfo', 'utf8').catch(() => ''))
+  if (mounts.size > 0) noteMounts(mounts)
+  return mounts
 }
 
 export function parseMounts(mountinfo: string): Map<string, string> {
@@ -56,7 +59,7 @@ const types = new Map<number, FileSystemType>([
 ])
 
 export async function fileSystemAt(path: string): Promise<FileSystemType> {
-  const stats = platform.hasLinuxCalls ? await statfs(path).catch(() => undefined) : undefined
+  const stats = platform.hasLinuxCalls ? await onDisk(path, () => statfs(path)).catch(() => undefined) : undefined
   return (stats && types.get(stats.type >>> 0)) ?? { type: 'unknown', ...unknown }
 }
 

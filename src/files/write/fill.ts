@@ -1,12 +1,12 @@
 // Filling a file with content whose blocks come in any order: whichever is here first is written first.
 import type { CID } from 'multiformats/cid'
+import { Slots } from '../../base/slots.ts'
 import { type Block, codecs } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockReader, Using } from '../../core/ports.ts'
 import { FilesError } from '../errors.ts'
 import { Lanes } from '../lanes.ts'
 import { fileOf, type Leaf, leavesOf } from '../read/read.ts'
-import { Slots } from '../slots.ts'
 import type { NewFile } from './new-file.ts'
 
 export interface FillOptions extends Using {

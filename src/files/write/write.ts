@@ -9,6 +9,7 @@ import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
 import { platform } from '../../base/platform.ts'
 import type { Random } from '../../base/random.ts'
+import { Slots } from '../../base/slots.ts'
 import type { Block } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockReader } from '../../core/ports.ts'
@@ -17,7 +18,6 @@ import { FilesError } from '../errors.ts'
 import { Lanes } from '../lanes.ts'
 import { linksIn } from '../read/list.ts'
 import { fileOf, type Leaf } from '../read/read.ts'
-import { Slots } from '../slots.ts'
 import {
   type Attributes,
   describe,

@@ -4,6 +4,7 @@
 import { constants } from 'node:fs'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
+import { onDisk } from '../../base/disk-calls.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
 import type { BlockReader } from '../../core/ports.ts'
@@ -230,7 +231,7 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
   return {
     async capabilities(folder, { mayWrite }) {
       const [capabilities, stats] = await Promise.all([
-        probeCapabilities(folder, { random, mayWrite }),
+        readMounts().then(() => probeCapabilities(folder, { random, mayWrite })),
         describe(folder),
       ])
       if (stats) unstableDevices[capabilities.stableInodes ? 'delete' : 'add'](stats.dev)
@@ -240,7 +241,9 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
     inUse: filesInUse,
     lockedBySqlite: filesLockedBySqlite,
     open: openFile,
-    ...{ hasExtendedAttributes, inherit: inheritAttributes, note: readNote, setNote: writeNote },
+    hasExtendedAttributes: (path) => onDisk(path, () => hasExtendedAttributes(path)),
+    inherit: (from, to) => onDisk(from, () => inheritAttributes(from, to)),
+    ...{ note: readNote, setNote: writeNote },
     async look(path) {
       const stats = await describe(path)
       return stats && seen(stats)
@@ -274,15 +277,7 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
             .catch(errorOf)
       return moved
     },
-    async rename(from, to) {
-      try {
-        await rename(from, to)
-        return true
-      } catch (error) {
-        if (codeOf((error as Error).cause) !== 'EXDEV') throw error
-        return false
-      }
-    },
+    rename: renameOnOneDisk,
     exchange: exchangePaths,
     remove,
     setAttributes: setKeepingBits,
@@ -290,6 +285,16 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
     syncAll: (paths) => syncTogether(paths.map((path) => ({ at: path, path }))),
     removeLeftovers: async (folder) => void (await removeLeftovers(folder, begun?.())),
     watch: watchTree,
+  }
+}
+
+async function renameOnOneDisk(from: string, to: string): Promise<boolean> {
+  try {
+    await rename(from, to)
+    return true
+  } catch (error) {
+    if (codeOf((error as Error).cause) !== 'EXDEV') throw error
+    return false
   }
 }
 

@@ -5,6 +5,7 @@
 import { type FSWatcher, lstatSync, readdirSync, watch } from 'node:fs'
 import { lstat, readdir, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
+import { onDisk } from '../../base/disk-calls.ts'
 import { codeOf } from '../../base/errors.ts'
 import { platform } from '../../base/platform.ts'
 import { countEvent, diskEvents } from '../../files/system/disk-events.ts'
@@ -87,7 +88,8 @@ class WatchedTree implements Watcher {
     const unlisted: [Watched, string][] = [[this.#top, '']]
     const device = await deviceCountingLinks(this.#root).catch(() => undefined)
     const list = async ([watched, path]: [Watched, string]): Promise<void> => {
-      const entries = await readdir(join(this.#root, path), { withFileTypes: true }).catch(unlessUnwatchable)
+      const listing = onDisk(this.#root, () => readdir(join(this.#root, path), { withFileTypes: true }))
+      const entries = await listing.catch(unlessUnwatchable)
       for (const entry of entries ?? []) {
         if (!entry.isDirectory() || watched.isClosed || watched.below.has(entry.name)) continue
         const place = path === '' ? entry.name : `${path}/${entry.name}`

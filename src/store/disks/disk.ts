@@ -6,6 +6,7 @@ import type { BlockFiles } from '../block-files.ts'
 import { homeTag } from '../file-ids.ts'
 import { storeLimits, storeTimes } from '../limits.ts'
 import type { DiskHost, DiskPlace, Volume } from './host.ts'
+import { Silence } from './silence.ts'
 
 /** The blocks of a `readonly` disk still count. Those of a `missing` or `failed` one do not. */
 export type DiskState = 'ok' | 'readonly' | 'missing' | 'failed'
@@ -14,6 +15,8 @@ interface Health {
   state: DiskState
   why?: string
 }
+
+const silent: Health = { state: 'failed', why: 'it does not answer' }
 
 export interface DiskDeps {
   host: DiskHost
@@ -35,7 +38,11 @@ export class Disk {
   pendingBytes = 0
   /** What it is behind its share of the writes (shares.ts). */
   owedBytes = 0
+  readonly #silence: Silence
   #checking: Promise<void> | undefined
+  /** Resolves with the check, or when that is late. */
+  #checkingBriefly: Promise<void> | undefined
+  #isCheckLate = false
   #needsProbe = true
   /** A disk that has failed by errors is left alone until then. */
   #retryAtMs: number | undefined
@@ -45,6 +52,17 @@ export class Disk {
     this.#deps = deps
     this.place = place
     this.files = files
+    this.#silence = new Silence(deps.clock, () => this.#set(silent))
+  }
+
+  /** It keeps calls waiting, and should get no more if another disk can take them. */
+  get isSlow(): boolean {
+    return this.#isCheckLate || this.#silence.isSlow
+  }
+
+  /** The result of a call to its files. See `Silence.wait`. */
+  wait<T>(call: Promise<T>, mayLeave?: () => boolean): Promise<T> {
+    return this.place.tag === homeTag ? call : this.#silence.wait(call, mayLeave)
   }
 
   get state(): DiskState {
@@ -78,7 +96,7 @@ export class Disk {
         resolve()
       }
       const isHome = this.place.tag === homeTag
-      const hangs = (): void => end(isHome ? { state: 'ok' } : { state: 'failed', why: 'it does not answer' })
+      const hangs = (): void => end(isHome ? { state: 'ok' } : silent)
       const cancel = this.#deps.clock.timer(storeTimes.diskAnswerMs, hangs)
       void (isHome ? this.#readHome() : this.#examine().catch(failure)).then((health) => {
         cancel()
@@ -87,6 +105,22 @@ export class Disk {
       })
     })
     return this.#checking
+  }
+
+  checkBriefly(): Promise<void> {
+    this.#checkingBriefly ??= new Promise((resolve) => {
+      const cancel = this.#deps.clock.timer(storeTimes.diskBriefMs, () => {
+        this.#isCheckLate = true
+        resolve()
+      })
+      void this.check().then(() => {
+        cancel()
+        this.#isCheckLate = false
+        this.#checkingBriefly = undefined
+        resolve()
+      })
+    })
+    return this.#checkingBriefly
   }
 
   async checkAfterError(): Promise<void> {
@@ -110,6 +144,8 @@ export class Disk {
   async #examine(): Promise<Health> {
     const { host, clock, store } = this.#deps
     const { place } = this
+    // Its marker may still be in the system's cache.
+    if (this.#silence.hangs) return silent
     const marker = await host.marker(place.path)
     if (marker?.disk !== place.id) {
       this.#retryAtMs = undefined
@@ -157,6 +193,7 @@ export class Disk {
   #set(health: Health): void {
     const before = this.#health?.state
     this.#health = health
+    if (health === silent) this.#silence.freeAll()
     if (health.state !== before) this.#deps.onState(this, before)
   }
 }

@@ -171,9 +171,10 @@ export class Disks {
     })
   }
 
+  /** It does not wait long for a disk that may hang. */
   async check(): Promise<void> {
     this.#checkedAtMs = this.#deps.clock.monotonicMs()
-    await Promise.all(this.all().map((disk) => disk.check()))
+    await Promise.all(this.all().map((disk) => disk.checkBriefly()))
   }
 
   /** Mount points can change places between boots. */
@@ -208,7 +209,24 @@ export class Disks {
   }
 
   #choose(sizeBytes: number, except: ReadonlySet<Disk>): Disk | undefined {
-    const disks = this.writable().filter((disk) => !except.has(disk))
+    const able = this.writable().filter((disk) => !except.has(disk))
+    const prompt = able.filter(({ isSlow }) => !isSlow)
+    return this.#chooseAmong(prompt, sizeBytes) ?? this.#chooseAmong(able, sizeBytes)
+  }
+
+  /** True if a disk that answers has room for a file of this size. */
+  hasPromptRoom(sizeBytes: number, except: ReadonlySet<Disk>): boolean {
+    const disks = this.writable().filter((disk) => !disk.isSlow && !except.has(disk))
+    return (
+      chooseDisk(
+        this.shares(disks),
+        disks.map(({ owedBytes }) => owedBytes),
+        sizeBytes,
+      ) !== undefined
+    )
+  }
+
+  #chooseAmong(disks: readonly Disk[], sizeBytes: number): Disk | undefined {
     const owed = disks.map(({ owedBytes }) => owedBytes)
     const choice = chooseDisk(this.shares(disks), owed, sizeBytes)
     if (!choice) return undefined

@@ -58,12 +58,12 @@ export class SpreadFiles implements BlockFiles {
       })
       let fileId: string | undefined
       try {
-        if (key.byteLength > 0 || disk !== this.#disks.home) fileId = await disk.files.write(key, bytes)
+        if (key.byteLength > 0 || disk !== this.#disks.home) fileId = await this.#writeTo(disk, { key, bytes }, tried)
         return fileId
       } catch (error) {
         tried.add(disk)
         if (codeOf(error) === 'HOME_GONE') throw error
-        if (codeOf(error) === 'STORE_FULL') continue
+        if (codeOf(error) === 'STORE_FULL' || disk.isSlow) continue
         await disk.checkAfterError()
         if (disk.state === 'ok') unexplained = error
       } finally {
@@ -73,10 +73,28 @@ export class SpreadFiles implements BlockFiles {
     }
   }
 
+  async #writeTo(
+    disk: Disk,
+    { key, bytes }: { key: Uint8Array; bytes: Uint8Array },
+    tried: ReadonlySet<Disk>,
+  ): Promise<string> {
+    const { files } = disk
+    const writing = files.write(key, bytes)
+    try {
+      return await disk.wait(writing, () => this.#disks.hasPromptRoom(bytes.byteLength, tried))
+    } catch (error) {
+      // It may still be written, from memory that holds another block by then.
+      const discard = (fileId: string): Promise<void> =>
+        files.remove([{ key, fileId }]).finally(() => files.settle([{ key, fileId }]))
+      writing.then(discard).catch(() => {})
+      throw error
+    }
+  }
+
   /** Only the disk that has the file can clone it. The others refuse once, and remember that. */
   async clone(path: string): Promise<Clone | undefined> {
     if (!this.isSpread) return await this.#disks.home.files.clone(path)
-    for (const disk of this.#disks.writable()) {
+    for (const disk of this.#disks.writable().filter(({ isSlow }) => !isSlow)) {
       const clone = await disk.files.clone(path)
       if (!clone) continue
       const name = cloneName(clone.fileId)
@@ -97,7 +115,7 @@ export class SpreadFiles implements BlockFiles {
     const syncing = this.#byDisk(names).map(async ([disk, some]) => {
       if (disk === this.#disks.home) return await disk.files.syncShards(some)
       if (!disk?.isReadable) throw diskGone()
-      await disk.files.syncShards(some).catch(async (error: unknown) => {
+      await disk.wait(disk.files.syncShards(some)).catch(async (error: unknown) => {
         await disk.checkAfterError()
         throw disk.state === 'ok' ? error : diskGone()
       })
@@ -123,7 +141,9 @@ export class SpreadFiles implements BlockFiles {
   }
 
   async readInto(bytes: Uint8Array, name: FileName, offset: number): Promise<number | undefined> {
-    return await this.#diskOf(name)?.files.readInto(bytes, name, offset)
+    const disk = this.#diskOf(name)
+    // Nobody can be freed from this call, since it would fill the memory later.
+    return disk?.isSlow ? undefined : await disk?.files.readInto(bytes, name, offset)
   }
 
   async remove(names: FileName[]): Promise<void> {
@@ -165,7 +185,7 @@ export class SpreadFiles implements BlockFiles {
   async #changing(disk: Disk | undefined, change: (files: BlockFiles) => Promise<void>): Promise<void> {
     if (disk === this.#disks.home) return await change(disk.files)
     if (disk?.state !== 'ok') return
-    await change(disk.files).catch(async (error: unknown) => {
+    await disk.wait(change(disk.files)).catch(async (error: unknown) => {
       if (codeOf(error) === 'HOME_GONE') throw error
       await disk.checkAfterError()
     })
@@ -179,7 +199,7 @@ async function readFrom<T>(
 ): Promise<T | undefined> {
   for (let isLast = false; disk?.isReadable; isLast = true)
     try {
-      const result = await read(disk.files)
+      const result = await disk.wait(read(disk.files))
       if (result instanceof Uint8Array) disk.noteRead()
       if (result !== undefined) return result
       await disk.check()
