@@ -10,30 +10,12 @@ import { parseTag } from '../map/tags.ts'
 import { hasSameBytes } from './decide.ts'
 import type { Memory } from './known.ts'
 import type { Root } from './root.ts'
-import { checkpointed, indexWal, isWalHeader, walHeaderBytes } from './sqlite-wal.ts'
+import { databaseOf, hasDatabaseSize, isHotJournal, isJournalOf, journalPaths } from './sqlite-journals.ts'
+import { checkpointed, indexWal, walHeaderBytes } from './sqlite-wal.ts'
 import type { Seen, UserFiles } from './user-files.ts'
-
-const databaseMagic = Buffer.from('SQLite format 3\0').toString('hex')
-const rollbackMagic = 'd9d505f920a163d7'
-/** The version number that starts a `-shm` file, in either byte order. */
-const indexMagics = ['18e22d00', '002de218']
-const smallestPageBytes = 512
 
 /** A snapshot holds two files open, and those are rationed for the whole process: many at once could wait for each other. */
 const snapshots = new Turns()
-
-/** The database that a path would belong to if it were a journal; undefined for any other name. */
-export function databaseOf(path: string): string | undefined {
-  return /[^/]-(wal|shm|journal)$/.test(path) ? path.slice(0, path.lastIndexOf('-')) : undefined
-}
-
-export function journalPaths(database: string): string[] {
-  return ['-wal', '-shm', '-journal'].map((suffix) => database + suffix)
-}
-
-export function hasDatabaseSize({ sizeBytes }: { sizeBytes: number }): boolean {
-  return sizeBytes % smallestPageBytes === 0
-}
 
 /** The journals beside a database. */
 export interface Journals {
@@ -61,19 +43,17 @@ export class Databases {
     this.#deps = deps
   }
 
-  /** Decided by content: `travel-journal` is an ordinary file. `at` is where its bytes are, if they are still on their way. */
+  /** `at` is where its bytes are, if they are still on their way. */
   async isJournal(path: string, at = this.#deps.root.at(path)): Promise<boolean> {
     const { files, root } = this.#deps
     const database = databaseOf(path)
     if (database === undefined) return false
     const [own, base] = await Promise.all([at, root.at(database)].map((each) => files.look(each).catch(() => {})))
     if (own && own.kind !== 'file') return false
-    const header = await this.#header(at)
-    if (isWalHeader(header) || [rollbackMagic, ...indexMagics].some((magic) => startsWith(header, magic))) return true
-    if (base?.kind !== 'file' || !hasDatabaseSize(base)) return false
-    if (startsWith(await this.#header(root.at(database)), databaseMagic)) return true
-    // A new or encrypted database has no magic number, and neither has a journal between transactions.
-    return own !== undefined && base.sizeBytes + own.sizeBytes > 0 && header.subarray(0, 12).every((byte) => byte === 0)
+    const file = own ? { sizeBytes: own.sizeBytes, header: () => this.#header(at) } : undefined
+    const beside =
+      base?.kind === 'file' ? { sizeBytes: base.sizeBytes, header: () => this.#header(root.at(database)) } : undefined
+    return await isJournalOf(file, beside)
   }
 
   /** For each of these paths that has any. */
@@ -90,7 +70,7 @@ export class Databases {
       found.set(databaseOf(path)!, {
         paths: [...before.paths, path],
         wal: hasFrames ? now : before.wal,
-        isHot: path.endsWith('-journal') && startsWith(await this.#header(root.at(path)), rollbackMagic),
+        isHot: path.endsWith('-journal') && isHotJournal(await this.#header(root.at(path))),
       })
     }
     return found
@@ -173,10 +153,6 @@ export class Databases {
 export function withJournal(seen: Seen, { wal }: Journals): Seen {
   if (!wal) return seen
   return { ...seen, mtimeMs: Math.max(seen.mtimeMs, wal.mtimeMs), journal: `${wal.mark} ${wal.sizeBytes}` }
-}
-
-function startsWith(bytes: Uint8Array, hex: string): boolean {
-  return Buffer.from(bytes).toString('hex').startsWith(hex)
 }
 
 function changed(path: string): FilesError {

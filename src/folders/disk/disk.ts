@@ -92,13 +92,10 @@ export class Disk implements FolderDisk {
     this.#finding = new Finding({ ...common, origins: new Origins(common), onDamaged })
     this.#asides = new Asides(common, options)
     this.#rehash = new Rehash({ ...common, onChanged })
+    const writing = { ...common, onUnrecorded: () => this.#startOver() }
     this.#writing = new Writing({
-      ...common,
-      placing: new Placing({
-        ...common,
-        underWay: () => this.#writing.underWay,
-        onUnrecorded: () => this.#startOver(),
-      }),
+      ...writing,
+      placing: new Placing({ ...writing, underWay: () => this.#writing.underWay }),
       setAside: this.#asides,
       onChanged,
       onFree: () => this.#wakeWriter(),
@@ -337,6 +334,7 @@ export class Disk implements FolderDisk {
     const { volumes, damage, rolledBack, turns } = this.#deps
     const top = await this.#root.require()
     const { mark } = top
+    if (!this.#isRecovered) await turns.run(() => this.#writing.directoryMoves.finish())
     if (!this.#isRecovered) await turns.run(() => rolledBack.beforeWriting(top).then(() => damage.suspect()))
     await volumes.at('', top)
     if (mark !== this.#mark && this.#mark !== undefined) {

@@ -11,20 +11,20 @@ import { discardingWriter } from '../../files/add/add.ts'
 import { Lanes } from '../../files/lanes.ts'
 import { type Edit, type FolderMode, type FolderState, type SharedLookup, unappliedKinds } from '../types.ts'
 import type { Damage } from './damage.ts'
-import { databaseOf } from './databases.ts'
 import { isRacy, isSameContent, isSameItem, isSameLook, isUntouched } from './decide.ts'
 import { isOwnConflictCopy } from './existing.ts'
 import { Growing } from './growing.ts'
 import { type HeldFiles, isStillHeld } from './held.ts'
 import { type Change, folderOf, type Known } from './known.ts'
-import { diskLimits } from './limits.ts'
 import type { LocalChanges } from './local-changes.ts'
 import { isHidden, type Looked } from './looking.ts'
 import { type Read, type ReadingDeps, readChanged } from './reading.ts'
+import { inRenameOrder } from './rename-order.ts'
 import type { Origin } from './renames.ts'
 import type { RolledBack } from './rolled-back.ts'
 import type { ScanCost } from './schedule.ts'
 import type { SelectionMoves } from './selection-moves.ts'
+import { databaseOf, inTransactionText } from './sqlite-journals.ts'
 import type { DiskStore, Stored } from './storage.ts'
 import { StoredJournals } from './stored-journals.ts'
 import { asBefore, marked, mayChangeUnseen, suspectEdit, suspectHold, suspectsAmong } from './suspects.ts'
@@ -124,12 +124,14 @@ export class Finding {
       const isSmall = bytes <= limits.folderEditsBytes
       most = isSmall ? Math.min(2 * most, limits.folderSmallEditsAtOnce) : limits.folderEditsAtOnce
     }
-    // A rename can be recognized, here and on other machines, only if the old path goes no later than the new one comes.
-    const ordered = memory.in('').next().done ? paths : newLast(paths, (path) => !memory.get(path))
-    for await (const path of ordered) {
+    const ordered = memory.in('').next().done ? paths : inRenameOrder(this.#deps, paths)
+    for await (const next of ordered) {
       options.signal?.throwIfAborted()
-      unseen?.delete(path)
-      some.add(path)
+      if (typeof next !== 'string') await take()
+      for (const path of typeof next === 'string' ? [next] : next) {
+        unseen?.delete(path)
+        some.add(path)
+      }
       if (some.size >= most) await take().then(makeWay)
     }
     await take()
@@ -194,11 +196,7 @@ export class Finding {
         memory.wanted(path)?.item?.type === 'folder'
       )
         continue
-      else if (each.journals.isHot)
-        reports.problems.set(
-          path,
-          'the database is in the middle of a transaction; if its program has crashed, open it once',
-        )
+      else if (each.journals.isHot) reports.problems.set(path, inTransactionText)
       else if (mode === 'receive' && each.known?.tag === undefined) localChanges.record(each)
       else if (!localChanges.confirms(each)) changed.push(each)
     }
@@ -354,19 +352,6 @@ export class Finding {
     for (const path of new Set(fresh.map(folderOf))) await lanes.start(() => files.sync(root.at(path)).catch(() => {}))
     await lanes.idle()
   }
-}
-
-async function* newLast(
-  paths: AsyncIterable<string> | string[],
-  isNew: (path: string) => boolean,
-): AsyncGenerator<string> {
-  const held: string[] = []
-  for await (const path of paths) {
-    if (isNew(path)) held.push(path)
-    else yield path
-    if (held.length >= diskLimits.originsKept) yield* held.splice(0)
-  }
-  yield* held
 }
 
 function differs({ known, now, isMount }: Looked): boolean {

@@ -8,6 +8,7 @@ import { endOf, hashOf } from './keys.ts'
 import {
   type Aside,
   asideRows,
+  type DirectoryMove,
   type DirectoryTime,
   directoryTimesRows,
   type Hold,
@@ -17,6 +18,7 @@ import {
   type LastWrite,
   lastWriteRows,
   leanRows,
+  movingRows,
   type Opening,
   openingRows,
   type RehashProgress,
@@ -172,6 +174,11 @@ export class Memory {
     this.#listeners.push(listener)
   }
 
+  get moving(): DirectoryMove | undefined {
+    const value = this.#table.get(`${this.#prefix}moving`)
+    return value && movingRows.decode(value)
+  }
+
   get opening(): Opening | undefined {
     const value = this.#table.get(`${this.#prefix}opening`)
     return value && openingRows.decode(value)
@@ -248,7 +255,7 @@ export class Memory {
 
   /** Forgets everything but the files that were moved out of the way. */
   async clear(): Promise<void> {
-    const singles = ['last-write', 'rehash', 'opening', 'rules', 'rule-files', 'selection', 'lean', 'times']
+    const singles = ['last-write', 'rehash', 'opening', 'rules', 'rule-files', 'selection', 'lean', 'times', 'moving']
     for (const start of ['known/', 'wanted/', 'held/', 'unstored/', 'unlocked/', ...singles])
       for (;;) {
         const from = this.#prefix + start
@@ -282,6 +289,7 @@ export class Memory {
     if ('ruleFiles' in change) return this.#set('rule-files', ruleFilesRows.encode(change.ruleFiles))
     if ('rehash' in change) return this.#set('rehash', rehashRows.encode(change.rehash))
     if ('directoryTimes' in change) return this.#set('times', directoryTimesRows.encode(change.directoryTimes))
+    if ('moving' in change) return this.#set('moving', change.moving && movingRows.encode(change.moving))
     if ('lastWrite' in change)
       return this.#set('last-write', change.lastWrite && lastWriteRows.encode(change.lastWrite))
     if ('unlocked' in change) {
@@ -359,6 +367,7 @@ export type Change =
   | { aside: Aside }
   | { dropped: string }
   | { opening: Opening }
+  | { moving: DirectoryMove | undefined }
   | { rules: string }
   | { ruleFiles: readonly SavedRuleFile[] }
   | { selection: StoredSelection }

@@ -11,23 +11,16 @@ import { Turns } from '../../base/turns.ts'
 import { sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
-import { isTemporary } from '../../files/write/temporary.ts'
-import { isGitTransient } from '../git/transient.ts'
 import { rulesInForce, unreadableRules } from '../ignore/in-force.ts'
-import { matcherOf, ruleFileNames } from '../ignore/patterns.ts'
-import { readSyncthingRules, syncthingMatcher, syncthingRulesName } from '../ignore/syncthing.ts'
+import { ignoring, rulesText } from '../ignore/left-out.ts'
+import { ruleFileNames } from '../ignore/patterns.ts'
+import { readSyncthingRules, syncthingRulesName } from '../ignore/syncthing.ts'
 import type { SharedLookup, SharedRuleFile, Warning } from '../types.ts'
 import { isOutOfTheWay } from './aside-places.ts'
 import type { Memory } from './known.ts'
 import type { Root } from './root.ts'
 import { Selection } from './selection.ts'
 import type { UserFiles } from './user-files.ts'
-
-/** The names under which FUSE, NFS and SMB keep a deleted file until the last program has closed it. */
-const deletedButOpen = /(^|\/)\.(fuse_hidden[0-9a-f]{16}|nfs[0-9a-f]{24}|smbdelete[A-Z]{3}[0-9a-f.]+)(\/|$)/
-
-/** It is never received: it would decide what this disk shares. */
-const syncthingRulesPath = /^\.stignore(\/|$)/i
 
 export interface LeftOutDeps {
   files: UserFiles
@@ -46,10 +39,9 @@ export class LeftOut {
   readonly #reads = new Turns()
   /** Set when the rules change; whoever starts a full scan clears it. */
   needsScan = false
-  /** The rules of all files, separated by empty lines; Syncthing's follow a NUL, as JSON. Undefined until they have been read. */
+  /** See `rulesText`. Undefined until the rules have been read. */
   #text: string | undefined
-  #rules: ((path: string) => boolean) | undefined
-  #syncthingRules: ((path: string, isFolder: boolean) => boolean) | undefined
+  #ignores = ignoring('')
   /** The paths to which remote changes are written. */
   readonly selected: Selection
   #tracked: Selection
@@ -70,7 +62,7 @@ export class LeftOut {
   }
 
   get warnings(): Warning[] {
-    return this.#syncthingRules ? [{ path: syncthingRulesName, losses: ['syncthing rules'] }] : []
+    return this.#text?.includes('\0') ? [{ path: syncthingRulesName, losses: ['syncthing rules'] }] : []
   }
 
   stopTrackingDeselected(): void {
@@ -87,11 +79,7 @@ export class LeftOut {
   ignores(path: string, isFolder: boolean): boolean {
     const { root, home } = this.#deps
     if (isOutOfTheWay(path) || `${root.at(path)}${sep}`.startsWith(`${home}${sep}`)) return true
-    if (isGitTransient(path) || deletedButOpen.test(path)) return true
-    // An uploaded file with such a name would be cleaned up as a leftover, and then be reported as deleted.
-    if (path.includes('.potluck-') && path.split('/').some(isTemporary)) return true
-    if (syncthingRulesPath.test(path) || this.#syncthingRules?.(path, isFolder)) return true
-    return this.#rules?.(isFolder ? `${path}/` : path) ?? false
+    return this.#ignores(path, isFolder)
   }
 
   /** True if other rules hold than those by which the disk was gone through last, in this process or an earlier one. */
@@ -114,9 +102,7 @@ export class LeftOut {
     if (text === this.#text) return
     await this.#deps.turns.run(async () => {
       this.#text = text
-      const [own, syncthing] = text.split('\0')
-      this.#rules = own ? matcherOf(own.split('\n\n')) : undefined
-      this.#syncthingRules = syncthing ? syncthingMatcher(JSON.parse(syncthing)) : undefined
+      this.#ignores = ignoring(text)
       this.needsScan = true
       if (this.areNew) await this.#forget()
     })
@@ -143,10 +129,10 @@ export class LeftOut {
       const local = seen && (await this.#readLocal(path))
       rules.push(...rulesInForce({ path, local, synced, shared: sharedFiles.get(name) }))
     }
-    return [...new Set(rules)].filter(Boolean).sort().join('\n\n') + (await this.#readSyncthing())
+    return rulesText(rules, await this.#readSyncthing())
   }
 
-  async #readSyncthing(): Promise<string> {
+  async #readSyncthing(): Promise<unknown> {
     const { files, root } = this.#deps
     const read = async (name: string): Promise<Uint8Array> => {
       const path = resolve(root.path, name)
@@ -155,8 +141,8 @@ export class LeftOut {
     }
     try {
       const seen = await files.look(root.at(syncthingRulesName))
-      if (!seen || seen.kind === 'folder') return ''
-      return `\0${JSON.stringify(await readSyncthingRules(read, platform.name))}`
+      if (!seen || seen.kind === 'folder') return undefined
+      return await readSyncthingRules(read, platform.name)
     } catch (error) {
       throw unreadableRules(root.at(syncthingRulesName), error)
     }

@@ -153,6 +153,7 @@ function naming(tree: MemoryTree, gate: Gate): Naming {
     act()
     return true
   }
+  const isVacant = (from: string, to: string): boolean => [undefined, tree.nodeAt(from)].includes(tree.nodeAt(to))
   const move = (from: string, to: string): Promise<boolean> =>
     change(
       [from, to],
@@ -175,7 +176,8 @@ function naming(tree: MemoryTree, gate: Gate): Naming {
     rename: (from, to) =>
       change(
         [from, to],
-        () => need(tree, from).device === tree.deviceOf(to),
+        () =>
+          need(tree, from).device === tree.deviceOf(to) && (need(tree, from).kind !== 'folder' || isVacant(from, to)),
         () => tree.rename(from, to),
       ),
     remove: async (path) =>

@@ -112,6 +112,10 @@ const lastWrite = row('row', { atMs: time, isClosed: flag, directories: paths })
 export const lastWriteRows = message(lastWrite, { refuse: invalid })
 const rehash = row('row', { after: maybe(text('path', any)), doneAtMs: maybe(time) })
 export const rehashRows = message(rehash, { refuse: invalid })
+const directoryMove = row('row', { from: text('path', any), to: text('path', any) })
+/** A directory that is about to be renamed, or has been and is not recorded yet. */
+export type DirectoryMove = TypeOf<typeof directoryMove>
+export const movingRows = message(directoryMove, { refuse: invalid })
 export const unlockedRows = message(row('row', { path: text('path', any), mode: count('mode') }), { refuse: invalid })
 
 /** `tracked` also has deselected paths whose files are still here. `hasUntrackedRows`: forgetting those has begun and not ended. */

@@ -23,7 +23,7 @@ export function isWalHeader(header: Uint8Array): boolean {
 }
 
 /** Undefined if the log holds no commit. As in SQLite's recovery, it ends at the first frame that is stale or torn. */
-export async function indexWal(wal: OpenFile, header: Uint8Array): Promise<WalIndex | undefined> {
+export async function indexWal(wal: Pick<OpenFile, 'read'>, header: Uint8Array): Promise<WalIndex | undefined> {
   if (header.byteLength < walHeaderBytes || !isWalHeader(header)) return undefined
   const head = viewOf(header)
   const [isLittle, pageBytes] = [head.getUint32(0) % 2 === 0, head.getUint32(8)]
@@ -63,7 +63,10 @@ export async function* checkpointed(
   }
 }
 
-async function* framesOf(wal: OpenFile, frameBytes: number): AsyncGenerator<{ frame: Uint8Array; offset: number }> {
+async function* framesOf(
+  wal: Pick<OpenFile, 'read'>,
+  frameBytes: number,
+): AsyncGenerator<{ frame: Uint8Array; offset: number }> {
   const length = Math.ceil(pieceBytes / frameBytes) * frameBytes
   for (let start = walHeaderBytes; ; start += length) {
     const piece = await wal.read(start, length)

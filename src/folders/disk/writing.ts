@@ -15,6 +15,7 @@ import { requirePath } from '../../files/write/names.ts'
 import type { Changes, DiskStatus, FolderMode, Wanted } from '../types.ts'
 import type { Asides } from './asides.ts'
 import { ownersMode, stepTo } from './decide.ts'
+import { DirectoryMoves, type DirectoryMovesDeps } from './directory-moves.ts'
 import type { HeldFiles } from './held.ts'
 import { type Change, folderOf, versionOf } from './known.ts'
 import type { LeftOut } from './left-out.ts'
@@ -29,7 +30,7 @@ import { bringTogether, isSmall, type SmallWanted } from './together.ts'
 import type { Seen } from './user-files.ts'
 import { groupsOf } from './walk.ts'
 
-export interface WritingDeps extends ParentsDeps, ReceivingDeps {
+export interface WritingDeps extends ParentsDeps, ReceivingDeps, DirectoryMovesDeps {
   setAside: Asides
   held: HeldFiles
   leftOut: LeftOut
@@ -63,6 +64,7 @@ export class Writing implements AsyncDisposable {
   readonly #postponed: Postponed
   readonly #parents: Parents
   readonly #receiving: Receiving
+  readonly directoryMoves: DirectoryMoves
   /** A write has found the disk full since space was last made. */
   #needsSpace = false
 
@@ -71,6 +73,7 @@ export class Writing implements AsyncDisposable {
     this.#postponed = new Postponed(deps.clock, (path) => deps.memory.wanted(path) !== undefined)
     this.#parents = new Parents(deps)
     this.#receiving = new Receiving(deps)
+    this.directoryMoves = new DirectoryMoves(deps)
     deps.memory.onWrite((change) => {
       if ('done' in change) this.#postponed.delete(change.done)
       else if ('released' in change && this.#postponed.delete(change.released)) deps.onFree()
@@ -151,6 +154,7 @@ export class Writing implements AsyncDisposable {
       return false
     }
     await this.#checkInUse()
+    await this.directoryMoves.follow(this.#parents, (path) => this.#underWay.has(path))
     // What goes makes room for what comes.
     let hasRemoved = false
     for (const going of groupsOf(memory.allGoing().filter(isDue), limits.folderSmallEditsAtOnce)) {

@@ -1,0 +1,62 @@
+// The rename of a directory is one state of the folder, and one call on the other disks.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { limits } from '../../../src/core/limits.ts'
+import { pair } from './pair.ts'
+import { root, started } from './world.ts'
+
+const filesIn = (directory, count) =>
+  Object.fromEntries(Array.from({ length: count }, (_, at) => [`${directory}/${at % 7}/${at}`, `text ${at}`]))
+
+test('no state has a part of a large rename, and the receiver keeps its directory', async (t) => {
+  const count = limits.folderEditsAtOnce + 20
+  const { anna, ben, files, sync } = await pair(t, filesIn('old', count))
+  const [counts, { inode }] = [new Set(), files.seenAt('/ben/old/3')]
+  anna.state.onChange(() => counts.add(anna.state.state.top.files))
+  anna.rename('old', 'new')
+  await sync()
+  assert.deepEqual([[...counts], ben.tree], [[count], filesIn('new', count)])
+  assert.equal(files.seenAt('/ben/new/3').inode, inode)
+})
+
+test('files that the receiver ignores or has just edited move with their directory', async (t) => {
+  const { anna, ben, rest, sync } = await pair(t, { ...filesIn('old', 3), '.potluckignore': '.env' })
+  ben.save('old/.env', 'secret')
+  anna.rename('old', 'new')
+  await rest()
+  await ben.stop()
+  ben.save('old/0/0', 'edited')
+  await ben.hear(anna).then(() => ben.start())
+  await sync()
+  const expected = { ...filesIn('new', 3), 'new/0/0': 'edited', '.potluckignore': '.env' }
+  assert.deepEqual([anna.tree, ben.tree], [expected, { ...expected, 'new/.env': 'secret' }])
+})
+
+test('a rule that applies under only one of the names keeps its file from being shared', async (t) => {
+  const { anna, ben, sync } = await pair(t, { ...filesIn('old', 3), '.potluckignore': '/old/key' })
+  ben.save('old/key', 'secret')
+  anna.rename('old', 'new')
+  await sync()
+  assert.deepEqual([anna.tree['new/key'], ben.tree['old/key'], ben.tree['new/0/0']], [undefined, 'secret', 'text 0'])
+})
+
+test('a crash at any write of a followed rename loses nothing, and makes no edit', async (t) => {
+  for (let [writes, hasCrashed] = [0, true]; hasCrashed; writes++) {
+    const world = await started(t)
+    for (const [path, text] of Object.entries(filesIn('old', 3))) await world.saveElsewhere(path, text)
+    await world.rest()
+    const { inode } = world.files.seenAt(`${root}/old`)
+    world.writesLeft = writes
+    for (const [path, { item }] of [...world.state.live]) world.state.elsewhereDone(path.replace('old', 'new'), item)
+    world.state.elsewhereDone('old', undefined)
+    const renamed = world.state.root
+    await world.clock.advance(5_000)
+    hasCrashed = world.writesLeft < 0
+    world.writesLeft = Number.POSITIVE_INFINITY
+    await world.reopen({})
+    await world.rest()
+    assert.deepEqual(Object.keys(world.onDisk), Object.keys(filesIn('new', 3)), `after ${writes} writes`)
+    assert.deepEqual([world.isInStep, world.state.root], [true, renamed], `after ${writes} writes`)
+    if (!hasCrashed) assert.equal(world.files.seenAt(`${root}/new`).inode, inode)
+  }
+})
