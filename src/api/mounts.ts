@@ -1,6 +1,6 @@
 // Operations on the folders that are mounted on this machine. `list` and `remove` also work without a running peer.
 import { operation, positional } from './operation.ts'
-import { count, flag, nullable, object, optional, path, type TypeOf, text, word } from './schema.ts'
+import { count, flag, list, nullable, object, optional, path, type TypeOf, text, word } from './schema.ts'
 
 export const mount = object({
   name: text('of the folder'),
@@ -8,12 +8,16 @@ export const mount = object({
   readOnly: flag(),
   state: word(
     ['mounted', 'mounting', 'failed', 'stopped', 'unmounted'],
-    'failed: it is tried again; stopped: it is mounted at the next start; unmounted: it is listed until its changes are shared',
+    'failed: it is tried again; stopped: it is mounted at the next start; unmounted: it is listed until its changes are shared, and while it has local files',
   ),
   why: optional(text('why it has failed or stopped')),
   staged: nullable(count(), 'changed paths that are not in the folder yet and have no copies; null if unknown'),
   open: count('of those, files that a program has not closed yet'),
   stagedWhy: optional(text('why they cannot be shared')),
+  localIn: optional(text('the directory with the files that only this machine has, such as ignored ones')),
+  stranded: optional(
+    list(text(), 'the first of those that no rule excludes: fragments, and files under a read-only mount'),
+  ),
 })
 export type MountInfo = TypeOf<typeof mount>
 
@@ -22,6 +26,7 @@ const removed = object({
   path: text(),
   staged: nullable(count(), 'changed paths that a running peer shares later; null if unknown'),
   stagedWhy: optional(text('why they cannot be shared')),
+  localIn: optional(text('the directory with the files that only this machine has, such as ignored ones')),
   keptIn: optional(text('the folder cannot take them; they are in `files` and `incomplete` in this directory')),
 })
 export type RemovedMount = TypeOf<typeof removed>

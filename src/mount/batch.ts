@@ -10,10 +10,16 @@ export interface Taken extends Pick<Place, 'path' | 'before' | 'changes' | 'inod
   origin: Inode['origin']
   content: Content | undefined
   stored: Stored | undefined
+  /** Set if it stays on this machine. */
+  local?: 'due' | 'written' | undefined
+  /** It was a local file until now. */
+  isBeside?: true | undefined
 }
 
-export const isReady = ({ changes, inode }: Place): boolean => changes > 0 && (!inode || inode.closed !== undefined)
-export const lacksContent = ({ now, stored }: Taken): boolean => now !== undefined && now.type !== 'folder' && !stored
+export const isReady = ({ changes, inode }: Place): boolean =>
+  changes > 0 && (!inode || (inode.closed !== undefined && !inode.failed))
+export const lacksContent = ({ now, stored, local }: Taken): boolean =>
+  local ? local === 'due' : now !== undefined && now.type !== 'folder' && !stored
 
 export function take(place: Place): Taken {
   const { path, before, changes, inode } = place
@@ -30,9 +36,9 @@ export function committable(batch: readonly Taken[]): Taken[] {
 
 export function changesOf(batch: readonly Taken[]): Change[] {
   const deleted = new Map(batch.filter(({ now }) => !now).map(({ path, before }) => [path, before]))
-  return batch.map(({ path, before, now, stored, origin }) => {
+  return batch.map(({ path, before, now, stored, origin, isBeside }) => {
     // A file that replaces another continues the history of that one.
     const isMoved = origin && before === null && deleted.get(origin.path) === origin.tag && origin.cid === stored?.cid
-    return { path, before, now: now && { ...now, stored }, from: isMoved ? origin : undefined }
+    return { path, before, now: now && { ...now, stored }, from: isMoved ? origin : undefined, isBeside }
   })
 }

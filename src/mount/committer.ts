@@ -1,21 +1,32 @@
 // Shares the changes of a mount: after a moment of quiet it has the peer store the closed files, and commits all in one change.
-// What fails stays staged and is tried again, without delaying the rest.
+// Those that a rule excludes become local files instead. What fails stays staged and is tried again, without delaying the rest.
 import type { Clock } from '../base/clock.ts'
 import { sentenceOf } from '../base/errors.ts'
+import { eachOf } from '../base/parallel.ts'
 import { Turns } from '../base/turns.ts'
+import { isRulesPath } from '../folders/ignore/protection.ts'
 import { changesOf, committable, isReady, lacksContent, type Taken, take } from './batch.ts'
+import type { ContentReader } from './content-reader.ts'
+import type { Databases } from './databases.ts'
 import { rebased } from './extents.ts'
+import { dropRepeated, isFragment, setFragmentsAside } from './fragments.ts'
 import { contentOf, isBeingWritten, type Place } from './inode.ts'
 import { type Journal, sourcesOf } from './journal.ts'
 import { mountLimits } from './limits.ts'
+import type { LocalFiles } from './local-files.ts'
 import type { Overlay } from './overlay.ts'
 import type { PeerCalls, Pending, Unstored } from './protocol.ts'
+import type { Rules } from './rules.ts'
 
 export interface CommitterDeps {
   peer: PeerCalls
   clock: Clock
   overlay: Overlay
   journal: Journal
+  local: LocalFiles
+  contents: ContentReader
+  databases: Databases
+  rules: Rules
 }
 
 export class Committer {
@@ -29,6 +40,7 @@ export class Committer {
   /** The first and last change that no batch has taken. */
   #waiting: { firstMs: number; lastMs: number } | undefined
   #reportedPaths = 0
+  #hasReleased = false
 
   constructor(deps: CommitterDeps) {
     this.#deps = deps
@@ -36,17 +48,23 @@ export class Committer {
 
   get pending(): Pending {
     const places = [...this.#deps.overlay.changed]
-    return { paths: places.length, open: places.filter(({ inode }) => isBeingWritten(inode)).length, why: this.#why }
+    const open = places.filter(({ inode, isPinned }) => (isPinned ? inode?.writers : isBeingWritten(inode))).length
+    const local = this.#deps.rules.report
+    return { paths: places.length, open, why: this.#why, ...(local && { local }) }
   }
 
   /** Records places that one operation has changed. */
   add(places: readonly Place[]): void {
+    this.#record(places)
+    this.schedule()
+  }
+
+  readonly #record = (places: readonly Place[]): void => {
     for (const place of places) {
       place.changes++
       this.#deps.overlay.settle(place)
     }
     this.#deps.journal.append(places)
-    this.schedule()
   }
 
   schedule(): void {
@@ -67,7 +85,12 @@ export class Committer {
   /** Tries everything now. Never throws. */
   flush(): Promise<Pending> {
     this.#failures = new WeakMap()
-    return this.#turns.run(() => this.#run()).then(() => this.pending)
+    return this.#turns.run(async () => {
+      await this.#run()
+      // The first round may have staged local files.
+      if (this.#hasReleased) await this.#run()
+      return this.pending
+    })
   }
 
   #runWhenDue(waiting: { firstMs: number; lastMs: number }): void {
@@ -81,12 +104,11 @@ export class Committer {
   }
 
   async #run(): Promise<void> {
-    const { overlay, journal, clock } = this.#deps
+    const { overlay, journal, local, clock } = this.#deps
     this.#waiting = undefined
+    this.#hasReleased = false
     try {
-      const batch = [...overlay.changed].filter(isReady).map(take)
-      const why = await this.#store(batch.filter(lacksContent))
-      await this.#commit(committable(batch))
+      const why = overlay.changed.size > 0 || local.mayExist ? await this.#share() : undefined
       await journal.compact()
       this.#why = why
     } catch (error) {
@@ -100,6 +122,66 @@ export class Committer {
       this.#cancelRetry = undefined
       if (this.#why) void this.flush()
     })
+  }
+
+  /** Returns why something is left. */
+  async #share(): Promise<string | undefined> {
+    const { overlay, databases, rules, local } = this.#deps
+    await setFragmentsAside(this.#deps, this.#record)
+    await dropRepeated(this.#deps, rules.stranded, this.#record)
+    const ofDatabases = await databases.settle(this.#record).catch(sentenceOf)
+    // Before the rules are read, so that the batch has nothing that was saved after them.
+    let batch = [...overlay.changed].filter((one) => isReady(one) && !databases.isHeldBack(one)).map(take)
+    const ofRules = await rules.read()
+    if (ofRules) batch = batch.filter(({ path }) => isRulesPath(path.split('/')))
+    else await this.#release()
+    for (const one of batch) {
+      if (await rules.isLocal(one)) one.local = 'due'
+      else if (one.now && local.entryAt(one.path)?.local) one.isBeside = true
+    }
+    const ofLocal = await this.#keepLocal(batch.filter(({ local }) => local))
+    const ofShared = await this.#store(batch.filter((one) => !one.local && lacksContent(one)))
+    await this.#commit(committable(batch))
+    return ofRules ?? ofShared ?? ofLocal ?? ofDatabases
+  }
+
+  /** Stages the local files that no rule excludes, for the next batch. */
+  async #release(): Promise<void> {
+    const { overlay, rules } = this.#deps
+    for (const path of await rules.released()) {
+      using holds = new DisposableStack()
+      const place = await overlay.hold(path, holds)
+      if (!overlay.changed.has(place)) this.add([place])
+      this.#hasReleased = true
+    }
+  }
+
+  /** Returns why the first of them that failed did so. */
+  async #keepLocal(all: readonly Taken[]): Promise<string | undefined> {
+    const { local, rules } = this.#deps
+    let why: string | undefined
+    await eachOf(all, mountLimits.localWritesAtOnce, async (one) => {
+      try {
+        await local.write(one.path, one.now!, one.content!)
+        one.local = 'written'
+        if (isFragment(one.path)) rules.stranded.add(one.path)
+      } catch (error) {
+        why ??= `'${one.path}': ${sentenceOf(error)}`
+      }
+    })
+    await local.sync()
+    return why
+  }
+
+  /** Of paths that were deleted, or that the folder has now. */
+  async #removeLocal(batch: readonly Taken[]): Promise<void> {
+    const { local, rules, journal } = this.#deps
+    const gone = batch.filter((one) => !one.local && local.entryAt(one.path)).map(({ path }) => path)
+    if (gone.length === 0) return
+    // A file that was renamed may be only staged under its new name.
+    await journal.sync().catch(() => {})
+    for (const path of gone.sort().reverse()) await local.remove(path, (above) => rules.ignores(above, true))
+    await local.sync()
   }
 
   /** Returns why the first of them that failed did so. */
@@ -116,7 +198,7 @@ export class Committer {
 
   async #commit(batch: readonly Taken[]): Promise<void> {
     const { peer, overlay, journal, clock } = this.#deps
-    const real = batch.filter(({ before, now }) => before !== null || now)
+    const real = batch.filter(({ before, now, local }) => !local && (before !== null || now))
     if (real.length > 0) {
       for (const { place, stored } of real) place.sent = stored?.cid
       journal.append(real.filter(({ stored }) => stored).map(({ place }) => place))
@@ -129,6 +211,9 @@ export class Committer {
       overlay.noteCommit()
       for (const [at, one] of real.entries()) adopt(one, tags[at] ?? null)
     }
+    await this.#removeLocal(batch)
+    for (const { inode } of batch.filter(({ local }) => local)) inode!.origin = undefined
+    if (real.length < batch.length) overlay.noteCommit()
     for (const { place, changes } of batch) {
       place.changes -= changes
       overlay.settle(place)

@@ -19,7 +19,7 @@ export type TimeMarks = Pick<typeof Fuse, 'UTIME_NOW' | 'UTIME_OMIT'>
 
 const typeBits = { file: constants.S_IFREG, folder: constants.S_IFDIR, link: constants.S_IFLNK }
 const [uid, gid] = [process.getuid?.() ?? 0, process.getgid?.() ?? 0]
-const [unchangedId, renameNoReplace, blockBytes] = [0xffffffff, 1, 4096]
+const [renameNoReplace, blockBytes] = [1, 4096]
 const numbers: Record<string, number | undefined> = system.errno
 
 const numberOf = (error: unknown): number => -(numbers[codeOf(error) ?? ''] ?? system.errno.EIO)
@@ -61,11 +61,8 @@ export function fuseOperations(fs: FileSystem, marks: TimeMarks): Fuse.OPERATION
         return names.rename(inner(from), inner(to), { replaces: flags === 0 })
       }),
     chmodWithHandle: (path, handle, mode, done) => answer(done, () => change(path, handle, { mode: mode & 0o7777 })),
-    chownWithHandle: (path, handle, owner, group, done) =>
-      answer(done, () => {
-        if (![uid, unchangedId].includes(owner >>> 0) || ![gid, unchangedId].includes(group >>> 0)) throw errno('EPERM')
-        return change(path, handle, {})
-      }),
+    // The kernel has checked that the caller may. A folder stores no owners, as with a shared directory.
+    chownWithHandle: (path, handle, _owner, _group, done) => answer(done, () => change(path, handle, {})),
     utimensWithHandle: (path, handle, atime, mtime, done) =>
       answer(done, () => change(path, handle, timesOf({ atimeMs: atime, mtimeMs: mtime }, marks, fs.clock.nowMs()))),
     opendir: (path, _, done) => {
@@ -86,7 +83,7 @@ export function fuseOperations(fs: FileSystem, marks: TimeMarks): Fuse.OPERATION
 
 const dots = ['.', '..'].map((name): [string, { type: 'folder' }] => [name, { type: 'folder' }])
 
-function pathOperations({ names, files, staging }: FileSystem): Operations {
+function pathOperations({ names, files, room }: FileSystem): Operations {
   return {
     getattr: (path, done) =>
       names.stat(inner(path!)).then(
@@ -101,12 +98,12 @@ function pathOperations({ names, files, staging }: FileSystem): Operations {
     symlink: (target, path, done) => answer(done, () => names.make(inner(path), { type: 'link', mode: 0o777, target })),
     unlink: (path, done) => answer(done, () => names.remove(inner(path))),
     rmdir: (path, done) => answer(done, () => names.remove(inner(path), { isDirectory: true })),
-    link: (_from, _to, done) => done(-system.errno.EPERM),
+    link: (from, to, done) => answer(done, () => names.link(inner(from), inner(to))),
     // libfuse makes regular files with `create`.
     mknod: (_path, _mode, _device, done) => done(-system.errno.EPERM),
     statfs: (_, done) =>
-      answer(done, () => {
-        const { totalBytes, freeBytes } = staging.space()
+      answer(done, async () => {
+        const { totalBytes, freeBytes } = await room.space()
         const [blocks, bfree] = [Math.floor(totalBytes / blockBytes), Math.floor(freeBytes / blockBytes)]
         return { bsize: blockBytes, frsize: blockBytes, blocks, bfree, bavail: bfree, namemax: limits.nameBytesMax }
       }),

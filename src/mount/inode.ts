@@ -1,5 +1,5 @@
 // A file, link or directory while it is open or changed, and the place where it has its name.
-import type { Extent } from './extents.ts'
+import { type Extent, within } from './extents.ts'
 import type { Attributes, Entry, Stored } from './protocol.ts'
 import type { StagedFile } from './staging.ts'
 
@@ -30,6 +30,12 @@ export interface Inode extends Attributes, Pick<Entry, 'isFrozen' | 'isImplied' 
   writers: number
   /** It has times that the folder does not store. */
   isTouched?: boolean
+  /** The ranges of writes that this mount has failed, and that were not repeated since. With any, the content is a fragment. */
+  failed?: Extent[] | undefined
+  /** A program has called `fsync` since it began to write. */
+  isSynced?: boolean
+  /** The time that `closed` had when the present writing began. */
+  closedMtimeMs?: number
 }
 
 export interface Place {
@@ -41,6 +47,8 @@ export interface Place {
   changes: number
   /** The CID of a commit whose outcome the journal does not know. */
   sent?: string | undefined
+  /** A database with journals. It keeps its version, and is not shared, until they are dealt with. */
+  isPinned?: boolean | undefined
   /** Requests that are using it. */
   holds: number
 }
@@ -57,14 +65,31 @@ export function newInode({ type, mode, mtimeMs }: Attributes, content: Content):
 }
 
 export function inodeOf(path: string, entry: Entry): Inode {
-  const { stored, tag, changedMs, isFrozen, isImplied, copyOfMs } = entry
-  const origin = { path, tag, cid: stored?.cid }
+  const { stored, tag, changedMs, isFrozen, isImplied, copyOfMs, local } = entry
+  const origin = local || tag === '' ? undefined : { path, tag, cid: stored?.cid }
   const more = { origin, changedMs, ctimeMs: changedMs, isFrozen, isImplied, copyOfMs }
-  return Object.assign(newInode(entry, contentOf(stored)), more)
+  return Object.assign(newInode(entry, local ? { ...local, extents: [] } : contentOf(stored)), more)
 }
 
 /** True if programs have written to it and not closed it yet. */
 export const isBeingWritten = (inode: Inode | undefined): boolean => inode?.content !== inode?.closed
+
+/**
+ * True if the file would replace a whole one with a part of its successor, were its writer cut off now. A program that syncs keeps
+ * its own file consistent, a flush usually ends a save, and an append destroys nothing.
+ */
+export function isUnfinished(inode: Inode): boolean {
+  const { content, saved, closed, place } = inode
+  if (!place || place.isPinned || inode.isSynced || content === closed) return false
+  if (content === saved && content.sizeBytes > 0) return false
+  if (!closed) return place.before !== null
+  return (
+    content.sizeBytes < closed.sizeBytes || `${within(content.extents, 0, closed.sizeBytes)}` !== `${closed.extents}`
+  )
+}
+
+/** A failure that no write makes up for. */
+export const cutOff = (): Extent[] => [[0, Number.POSITIVE_INFINITY, '']]
 
 export function setInode(place: Place, inode: Inode | undefined): void {
   if (place.inode?.place === place) place.inode.place = undefined

@@ -1,12 +1,14 @@
 // The lines of a mount's journal, and what they amount to after a crash. docs/internals/formats.md describes the format. Pure.
 import { crc32 } from 'node:zlib'
-import type { Content, Inode, Place } from './inode.ts'
+import { type Content, type Inode, isUnfinished, type Place } from './inode.ts'
 import type { Attributes } from './protocol.ts'
 
 export const journalVersion = 1
 
 /** The whole state of a path, which replaces earlier ones. */
-export interface PathRecord extends Pick<Place, 'path' | 'before' | 'sent'> {
+export interface PathRecord extends Pick<Place, 'path' | 'before' | 'sent' | 'isPinned'> {
+  /** Set if `now` is only a part of what a program wanted to write. `whole` is an earlier content that the folder does not have yet. */
+  fragment?: { whole?: Content | undefined } | undefined
   /** Absent for a deletion. */
   now?: (Attributes & Pick<Inode, 'origin' | 'copyOfMs'> & { content: Content }) | undefined
 }
@@ -23,10 +25,12 @@ export function encodeLine(line: Line): string {
 
 /** A new file counts as absent until it is flushed. */
 export function recordsOf(places: Iterable<Place>): PathRecord[] {
-  return [...places].map(({ path, before, sent, inode }): PathRecord => {
+  return [...places].map(({ path, before, sent, isPinned, inode, changes }): PathRecord => {
     if (!inode?.saved) return { path, before, sent }
+    const isFragment = inode.saved !== inode.closed && !isPinned && (inode.failed || isUnfinished(inode))
+    const fragment = isFragment ? { whole: changes > 0 ? inode.closed : undefined } : undefined
     const { type, mode, mtimeMs, origin, copyOfMs, saved: content } = inode
-    return { path, before, sent, now: { type, mode, mtimeMs, origin, copyOfMs, content } }
+    return { path, before, sent, isPinned, fragment, now: { type, mode, mtimeMs, origin, copyOfMs, content } }
   })
 }
 

@@ -17,7 +17,8 @@ export interface JournalDeps {
   /** Changes with each start of the machine. Undefined where the system does not tell. */
   boot: string | undefined
   changed: ReadonlySet<Place>
-  openInodes: () => Iterable<Inode>
+  /** All that are open, in use or changed. */
+  inodes: () => Iterable<Inode>
 }
 
 export class Journal {
@@ -76,11 +77,10 @@ export class Journal {
   }
 
   async #rewrite(isDurable: boolean): Promise<void> {
-    const { staging, changed, openInodes } = this.#deps
+    const { staging, changed, inodes } = this.#deps
     if (isDurable) await staging.sync(this.#savedSources())
     this.#replace(recordsOf(changed), isDurable)
-    const inodes = [...openInodes(), ...changed.values().map(({ inode }) => inode)]
-    await staging.removeExcept(sourcesOf(inodes.flatMap((one) => (one ? [one.content, one.saved, one.closed] : []))))
+    await staging.removeExcept(sourcesOf([...inodes()].flatMap((one) => [one.content, one.saved, one.closed])))
   }
 
   #replace(records: PathRecord[], isDurable: boolean): void {
@@ -123,7 +123,7 @@ export class Journal {
   }
 
   #savedSources(): Set<string> {
-    return sourcesOf(Array.from(this.#deps.changed, ({ inode }) => inode?.saved))
+    return sourcesOf([...this.#deps.changed].flatMap(({ inode }) => [inode?.saved, inode?.closed]))
   }
 }
 

@@ -30,6 +30,8 @@ export const mountLimits = {
   namesPerRequest: 256,
   /** How long a request waits for a peer that does not answer. */
   answerMs: 10_000,
+  /** How long a batch waits for an ignore file that has to be fetched. It is tried again later. */
+  rulesMs: 5_000,
   /** Free space is checked again after this many bytes. */
   uncheckedBytesMax: 8 * MiB,
   /** Writes leave this share of the disk free, up to that many bytes. Copies for the cluster leave twice as much. */
@@ -37,8 +39,17 @@ export const mountLimits = {
   reserveBytesMax: 512 * MiB,
   /** Without this much room no file is created or emptied, since its first write would fail. */
   firstWriteBytes: 128 * 1024,
-  /** How long a write to a full disk waits for space. */
+  /** How long a write to a full disk waits for space if nothing moves, and the same while other machines are taking copies. */
   roomMs: 5_000,
+  roomCopyingMs: 30_000,
+  /** Copies are moving if the peer has sent this much more. Its other messages amount to less in that time. */
+  movingBytes: MiB / 2,
+  /** A log that is copied in belongs to a database that was written within this time. */
+  databaseCopyMs: 600_000,
+  /** Local files that are written and synced at a time. */
+  localWritesAtOnce: 16,
+  /** Local files that a report names. */
+  pathsNamed: 100,
   /** The journal is rewritten once it has grown by this much. */
   journalGrowthBytes: 16 * MiB,
 } as const

@@ -33,7 +33,7 @@ const calls: MountCalls = {
     fs = await openFileSystem({ peer: channel.remote, clock: systemClock, boot: bootId(), warn }, directory)
     return fs.committer.pending
   },
-  async mount({ path }) {
+  async mount({ path, isReadOnly }) {
     const Fuse = loadFuse()
     const fuse = new Fuse(path, fuseOperations(fs!, Fuse), {
       fsname: 'potluck',
@@ -47,10 +47,14 @@ const calls: MountCalls = {
       // An operation that timed out here would still take effect. Those that wait for the peer have deadlines of their own.
       timeout: { default: false, init: mountLimits.answerMs },
     })
+    // fuse-napi has no option for it, and only the kernel's flag reaches `statvfs`.
+    const { _fuseOptions: options } = fuse as unknown as { _fuseOptions(): string }
+    if (isReadOnly) Object.assign(fuse, { _fuseOptions: () => `${options.call(fuse)},ro` })
     await new Promise<void>((resolve, reject) => fuse.mount((error) => (error ? reject(error) : resolve())))
   },
   changed: async () => await fs?.changed(),
   flush: () => fs!.committer.flush(),
+  takeIn: () => fs!.takeIn(),
   async finish() {
     isFinished = true
     fs?.files.finish()

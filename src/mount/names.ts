@@ -38,7 +38,7 @@ export class Names {
   async readLink(path: string): Promise<string> {
     const { type, content } = existing(await this.stat(path))
     if (type !== 'link') throw errno('EINVAL')
-    return content.target ?? (await this.#deps.reader.readLink(content.stored!.cid))
+    return await this.#deps.contents.target(content)
   }
 
   /** Lends an inode that may be changed. */
@@ -49,6 +49,8 @@ export class Names {
 
   async open(path: string, flags: OpenFlags): Promise<number> {
     if (flags.truncates) await this.#files.requireRoom()
+    // The kernel may have cached a name that has gone. It looks again, and creates the file if the program asked for that.
+    if (!this.#files.unnamed.has(nameOf(path)) && !(await this.#deps.overlay.find(path))) throw errno('ESTALE')
     return await this.use(path, (inode) => {
       // With the size of an earlier version, the kernel would cut reads short and append in the middle. This makes it look again.
       const isStale = (this.#reported.get(path) ?? inode.content.sizeBytes) !== inode.content.sizeBytes
@@ -87,6 +89,19 @@ export class Names {
     this.#deps.committer.add([held.place])
   }
 
+  /** A folder has no hard links, so the second name gets a copy, as it does on the other machines of a shared directory. */
+  async link(from: string, to: string): Promise<void> {
+    using holds = new DisposableStack()
+    const source = this.#files.unnamed.get(nameOf(from)) ?? (await this.#deps.overlay.hold(from, holds)).inode
+    const { place, parent } = await this.#holdNew(to, holds)
+    const inode = existing(source)
+    if (place.inode) throw errno('EEXIST')
+    if (inode.type === 'folder' || inode.failed) throw errno('EPERM')
+    setInode(place, newInode(inode, this.#files.copyOf(inode)))
+    touch(parent.inode!, this.#deps.clock.nowMs(), { isModified: true })
+    this.#deps.committer.add([place])
+  }
+
   async remove(path: string, { isDirectory = false } = {}): Promise<void> {
     using holds = new DisposableStack()
     const { place, parent } = await this.#hold(path, holds)
@@ -113,6 +128,7 @@ export class Names {
     for (const [old, next] of moves) {
       const moved = old.inode!
       moved.saved ??= moved.content
+      next.isPinned ||= old.isPinned
       setInode(old, undefined)
       setInode(next, moved)
     }

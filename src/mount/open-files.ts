@@ -1,15 +1,17 @@
 // The open files of a mount: reading, writing, syncing and closing by handle. A file becomes a version when its last writer closes it.
-import { withDeadline } from '../base/abort.ts'
-import { type Clock, sleep } from '../base/clock.ts'
+import type { Clock } from '../base/clock.ts'
 import type { Committer } from './committer.ts'
+import type { ContentReader } from './content-reader.ts'
+import type { Databases } from './databases.ts'
 import { errno } from './errno.ts'
-import { isStaged, overwrite, within } from './extents.ts'
-import { type Content, type Inode, isBeingWritten, touch } from './inode.ts'
+import { overwrite, within } from './extents.ts'
+import { type Content, cutOff, type Inode, isBeingWritten, isUnfinished, touch } from './inode.ts'
 import type { Journal } from './journal.ts'
 import { mountLimits } from './limits.ts'
 import type { Overlay } from './overlay.ts'
 import type { PeerCalls } from './protocol.ts'
 import type { RemoteReader } from './remote-reader.ts'
+import type { StagingRoom } from './room.ts'
 import type { Staging } from './staging.ts'
 
 export interface OpenFilesDeps {
@@ -20,6 +22,9 @@ export interface OpenFilesDeps {
   staging: Staging
   committer: Committer
   reader: RemoteReader
+  contents: ContentReader
+  databases: Databases
+  room: StagingRoom
 }
 
 export class OpenFiles {
@@ -29,8 +34,6 @@ export class OpenFiles {
   readonly #handles = new Map<number, { inode: Inode; isWriter: boolean }>()
   #lastHandle = 0
   #isFinished = false
-  /** Until then, writes that find the disk full do not wait again. */
-  #fullUntilMs = 0
 
   constructor(deps: OpenFilesDeps) {
     this.#deps = deps
@@ -53,45 +56,51 @@ export class OpenFiles {
   /** Keeps a copy onto a full disk from leaving empty files, which would be shared. */
   async requireRoom(): Promise<void> {
     const bytes = mountLimits.firstWriteBytes
-    if (!this.#deps.staging.take(bytes)) await this.#waitForRoom(bytes)
+    if (!this.#deps.staging.take(bytes)) await this.#deps.room.wait(bytes)
   }
 
   open(inode: Inode, isWriter: boolean): number {
     if (isWriter) this.requireWritable(inode)
     inode.handles++
     if (isWriter) inode.writers++
+    if (isWriter && inode.place) this.#deps.databases.opened(inode.place.path)
     this.#handles.set(++this.#lastHandle, { inode, isWriter })
     return this.#lastHandle
   }
 
   /** Returns the number of bytes, which is less than asked for only at the end of the file. */
   async read(handle: number, into: Uint8Array, offset: number): Promise<number> {
-    const { sizeBytes, extents, stored } = this.inodeOf(handle).content
-    const length = Math.max(0, Math.min(into.byteLength, sizeBytes - offset))
-    const parts = within(extents, offset, offset + length)
-    const partOf = (start: number, end: number): Uint8Array => into.subarray(start - offset, end - offset)
-    if (!stored) into.fill(0)
-    // Before any wait, during which the staged files may be removed.
-    for (const [start, end, source] of parts)
-      if (isStaged(source)) this.#deps.staging.read(source, partOf(start, end), start)
-    for (const [start, end, cid] of parts)
-      if (!isStaged(cid))
-        await this.#deps.reader.read(handle, { cid, offset: start, end: stored ? sizeBytes : end }, partOf(start, end))
-    return length
+    return await this.#deps.contents.read(this.inodeOf(handle).content, into, offset, handle)
   }
 
   async write(handle: number, bytes: Uint8Array, offset: number): Promise<number> {
-    const [inode, { staging }] = [this.inodeOf(handle), this.#deps]
-    if (offset + bytes.byteLength > mountLimits.fileBytesMax) throw errno('EFBIG')
-    if (!staging.take(bytes.byteLength)) await this.#waitForRoom(bytes.byteLength)
-    this.requireWritable(inode)
-    inode.file ??= staging.create()
-    const written = staging.write(inode.file, bytes, offset)
-    if (written === 0) return 0
-    const content = this.#changing(inode)
-    overwrite(content.extents, [offset, offset + written, inode.file.name])
-    content.sizeBytes = Math.max(content.sizeBytes, offset + written)
-    return written
+    const [inode, { staging, room }] = [this.inodeOf(handle), this.#deps]
+    try {
+      if (offset + bytes.byteLength > mountLimits.fileBytesMax) throw errno('EFBIG')
+      if (!staging.take(bytes.byteLength)) await room.wait(bytes.byteLength)
+      this.requireWritable(inode)
+      if (inode.file && !staging.takesWrites(inode.file)) this.#closeFile(inode)
+      inode.file ??= staging.create()
+      const written = staging.write(inode.file, bytes, offset)
+      if (written === 0) return 0
+      const content = this.#changing(inode)
+      overwrite(content.extents, [offset, offset + written, inode.file.name])
+      content.sizeBytes = Math.max(content.sizeBytes, offset + written)
+      if (inode.failed) noteRepeated(inode, offset, offset + written)
+      return written
+    } catch (error) {
+      if (!this.#isFinished) this.#noteFailed(inode, offset, offset + bytes.byteLength)
+      throw error
+    }
+  }
+
+  #noteFailed(inode: Inode, start: number, end: number): void {
+    const { place, saved, closed } = inode
+    // SQLite undoes or repeats such a write from its journal.
+    if (!place || this.#deps.databases.isHeldBack(place)) return
+    inode.failed ??= []
+    overwrite(inode.failed, [start, end, ''])
+    if (saved !== closed) this.#deps.journal.append([place])
   }
 
   truncate(inode: Inode, sizeBytes: number): void {
@@ -102,6 +111,10 @@ export class OpenFiles {
     content.sizeBytes = sizeBytes
     // The journal may still refer to the bytes of the old file.
     if (sizeBytes === 0) this.#closeFile(inode)
+    // The program starts over, or takes back an append.
+    if (inode.failed && sizeBytes === 0) inode.failed = [[0, 1, '']]
+    if (inode.failed && sizeBytes > 0 && sizeBytes === inode.closed?.sizeBytes)
+      noteRepeated(inode, sizeBytes, Number.POSITIVE_INFINITY)
     if (inode.writers === 0) this.#endWriting(inode)
   }
 
@@ -113,7 +126,10 @@ export class OpenFiles {
 
   /** Afterwards the file, and every earlier change of a name, survives a power cut. */
   async sync(handle?: number): Promise<void> {
-    if (handle !== undefined && this.#save(this.inodeOf(handle))) await this.#deps.journal.requireWritten()
+    const inode = handle === undefined ? undefined : this.inodeOf(handle)
+    const wasUnfinished = inode !== undefined && isUnfinished(inode)
+    if (inode) inode.isSynced = isBeingWritten(inode)
+    if (inode && this.#save(inode, wasUnfinished)) await this.#deps.journal.requireWritten()
     await this.#deps.journal.sync()
   }
 
@@ -123,23 +139,37 @@ export class OpenFiles {
     this.#handles.delete(handle)
     this.#deps.reader.release(handle)
     if (--inode.handles > 0) return
+    // Its staged bytes may be unused now, or it may have kept a database or a fragment waiting.
+    if (!inode.content.stored || (inode.place && this.#deps.databases.isHeldBack(inode.place)))
+      this.#deps.committer.schedule()
     if (inode.place) this.#deps.overlay.settle(inode.place)
-    else {
-      for (const [name, other] of this.unnamed) if (other === inode) this.unnamed.delete(name)
-      if (!inode.content.stored) this.#deps.committer.schedule()
+    else for (const [name, other] of this.unnamed) if (other === inode) this.unnamed.delete(name)
+  }
+
+  /** Treats all files as closed, and refuses further changes. That makes the next write of their programs fail. */
+  finish(): void {
+    this.#isFinished = true
+    for (const inode of this.inodes()) {
+      if (isUnfinished(inode) && !this.#deps.databases.isHeldBack(inode.place!)) inode.failed = cutOff()
+      this.#endWriting(inode)
     }
   }
 
-  /** Treats all files as closed, and refuses further changes. */
-  finish(): void {
-    this.#isFinished = true
-    for (const inode of this.inodes()) this.#endWriting(inode)
+  /** The content of a file for a second name. Later writes to either do not reach the other. */
+  copyOf(inode: Inode): Content {
+    this.#closeFile(inode)
+    return { ...inode.content, extents: [...inode.content.extents] }
   }
 
   #changing(inode: Inode): Content {
     const { content, place } = inode
+    if (content === inode.closed) inode.closedMtimeMs = inode.mtimeMs
     touch(inode, this.#deps.clock.nowMs(), { isModified: true })
-    if (content === inode.saved) inode.content = { sizeBytes: content.sizeBytes, extents: [...content.extents] }
+    if (content === inode.saved) {
+      inode.content = { sizeBytes: content.sizeBytes, extents: [...content.extents] }
+      // The last flush did not end the save after all.
+      if (place && content !== inode.closed && isUnfinished(inode)) this.#deps.journal.append([place])
+    }
     if (place && (content === inode.closed || content.sizeBytes === 0)) {
       this.#deps.overlay.settle(place)
       this.#deps.committer.schedule()
@@ -147,8 +177,8 @@ export class OpenFiles {
     return inode.content
   }
 
-  #save(inode: Inode): boolean {
-    if (!inode.place || inode.saved === inode.content) return false
+  #save(inode: Inode, isForced = false): boolean {
+    if (!inode.place || (inode.saved === inode.content && !isForced)) return false
     inode.saved = inode.content
     this.#deps.journal.append([inode.place])
     return true
@@ -156,7 +186,14 @@ export class OpenFiles {
 
   #endWriting(inode: Inode): void {
     this.#closeFile(inode)
+    inode.isSynced = false
+    if (!isBeingWritten(inode)) inode.failed = undefined
     if (!isBeingWritten(inode)) return
+    if (inode.failed) {
+      this.#save(inode, true)
+      this.#deps.committer.schedule()
+      return
+    }
     inode.saved = inode.content
     inode.closed = inode.content
     if (inode.place) this.#deps.committer.add([inode.place])
@@ -166,19 +203,9 @@ export class OpenFiles {
     this.#deps.staging.close(inode.file)
     inode.file = undefined
   }
+}
 
-  /** Space returns as staged files are shared, as other machines take their copies, and from the cache. */
-  async #waitForRoom(bytes: number): Promise<void> {
-    const { clock, committer, peer, staging } = this.#deps
-    const wait = async (signal: AbortSignal): Promise<void> => {
-      await committer.flush()
-      await peer.makeRoom()
-      while (!staging.take(bytes)) await sleep(clock, mountLimits.quietMs, signal).then(() => peer.makeRoom())
-    }
-    if (clock.monotonicMs() < this.#fullUntilMs) throw errno('ENOSPC')
-    await withDeadline(clock, mountLimits.roomMs, 'making room', wait).catch(() => {
-      this.#fullUntilMs = clock.monotonicMs() + mountLimits.roomMs
-      throw errno('ENOSPC')
-    })
-  }
+function noteRepeated(inode: Inode, start: number, end: number): void {
+  const left = [...within(inode.failed!, 0, start), ...within(inode.failed!, end, Number.POSITIVE_INFINITY)]
+  inode.failed = left.length > 0 ? left : undefined
 }

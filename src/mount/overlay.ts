@@ -1,7 +1,7 @@
 // What a mount shows: the paths that are open, in use or changed on this machine, over the folder's entries for all others.
 import { Lru } from '../base/lru.ts'
-import type { EntryCache } from './entry-cache.ts'
 import { contentOf, type Inode, inodeOf, isBeingWritten, newInode, type Place, setInode } from './inode.ts'
+import type { Layers } from './layers.ts'
 import { mountLimits } from './limits.ts'
 import { childOf, nameOf, parentOf } from './paths.ts'
 import type { Attributes, Entry } from './protocol.ts'
@@ -13,7 +13,7 @@ export class Overlay {
   readonly changed = new Set<Place>()
   /** Changes of directories up to this time are taken for this mount's own. */
   ownUntilMs = 0
-  readonly #entries: EntryCache
+  readonly #entries: Layers
   readonly #places = new Map<string, Place>()
   /** By directory, the paths in it that have a place at or below them. */
   readonly #below = new Map<string, Set<string>>()
@@ -23,7 +23,7 @@ export class Overlay {
   )
   #commits = 0
 
-  constructor(entries: EntryCache) {
+  constructor(entries: Layers) {
     this.#entries = entries
   }
 
@@ -31,6 +31,15 @@ export class Overlay {
   noteCommit(): void {
     this.#commits++
     this.#entries.clear()
+  }
+
+  /** Only if it is open, in use or changed. */
+  placeAt(path: string): Place | undefined {
+    return this.#places.get(path)
+  }
+
+  inodes(): Inode[] {
+    return [...this.#places.values()].flatMap(({ inode }) => inode ?? [])
   }
 
   /** For reading only. */
@@ -43,7 +52,10 @@ export class Overlay {
   /** The place does not follow the folder until `holds` is disposed of. */
   hold(path: string, holds: DisposableStack): Promise<Place> {
     return this.#withEntry(path, (known, entry) => {
-      const place = known ?? this.add(path, entry?.tag ?? null, this.#inodeOf(path, entry))
+      const inode = known ? undefined : this.#inodeOf(path, entry)
+      if (inode?.type === 'file' && entry?.local)
+        inode.content.extents = this.#entries.extentsOf(path, entry.local.sizeBytes)
+      const place = known ?? this.add(path, entry?.tag || null, inode)
       place.holds++
       return holds.adopt(place, () => {
         place.holds--
@@ -78,13 +90,21 @@ export class Overlay {
   /** To be called after any change of a place. Drops it if nothing needs it. */
   settle(place: Place): void {
     const { path, inode } = place
-    if (place.changes > 0 || isBeingWritten(inode)) this.changed.add(place)
+    if (place.changes > 0 || place.isPinned || isBeingWritten(inode)) this.changed.add(place)
     else this.changed.delete(place)
     if (this.changed.has(place) || place.holds > 0 || inode?.handles) return
     if (inode?.isTouched) {
       const { mode, atimeMs, mtimeMs, ctimeMs, changedMs } = inode
       this.#local.set(path, { tag: place.before, changedMs, attributes: { mode, atimeMs, mtimeMs, ctimeMs } })
     }
+    this.drop(place)
+  }
+
+  /** Gives up the changes of a place, so that the path shows what it did before them. */
+  revert(place: Place): void {
+    place.changes = 0
+    this.changed.delete(place)
+    this.#local.delete(place.path)
     this.drop(place)
   }
 
@@ -116,7 +136,7 @@ export class Overlay {
     // Another machine may have deleted the directory of a file that is changed here.
     if (!entry) return this.#hasChangesBelow(path) ? newInode(plainDirectory, contentOf(undefined)) : undefined
     const [inode, local] = [inodeOf(path, entry), this.#local.get(path)]
-    if (local?.tag === entry.tag && entry.changedMs <= Math.max(local.changedMs, this.ownUntilMs))
+    if (local && (local.tag ?? '') === entry.tag && entry.changedMs <= Math.max(local.changedMs, this.ownUntilMs))
       return Object.assign(inode, local.attributes)
     if (local) this.#local.delete(path)
     return inode

@@ -24,3 +24,6 @@ export function requireNewPath(path: string): void {
   requireUnicode(nameOf(path))
   requireDepth(path)
 }
+
+/** In the staging directory of a mount, the directory of its local files. */
+export const localName = 'local'

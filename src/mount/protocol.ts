@@ -20,6 +20,8 @@ export interface Entry extends Attributes {
   changedMs: number
   /** Names the version, so that a change replaces only what it has seen. */
   tag: string
+  /** The machine that wrote it. */
+  writer?: string | undefined
   stored?: Stored | undefined
   /** It cannot be changed through this mount. */
   isFrozen?: true | undefined
@@ -27,6 +29,8 @@ export interface Entry extends Attributes {
   isImplied?: true | undefined
   /** Of a conflict copy. */
   copyOfMs?: number | undefined
+  /** Of a file or link that only this machine has. `tag` is then that of the folder's entry that it hides, or empty. */
+  local?: { sizeBytes: number; target?: string | undefined } | undefined
 }
 
 export type NamedEntry = [name: string, entry: Entry]
@@ -41,6 +45,8 @@ export interface Change {
   /** Absent for a deletion. */
   now?: (Attributes & Pick<Entry, 'stored' | 'copyOfMs'>) | undefined
   from?: { path: string; tag: string } | undefined
+  /** Its writer has not seen what the folder has at the path. If that is something else, this becomes a conflict copy. */
+  isBeside?: true | undefined
 }
 
 /** Changes that are staged on this machine and not in the folder yet. */
@@ -50,6 +56,16 @@ export interface Pending {
   open: number
   /** Why the last attempt to share some of them failed. */
   why?: string | undefined
+  /** Set if some files are only on this machine. `stranded`: the first of those that no rule excludes. */
+  local?: { stranded: string[] } | undefined
+}
+
+/** Where a mount that lacks room can get some. */
+export interface Room {
+  /** An added disk that can take staged files: its directory of blocks, and its free space. */
+  disk?: { directory: string; freeBytes: number; totalBytes: number } | undefined
+  /** While other machines are taking copies of what was written here: the bytes that this peer has sent. */
+  sentBytes?: number | undefined
 }
 
 /** What the mount asks of the peer. */
@@ -67,6 +83,9 @@ export interface PeerCalls {
   commit(changes: Change[]): Promise<(string | null)[]>
   /** Frees what the store need not keep. */
   makeRoom(): Promise<void>
+  room(): Promise<Room>
+  /** The parsed ignore files of the folder. Throws if one cannot be read. */
+  rules(): Promise<string[]>
   /** Renames through the kernel. A process that called its own mount could not be killed meanwhile. */
   rename(paths: { from: string; to: string }): Promise<void>
   report(pending: Pending): Promise<void>
@@ -77,11 +96,13 @@ export interface MountCalls {
   /** Comes first. Takes over the changes that an earlier process left in this directory, and begins to share them. */
   open(stagingDirectory: string): Promise<Pending>
   /** Throws with the codes of fuse-napi, such as EFUSEDEVICE. */
-  mount(options: { path: string; name: string }): Promise<void>
+  mount(options: { path: string; name: string; isReadOnly: boolean }): Promise<void>
   /** The folder has another state. */
   changed(): Promise<void>
   /** Shares the changes of closed files now. Returns what remains. */
   flush(): Promise<Pending>
+  /** Files were put among the local ones. Shares those that no rule excludes, and returns what remains. */
+  takeIn(): Promise<Pending>
   /** Refuses further changes, treats open files as closed, and makes all staged changes durable. */
   finish(): Promise<void>
 }

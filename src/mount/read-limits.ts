@@ -25,6 +25,10 @@ export const readLimits = {
   /** Ticks without a byte after which a fetch is stalled, and after which it fails. */
   stalledTicks: 4,
   failedTicks: 16,
+  /** The same if a machine that may have the block was connected when the fetch began: a disk takes up to 30 s to spin up. */
+  patientTicks: 160,
+  /** After the system has announced that it goes to sleep, fetches fail at once for this long. */
+  suspendMs: 3_000,
   /**
    * Reading a stored block fails after this long, which lets a disk spin up. The interim answers would otherwise keep a program
    * waiting for ever if the disk hangs, or if the peer's own process fills its file threads with reads of the mount.

@@ -1,9 +1,9 @@
 // Gives a path its new version while programs still read the old one. The kernel has one size and one page cache for both until the
 // open file gets another name, and libfuse offers only a rename for that. A file that is open for writing keeps its path until closed.
 import { Turns } from '../base/turns.ts'
-import type { EntryCache } from './entry-cache.ts'
 import { errno } from './errno.ts'
 import type { Place } from './inode.ts'
+import type { Layers } from './layers.ts'
 import type { OpenFiles, OpenFilesDeps } from './open-files.ts'
 import { childOf, nameOf, parentOf } from './paths.ts'
 
@@ -13,14 +13,14 @@ const prefix = '.potluck-replaced-'
 export const isReplacement = (to: string): boolean => nameOf(to).startsWith(prefix)
 
 export class ReplacedFiles {
-  readonly #deps: OpenFilesDeps & { entries: EntryCache }
+  readonly #deps: OpenFilesDeps & { layers: Layers }
   readonly #files: OpenFiles
   readonly #turns = new Turns()
   #asked: { from: string; to: string; place: Place } | undefined
   #count = 0
   #next: Promise<void> | undefined
 
-  constructor(deps: OpenFilesDeps & { entries: EntryCache }, files: OpenFiles) {
+  constructor(deps: OpenFilesDeps & { layers: Layers }, files: OpenFiles) {
     this.#deps = deps
     this.#files = files
   }
@@ -46,11 +46,13 @@ export class ReplacedFiles {
 
   async #check(place: Place): Promise<void> {
     const { path: from, before } = place
-    if (!isOnlyRead(place) || (await this.#deps.entries.lookup(from))?.tag === before || place.before !== before) return
+    const entry = isOnlyRead(place) && (await this.#deps.layers.lookup(from))
+    if (entry === false || entry?.local || entry?.tag === before || place.before !== before) return
     const to = childOf(parentOf(from), prefix + ++this.#count)
     this.#asked = { from, to, place }
     await this.#deps.peer.rename({ from, to })
   }
 }
 
-const isOnlyRead = ({ inode, changes }: Place): boolean => inode?.writers === 0 && changes === 0
+const isOnlyRead = ({ inode, changes, isPinned }: Place): boolean =>
+  inode?.writers === 0 && changes === 0 && !isPinned && !inode.failed

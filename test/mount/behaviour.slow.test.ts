@@ -104,9 +104,13 @@ describe('a mounted folder', { skip: noFuse }, () => {
     assert.equal(await readFile(laptop.at('m/log'), 'utf8'), 'a longer!')
   })
 
+  test('tar and cp -a bring both names of a hard link', async () => {
+    await here('mkdir ../h; echo both >../h/a; ln ../h/a ../h/b; tar -C .. -c h | tar -x; cp -a ../h h2')
+    assert.equal(await here('cat h/* h2/*'), 'both\n'.repeat(4))
+  })
+
   test('what a folder cannot hold is refused', async () => {
     const refusals = [
-      ['ln log hard', /not permitted/],
       ['mkfifo pipe', /not permitted/],
       ['truncate -s 2T log', /too large/],
       [`mkdir ${'n'.repeat(256)}`, /too long/],

@@ -1,7 +1,7 @@
 // Mounts of real peers: restarts, crashes of either process, unsuitable directories, and changes that cannot be shared.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { mkdir, open, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
+import { chmod, mkdir, open, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { type TestContext, test } from 'node:test'
 import { isPotluckMount, systemMounts, unmount } from '../../src/operations/mounts/kernel.ts'
 import { Program } from '../twins/program.ts'
@@ -140,14 +140,55 @@ test('a mount hides no files, and the peer stays out of it', how, async (t) => {
   execFileSync('fusermount3', ['-u', path])
   assert.equal((await ok('mount')).state, 'stopped')
   await peer.end('SIGTERM')
-  await writeFile(`${path}/own`, '')
   await world.restart()
-  await becomes('failed')
-  assert.match((await peer.run('doctor')).stdout, /would hide its files/)
-  await rm(`${path}/own`)
+  await becomes('mounted')
+  await ok('unmount', path)
   await ok('mount', 'f', at('link'), '--read-only')
   await assert.rejects(writeFile(`${path}/b`, ''), { code: 'EROFS' })
+  assert.match(execFileSync('findmnt', ['-no', 'VFS-OPTIONS', path], { encoding: 'utf8' }), /^ro,/)
   await ok('unmount', at('link'))
+})
+
+test('what is saved in the bare mount point replaces nothing, and is shared or reported', how, async (t) => {
+  const world = await mounted(t)
+  const { ok, fails, path, becomes, shared } = world
+  const whileAway = async (files: Record<string, string>) => {
+    await world.peer.end('SIGTERM')
+    assert.equal((await stat(path)).mode & 0o222, 0)
+    await chmod(path, 0o755)
+    for (const [name, text] of Object.entries(files)) await writeFile(`${path}/${name}`, text)
+    await world.restart()
+    await becomes('mounted')
+  }
+  await writeFile(`${path}/taken`, 'earlier')
+  await whileAway({ taken: 'later', new: 'new' })
+  await ok('wait')
+  const copy = (await readdir(path)).find((name) => name.startsWith('taken (conflict of '))
+  assert.deepEqual(await Promise.all(['taken', copy, 'new'].map(shared)), ['earlier', 'later', 'new'])
+  await ok('unmount', path)
+  assert.notEqual((await stat(path)).mode & 0o200, 0)
+  await ok('mount', 'f', path, '--read-only')
+  await whileAway({ stranded: 'only here' })
+  assert.deepEqual([(await ok('mount')).stranded, await shared('stranded')], [['stranded'], ''])
+  await fails(/stranded/, 'wait')
+  assert.match((await world.peer.run('doctor')).stdout, /have no copy/)
+})
+
+test('ignored files are named by risk, and outlive the mount and the folder', how, async (t) => {
+  const { ok, path, peer, shared } = await mounted(t)
+  await writeFile(`${path}/.potluckignore`, '.env\n')
+  await writeFile(`${path}/.env`, 'secret')
+  await ok('wait')
+  assert.equal(await shared('.env'), '')
+  assert.match((await peer.run('risk')).stdout, /"\.env"/)
+  const { localIn } = await ok('unmount', path)
+  await ok('gc')
+  await ok('mount', 'f', path)
+  assert.equal(await readFile(`${path}/.env`, 'utf8'), 'secret')
+  await ok('unmount', path)
+  for (const command of ['folder close f', 'folder rm f', 'gc']) await ok(...command.split(' '))
+  assert.equal(await readFile(`${localIn}/.env`, 'utf8'), 'secret')
+  assert.equal((await ok('mount')).localIn, localIn)
 })
 
 test('a mount follows its folder through a merge and into privacy', how, async (t) => {

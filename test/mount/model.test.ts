@@ -119,7 +119,8 @@ class Model {
   }
 
   async crash(how, { files }) {
-    for (const { handle } of this.handles.splice(0)) await files.flush(handle)
+    // A shell flushes the file that it has emptied before the program writes, so only `fsync` says that an empty file is complete.
+    for (const { handle, file } of this.handles.splice(0)) await (file.text ? files.flush(handle) : files.sync(handle))
     if (how.powerCut) {
       await files.sync()
       await this.world.write('never synced', 'must not appear as zeros')

@@ -16,7 +16,8 @@ async function laptopWith(files) {
   for (const [path, bytes] of Object.entries(files)) await world.call(nas.program.put(path, bytes))
   await time.run(15_000)
   const { clock } = laptop.peer.run
-  const content = new MountContent({ clock, store: laptop.program.store })
+  const patience = { hasHolder: () => true, isOnline: () => true, beforeSleep: () => () => {} }
+  const content = new MountContent({ clock, store: laptop.program.store, patienceFor: () => patience })
   const peer = { read: (range) => content.read(laptop.program.folder, range, signal) }
   const reader = new RemoteReader({ clock, peer })
   const itemAt = async (path) => {
@@ -28,7 +29,7 @@ async function laptopWith(files) {
     await reader.read(1, { cid: `${cid}`, offset, end: sizeBytes }, into)
     assert.ok(into.equals(files[path].subarray(offset, offset + length)))
   }
-  return Object.assign(world, { nas, laptop, time, read, itemAt })
+  return Object.assign(world, { nas, laptop, time, read, itemAt, patience })
 }
 
 test('a header costs one leaf, and a sequence is read ahead', async () => {
@@ -52,10 +53,38 @@ test('a slow link does not fail a read', async () => {
   await world.call(reading)
 })
 
-test('reads from a silent holder free the workers, fail within five seconds, and work when it is back', async () => {
+test('a read outlasts a holder that pauses for 30 s, but not a suspend of this machine', async () => {
+  using world = await laptopWith({ a: bytesOf(500, 1), b: bytesOf(500, 2) })
+  const outcomes = []
+  const read = (path) =>
+    world.read(path).then(
+      () => outcomes.push(path),
+      () => outcomes.push('failed'),
+    )
+  let announce = () => {}
+  world.patience.beforeSleep = (onSleep) => {
+    announce = onSleep
+    return () => {}
+  }
+  world.cluster.sleep(world.nas.peer)
+  void read('a')
+  await world.time.run(30_000)
+  world.cluster.wake(world.nas.peer)
+  await world.time.run(10_000)
+  assert.deepEqual(outcomes, ['a'])
+  world.cluster.sleep(world.nas.peer)
+  void read('b')
+  await world.time.run(10_000)
+  announce()
+  await world.time.run(500)
+  assert.deepEqual(outcomes, ['a', 'failed'])
+})
+
+test('reads of an offline machine free the workers, fail within five seconds, and work when it is back', async () => {
   const files = Object.fromEntries(Array.from({ length: 50 }, (_, at) => [`f${at}`, bytesOf(500, at)]))
   using world = await laptopWith(files)
   world.cluster.sleep(world.nas.peer)
+  world.patience.isOnline = () => false
   let waiting = 50
   // The kernel tries twice.
   for (const path of Object.keys(files))

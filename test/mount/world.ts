@@ -15,6 +15,7 @@ export class World {
   root = fs.mkdtempSync(join(tmpdir(), 'potluck-mount-'))
   folder = new Map([['', { type: 'folder', mode: 0o755, mtimeMs: 0, changedMs: 0, tag: '' }]])
   commits = []
+  rules = []
   warnings = []
   /** By name, the bytes of the staging directory that a power cut leaves. */
   synced = new Map()
@@ -25,7 +26,7 @@ export class World {
 
   constructor({ mock }) {
     const paths = new Map()
-    const { openSync } = fs
+    const [{ openSync }, { open }] = [fs, fs.promises]
     const keep = (path) => {
       if (fs.statSync(path).isFile()) this.synced.set(basename(path, '.new'), fs.readFileSync(path))
     }
@@ -35,7 +36,9 @@ export class World {
       return fd
     })
     mock.method(fs, 'fsyncSync', (fd) => keep(paths.get(fd)))
-    mock.method(fs.promises, 'open', async (path) => ({ datasync: () => keep(path), async [Symbol.asyncDispose]() {} }))
+    mock.method(fs.promises, 'open', async (path, flags, mode) =>
+      flags === 'wx' ? open(path, flags, mode) : { datasync: () => keep(path), async [Symbol.asyncDispose]() {} },
+    )
     syncBuiltinESMExports()
     this.mock = mock
   }
@@ -63,6 +66,8 @@ export class World {
     read: async ({ cid, offset, length }) => bytesOf(cid).subarray(offset, offset + length),
     report: async () => {},
     makeRoom: async () => {},
+    room: async () => ({}),
+    rules: async () => this.rules,
     store: async (given) => {
       const contents = structuredClone(given)
       await this.meanwhile('store')
@@ -104,6 +109,18 @@ export class World {
     if (syncs) await this.fs.files.sync(handle)
     if (closes) this.fs.names.release(handle)
     return handle
+  }
+
+  /** The text of the files that the mount shows in its top directory. */
+  async shown() {
+    const texts = {}
+    for (const [name, { type }] of await this.fs.overlay.list('')) {
+      if (type !== 'file') continue
+      const handle = await this.fs.names.open(name, {}).catch(() => this.fs.names.open(name, {}))
+      texts[name] = await this.read(handle)
+      this.fs.names.release(handle)
+    }
+    return texts
   }
 
   async read(handle) {

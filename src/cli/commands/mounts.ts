@@ -3,7 +3,7 @@ import { resolve } from 'node:path'
 import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../home/errors.ts'
 import { expandPath } from '../../home/local-path.ts'
-import { mountLine, stagedText } from '../../operations/mounts/text.ts'
+import { localText, mountLine, stagedText } from '../../operations/mounts/text.ts'
 import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
 
 const list = onReadingPeer('mount', async ({ peer, output, signal }) => {
@@ -41,6 +41,7 @@ export const registerMounts: Register = (parent) => {
     action: onReadingPeer('unmount', async ({ peer, output, signal }, [path], flags) => {
       const removed = await peer.mounts.remove(localPath(path), { force: flags.force === true, signal })
       await output.result(removed, `${removed.name} is unmounted from ${removed.path}`)
+      if (removed.localIn) output.say(`${localText(removed.localIn)}; the next mount of this folder shows them again`)
       if (removed.keptIn)
         output.say(
           `the folder cannot take its unshared changes; they are saved in ${removed.keptIn}, under 'files' or, with zeros for parts that were never fetched, 'incomplete'`,

@@ -47,6 +47,8 @@ export const causes = {
   held: ['note', 'changes', 'machine'],
   unshareable: ['note', 'changes', 'machine'],
   localChanges: ['note', 'changes', 'machine'],
+  stranded: ['note', 'changes', 'machine'],
+  ignored: ['note', 'changes', 'machine'],
   recent: ['note', 'changes', 'machine'],
   lock: ['note', 'locks', 'none'],
   keyEnded: ['note', 'key', 'none'],
@@ -80,7 +82,7 @@ type Details = Record<CopiesCause, { folder: string; copies: FolderCopies }> &
   Record<'held' | 'unshareable', UnsharedFiles> &
   Record<'unreadable' | 'asleep', { folder: string; lost: LostFiles; copies?: FolderCopies }> &
   Record<'unopened' | 'failing', { folder: string; why: string }> &
-  Record<'stuck' | 'staged', { folder: string; mount: MountInfo }> &
+  Record<'stuck' | 'staged' | 'stranded' | 'ignored', { folder: string; mount: MountInfo }> &
   Record<'offSite' | 'offSitePending', { lack: OffSiteLack }> &
   Record<'kitOutdated' | 'keyUnprinted', { folder: string; loss: 'machine' | 'zone' }> & {
     excluded: { trouble: Trouble }

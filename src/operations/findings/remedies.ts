@@ -3,7 +3,7 @@
 import type { Remedy } from '../../api/findings.ts'
 import type { OffSiteLack } from '../../api/off-site.ts'
 import { shellWord } from '../../base/shell-word.ts'
-import { stagedAdvice } from '../mounts/text.ts'
+import { stagedAdvice, strandedAdvice } from '../mounts/text.ts'
 import type { SafetyFacts } from '../safety.ts'
 import type { Cause, Finding, Lapse } from './causes.ts'
 
@@ -65,9 +65,13 @@ const remedies: { [C in Cause]?: (finding: Finding<C>, facts: SafetyFacts) => Ad
       : { action: 'inspect', text: whoIsAway }
     return isStorage ? advice : { ...advice, text: `'potluck pin ls' lists them; ${advice.text}` }
   },
-  pinsSingle: (_, facts) => forTooFew(facts),
+  pinsSingle: (_, facts) =>
+    facts.isStorage
+      ? { action: 'inspect', text: `tell the owner of the cluster, who can add a machine; ${whoIsAway}` }
+      : forTooFew(facts),
   offSiteEnded: ({ lapse }) => forLapse(lapse),
   stuck: ({ mount }) => ({ action: 'repair', text: stagedAdvice(mount) }),
+  stranded: ({ mount }) => ({ action: 'decide', text: strandedAdvice(mount) }),
   offSite: forOffSite,
   offSitePending: forOffSite,
   hidden: () => start,

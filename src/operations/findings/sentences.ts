@@ -56,8 +56,10 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
   single: (finding, context) => `${withAlike(finding, context)} ${alone}${othersAlone(context)}`,
   pinsShort: (_, context) =>
     afterAwaited(context) + waitingText(context.facts.waiting!, context.facts.isStorage ? 'private folder' : 'pin'),
-  pinsSingle: ({ count }, context) =>
-    `${afterAwaited(context)}${counted(count, 'pin is', 'pins are')} on one machine alone, and lost if its disk fails`,
+  pinsSingle({ count }, context) {
+    const noun = context.facts.isStorage ? 'private folder' : 'pin'
+    return `${afterAwaited(context)}${counted(count, `${noun} is`, `${noun}s are`)} on one machine alone, and lost if its disk fails`
+  },
   offSiteEnded: ({ lapse: { name, site, how } }) =>
     `nothing has an off-site copy any more: ${name}, in the zone ${site}, ${lapses[how]}`,
   stuck: ({ mount }) => stagedIn(mount),
@@ -93,6 +95,8 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
   held: ({ folder }) => `held files in ${folder} wait for 'potluck folder accept' or 'revert'`,
   unshareable: ({ folder }) => `some files in ${folder} cannot be shared`,
   localChanges: ({ folder }) => `local changes in ${folder} have no copies`,
+  stranded: ({ folder }) => `incomplete or unshared files in a mount of ${folder} have no copies`,
+  ignored: ({ folder }) => `ignored files in a mount of ${folder} have no copies`,
   recent: ({ folder }) => `the latest changes in ${folder} have no copies yet`,
   lock: () => incompleteLockText,
   keyEnded: ({ key }) => `the access key ${key.name} has stopped working: ${endings[key.why]}`,

@@ -11,11 +11,13 @@ export function unopenedFindings(folders: readonly { name: string; why: string }
 
 /** A change that cannot be counted is assumed to exist. */
 export function mountFindings(mounts: readonly MountInfo[]): Finding[] {
-  return mounts.flatMap((mount): Finding[] =>
-    mount.stagedWhy || mount.staged !== 0
-      ? [{ cause: mount.stagedWhy ? 'stuck' : 'staged', folder: mount.name, mount }]
-      : [],
-  )
+  return mounts.flatMap((mount): Finding[] => {
+    const { name: folder, staged, stagedWhy, localIn, stranded } = mount
+    return [
+      ...(stagedWhy || staged !== 0 ? [{ cause: stagedWhy ? 'stuck' : 'staged', folder, mount } as const] : []),
+      ...(localIn ? [{ cause: stranded ? 'stranded' : 'ignored', folder, mount } as const] : []),
+    ]
+  })
 }
 
 export function diskFindings(folder: string, disk: NonNullable<FolderCopies['disk']>): Finding[] {

@@ -1,6 +1,7 @@
 // What each cause of a finding means for `wait` and for `risk`. The table must name every cause, so neither can overlook one. Pure.
 import type { RiskFinding } from '../../api/risk.ts'
 import type { WaitReason } from '../../api/wait.ts'
+import { strandedAdvice } from '../mounts/text.ts'
 import { findingOf } from '../risk/decide.ts'
 import { riskLimits } from '../risk/limits.ts'
 import { waitLimits } from '../wait/limits.ts'
@@ -69,6 +70,9 @@ const views: { [C in Cause]: View<C> } = {
   },
   stuck: staged,
   staged,
+  // `risk` lists the local files of mounts itself.
+  stranded: { wait: ({ mount }) => ({ kind: 'unshareable', ...named(mount.stranded!), why: strandedAdvice(mount) }) },
+  ignored: {},
   unopened: {
     wait: ({ why }) => ({ kind: 'failed', why }),
     risk: ({ why }) => findingOf('paused', 'unknown', { why }),

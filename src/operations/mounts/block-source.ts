@@ -1,8 +1,9 @@
-// The blocks of one mounted folder: from this machine, or fetched into the cache. A fetch fails after some seconds without a byte.
+// The blocks of one mounted folder: from this machine, or fetched into the cache. A fetch fails after some seconds without a byte, or
+// later if a holder only pauses.
 // All files share one session, so that on a slow link a block that waits behind others does not count as stalled.
 import type { CID } from 'multiformats/cid'
 import { abortable, linkedController, withDeadline } from '../../base/abort.ts'
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, sleep } from '../../base/clock.ts'
 import type { Block } from '../../core/block.ts'
 import type { BlockWriter, FetchSession, Lease } from '../../core/ports.ts'
 import { ExchangeError } from '../../exchange/errors.ts'
@@ -12,6 +13,7 @@ import { readLimits } from '../../mount/read-limits.ts'
 /** A fetch of one block. */
 export interface Wait {
   quietTicks: number
+  isPatient: boolean
   controller: AbortController
 }
 
@@ -19,6 +21,15 @@ export interface Request {
   signal: AbortSignal
   /** Its fetches that are under way. */
   waits: Set<Wait>
+}
+
+/** Whether a silent holder is worth waiting for. */
+export interface Patience {
+  /** A machine that may have the blocks is connected. */
+  hasHolder(): boolean
+  /** This machine has a network. */
+  isOnline(): boolean
+  beforeSleep(onSleep: () => void): () => void
 }
 
 interface Line {
@@ -41,8 +52,12 @@ export class BlockSource implements AsyncDisposable {
   #idleTicks = 0
   #cancelTick: (() => void) | undefined
   #isClosed = false
+  readonly #patience: Patience | undefined
+  #stopGuard: (() => void) | undefined
+  #sleepsUntilMs = 0
 
-  constructor(folder: Pick<OpenFolder, 'store' | 'session'>, clock: Clock) {
+  constructor(folder: Pick<OpenFolder, 'store' | 'session'>, clock: Clock, patience?: Patience) {
+    this.#patience = patience
     this.#folder = folder
     this.#clock = clock
     this.#lease = folder.store.lease('reading a mount', { isCache: true, isLasting: true })
@@ -97,7 +112,10 @@ export class BlockSource implements AsyncDisposable {
     request.signal.throwIfAborted()
     this.#startTicks()
     const { controller, detach } = linkedController(request.signal)
-    const wait = { quietTicks: 0, controller }
+    const isPatient =
+      this.#waits.values().some((one) => one.isPatient && one.quietTicks > 0) || this.#patience?.hasHolder() === true
+    const wait = { quietTicks: 0, isPatient, controller }
+    if (this.#clock.monotonicMs() < this.#sleepsUntilMs) controller.abort(silence())
     for (const all of [this.#waits, request.waits]) all.add(wait)
     try {
       this.#shared ??= this.#open(cid)
@@ -105,13 +123,24 @@ export class BlockSource implements AsyncDisposable {
     } catch {
       controller.signal.throwIfAborted()
       // Those who were asked lack it. In a session of its own, the bytes of other files cannot keep it waiting.
-      return await this.#fetch(this.#open(cid), cid, wait, work)
+      return await this.#fetchAlone(cid, wait, work)
     } finally {
       detach()
       for (const all of [this.#waits, request.waits]) all.delete(wait)
       if (this.#waits.size === 0) this.#quietTicks = 0
       this.#idleTicks = 0
     }
+  }
+
+  /** A session gives up on a silent holder sooner than a patient read does. One that all holders answer in time is final. */
+  async #fetchAlone<T>(cid: CID, wait: Wait, work: (block: Block) => T): Promise<T> {
+    for (;;)
+      try {
+        return await this.#fetch(this.#open(cid), cid, wait, work)
+      } catch (error) {
+        if (!wait.isPatient || wait.quietTicks < readLimits.stalledTicks) throw error
+        await sleep(this.#clock, readLimits.stalledTicks * readLimits.tickMs, wait.controller.signal)
+      }
   }
 
   /** The caller has ended its requests. */
@@ -158,15 +187,23 @@ export class BlockSource implements AsyncDisposable {
     this.#cancelTick = undefined
     if (this.#waits.size > 0) this.#quietTicks++
     else if (++this.#idleTicks * readLimits.tickMs >= readLimits.idleMs) return void this.#rest()
-    for (const wait of this.#waits)
-      if (++wait.quietTicks >= readLimits.failedTicks)
-        wait.controller.abort(
-          new ExchangeError('NO_PROVIDERS', 'no machine that has its content answers', { retryable: true }),
-        )
+    const late = [...this.#waits].filter((wait) => ++wait.quietTicks >= readLimits.failedTicks)
+    const mayWait = late.length > 0 && this.#patience?.isOnline()
+    for (const { isPatient, quietTicks, controller } of late)
+      if (!mayWait || !isPatient || quietTicks >= readLimits.patientTicks) controller.abort(silence())
+    if (mayWait && late.some(({ isPatient }) => isPatient))
+      this.#stopGuard ??= this.#patience!.beforeSleep(() => this.#giveUp())
     this.#cancelTick = this.#clock.timer(readLimits.tickMs, () => this.#tick())
   }
 
+  #giveUp(): void {
+    this.#sleepsUntilMs = this.#clock.monotonicMs() + readLimits.suspendMs
+    for (const { controller } of this.#waits) controller.abort(silence())
+  }
+
   #rest(): void {
+    this.#stopGuard?.()
+    this.#stopGuard = undefined
     if (this.#shared?.waits.size === 0) this.#close(this.#shared)
     this.#shared = undefined
     this.#idleTicks = 0
@@ -183,3 +220,6 @@ export class BlockSource implements AsyncDisposable {
     this.#closing.add(done)
   }
 }
+
+const silence = (): Error =>
+  new ExchangeError('NO_PROVIDERS', 'no machine that has its content answers', { retryable: true })

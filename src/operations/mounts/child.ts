@@ -15,6 +15,8 @@ export class MountChild {
   /** Resolves once the process can no longer write to the staging directory. */
   readonly ended: Promise<void>
   hasEnded = false
+  /** What it has last written to its standard error, where libfuse gives its reasons. */
+  said = ''
   readonly #socket: Duplex
   #untold = 0
 
@@ -28,7 +30,10 @@ export class MountChild {
     })
     this.pid = child.pid
     this.#socket = child.stdio[3] as Duplex
-    child.stderr!.setEncoding('utf8').on('data', (text: string) => warn(text.trimEnd()))
+    child.stderr!.setEncoding('utf8').on('data', (text: string) => {
+      this.said = text.trim().split('\n').at(-1)!
+      warn(text.trimEnd())
+    })
     const folder = new MountedFolder(deps, options)
     const channel = new Channel<MountCalls>(this.#socket, folder)
     this.calls = channel.remote

@@ -10,12 +10,14 @@ import { errno } from '../../mount/errno.ts'
 import type { PeerCalls } from '../../mount/protocol.ts'
 import { interim, readLimits } from '../../mount/read-limits.ts'
 import type { Store } from '../../store/open.ts'
-import { BlockSource, type Request } from './block-source.ts'
+import { BlockSource, type Patience, type Request } from './block-source.ts'
 import { FileRanges } from './file-ranges.ts'
 
 export interface MountContentDeps {
   clock: Clock
   store: Pick<Store, 'cache' | 'gc' | 'garbage'>
+  /** Without it no read waits for a holder that pauses. */
+  patienceFor?: ((folder: () => OpenFolder) => Patience) | undefined
 }
 
 interface Opened {
@@ -98,7 +100,11 @@ export class MountContent implements AsyncDisposable {
     const { store } = folder
     const known = this.#opened.get(store)
     if (known) return Object.assign(known, { folder })
-    const source = new BlockSource({ store, session: (...all) => opened.folder.session(...all) }, this.#deps.clock)
+    const source = new BlockSource(
+      { store, session: (...all) => opened.folder.session(...all) },
+      this.#deps.clock,
+      this.#deps.patienceFor?.(() => opened.folder),
+    )
     const opened: Opened = { folder, source, ranges: new FileRanges(source) }
     this.#opened.set(store, opened)
     return opened

@@ -1,6 +1,6 @@
 // The life of one mount. It has a process while it is mounted or may have staged changes, and never two.
-import { rm } from 'node:fs/promises'
-import { join } from 'node:path'
+import { chmod, mkdir, rm } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import type { MountInfo, RemovedMount } from '../../api/mounts.ts'
 import { abortable, withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
@@ -8,16 +8,20 @@ import { sleep } from '../../base/clock.ts'
 import { CodedError, codeOf, sentenceOf } from '../../base/errors.ts'
 import { platform } from '../../base/platform.ts'
 import { Turns } from '../../base/turns.ts'
+import { describe } from '../../files/system/disk.ts'
+import { machineOf } from '../../folders/map/entries.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { NodeError } from '../../home/errors.ts'
 import { startOf } from '../../home/lock-holder.ts'
+import { localName } from '../../mount/paths.ts'
 import type { Pending } from '../../mount/protocol.ts'
 import type { OnlineDeps } from '../../node/online.ts'
 import { MountChild } from './child.ts'
 import { attachFolder, awaitFolder, type FindFolderDeps, openFolderOf, routeOf } from './find-folder.ts'
-import { clearDeadMount, isPotluckMount, unmount } from './kernel.ts'
+import { clearDeadMount, isPotluckMount, systemMounts, unmount } from './kernel.ts'
+import { hasEntries, takeIn, whileUnsealed } from './mount-point.ts'
 import type { MountedFolderDeps } from './mounted-folder.ts'
-import { prepareDirectory } from './places.ts'
+import { notEmpty, prepareDirectory, volumeOf } from './places.ts'
 import { rescueStaged } from './rescue.ts'
 import { deleteMountRow, type MountRow, putMountRow } from './rows.ts'
 import { missingFuseText } from './text.ts'
@@ -57,12 +61,18 @@ export class Mount {
   get info(): MountInfo {
     const { name, path, isReadOnly, isWanted } = this.row
     const [staged, why] = [this.#staged, this.#failure?.message]
+    const { local } = this.#pending ?? this.row
     const stagedWhy = staged !== 0 && (this.#pending ? this.#pending.why : why)
     return {
       ...{ name: this.folder?.options.name ?? name, path, readOnly: isReadOnly },
       ...(isWanted ? { state: this.#state, ...(why && { why }) } : { state: 'unmounted' }),
       ...{ staged, open: this.#pending?.open ?? 0, ...(stagedWhy && { stagedWhy }) },
+      ...(local && { localIn: this.#local, ...(local.stranded.length > 0 && { stranded: local.stranded }) }),
     }
+  }
+
+  get #local(): string {
+    return join(this.#directory, localName)
   }
 
   /** Mounts it in the background. */
@@ -82,7 +92,10 @@ export class Mount {
       this.isForgotten = false
       this.#state = 'mounting'
       try {
-        await this.#mount(AbortSignal.any([signal, this.#stopping.signal]), { withParents: true })
+        await this.#mount(AbortSignal.any([signal, this.#stopping.signal]), {
+          withParents: true,
+          takesIn: isWanted && path === wish.path,
+        })
       } catch (error) {
         await this.#end({ force: true })
         await this.#save({ path, isReadOnly, isWanted })
@@ -99,7 +112,7 @@ export class Mount {
       await this.#end({ force })
       await this.#save({ isWanted: false })
       await this.#tidy()
-      const { name, path, staged, stagedWhy } = this.info
+      const { name, path, staged, stagedWhy, localIn } = this.info
       const { folder } = this
       const isUnwritable = folder ? folder.access !== 'write' : codeOf(this.#failure) === 'FOLDER_UNKNOWN'
       const isGivenUp = force && staged !== 0 && isUnwritable
@@ -108,17 +121,30 @@ export class Mount {
         await this.#forget()
       }
       if (this.#deps.online()) void this.#reconcile()
-      return { name, path, staged, ...(stagedWhy && { stagedWhy }), ...(isGivenUp && { keptIn: this.#directory }) }
+      return {
+        name,
+        path,
+        staged,
+        ...(stagedWhy && { stagedWhy }),
+        ...(localIn && { localIn }),
+        ...(isGivenUp && { keptIn: this.#directory }),
+      }
     })
   }
 
-  /** Notices an unmount by another program. */
+  /** Notices an unmount by another program, and local files that the user has taken away. */
   async refresh(): Promise<void> {
     if (this.#state === 'mounted' && !(await isPotluckMount(this.row.path))) await this.#reconcile()
+    if (!this.row.isWanted && this.row.local && this.row.staged === 0) await this.#turns.run(() => this.#tidy())
   }
 
   /** Tries now to share the changes of closed files. */
   async flush(): Promise<void> {
+    await this.refresh()
+    if (this.row.isWanted && this.#state !== 'mounted' && (await this.#hasArrivals())) {
+      if (this.#state === 'stopped') this.#state = 'mounting'
+      await this.#reconcile()
+    }
     const child = await this.#turns.run(async () => this.#child)
     const pending = await child?.calls.flush().catch(() => undefined)
     if (child && child === this.#child) this.#hear(pending)
@@ -138,6 +164,11 @@ export class Mount {
 
   get #staged(): number | null {
     return this.#pending?.paths ?? this.row.staged
+  }
+
+  /** Something was saved in the bare directory. */
+  async #hasArrivals(): Promise<boolean> {
+    return !(await systemMounts()).some(({ path }) => path === this.row.path) && (await hasEntries(this.row.path))
   }
 
   /** Does whatever the row still needs, and tries again later if that fails. Never throws. */
@@ -166,7 +197,8 @@ export class Mount {
       if (!this.#child) await this.#takeOver(signal)
       // First, so that changes are shared even if it cannot be mounted.
       if (this.#staged !== 0) await this.#open(signal)
-      if (this.row.isWanted && this.#state !== 'stopped') await this.#mount(signal, { withParents: false })
+      if (this.row.isWanted && this.#state !== 'stopped')
+        await this.#mount(signal, { withParents: false, takesIn: true })
     } finally {
       await this.#tidy()
     }
@@ -193,26 +225,40 @@ export class Mount {
     this.#cancelRetry = clock.timer(delayMs, () => void this.#reconcile())
   }
 
-  async #mount(signal: AbortSignal, how: { withParents: boolean }): Promise<void> {
+  async #mount(signal: AbortSignal, how: { withParents: boolean; takesIn: boolean }): Promise<void> {
     const { clock } = this.#deps
-    await clearDeadMount(this.row.path)
-    await prepareDirectory(this.#deps, this.row, how)
+    const { path, name, isReadOnly } = this.row
+    await clearDeadMount(path)
+    if (!(await prepareDirectory(this.#deps, this.row, how)) && !how.takesIn) throw notEmpty(path)
     const child = await this.#open(signal)
-    // Files may have been put there meanwhile.
-    await prepareDirectory(this.#deps, this.row, how)
-    const { path, name } = this.row
-    await this.#within(mountTimes.startMs, signal, () => child.calls.mount({ path, name })).catch(async (error) => {
+    const mount = async (): Promise<void> => {
+      if (how.takesIn && (await hasEntries(path))) await this.#takeIn(child)
+      // Files may have been put there meanwhile.
+      if (!(await prepareDirectory(this.#deps, this.row, how))) throw notEmpty(path)
+      await this.#within(mountTimes.startMs, signal, () => child.calls.mount({ path, name, isReadOnly }))
+    }
+    const volume = await volumeOf(path)
+    const remember = (mode: number): Promise<void> => this.#save({ mode }).catch(() => {})
+    await whileUnsealed(this.row, { mount, remember }).catch(async (error: Error) => {
       // It could still succeed.
       if (signal.aborted || codeOf(error) === 'TIMED_OUT') await this.#end({ force: true })
+      if (!(error instanceof CodedError) && child.said) error.message += ` (${child.said})`
       throw error
     })
+    if (volume !== this.row.volume) await this.#save({ volume }).catch(() => {})
     this.#state = 'mounted'
     this.#failure = undefined
     this.#mountedMs = clock.monotonicMs()
   }
 
+  async #takeIn(child: MountChild): Promise<void> {
+    const copy = { machine: machineOf({ writer: this.folder?.options.writer ?? '' }), atMs: this.#deps.clock.nowMs() }
+    await takeIn(this.row.path, this.#local, copy).finally(async () => this.#hear(await child.calls.takeIn()))
+  }
+
   async #open(signal: AbortSignal): Promise<MountChild> {
     if (this.#child) return this.#child
+    if (!(await describe(dirname(this.#directory)))) await mkdir(dirname(this.#directory), { mode: 0o700 })
     const folder = await attachFolder(this.#deps, this.row, signal)
     await this.#follow(folder)
     await this.#within(mountTimes.catchUpMs, signal, (signal) => folder.catchUp(signal)).catch(async () => {
@@ -267,7 +313,8 @@ export class Mount {
   #hear(pending: Pending | undefined): void {
     const before = this.#pending
     this.#pending = pending
-    if (pending?.why !== before?.why) this.#deps.onNews()
+    if (pending?.why !== before?.why || `${pending?.local?.stranded}` !== `${before?.local?.stranded}`)
+      this.#deps.onNews()
     if (pending?.paths === 0 && before?.paths && this.#state !== 'mounted') void this.#reconcile()
   }
 
@@ -294,16 +341,30 @@ export class Mount {
       await child.calls.finish()
       return await child.calls.flush()
     }).catch(() => undefined)
+    const { local } = left ?? this.#pending ?? this.row
     this.#child = this.#pending = undefined
     await child.close()
     await clearDeadMount(this.row.path)
-    await this.#save({ staged: left?.paths ?? null, process: undefined })
+    await this.#save({ staged: left?.paths ?? null, local, process: undefined })
   }
 
-  /** Ends a process that has nothing to do, and forgets a mount that is not wanted once nothing is staged. */
+  /** Ends a process that has nothing to do, and forgets a mount that is not wanted once nothing is staged or local. */
   async #tidy(): Promise<void> {
     if (this.#child && this.#state !== 'mounted' && this.#staged === 0) await this.#end({ force: true })
-    if (this.row.isWanted || this.row.staged !== 0) return
+    const { isWanted, path, mode, local } = this.row
+    if (isWanted || this.isForgotten) return
+    if (mode !== undefined)
+      await chmod(path, mode)
+        .catch(() => {})
+        .then(() => this.#save({ mode: undefined, volume: undefined }))
+    if (this.row.staged !== 0) return
+    if (await hasEntries(this.#local)) {
+      const stranded: string[] = []
+      for (const one of local?.stranded ?? [])
+        if (await describe(join(this.#local, one)).catch(() => {})) stranded.push(one)
+      return await (stranded.length === local?.stranded.length ? undefined : this.#save({ local: { stranded } }))
+    }
+    this.row.local = undefined
     await rm(this.#directory, { recursive: true, force: true })
     await this.#forget()
   }

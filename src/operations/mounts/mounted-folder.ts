@@ -2,14 +2,22 @@
 // conversion replaces it.
 import { rename } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { CID } from 'multiformats/cid'
+import { withDeadline } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'
 import { eachOf } from '../../base/parallel.ts'
+import { WorkerLoop } from '../../base/worker.ts'
 import type { Lease } from '../../core/ports.ts'
 import type { AllFolders } from '../../folders/all-folders.ts'
 import { FoldersError } from '../../folders/errors.ts'
+import { GitRepairer } from '../../folders/git/repairer.ts'
+import { rulesInForce } from '../../folders/ignore/in-force.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
+import { StateLookup } from '../../folders/state-lookup.ts'
+import type { SharedRuleFile } from '../../folders/types.ts'
 import { mountLimits } from '../../mount/limits.ts'
 import type { NamedEntry, PeerCalls, Pending } from '../../mount/protocol.ts'
 import { writable } from '../folders/files.ts'
@@ -17,10 +25,12 @@ import type { Operations } from '../operations.ts'
 import { commitChanges } from './commit.ts'
 import { MountContent } from './content.ts'
 import { storeStaged } from './store-staged.ts'
+import { patienceFor, roomOf, type SurroundingsDeps } from './surroundings.ts'
 import { lookUp, pagesOf, type Tree } from './tree.ts'
 
-export type MountedFolderDeps = ConstructorParameters<typeof MountContent>[0] & {
+export type MountedFolderDeps = SurroundingsDeps & {
   clock: Clock
+  log: Log
   operations: Pick<Operations, 'run'>
   needFolders: () => AllFolders
 }
@@ -43,13 +53,15 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
   readonly #ended = new AbortController()
   readonly #listings = new Lru<number, AsyncGenerator<NamedEntry[]>>(mountLimits.workers)
   #lastCursor = 0
-  #watched: { folder: OpenFolder; stop: () => void } | undefined
+  #watched: { folder: OpenFolder; lookup: StateLookup; stop: () => void } | undefined
+  /** As last read, so that they need not be fetched again while the holders are away. */
+  #ruleFiles: { cid: CID; content: Uint8Array }[] = []
   #stored: { folder: OpenFolder; lease: Lease } | undefined
 
   constructor(deps: MountedFolderDeps, options: MountedFolderOptions) {
     this.#deps = deps
     this.#options = options
-    this.#content = new MountContent(deps)
+    this.#content = new MountContent({ ...deps, patienceFor: (folder) => patienceFor(deps, folder) })
   }
 
   readonly lookup: PeerCalls['lookup'] = (path) => this.#run((folder) => lookUp(this.#treeOf(folder), path))
@@ -72,6 +84,20 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
   readonly readLink: PeerCalls['readLink'] = (cid) =>
     this.#run((folder, signal) => this.#content.readLink(folder, cid, signal))
   readonly makeRoom: PeerCalls['makeRoom'] = () => this.#run((_, signal) => this.#content.makeRoom(signal))
+
+  readonly room: PeerCalls['room'] = () => this.#run(async (folder) => roomOf(this.#deps, folder))
+
+  readonly rules: PeerCalls['rules'] = () =>
+    this.#run(async (_, signal) => {
+      const saved = (cid: CID): Uint8Array | undefined => this.#ruleFiles.find((file) => file.cid.equals(cid))?.content
+      const { lookup } = this.#watched!
+      const read = (signal: AbortSignal): Promise<SharedRuleFile[]> => lookup.ruleFiles({ signal, saved })
+      const files = await withDeadline(this.#deps.clock, mountLimits.rulesMs, 'fetching the ignore rules', read, {
+        signal,
+      })
+      this.#ruleFiles = files.flatMap(({ cid, content }) => (content instanceof Error ? [] : { cid, content }))
+      return files.flatMap((shared) => rulesInForce({ path: shared.name, local: undefined, synced: undefined, shared }))
+    })
 
   readonly store: PeerCalls['store'] = (contents) =>
     this.#run(async (folder, signal) => {
@@ -98,7 +124,7 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
         // A folder that became private meanwhile has another store.
         if (folder.options.id !== id || (this.#stored && this.#stored.folder.store !== folder.store))
           throw new FoldersError('FOLDER_PAUSED', 'the folder was replaced meanwhile', { retryable: true })
-        return commitChanges(writable(folder), changes, signal)
+        return commitChanges(writable(folder), changes, signal, this.#deps.clock.nowMs())
       }),
     ).finally(() => this.#release())
 
@@ -139,7 +165,21 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
     if (this.#watched?.folder !== folder) {
       this.#watched?.stop()
       const stops = [folder.state.onChange(onChange), folder.onClose(onChange)]
-      this.#watched = { folder, stop: () => void stops.map((stop) => stop()) }
+      const lookup = new StateLookup(folder.state, folder.options.id, { isComplete: true })
+      this.#watched = { folder, lookup, stop: () => void stops.map((stop) => stop()) }
+      // A folder with a directory does this itself.
+      if (folder.options.path === undefined && !this.#treeOf(folder).isFrozen) {
+        const repairs = new WorkerLoop({
+          ...this.#deps,
+          activity: folder.activity,
+          worker: new GitRepairer(folder, name),
+        })
+        repairs.start()
+        stops.push(
+          () => void repairs.stop(),
+          folder.onClose(() => void repairs.stop()),
+        )
+      }
     }
     return folder
   }

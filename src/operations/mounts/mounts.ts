@@ -86,7 +86,7 @@ export class Mounts implements AsyncDisposable {
 
   /** For operations after which staged changes could not be shared. Throws MOUNT_REFUSED. */
   requireNone(folder?: OpenFolder): void {
-    const info = this.all(folder)[0]?.info
+    const info = this.all(folder).find(({ row }) => row.isWanted || row.staged !== 0)?.info
     if (!info) return
     const { name, path, state } = info
     throw refused(
@@ -116,10 +116,10 @@ export class Mounts implements AsyncDisposable {
     if (this.#isStopping) throw new NodeError('STOPPING', 'the peer is stopping', { retryable: true })
     const { id: folderId, name } = folder.options
     const id = Buffer.from(random.bytes(8)).toString('hex')
-    // The changes that an earlier mount has left are shown again.
+    // The changes and local files that an earlier mount has left are shown again.
     const mount =
       same ??
-      this.all(folder).find(({ row }) => !row.isWanted && !isReadOnly) ??
+      this.all(folder).find(({ row }) => !row.isWanted && (!isReadOnly || row.staged === 0)) ??
       new Mount(this.#deps, { id, folderId, name, path, isReadOnly, isWanted: false, staged: 0 })
     this.#mounts = [...new Set([...this.all(), mount])]
     await mount.mount({ path, isReadOnly }, signal)

@@ -31,12 +31,18 @@ export async function requireNoMount({ store, environment }: Deps, path: string,
   check(await environment.futurePath(path))
 }
 
-/** Creates the directory if it is missing. Throws MOUNT_REFUSED. */
+/** The mount point of the file system that has the parent of a path. */
+export async function volumeOf(path: string): Promise<string | undefined> {
+  const above = (await systemMounts()).map((one) => one.path).filter((one) => one !== path && isInside(path, one))
+  return above.sort((a, b) => b.length - a.length)[0]
+}
+
+/** Creates the directory if it is missing. Returns whether it is empty. Throws MOUNT_REFUSED. */
 export async function prepareDirectory(
   { store, environment, home }: Deps & Pick<OnlineDeps, 'home'>,
-  { path }: MountRow,
+  { path, volume }: MountRow,
   { withParents }: { withParents: boolean },
-): Promise<void> {
+): Promise<boolean> {
   requireApart(path, await environment.realPath(home.path), 'the home of this peer')
   for (const { directory } of store.disks.places()) requireApart(path, directory, 'a disk of this peer')
   const table = store.table('folders')
@@ -45,6 +51,8 @@ export async function prepareDirectory(
   for (const other of await systemMounts())
     if (other.isPotluck || other.path === path) requireApart(path, other.path, 'another mount')
   if ((await environment.futurePath(path)) !== path) throw refused(`'${path}' leads through a symbolic link now`)
+  if (!withParents && volume !== undefined && ((await volumeOf(path)) ?? volume).length < volume.length)
+    throw refused(`the disk at '${volume}' is not mounted`)
   const isEmpty = async (): Promise<boolean> => {
     await mkdir(path, { recursive: withParents }).catch((error: unknown) => {
       if (codeOf(error) !== 'EEXIST') throw error
@@ -57,5 +65,7 @@ export async function prepareDirectory(
       `'${path}' ${codeOf(error) === 'ENOTDIR' ? 'is not a directory' : `cannot be used: ${sentenceOf(error)}`}`,
     )
   }
-  if (!(await isEmpty().catch(fail))) throw refused(`'${path}' is not empty, and a mount would hide its files`)
+  return await isEmpty().catch(fail)
 }
+
+export const notEmpty = (path: string): NodeError => refused(`'${path}' is not empty, and a mount would hide its files`)

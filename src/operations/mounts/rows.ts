@@ -1,4 +1,5 @@
-// The stored mounts of this machine. A row stays after its unmount for as long as its staging directory may have changes.
+// The stored mounts of this machine. A row stays after its unmount for as long as its staging directory may have changes or local files.
+import type { Pending } from '../../mount/protocol.ts'
 import type { Store } from '../../store/open.ts'
 
 export interface MountRow {
@@ -13,6 +14,12 @@ export interface MountRow {
   isWanted: boolean
   /** Changed paths in the staging directory. Null from the start of a process until its orderly end. */
   staged: number | null
+  /** As the last process reported it. */
+  local?: Pending['local']
+  /** The mode that the directory had before it was made to refuse writes. */
+  mode?: number | undefined
+  /** The mount point of the file system that had the directory. */
+  volume?: string | undefined
   /** The last one that was given the staging directory, unless it was seen to end. */
   process?: { pid: number; started: string | undefined } | undefined
 }

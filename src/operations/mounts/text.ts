@@ -20,7 +20,11 @@ const states: Record<MountInfo['state'], string> = {
 export function mountLine(mount: MountInfo): string {
   const { name, state, path, readOnly, why, staged } = mount
   const line = `${name} ${states[state]} ${path}${readOnly ? ', read-only' : ''}${why ? ` (${why})` : ''}`
-  return staged === 0 ? line : `${line}; ${stagedText(mount)}`
+  return [
+    line,
+    ...(staged === 0 ? [] : [stagedText(mount)]),
+    ...(mount.localIn ? [localText(mount.localIn)] : []),
+  ].join('; ')
 }
 
 const packages = "'sudo apt install fuse3' or 'sudo dnf install fuse3 fuse3-libs'"
@@ -59,3 +63,19 @@ export const stagedIn = (mount: MountInfo): string =>
 
 export const stagedAdvice = ({ path }: MountInfo): string =>
   `changes stay on this machine and are shared once that is fixed; if the folder or the right to change it is gone for good, 'potluck unmount --force ${shellWord(path)}' saves them as ordinary files`
+
+export const localText = (directory: string): string => `files that only this machine has are in ${directory}`
+
+export function strandedIn({ name, path, stranded = [] }: MountInfo): string {
+  const named = stranded
+    .slice(0, 3)
+    .map((one) => JSON.stringify(one))
+    .join(', ')
+  return `in the mount of ${name} at ${path}, incomplete or unshared files have no copy: ${named}${stranded.length > 3 ? ' and more' : ''}`
+}
+
+export function strandedAdvice({ readOnly, state, localIn }: MountInfo): string {
+  return readOnly || state !== 'mounted'
+    ? `move them out of ${localIn}, or mount the folder for writing`
+    : 'a file with "incomplete" in its name is what a failed write has left: delete it, or rename it to share it'
+}

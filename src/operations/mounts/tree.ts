@@ -1,5 +1,6 @@
 // The directories that a mount shows, read from the folder's map: its present files, its snapshots, and the versions of each path.
 import { extname } from 'node:path'
+import { timeInName } from '../../folders/map/conflict-names.ts'
 import { compareTexts, keyOfDot, machineOf } from '../../folders/map/entries.ts'
 import type { Nodes } from '../../folders/map/nodes.ts'
 import { rowsAt } from '../../folders/map/paths.ts'
@@ -93,8 +94,9 @@ async function versionsView({ nodes, state }: Tree, path: string): Promise<View>
 function versionsOf(name: string, { live, past }: Row): NamedEntry[] {
   const all = [...live, ...past].filter(({ item }) => item.type !== 'folder')
   const versions = named(all, ({ atMs, dot }, suffix) => {
-    const time = (new Date(atMs).toJSON() ?? '').slice(0, 19).replace('T', ' ').replaceAll(':', '.')
-    return usableName(`${time} ${machineOf(dot)}`) + suffix + (extname(name).length <= 12 ? extname(name) : '')
+    return (
+      usableName(`${timeInName(atMs)} ${machineOf(dot)}`) + suffix + (extname(name).length <= 12 ? extname(name) : '')
+    )
   })
   return Array.from(versions, ([as, one]) => [
     as,
@@ -139,6 +141,7 @@ function entryOf(shown: Shown, isFrozen: boolean): Entry {
     mtimeMs: item.type === 'file' ? item.mtimeMs : changedMs,
     changedMs,
     tag: tagOf(shown),
+    writer: entries[0] && machineOf(entries[0].dot),
     stored:
       item.type === 'folder' ? undefined : { cid: `${item.cid}`, sizeBytes: item.sizeBytes, dagBytes: item.dagBytes },
     isFrozen: isFrozen || undefined,

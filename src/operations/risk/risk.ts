@@ -19,6 +19,7 @@ import { type Exposure, levels, worstOf } from '../../pins/safety/exposure.ts'
 import { findingsOf } from '../findings/list.ts'
 import { wayBack } from '../kits/papers.ts'
 import type { Mounts } from '../mounts/mounts.ts'
+import { localRisks } from '../mounts/reports.ts'
 import { exclusionOf } from '../problems/evidence.ts'
 import type { SafetyFacts } from '../safety.ts'
 import { absentHeirs, conclude, exposureOfRecord, findingOf, repeats, Tally, untracked } from './decide.ts'
@@ -80,6 +81,7 @@ export async function riskReport(
   const isStorage = ledger.roleOf(self) === 'storage'
   const scans: RiskFinding[] = []
   const flushed = targets.has(self) ? await mounts.flush(signal) : []
+  scans.push(...(await localRisks(flushed)))
   for (const open of (targets.has(self) && online.folders?.all()) || []) scans.push(...(await scanRisk(open, check)))
   // It runs beside the rest, since both wait for members that do not answer.
   const facts = safety(check)

@@ -1,0 +1,22 @@
+// Linux cannot suspend while a program waits for a mount. This asks logind to announce a suspend, and to delay it for a moment.
+import { spawn } from 'node:child_process'
+import { platform } from '../../base/platform.ts'
+
+const property = 'org.freedesktop.login1 /org/freedesktop/login1 org.freedesktop.login1.Manager PreparingForSleep'
+/** An ordinary user may read the property, but not monitor the bus. It ends by itself if the peer dies. */
+const script = `for i in $(seq 240); do case $(busctl get-property ${property}) in *true) echo; exec sleep 2;; '') exit;; esac; sleep 0.5; done`
+
+/** Calls back before the system sleeps, until the returned function is called. Without logind it does nothing. */
+export function beforeSleep(onSleep: () => void): () => void {
+  if (!platform.hasLinuxCalls) return () => {}
+  const lock = ['--what=sleep', '--mode=delay', '--who=potluck', '--why=A read of a mount is waiting']
+  const child = spawn('systemd-inhibit', [...lock, 'sh', '-c', script], { stdio: ['ignore', 'pipe', 'ignore'] })
+  let isAnnounced = false
+  child.on('error', () => {}).unref()
+  child.stdout?.once('data', () => {
+    isAnnounced = true
+    onSleep()
+  })
+  // After an announcement the lock is kept while the failed reads reach their programs.
+  return () => void (isAnnounced || child.kill())
+}
