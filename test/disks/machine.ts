@@ -33,7 +33,7 @@ let nextPort = 4101
 
 export class Machine {
   readonly home: string
-  readonly #port = nextPort++
+  readonly port = nextPort++
   readonly #wrapper: string[]
   #child: ChildProcess | undefined
   api: RemotePeer
@@ -55,7 +55,7 @@ export class Machine {
   }
 
   async start(): Promise<void> {
-    const local = `--listen /ip4/127.0.0.1/tcp/${this.#port} --api 127.0.0.1:0 --gateway 127.0.0.1:0 --no-mdns --no-upnp`
+    const local = `--listen /ip4/127.0.0.1/tcp/${this.port} --api 127.0.0.1:0 --gateway 127.0.0.1:0 --no-mdns --no-upnp`
     const [command, ...args] = this.#command(['--json', 'start', ...local.split(' ')])
     const child = spawn(command, args, { cwd: '/', env })
     child.stderr.on('data', (text) => {
