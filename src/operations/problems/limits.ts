@@ -6,6 +6,8 @@ const dayMs = 24 * hourMs
 export const problemLimits = {
   /** Between two looks at this machine's own state while no event asks for one. */
   lookMs: 15 * minuteMs,
+  /** The same while a folder here has paused itself. No event tells of a fault that passes within seconds. */
+  pausedLookMs: minuteMs,
   /** The same while a machine that should be on is gone, since an interval that ends in sleep is not counted. */
   watchMs: minuteMs,
   /** A busy folder causes at most one look in this time. */

@@ -226,7 +226,10 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const delayMs = Math.min(
       await this.alerts.update(problems, { isComplete, self: online?.components.members.self }),
       startLeftMs > 0 ? startLeftMs : Number.POSITIVE_INFINITY,
-      soon(problemLimits.lookMs, config()),
+      soon(
+        this.#own?.some(({ kind }) => kind === 'paused') ? problemLimits.pausedLookMs : problemLimits.lookMs,
+        config(),
+      ),
       this.#lookout.dueInMs,
       dueInMs(this.#lacks),
     )
