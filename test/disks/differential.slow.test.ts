@@ -11,7 +11,7 @@ import { enterSandbox, lacks, rootShell, run, scratch, userShell } from './sandb
 
 const skip = (await enterSandbox()) ?? lacks('nft', 'git', 'fusermount3') ?? (!existsSync('/dev/fuse') && 'no FUSE')
 const [seeds, firstSeed] = [process.env.POTLUCK_TEST_SEEDS ?? 8, process.env.POTLUCK_TEST_SEED ?? 1].map(Number)
-const seedsAtOnce = 25
+const seedsAtOnce = 50
 const kinds = ['directory', 'mount']
 const ways = ['inPlace', 'byRename', 'vim', 'office', 'passwordManager', 'passwordManager', 'deletion']
 

@@ -156,6 +156,8 @@ const requests = {
   tokens: (top) =>
     filesBelow(top).flatMap((path) => {
       if (path.endsWith('.db')) return rowsOf(path)
+      // A program would replace a file of such a name without looking.
+      if (/(~|\.(tmp|new|part))$/.test(path)) return []
       if (path.includes('/work/')) return tokensIn(fs.readFileSync(path, 'utf8'))
       if (!path.endsWith('/.git/HEAD')) return []
       git(dirname(path), 'fsck', '--no-dangling')

@@ -23,7 +23,9 @@ test(`form 1 is what ${commit} writes, and ${commit} refuses form 2`, {
     (name) => import(pathToFileURL(`${earlier.source}/src/folders/map/${name}.ts`).href),
   )
   const old = Object.assign({}, ...(await Promise.all(modules)))
-  const present = { editState, encodeState, emptyState, forgetVersions, joinStates, purgeState, Nodes }
+  // A deletion now gives conflict copies rows of their own, by further ordinary edits. A mover's does not.
+  const editAsMover = (deps, state, edits, author) => editState(deps, state, edits, { ...author, isMover: true })
+  const present = { editState: editAsMover, encodeState, emptyState, forgetVersions, joinStates, purgeState, Nodes }
   const check = async ({ fillers, steps }: typeof histories extends fc.Arbitrary<infer T> ? T : never) => {
     const roots = async (release: typeof old) => {
       const blocks = new MemoryBlocks()

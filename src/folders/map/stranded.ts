@@ -18,6 +18,8 @@ export type Mover = (() => Author) | undefined
 
 /** The directories into which desktops, file servers and applications such as Obsidian, Logseq and digiKam move deleted files. */
 const inTrash = /(^|\/)([._]?d?trash(es|-\d+)?|[.#@$]recycle(\.bin)?)\//i
+/** The names that editors and office suites give the old file during a save. They delete or replace it afterwards. */
+const asBackup = /(~|\.(tmp|temp|bak|old|orig|backup)|___jb_old___|\/~[^/]*)$/i
 
 interface Side {
   row: Row
@@ -131,6 +133,7 @@ async function moveAll(
     if (sources.has(to) || to.startsWith(`${path}/`)) continue
     // For the user that was a deletion, and an edit wins over that.
     if (inTrash.test(to) && !inTrash.test(path)) continue
+    if (base && asBackup.test(`/${to}`) && !asBackup.test(`/${path}`)) continue
     const { live, below } = rows.get(path)!
     const files = live.filter((one) => one.item.type !== 'folder' && isAmong(entries ?? live, one))
     if (base) move(path, to, files, isSameContent(found.item, base.item) ? found : undefined)

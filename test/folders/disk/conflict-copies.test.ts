@@ -52,3 +52,14 @@ test('an edit wins over a deletion, also over one into the trash of an applicati
   const expected = { a: 'edited', b: 'edited', '.trash/b': 'b' }
   assert.deepEqual([anna.tree, ben.tree], [expected, expected])
 })
+
+for (const backup of ['~WRL0001.tmp', 'report~', 'report.bak'])
+  test(`an edit does not follow its file to '${backup}' in the middle of a save`, async (t) => {
+    const { anna, ben, files, sync } = await pair(t, { report: 'base' })
+    anna.rename('report', backup)
+    ben.save('report', 'edited')
+    await sync()
+    files.delete(`/anna/${backup}`)
+    await sync()
+    assert.deepEqual([anna.tree, ben.tree], [{ report: 'edited' }, { report: 'edited' }])
+  })
