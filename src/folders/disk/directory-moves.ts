@@ -1,5 +1,5 @@
 // Follows another machine's rename of a directory with one `rename` call, so that its files never leave the folder, and programs keep
-// their open files and working directories. The match only decides what is saved: the writer afterwards corrects whatever differs,
+// their working directories. The match only decides what is saved: the writer afterwards corrects whatever differs,
 // as it does for a directory that is not moved here.
 
 import { platform } from '../../base/platform.ts'
@@ -129,7 +129,7 @@ export class DirectoryMoves {
   }
 
   async #isSafe({ from, to }: DirectoryMove, isUnderWay: (path: string) => boolean): Promise<boolean> {
-    const { memory, looking, held, readOnly, leftOut } = this.#deps
+    const { files, root, memory, looking, held, readOnly, leftOut } = this.#deps
     requirePath(to, platform.name)
     const isWhole = (path: string): boolean => leftOut.selected.relation(path) === 'selected'
     const isSpecial = [...held.paths, ...readOnly.paths].some((path) => isWithin(path, from) || isWithin(path, to))
@@ -150,11 +150,10 @@ export class DirectoryMoves {
       if (wanted && isSameItem(item, wanted)) alike++
     }
     const directories = all.filter(({ item }) => item.type === 'folder').map(({ path }) => path)
-    return (
-      all.length <= diskLimits.originsKept &&
-      2 * alike >= all.length &&
-      (await this.#keepsRules(directories, { from, to }))
-    )
+    if (all.length > diskLimits.originsKept || 2 * alike < all.length) return false
+    // SQLite would go on making its journals at the old path.
+    const used = await files.inUse(all.flatMap(({ path, item }) => (item.type === 'file' ? root.at(path) : [])))
+    return used.size === 0 && (await this.#keepsRules(directories, { from, to }))
   }
 
   /** False if a rule applies under only one of the two names: an ignored file would be shared, or a shared one hidden. */
