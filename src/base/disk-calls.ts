@@ -1,5 +1,6 @@
 // Bounds the calls that are in flight on one disk. Node.js runs file calls on a small pool of threads, and a call to a disk that hangs
 // keeps its thread. Without a bound, one such disk soon has them all.
+import { systemClock } from './clock.ts'
 import { Slots } from './slots.ts'
 
 /** launch.js gives a peer 16 threads. A program that embeds one has 4 unless it sets this variable. */
@@ -21,7 +22,8 @@ export function boundedCalls(): DiskCalls {
 
 /** Devices by mount point, and the length of the longest of those. */
 let table: { devices: ReadonlyMap<string, string>; lengthMax: number } = { devices: new Map(), lengthMax: 0 }
-const byDisk = new Map<string, DiskCalls>()
+/** `sinceMs`: the last answer, or the first call after a time without any. */
+const byDisk = new Map<string, { calls: DiskCalls; waiting: number; sinceMs: number }>()
 
 export function noteMounts(devices: ReadonlyMap<string, string>): void {
   table = { devices, lengthMax: devices.keys().reduce((most, { length }) => Math.max(most, length), 0) }
@@ -43,6 +45,17 @@ export function diskOf(path: string): string {
 export function onDisk<T>(path: string, call: () => Promise<T>): Promise<T> {
   const disk = diskOf(path)
   if (disk === '') return call()
-  if (!byDisk.has(disk)) byDisk.set(disk, boundedCalls())
-  return byDisk.get(disk)!(call)
+  const known = byDisk.get(disk) ?? { calls: boundedCalls(), waiting: 0, sinceMs: 0 }
+  byDisk.set(disk, known)
+  if (known.waiting++ === 0) known.sinceMs = systemClock.monotonicMs()
+  return known.calls(call).finally(() => {
+    known.waiting--
+    known.sinceMs = systemClock.monotonicMs()
+  })
+}
+
+/** For how long the disk of a path has kept all its calls waiting. Without a path, the longest of all disks. */
+export function silentMs(path?: string): number {
+  const all = path === undefined ? [...byDisk.values()] : [byDisk.get(diskOf(path))]
+  return Math.max(0, ...all.map((known) => (known?.waiting ? systemClock.monotonicMs() - known.sinceMs : 0)))
 }

@@ -1,5 +1,9 @@
 // Ending the process before its work is done. On the way out Node.js waits for its threads, and one that writes to a database waits for
 // this thread: who ended the process in the middle of a transaction would wait for ever.
+import { silentMs } from './disk-calls.ts'
+
+/** A thread that has waited this long for a disk may never return. */
+const hangMs = 3_000
 
 let writes = 0
 let end: (() => void) | undefined
@@ -18,7 +22,7 @@ export async function asOne<T>(transaction: () => Promise<T>): Promise<T> {
 
 /** Ends the process, once the transactions that have begun are done; that takes milliseconds. */
 export function leave(exitCode = process.exitCode): void {
-  end = () => process.exit(exitCode)
+  end = () => (silentMs() < hangMs ? process.exit(exitCode) : process.kill(process.pid, 'SIGKILL'))
   endIfTold()
 }
 

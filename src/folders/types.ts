@@ -145,6 +145,8 @@ export interface SelectionKeeper {
 export type FolderMode = 'both' | 'send' | 'receive'
 
 export interface DiskOptions {
+  /** It is better to fail than to wait for a disk that may hang. */
+  isTriedAgain?: boolean
   /** Names what is known of this disk: random, and another one each time that a folder is opened at a path. */
   id: string
   /** The folder on this machine; absolute. */

@@ -58,7 +58,9 @@ export class UnopenedFolders implements Worker {
 
   /** Tries every stored folder that is not open. */
   async openAll(): Promise<void> {
-    const deps = this.#deps
+    const openDisk: FoldersDeps['openDisk'] = (state, options) =>
+      this.#deps.openDisk(state, { ...options, isTriedAgain: true })
+    const deps = { ...this.#deps, openDisk }
     for (const stored of openRows(deps.table).filter(({ name }) => !this.#owner.open.has(name))) {
       const { id, name } = stored
       try {

@@ -195,12 +195,12 @@ export class Disk implements FolderDisk {
 
   status(): DiskStatus {
     const { reports, localChanges, volumes } = this.#deps
-    const missing = this.#writing.missing
-    const altered = localChanges.missing
+    const [missing, altered] = [this.#writing.missing, localChanges.missing]
+    const why = this.#root.silence ?? this.#paused
     const state = this.#scanning.isScanned ? (missing.files > 0 ? 'writing' : 'watching') : 'scanning'
     return {
-      state: this.#paused === undefined ? state : 'paused',
-      why: this.#paused,
+      state: why === undefined ? state : 'paused',
+      why,
       failure: this.#failure,
       isWriting: this.#hasWrites,
       writeError: this.#writeError,

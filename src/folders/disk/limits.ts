@@ -34,6 +34,10 @@ export const diskLimits = {
   moveSamples: 8,
   /** A file that is read this soon after a change may still be mapped by a program that potluck cannot see. */
   justChangedMs: 1_000,
+  /** A disk that answers no call for this long is reported. One that has to spin up takes up to 30 s. */
+  silentMs: 45_000,
+  /** A folder whose disk takes longer to answer is opened later, so that the others need not wait. */
+  openMs: 3_000,
   /** A large file whose changes are closer than this is still being written. It covers the pauses of a download. */
   restlessMs: 3_000,
   /** A database that changes all the time is read at about this average rate. */

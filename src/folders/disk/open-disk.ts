@@ -1,19 +1,28 @@
 // Opens a folder's disk on the real file system: it finishes a move of the folder, and makes its directory the first time. The
 // simulator and tests give `Disk.open` a file system in memory instead.
 import { dirname, join, resolve } from 'node:path'
+import { withDeadline } from '../../base/abort.ts'
+import { silentMs } from '../../base/disk-calls.ts'
 import { limits } from '../../core/limits.ts'
+import { times } from '../../core/times.ts'
 import { describe, makeFolders, realPath, rename, syncPath } from '../../files/system/disk.ts'
+import { readMounts } from '../../files/system/mounts.ts'
+import { FoldersError } from '../errors.ts'
 import type { DiskOptions, FolderDisk } from '../types.ts'
 import { closedIndex, type Relocation, relocationOf, saveIndex, setRelocation } from './closed-index.ts'
 import { Disk } from './disk.ts'
 import { Memory } from './known.ts'
+import { diskLimits } from './limits.ts'
 import type { DiskDeps } from './parts.ts'
+import { silentText } from './root.ts'
 import { finishCopy } from './tree-copy.ts'
 import { userFiles } from './user-files.ts'
 import { groupsOf } from './walk.ts'
 
 /** Throws what the disk throws. */
 export async function openDisk(deps: DiskDeps, options: DiskOptions): Promise<FolderDisk> {
+  if (options.isTriedAgain && !(await answers(deps, options.path)))
+    throw new FoldersError('FOLDER_PAUSED', silentText(options.path), { retryable: true })
   await finishRelocation(deps, options)
   // One that was there and is not now is missing, and not empty.
   if (!new Memory(deps.table, options.id).opening) await makeFolders(options.path)
@@ -22,6 +31,19 @@ export async function openDisk(deps: DiskDeps, options: DiskOptions): Promise<Fo
   const path = await realPath(options.path).catch(() => resolve(options.path))
   const parts = { files: userFiles(deps), asides, home: await realPath(deps.home) }
   return await Disk.open({ ...deps, ...parts }, { ...options, path })
+}
+
+/** It counts in ticks, so that a busy process does not blame the disk. */
+async function answers({ clock }: DiskDeps, path: string): Promise<boolean> {
+  await readMounts()
+  if (silentMs(path) >= diskLimits.openMs) return false
+  const answered = describe(path).then(
+    () => true,
+    () => true,
+  )
+  for (let ms = 0; ms < diskLimits.openMs; ms += times.folderBusyMs)
+    if (await withDeadline(clock, times.folderBusyMs, 'looking', () => answered).catch(() => false)) return true
+  return false
 }
 
 /**

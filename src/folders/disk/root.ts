@@ -7,12 +7,15 @@ import { pathIn } from '../../files/write/names.ts'
 import { FoldersError } from '../errors.ts'
 import { isShifted } from './decide.ts'
 import { type Memory, nameOf } from './known.ts'
+import { diskLimits } from './limits.ts'
 import type { Seen, UserFiles } from './user-files.ts'
 
 /** What is looked for where another disk seems to be. */
 const lookedFor = 1_000
 
 const undoing = "If it was deleted by mistake, 'potluck folder restore' brings it back"
+
+export const silentText = (path: string): string => `the disk of '${path}' does not answer`
 
 export class Root {
   /** Absolute, and no link. */
@@ -31,6 +34,11 @@ export class Root {
   at(path: string): string {
     if (path === '') return this.path
     return sep === '/' ? pathIn(this.path, path) : join(this.path, path)
+  }
+
+  /** Set while its disk hangs. */
+  get silence(): string | undefined {
+    return (this.#files.silentMs?.(this.path) ?? 0) >= diskLimits.silentMs ? silentText(this.path) : undefined
   }
 
   /** True if anything is at this path, or that cannot be told. */

@@ -4,7 +4,7 @@
 import { constants } from 'node:fs'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
-import { onDisk } from '../../base/disk-calls.ts'
+import { onDisk, silentMs } from '../../base/disk-calls.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
 import type { BlockReader } from '../../core/ports.ts'
@@ -104,6 +104,8 @@ export interface UserFiles {
   capabilities(folder: string, options: { mayWrite: boolean }): Promise<Capabilities>
   /** The mount points that the system lists, bind mounts included. */
   mountPoints(): Promise<{ has(path: string): boolean }>
+  /** For how long the disk of a path has answered no call. */
+  silentMs?(path: string): number
   /** Those of the files that a program has open for writing or locked, as far as the system tells. */
   inUse(paths: string[]): Promise<ReadonlySet<string>>
   /** Those on which SQLite holds its exclusive lock, as far as the system tells. */
@@ -238,6 +240,7 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
       return capabilities
     },
     mountPoints: readMounts,
+    silentMs,
     inUse: filesInUse,
     lockedBySqlite: filesLockedBySqlite,
     open: openFile,

@@ -43,3 +43,15 @@ test('a large file that is filled in any order is not read again for each piece'
   assert.ok(world.state.live.has('film.part'))
   assert.deepEqual(world.disk.status().problems, [])
 })
+
+test('a folder whose disk answers no call is paused, and not in step', async (t) => {
+  const world = await World.open()
+  const [process, disk] = [world.files.process.bind(world.files), { silentMs: 30_000 }]
+  t.mock.method(world.files, 'process', (gate) => Object.assign(process(gate), { silentMs: () => disk.silentMs }))
+  await world.start()
+  t.after(() => world.kill())
+  await world.rest()
+  assert.equal(world.disk.status().state, 'watching')
+  disk.silentMs = 60_000
+  assert.partialDeepStrictEqual(world.disk.status(), { state: 'paused', why: `the disk of '${root}' does not answer` })
+})
