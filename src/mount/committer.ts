@@ -16,6 +16,7 @@ import { mountLimits } from './limits.ts'
 import type { LocalFiles } from './local-files.ts'
 import type { Overlay } from './overlay.ts'
 import type { PeerCalls, Pending, Unstored } from './protocol.ts'
+import type { RemovedPaths } from './removed.ts'
 import type { Rules } from './rules.ts'
 
 export interface CommitterDeps {
@@ -24,6 +25,7 @@ export interface CommitterDeps {
   overlay: Overlay
   journal: Journal
   local: LocalFiles
+  removed: RemovedPaths
   contents: ContentReader
   databases: Databases
   rules: Rules
@@ -104,11 +106,11 @@ export class Committer {
   }
 
   async #run(): Promise<void> {
-    const { overlay, journal, local, clock } = this.#deps
+    const { overlay, journal, local, removed, clock } = this.#deps
     this.#waiting = undefined
     this.#hasReleased = false
     try {
-      const why = overlay.changed.size > 0 || local.mayExist ? await this.#share() : undefined
+      const why = overlay.changed.size > 0 || local.mayExist || !removed.isEmpty ? await this.#share() : undefined
       await journal.compact()
       this.#why = why
     } catch (error) {
@@ -141,7 +143,9 @@ export class Committer {
     }
     const ofLocal = await this.#keepLocal(batch.filter(({ local }) => local))
     const ofShared = await this.#store(batch.filter((one) => !one.local && lacksContent(one)))
-    await this.#commit(committable(batch))
+    batch = committable(batch)
+    await rules.keepDeletions(batch)
+    await this.#commit(batch)
     return ofRules ?? ofShared ?? ofLocal ?? ofDatabases
   }
 

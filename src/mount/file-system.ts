@@ -13,6 +13,7 @@ import { OpenFiles, type OpenFilesDeps } from './open-files.ts'
 import { Overlay } from './overlay.ts'
 import type { MountCalls, PeerCalls, Pending } from './protocol.ts'
 import { RemoteReader } from './remote-reader.ts'
+import { RemovedPaths } from './removed.ts'
 import { ReplacedFiles } from './replaced.ts'
 import { StagingRoom } from './room.ts'
 import { Rules } from './rules.ts'
@@ -39,7 +40,8 @@ export async function openFileSystem(deps: FileSystemDeps, directory: string): P
   const reader = new RemoteReader(deps)
   const contents = new ContentReader({ staging, reader })
   const local = new LocalFiles({ staging, contents })
-  const layers = new Layers({ entries, local, staging })
+  const removed = new RemovedPaths(directory)
+  const layers = new Layers({ entries, local, removed, staging })
   const overlay = new Overlay(layers)
   const journal = new Journal({
     ...deps,
@@ -47,7 +49,7 @@ export async function openFileSystem(deps: FileSystemDeps, directory: string): P
     changed: overlay.changed,
     inodes: () => [...files.inodes(), ...overlay.inodes()],
   })
-  const lower = { ...deps, staging, reader, contents, local, layers, overlay, journal }
+  const lower = { ...deps, entries, staging, reader, contents, local, removed, layers, overlay, journal }
   const databases = new Databases(lower)
   const rules = new Rules({ ...lower, databases })
   const committer = new Committer({ ...lower, databases, rules })
@@ -71,7 +73,7 @@ export async function openFileSystem(deps: FileSystemDeps, directory: string): P
   }
   // A full disk must not keep the folder from being read. The first write reports it.
   await journal.compact().catch(() => {})
-  if (records.length > 0 || local.mayExist) committer.schedule()
+  if (records.length > 0 || local.mayExist || !removed.isEmpty) committer.schedule()
   entries.clear()
 
   const changed = (): Promise<void> => {

@@ -34,6 +34,8 @@ export interface Inode extends Attributes, Pick<Entry, 'isFrozen' | 'isImplied' 
   failed?: Extent[] | undefined
   /** A program has called `fsync` since it began to write. */
   isSynced?: boolean
+  /** A flush has not ended the present writing, as when a script's commands write to one file in turn. */
+  outlastsFlush?: boolean
   /** The time that `closed` had when the present writing began. */
   closedMtimeMs?: number
 }
@@ -81,7 +83,7 @@ export const isBeingWritten = (inode: Inode | undefined): boolean => inode?.cont
 export function isUnfinished(inode: Inode): boolean {
   const { content, saved, closed, place } = inode
   if (!place || place.isPinned || inode.isSynced || content === closed) return false
-  if (content === saved && content.sizeBytes > 0) return false
+  if (content === saved && content.sizeBytes > 0 && !inode.outlastsFlush) return false
   if (!closed) return place.before !== null
   return (
     content.sizeBytes < closed.sizeBytes || `${within(content.extents, 0, closed.sizeBytes)}` !== `${closed.extents}`

@@ -1,16 +1,24 @@
-// The entries below the staged changes of a mount: the local files, over the folder's entries.
+// The entries below the staged changes of a mount: the local files, over those of the folder's entries that were not removed here.
 import { databaseOf, hasDatabaseSize } from '../folders/disk/sqlite-journals.ts'
 import type { EntryCache } from './entry-cache.ts'
 import type { Extent } from './extents.ts'
 import type { LocalFiles } from './local-files.ts'
 import { childOf } from './paths.ts'
 import type { Entry } from './protocol.ts'
+import type { RemovedPaths } from './removed.ts'
 import type { Staging } from './staging.ts'
 
-export class Layers {
-  readonly #deps: { entries: EntryCache; local: LocalFiles; staging: Staging }
+interface LayersDeps {
+  entries: EntryCache
+  local: LocalFiles
+  removed: RemovedPaths
+  staging: Staging
+}
 
-  constructor(deps: { entries: EntryCache; local: LocalFiles; staging: Staging }) {
+export class Layers {
+  readonly #deps: LayersDeps
+
+  constructor(deps: LayersDeps) {
     this.#deps = deps
   }
 
@@ -19,22 +27,24 @@ export class Layers {
   }
 
   listed(path: string): Entry | undefined {
-    const shared = databaseOf(path) === undefined ? this.#deps.entries.listed(path) : undefined
-    return shared && upperOf(this.#deps.local.entryAt(path), shared)
+    const { entries, local, removed } = this.#deps
+    const shared = databaseOf(path) === undefined && !removed.has(path) ? entries.listed(path) : undefined
+    return shared && upperOf(local.entryAt(path), shared)
   }
 
   async lookup(path: string): Promise<Entry | undefined> {
-    const { entries, local } = this.#deps
+    const { entries, local, removed } = this.#deps
     const [shared, database] = [await entries.lookup(path), databaseOf(path)]
     const isHidden = shared && database !== undefined && isForeignJournal(shared, await entries.lookup(database))
-    return upperOf(local.entryAt(path), isHidden ? undefined : shared)
+    return upperOf(local.entryAt(path), isHidden || removed.has(path) ? undefined : shared)
   }
 
   async list(path: string): Promise<Map<string, Entry>> {
-    const { entries, local } = this.#deps
+    const { entries, local, removed } = this.#deps
     const listing = new Map(await entries.list(path))
     for (const [name, entry] of listing)
-      if (isForeignJournal(entry, listing.get(databaseOf(name) ?? ''))) listing.delete(name)
+      if (removed.has(childOf(path, name)) || isForeignJournal(entry, listing.get(databaseOf(name) ?? '')))
+        listing.delete(name)
     for (const name of local.namesIn(path)) {
       const entry = upperOf(local.entryAt(childOf(path, name)), listing.get(name))
       if (entry) listing.set(name, entry)
@@ -49,9 +59,9 @@ export class Layers {
   }
 }
 
+/** A local entry has no tag, so no change of it replaces or deletes what it hides. */
 function upperOf(local: Entry | undefined, shared: Entry | undefined): Entry | undefined {
-  if (!local || shared?.isFrozen || (local.type === 'folder' && shared?.type === 'folder')) return shared
-  return { ...local, tag: shared?.tag ?? '' }
+  return !local || shared?.isFrozen || (local.type === 'folder' && shared?.type === 'folder') ? shared : local
 }
 
 /**

@@ -16,6 +16,8 @@ export interface OpenFlags {
 
 /** libfuse renames an open file to such a name instead of deleting it. */
 const hiddenName = /^\.fuse_hidden[0-9a-f]{16}$/
+/** `git clone` gives up if a link has another inode, and copies if there is no link. */
+const gitObject = /(^|\/)objects\/([0-9a-f]{2}|pack|info)\//
 
 export class Names {
   readonly #deps: OpenFilesDeps
@@ -96,7 +98,7 @@ export class Names {
     const { place, parent } = await this.#holdNew(to, holds)
     const inode = existing(source)
     if (place.inode) throw errno('EEXIST')
-    if (inode.type === 'folder' || inode.failed) throw errno('EPERM')
+    if (inode.type === 'folder' || inode.failed || gitObject.test(to)) throw errno('EPERM')
     setInode(place, newInode(inode, this.#files.copyOf(inode)))
     touch(parent.inode!, this.#deps.clock.nowMs(), { isModified: true })
     this.#deps.committer.add([place])

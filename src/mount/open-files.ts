@@ -121,7 +121,21 @@ export class OpenFiles {
   /** Afterwards the file survives the end of this process. */
   async flush(handle: number): Promise<void> {
     const open = this.#handles.get(handle)
-    if (open?.isWriter && this.#save(open.inode)) await this.#deps.journal.requireWritten()
+    if (!open?.isWriter) return
+    const replaces = isUnfinished(open.inode) && !open.inode.outlastsFlush
+    if (!this.#save(open.inode)) return
+    if (replaces) this.#expectRelease(open.inode)
+    await this.#deps.journal.requireWritten()
+  }
+
+  /** The kernel releases a file just after its last `close`. */
+  #expectRelease(inode: Inode): void {
+    const { content, closed } = inode
+    this.#deps.clock.timer(mountLimits.quietMs, () => {
+      if (inode.closed !== closed || inode.writers === 0 || content.sizeBytes === 0 || this.#isFinished) return
+      inode.outlastsFlush = true
+      if (inode.place) this.#deps.journal.append([inode.place])
+    })
   }
 
   /** Afterwards the file, and every earlier change of a name, survives a power cut. */
@@ -168,6 +182,7 @@ export class OpenFiles {
     if (content === inode.saved) {
       inode.content = { sizeBytes: content.sizeBytes, extents: [...content.extents] }
       // The last flush did not end the save after all.
+      inode.outlastsFlush ||= content !== inode.closed && content.sizeBytes > 0
       if (place && content !== inode.closed && isUnfinished(inode)) this.#deps.journal.append([place])
     }
     if (place && (content === inode.closed || content.sizeBytes === 0)) {
@@ -186,7 +201,7 @@ export class OpenFiles {
 
   #endWriting(inode: Inode): void {
     this.#closeFile(inode)
-    inode.isSynced = false
+    Object.assign(inode, { isSynced: false, outlastsFlush: false })
     if (!isBeingWritten(inode)) inode.failed = undefined
     if (!isBeingWritten(inode)) return
     if (inode.failed) {

@@ -29,7 +29,7 @@ export interface Entry extends Attributes {
   isImplied?: true | undefined
   /** Of a conflict copy. */
   copyOfMs?: number | undefined
-  /** Of a file or link that only this machine has. `tag` is then that of the folder's entry that it hides, or empty. */
+  /** Of a file or link that only this machine has. Its `tag` is empty. */
   local?: { sizeBytes: number; target?: string | undefined } | undefined
 }
 

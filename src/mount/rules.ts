@@ -11,17 +11,21 @@ import { originalOf } from '../folders/map/conflict-names.ts'
 import type { Taken } from './batch.ts'
 import type { ContentReader } from './content-reader.ts'
 import type { Databases } from './databases.ts'
+import type { EntryCache } from './entry-cache.ts'
 import { isFragment } from './fragments.ts'
 import { mountLimits } from './limits.ts'
 import type { LocalFiles } from './local-files.ts'
 import type { Overlay } from './overlay.ts'
 import { childOf, nameOf } from './paths.ts'
 import type { PeerCalls } from './protocol.ts'
+import type { RemovedPaths } from './removed.ts'
 
 interface RulesDeps {
   peer: PeerCalls
   overlay: Overlay
+  entries: EntryCache
   local: LocalFiles
+  removed: RemovedPaths
   contents: ContentReader
   databases: Databases
 }
@@ -60,9 +64,10 @@ export class Rules {
   }
 
   /** A conflict copy of an ignored file has its secrets too. */
-  readonly ignores = (path: string, isFolder: boolean): boolean =>
-    this.#ignores(path, isFolder) ||
-    (!isFolder && originalOf(path) !== undefined && this.#ignores(originalOf(path)!, false))
+  readonly ignores = (path: string, isFolder: boolean): boolean => {
+    const original = path.replace(/[^/]+/g, (name) => originalOf(name) ?? name)
+    return this.#ignores(path, isFolder) || (original !== path && this.#ignores(original, isFolder))
+  }
 
   async isLocal({ path, now, origin, content, stored }: Taken): Promise<boolean> {
     if (!now) return false
@@ -76,6 +81,21 @@ export class Rules {
     return isFragment(path) || (await this.#deps.databases.isJournal(path, content!))
   }
 
+  /** Keeps the deletions of ignored paths on this machine, except those of files that have moved within the folder. */
+  async keepDeletions(batch: readonly Taken[]): Promise<void> {
+    const { entries, removed } = this.#deps
+    const moved = new Set(batch.flatMap(({ origin, local }) => (origin && !local ? origin.path : [])))
+    const kept: Taken[] = []
+    for (const one of batch.filter(({ path, now }) => !now && !moved.has(path) && this.#mayIgnore(path))) {
+      const shared = await entries.lookup(one.path)
+      if (shared && this.ignores(one.path, shared.type === 'folder')) kept.push(one)
+    }
+    if (kept.length > 0) await removed.update(kept.map(({ path }) => path))
+    for (const one of kept) one.before = one.place.before = null
+  }
+
+  readonly #mayIgnore = (path: string): boolean => this.ignores(path, true) || this.ignores(path, false)
+
   /** The next call of `released` goes through the local files. */
   forgetWalk(): void {
     this.#walkedText = undefined
@@ -83,8 +103,9 @@ export class Rules {
 
   /** The local paths that are to be shared now. It does not enter ignored directories. */
   async released(): Promise<string[]> {
-    const { local, overlay } = this.#deps
+    const { local, removed, overlay } = this.#deps
     if (this.#walkedText === this.#text) return []
+    if (await removed.update([], this.#mayIgnore)) overlay.noteCommit()
     const isFrozen = local.mayExist && (await overlay.find(''))?.isFrozen
     const [found, waiting]: [string[], string[]] = [[], ['']]
     this.stranded.clear()

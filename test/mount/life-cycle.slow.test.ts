@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { chmod, mkdir, open, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
+import { dirname } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { isPotluckMount, systemMounts, unmount } from '../../src/operations/mounts/kernel.ts'
 import { Program } from '../twins/program.ts'
@@ -156,15 +157,24 @@ test('what is saved in the bare mount point replaces nothing, and is shared or r
     await world.peer.end('SIGTERM')
     assert.equal((await stat(path)).mode & 0o222, 0)
     await chmod(path, 0o755)
-    for (const [name, text] of Object.entries(files)) await writeFile(`${path}/${name}`, text)
+    for (const [name, text] of Object.entries(files)) {
+      await mkdir(dirname(`${path}/${name}`), { recursive: true })
+      await writeFile(Buffer.from(`${path}/${name}`, 'latin1'), text)
+    }
     await world.restart()
     await becomes('mounted')
   }
-  await writeFile(`${path}/taken`, 'earlier')
-  await whileAway({ taken: 'later', new: 'new' })
+  for (const name of ['taken', 'file']) await writeFile(`${path}/${name}`, 'earlier')
+  await whileAway({ taken: 'later', 'caf\u00e9': 'new', 'file/below': 'below' })
   await ok('wait')
-  const copy = (await readdir(path)).find((name) => name.startsWith('taken (conflict of '))
-  assert.deepEqual(await Promise.all(['taken', copy, 'new'].map(shared)), ['earlier', 'later', 'new'])
+  const [directory, copy] = (await readdir(path)).filter((name) => name.includes(' (conflict of ')).sort()
+  assert.deepEqual(await Promise.all(['taken', copy, 'caf\u00e9', 'file', `${directory}/below`].map(shared)), [
+    'earlier',
+    'later',
+    'new',
+    'earlier',
+    'below',
+  ])
   await ok('unmount', path)
   assert.notEqual((await stat(path)).mode & 0o200, 0)
   await ok('mount', 'f', path, '--read-only')

@@ -42,6 +42,23 @@ withFile('a file that was shared before its rule is neither deleted nor replaced
   assert.deepEqual([world.shared, await world.shown()], [{ f: 'first' }, { f: 'secret' }])
 })
 
+withFile('deleting an ignored file deletes it here alone, until its rule goes', async (world, { names }) => {
+  await names.make('d', { type: 'folder', mode: 0o755 })
+  await world.write('d/g', 'below')
+  await flush(world)
+  world.rules = ['f\nd/']
+  await world.write('f', 'secret')
+  await flush(world)
+  for (const path of ['f', 'd/g', 'd']) await names.remove(path, { isDirectory: path === 'd' })
+  await flush(world)
+  await world.start()
+  const all = { f: 'first', d: null, 'd/g': 'below' }
+  assert.deepEqual([world.shared, [...(await world.fs.overlay.list(''))]], [all, []])
+  world.rules = []
+  await flush(world)
+  assert.deepEqual([world.shared, await world.shown()], [all, { f: 'first' }])
+})
+
 withFile('nothing is shared while the rules cannot be read', async (world) => {
   world.peer.rules = () => Promise.reject(new Error('their holder is away'))
   await world.write('.env', 'secret')
@@ -107,6 +124,16 @@ withFile('a file that a shell has just emptied replaces nothing after a crash', 
   await flush(await world.start())
   assert.deepEqual([world.shared, await world.shown()], [{ f: 'first' }, { f: 'first' }])
 })
+
+for (const how of ['a pause', 'another write'])
+  withFile(`a script's output is unfinished after a crash, if ${how} followed a flush`, async (world, { files }) => {
+    const handle = await world.write('f', 'se', { closes: false })
+    await files.flush(handle)
+    if (how === 'a pause') await world.clock.advance(1_000)
+    else await files.write(handle, Buffer.from('co'), 2).then(() => files.flush(handle))
+    await flush(await world.start())
+    assert.deepEqual([world.shared, fragmentsOf(await world.shown()).length], [{ f: 'first' }, 1])
+  })
 
 withFile('a writer waits for as long as copies move, and for 30 s after that', async (world, { staging, files }) => {
   const handle = await world.write('g', 'a', { closes: false })

@@ -2,7 +2,7 @@
 // arrives there all the same is moved among the mount's local files. Nothing of it is deleted or replaced.
 import { constants } from 'node:fs'
 import * as fs from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { dirname, join, relative } from 'node:path'
 import { codeOf } from '../../base/errors.ts'
 import { describe, syncPath } from '../../files/system/disk.ts'
 import { filesInUse } from '../../files/system/many-files.ts'
@@ -42,20 +42,29 @@ export async function* filesBelow(directory: string, above = ''): AsyncGenerator
     else yield above + entry.name
 }
 
+interface Arrival {
+  machine: string
+  atMs: number
+  /** True if the folder has a file or link at this path. A directory would take its name. */
+  hasFile(path: string): Promise<boolean>
+}
+
 /** Empties `from`. Throws MOUNT_REFUSED while a program is writing there, and what the disks throw. */
-export async function takeIn(from: string, to: string, copy: { machine: string; atMs: number }): Promise<void> {
+export async function takeIn(from: string, to: string, copy: Arrival): Promise<void> {
   const [device, paths] = [(await fs.lstat(from)).dev, await Array.fromAsync(filesBelow(from))]
   const [open] = await filesInUse(paths.map((path) => join(from, path)))
   if (open) throw refused(`a program is writing '${open}', which was saved while the mount was away`)
   const move = async (source: string, target: string): Promise<void> => {
     if (!(await describe(target))) await fs.mkdir(target, { mode: source === from ? 0o700 : 0o755 })
     await syncPath(dirname(target))
-    for (const name of await fs.readdir(source)) {
+    for (const bytes of await fs.readdir(source, 'buffer')) {
+      const name = bytes.equals(Buffer.from(`${bytes}`)) ? `${bytes}` : await renameToUtf8(source, bytes)
       const [one, stats] = [join(source, name), await fs.lstat(join(source, name))]
       if (stats.isDirectory() && stats.dev !== device) throw refused(`another disk is mounted at '${one}'`)
       let place = join(target, name)
       const fits = async (): Promise<boolean> =>
-        describe(place).then((other) => !other || (other.isDirectory() && stats.isDirectory()))
+        !(stats.isDirectory() && (await copy.hasFile(relative(to, place)))) &&
+        (await describe(place).then((other) => !other || (other.isDirectory() && stats.isDirectory())))
       for (let count = 0; !(await fits()); count++)
         place = join(target, conflictName(name, copy.machine, copy.atMs, count > 0 ? `${count}` : undefined))
       if (stats.isDirectory()) await move(one, place).then(() => fs.rmdir(one))
@@ -69,6 +78,14 @@ export async function takeIn(from: string, to: string, copy: { machine: string; 
     await syncPath(target)
   }
   await move(from, to)
+}
+
+/** A folder's names are UTF-8. Others are most often Latin-1. */
+async function renameToUtf8(directory: string, bytes: Buffer): Promise<string> {
+  let name = bytes.toString('latin1')
+  while (await describe(join(directory, name))) name = `_${name}`
+  await fs.rename(Buffer.concat([Buffer.from(`${directory}/`), bytes]), join(directory, name))
+  return name
 }
 
 async function moveAcross(from: string, to: string, draft: string): Promise<void> {

@@ -252,7 +252,10 @@ export class Mount {
   }
 
   async #takeIn(child: MountChild): Promise<void> {
-    const copy = { machine: machineOf({ writer: this.folder?.options.writer ?? '' }), atMs: this.#deps.clock.nowMs() }
+    const { state, options } = this.folder ?? {}
+    const hasFile = async (path: string): Promise<boolean> =>
+      ((await state?.nodes.shownAt(state.state.top, path.split('/')))?.item.type ?? 'folder') !== 'folder'
+    const copy = { machine: machineOf({ writer: options?.writer ?? '' }), atMs: this.#deps.clock.nowMs(), hasFile }
     await takeIn(this.row.path, this.#local, copy).finally(async () => this.#hear(await child.calls.takeIn()))
   }
 
