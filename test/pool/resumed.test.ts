@@ -1,6 +1,7 @@
 // A driver passes over a failing holder for ten minutes, so the holder has to say when its obstacle is gone.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { DriverWorker } from '../../src/pins/driver.ts'
 import { HolderWorker } from '../../src/pins/holder.ts'
 import { poolFolder } from '../../src/sim/pool/workload.ts'
 import { fileOf, hourMs, worldOf } from './world.ts'
@@ -80,4 +81,23 @@ test('a paused machine keeps the files and versions that no third machine can ta
   await world.call(writer.put('later', fileOf('later').bytes))
   await world.pass(hourMs, 3)
   for (const { cid } of versions) assert.equal(world.holders(cid), 2)
+})
+
+test('a report that crosses the release of a lean machine does not keep the folder copying', async ({ mock }) => {
+  const steps = mock.method(DriverWorker.prototype, 'step').mock
+  using world = await worldOf([{ role: 'whole' }, { role: 'lean' }], { copies: 2 })
+  const [{ program: writer }, lean] = world
+  const wait = () => world.call(writer.peer.wait({ folder: name, timeoutMs: 100_000 }))
+  await world.call(writer.put('file', fileOf('file', 5_000).bytes))
+  await wait()
+  const { peerId: id } = await world.call(lean.program.peer.status())
+  let reports = 0
+  for (const driver of new Set(steps.calls.map((call) => call.this)))
+    for (const driven of driver.driven().filter(({ pin }) => pin.group)) {
+      driven.released = new Set([id])
+      driver.reported(id, [{ key: driven.key, state: 'fetching', doneBytes: 0 }])
+      reports++
+    }
+  assert.ok(reports > 0)
+  await wait()
 })
