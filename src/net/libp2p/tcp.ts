@@ -59,6 +59,11 @@ export class TcpTransport {
     return this.#ports.get(connection)
   }
 
+  /** A local port to dial from. It may be in use. */
+  randomPort(): number {
+    return ports.first + Math.floor(this.#random.unit() * ports.count)
+  }
+
   /**
    * Dials an address with `/p2p/` tail from this local port. As `server` this side waits for the other to speak first in
    * everything above TCP: two that dialed each other at once must agree about that, at the latest when they connect.
@@ -108,9 +113,8 @@ export class TcpTransport {
   async #dial(to: Multiaddr, options: TCPDialOptions): Promise<Connection> {
     const more = { ...options, upgrader: withFewerRoundTrips(options.upgrader) }
     for (let tries = 0; platform.sharesDialPorts && tries < limits.dialPortsTried; tries++) {
-      const localPort = ports.first + Math.floor(this.#random.unit() * ports.count)
       try {
-        return await this.#dialAs(to, more, localPort)
+        return await this.#dialAs(to, more, this.randomPort())
       } catch (error) {
         if (!isPortTaken(error)) throw error
       }

@@ -23,7 +23,7 @@ import { NetError } from '../errors.ts'
 import { type Interfaces, machineInterfaces } from '../ip.ts'
 import { isPortTaken, type TcpTransport } from '../libp2p/tcp.ts'
 import { libp2pPeerId, remotePeerOf } from '../peer-id.ts'
-import { allowedAddresses } from './addresses.ts'
+import { allowedAddresses, movedToPort, type Observed } from './addresses.ts'
 import { answerPunch, type Punched, type PunchSide, type PunchStarter, punchProtocol, startPunch } from './dcutr.ts'
 
 /** Before the node starts, so that no connection goes unseen. */
@@ -40,12 +40,6 @@ interface Attempts {
   failures: number
   /** Not before then again, in monotonic time. */
   nextMs: number
-}
-
-/** How others see a connection of ours, and the local port that it uses. */
-interface Observed {
-  address: Multiaddr
-  localPort: number
 }
 
 type Role = 'client' | 'server'
@@ -206,8 +200,9 @@ export class Puncher {
   }
 
   #starter(peer: PeerId, connection: Connection): PunchStarter {
+    const retryPort = this.#attempts.get(peer) ? this.#tcp.randomPort() : undefined
     return {
-      ...this.#side(peer, connection),
+      ...this.#side(peer, connection, retryPort),
       dialDirectly: (signal) => this.#dialDirectly(peer, signal),
       open: async ({ signal }) => {
         const options = { runOnLimitedConnection: true, ...(signal ? { signal } : {}) }
@@ -216,14 +211,12 @@ export class Puncher {
     }
   }
 
-  #side(peer: PeerId, connection: Connection): PunchSide {
+  #side(peer: PeerId, connection: Connection, retryPort?: number): PunchSide {
+    const observed = () => movedToPort(this.#observedBy(connection), retryPort)
     return {
-      observedAddresses: () => [tcpAddress(this.#observedBy(connection).address)],
+      observedAddresses: () => [tcpAddress(observed().address)],
       allowed: (addresses) => allowedAddresses(addresses, this.#interfaces()),
-      dial: (addresses, role, signal) => {
-        const { localPort } = this.#observedBy(connection)
-        return this.#dial(peer, addresses, { localPort, role, signal })
-      },
+      dial: (addresses, role, signal) => this.#dial(peer, addresses, { localPort: observed().localPort, role, signal }),
     }
   }
 

@@ -67,7 +67,7 @@ export function crosses(kinds: [HomeKind, HomeKind]): boolean {
   return !kinds.includes('symmetric')
 }
 
-async function hasGivenUp(one: Actor, other: Actor): Promise<boolean> {
+export async function hasGivenUp(one: Actor, other: Actor): Promise<boolean> {
   return (await one.ask('gaveUp')).includes(other.peerId) || (await other.ask('gaveUp')).includes(one.peerId)
 }
 

@@ -3,9 +3,12 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { limits } from '../../../src/core/limits.ts'
+import { times } from '../../../src/core/times.ts'
 import { Cast } from './cast.ts'
 import { type HomeKind, Lab, labMissing, type Place } from './lab.ts'
-import { crosses, eventually, formatMatrix, hiddenPeers, matrixOf, share, wayTo } from './matrix.ts'
+import { crosses, eventually, formatMatrix, hasGivenUp, hiddenPeers, matrixOf, meet, share, wayTo } from './matrix.ts'
 
 const missing = await labMissing()
 const skip = missing === undefined ? false : `no laboratory of NATs: ${missing}`
@@ -28,6 +31,22 @@ test('peers behind NATs share through a relay, then directly, and need no relay 
   assert.ok((await share(cone!, port!)) > 0)
   assert.equal(await wayTo(cone!, port!), 'direct')
   assert.notEqual(await wayTo(cone!, symmetric!), 'direct')
+})
+
+test('a hole is punched at the retry, although both NATs remember the failed attempt', { skip }, async () => {
+  await using lab = await Lab.open()
+  await using cast = await Cast.open()
+  const relay = await cast.start(await lab.home('open'))
+  const actors = await hiddenPeers(lab, cast, ['port', 'firewall'], [relay])
+  const [one, other] = actors
+  await meet(one, other)
+  await eventually('the first attempt has failed', () => hasGivenUp(one, other))
+  // The dial outlives its last try.
+  await sleep(times.punchHoldMs - limits.punchTries * times.punchDialMs + 1_000)
+  for (const { place } of actors) await place.isolate(false)
+  await eventually('they are connected directly', async () => (await wayTo(one, other)) === 'direct')
+  await relay.kill()
+  assert.ok((await share(one, other)) > 0)
 })
 
 /** Runs a line of Node.js in a place; gives what it prints. */
