@@ -1,6 +1,7 @@
 // Recorded seeds. A change to the product shifts what a seed does, so a seed can go stale. That fails its test, and the following
 // seeds are then tried only to name a replacement.
 import assert from 'node:assert/strict'
+import { createHook } from 'node:async_hooks'
 import { test } from 'node:test'
 import { peerStoryOf, runPeers } from '../../src/sim/peer/run.ts'
 
@@ -14,6 +15,21 @@ export async function assertFound(seed, finds, tries = 20) {
   assert.fail(`neither seed ${seed} nor the next ${tries} find this`)
 }
 
+/** Simulated time goes on while a file, a socket or a thread is waited for, so one seed would give many runs. */
+async function withoutRealWaits(run) {
+  const waits = []
+  const init = (_, type) => {
+    if (/^(FS|FILE|TCP|UDP|PIPE|GETADDR|WORKER|ZLIB|Timeout)/.test(type)) waits.push(new Error(type).stack)
+  }
+  const hook = createHook({ init, trackPromises: false }).enable()
+  const result = await run().finally(() => hook.disable())
+  assert.deepEqual(
+    waits.filter((stack) => /[/\\]src[/\\]/.test(stack)),
+    [],
+  )
+  return result
+}
+
 /** Runs a preset of the whole-peer simulator. Together, the seeds must give each of the checks a case to judge. */
 export function testPreset(name, { seeds, ...size }, checkers) {
   test(`${name}: short runs keep every promise, and give every check cases`, async () => {
@@ -21,7 +37,7 @@ export function testPreset(name, { seeds, ...size }, checkers) {
     const useful = []
     for (const seed of [...seeds, ...seedsAfter(Math.max(...seeds), 10)]) {
       if (idle.length === 0 && !seeds.includes(seed)) break
-      const result = await runPeers(name, { ...size, seed })
+      const result = await withoutRealWaits(() => runPeers(name, { ...size, seed }))
       assert.equal(result.findings.length, 0, [`seed ${seed}`, ...peerStoryOf(result)].join('\n'))
       if (idle.some((checker) => result.judged[checker])) useful.push(seed)
       idle = idle.filter((checker) => !result.judged[checker])

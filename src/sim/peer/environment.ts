@@ -115,6 +115,13 @@ class SimulatedHome extends Home {
     this.#ports = ports
   }
 
+  /** Simulated time would pass at random while a real file is read. */
+  override at(name: string): never {
+    throw new Error(`a simulated home has no file ${name}`)
+  }
+
+  override async readConfig(): Promise<undefined> {}
+
   override async space(): Promise<DiskSpace> {
     return this.#ports.space?.() ?? { freeBytes: this.#ports.isDiskFull() ? 0 : diskBytes, totalBytes: diskBytes }
   }
