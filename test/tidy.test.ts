@@ -10,10 +10,7 @@ import * as promises from './tidy/promises.ts'
 import { type Finding, readSources, readTracked, trackedPaths } from './tidy/source.ts'
 import * as style from './tidy/style.ts'
 
-const tooLong: style.Reasons = {
-  'src/core/limits.ts': 'one list of all limits, each with its reason: it is read by searching, and has no second idea',
-  'src/core/times.ts': 'the same for times',
-}
+const tooLong: style.Reasons = {}
 
 const ownTime: style.Reasons = {
   'src/files/system/disk-events.ts': 'it counts the events of one turn of the event loop, and waits for no time',

@@ -181,10 +181,10 @@ test('lengths: long files and functions are found, and exceptions that are not n
   const long = 'x()\n'.repeat(80)
   const sources = files({
     'src/core/a.ts': `const f = () => {\n${long}}\nclass C { m() {\n${long}} }\nfunction g() {}`,
-    'src/core/b.ts': 'x()\n'.repeat(401),
-    'test/c.ts': 'x()\n'.repeat(900),
+    'src/core/b.ts': 'x()\n'.repeat(1_001),
+    'test/c.ts': 'x()\n'.repeat(2_000),
   })
-  finds(style.lengths(sources, {}), /a\.ts: f: 82 lines/, /a\.ts: m: 82 lines/, /b\.ts: 401 lines/)
+  finds(style.lengths(sources, {}), /a\.ts: f: 82 lines/, /a\.ts: m: 82 lines/, /b\.ts: 1001 lines/)
   const reasons = { 'src/core/b.ts': 'a table', 'src/core/a.ts: f': 'one switch', 'src/core/a.ts: m': 'the same' }
   finds(style.lengths(sources, reasons))
   finds(style.lengths(files({ 'src/core/b.ts': '' }), { 'src/core/b.ts': 'a table' }), /remove its exception/)

@@ -41,10 +41,13 @@ export function fileNames(paths: string[]): Finding[] {
 /** What may be longer: a path, or a path and a function, with the reason. */
 export type Reasons = Record<string, string>
 
-const fileLinesMax = 400
+const fileLinesMax = 1_000
 const functionLinesMax = 70
 
-/** Files have at most 400 lines, functions 70. An exception that is no longer needed is a finding too. */
+/**
+ * Functions have at most 70 lines. The limit for files is generous: a file has one job, whatever its length. An exception that is
+ * no longer needed is a finding too.
+ */
 export function lengths(sources: Source[], exceptions: Reasons): Finding[] {
   const unneeded = new Set(Object.keys(exceptions))
   const findings: Finding[] = []
