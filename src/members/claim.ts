@@ -5,6 +5,7 @@
 // That an entry is genuine says who made it, not that he is a member: entries are taken from proven members only.
 import { sameBytes } from '../base/bytes.ts'
 import { sha256 } from '../core/block.ts'
+import { decodeCbor, encodeCbor } from '../core/cbor.ts'
 import { limits } from '../core/limits.ts'
 import type { Claim, Presence } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
@@ -60,7 +61,7 @@ const sealed = message(
   bounds,
 )
 
-// Earlier releases refuse a claim with another field. They pass on an address that they cannot dial, so presence travels as one.
+// Releases up to 0.3.0 refuse a claim with another field. They pass on an address that they cannot dial, so presence travels as one.
 const presenceMark = '/unix/potluck-presence-'
 const presences: readonly Presence[] = ['always', 'sometimes']
 
@@ -93,7 +94,7 @@ export function decodeEntry(encoded: Uint8Array): Entry {
   const [signed] = sealed.decode(encoded)
   const body = bodies.decode(signed)
   // One entry has one encoding, or a stranger could make others of it that all look genuine.
-  if (!sameBytes(bodies.encode(body), signed)) throw refuse('a bad form')
+  if (!isCanonical(signed, bodies.encode(body), { mayGrow: body.kind === 'claim' })) throw refuse('a bad form')
   // A view would keep the message alive that it came in.
   const bytes = new Uint8Array(encoded)
   const id = idOf(bytes)
@@ -102,6 +103,14 @@ export function decodeEntry(encoded: Uint8Array): Entry {
   const claim = { ...fields, ...unmarked(fields.addresses) }
   if (!isZone(claim.zone)) throw refuse('a bad zone')
   return { kind, peer: claim.peer, author: claim.peer, claim, bytes, id }
+}
+
+/** `known` encodes the fields that this release reads. `mayGrow`: a later release may have appended others, which are ignored. */
+function isCanonical(signed: Uint8Array, known: Uint8Array, { mayGrow }: { mayGrow: boolean }): boolean {
+  if (sameBytes(known, signed)) return true
+  if (!mayGrow) return false
+  const [fields, knownFields] = [decodeCbor(signed), decodeCbor(known)] as [unknown[], unknown[]]
+  return sameBytes(encodeCbor([...knownFields, ...fields.slice(knownFields.length)]), signed)
 }
 
 /** True if the author of a decoded entry signed exactly this. */

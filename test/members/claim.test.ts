@@ -103,6 +103,22 @@ test('an entry has one form: nothing can be put before, after or between', () =>
   assert.throws(() => decodeEntry(encode([fraction, signature])), { code: 'CLAIM_INVALID' })
 })
 
+test('a claim may end with fields of a later release, which its signature covers', () => {
+  const [body] = decode(signClaim(signer, claim).bytes)
+  const sealedWith = (fields, signed = fields) => {
+    const signature = signer.sign(Buffer.concat([Buffer.from('potluck member entry 1\n'), encode(signed)]))
+    return encode([encode(fields), signature])
+  }
+  const longer = [...decode(body), 'sometimes', { hours: [8, 18] }]
+  const entry = decodeEntry(sealedWith(longer))
+  assert.deepEqual(entry.claim, claim)
+  assert.deepEqual(entry.bytes, new Uint8Array(sealedWith(longer)))
+  assert.ok(isGenuine(signer, entry))
+  assert.equal(isGenuine(signer, decodeEntry(sealedWith(longer, decode(body)))), false)
+  assert.throws(() => decodeEntry(sealedWith([...decode(body), new Uint8Array(65_536)])), { code: 'CLAIM_INVALID' })
+  assert.throws(() => decodeEntry(sealedWith(['forgotten', other, self, 0])), { code: 'CLAIM_INVALID' })
+})
+
 test('zones are printable', () => {
   for (const zone of ['home', 'Büro 2', '家', 'rack-1/2']) assert.ok(isZone(zone), zone)
   for (const zone of ['', ' ', 'a ', 'a\u0000', 'a\u2028b', 'a\u202eb', 'x'.repeat(65)]) assert.ok(!isZone(zone), zone)
