@@ -3,27 +3,20 @@
 // with many addresses.
 import type { Server, Socket } from 'node:net'
 import type { Clock } from '../base/clock.ts'
-import { Lru } from '../base/lru.ts'
+import { RateLimiter } from '../base/token-bucket.ts'
 import { limits } from '../core/limits.ts'
 
 export class RequestRate {
-  readonly #clock: Clock
-  readonly #buckets = new Lru<string, { left: number; atMs: number }>(limits.routingClientsMax)
+  readonly #limiter: RateLimiter<string>
 
   constructor(clock: Clock) {
-    this.#clock = clock
+    const rate = { perSecond: limits.routingPerSecond, burst: limits.routingBurst }
+    this.#limiter = new RateLimiter(clock, rate, limits.routingClientsMax)
   }
 
   /** Counts a request: 0 if it may go on, else the milliseconds after which the next one may. */
   waitMs(address: string): number {
-    if (isHere(address)) return 0
-    const client = clientOf(address)
-    const nowMs = this.#clock.monotonicMs()
-    const { left, atMs } = this.#buckets.get(client) ?? { left: limits.routingBurst, atMs: nowMs }
-    const refilled = Math.min(limits.routingBurst, left + ((nowMs - atMs) / 1000) * limits.routingPerSecond)
-    const isEnough = refilled >= 1
-    this.#buckets.set(client, { left: isEnough ? refilled - 1 : refilled, atMs: nowMs })
-    return isEnough ? 0 : ((1 - refilled) / limits.routingPerSecond) * 1000
+    return isHere(address) ? 0 : this.#limiter.request(clientOf(address))
   }
 }
 

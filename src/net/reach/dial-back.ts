@@ -9,7 +9,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
-import { Lru } from '../../base/lru.ts'
+import { RateLimiter } from '../../base/token-bucket.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
@@ -119,20 +119,17 @@ export async function isReachableAt(
 
 /** Limits dial-backs: how many at once, and how many per minute for each peer. */
 export class DialBackLimiter {
-  readonly #clock: Clock
-  readonly #last = new Lru<PeerId, number[]>(limits.dialBackPeersMax)
+  readonly #limiter: RateLimiter<PeerId>
   #running = 0
 
   constructor(clock: Clock) {
-    this.#clock = clock
+    const rate = { perSecond: limits.dialBacksPerMinute / 60, burst: limits.dialBacksPerMinute }
+    this.#limiter = new RateLimiter(clock, rate, limits.dialBackPeersMax)
   }
 
   /** Undefined if it is too much now. */
   tryTake(peer: PeerId): Disposable | undefined {
-    const nowMs = this.#clock.monotonicMs()
-    const recent = (this.#last.get(peer) ?? []).filter((ms) => nowMs - ms < 60_000)
-    if (recent.length >= limits.dialBacksPerMinute || this.#running >= limits.dialBacksAtATime) return undefined
-    this.#last.set(peer, [...recent, nowMs])
+    if (this.#running >= limits.dialBacksAtATime || this.#limiter.request(peer) > 0) return undefined
     this.#running++
     return {
       [Symbol.dispose]: () => {

@@ -2,32 +2,29 @@
 // Circuits wait in the order in which they came. A rate of 0 is no limit.
 import type { Abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
+import { TokenBucket } from '../../base/token-bucket.ts'
 
 /** What may go at once after a pause: a tenth of a second's worth keeps small messages quick and the line even. */
 const burstMs = 100
 
 export class RelayRateLimit {
   readonly #clock: Clock
-  #bytesPerSecond: number
-  /** Monotonic time up to which everything taken so far has been paid for. */
-  #paidMs = Number.NEGATIVE_INFINITY
+  #bucket: TokenBucket | undefined
 
   constructor(deps: { clock: Clock }, options: { bytesPerSecond: number }) {
     this.#clock = deps.clock
-    this.#bytesPerSecond = options.bytesPerSecond
+    this.bytesPerSecond = options.bytesPerSecond
   }
 
   /** From now on; what has been waiting until now goes when it would have. */
-  set bytesPerSecond(bytesPerSecond: number) {
-    this.#bytesPerSecond = bytesPerSecond
-    this.#paidMs = Number.NEGATIVE_INFINITY
+  set bytesPerSecond(perSecond: number) {
+    const rate = { perSecond, burst: (perSecond * burstMs) / 1_000 }
+    this.#bucket = perSecond > 0 ? new TokenBucket(this.#clock, rate) : undefined
   }
 
   /** Resolves when these bytes may go. */
   async take(bytes: number, { signal }: Abortable = {}): Promise<void> {
-    if (this.#bytesPerSecond === 0) return
-    const nowMs = this.#clock.monotonicMs()
-    this.#paidMs = Math.max(this.#paidMs, nowMs - burstMs) + (bytes * 1000) / this.#bytesPerSecond
-    if (this.#paidMs > nowMs) await sleep(this.#clock, this.#paidMs - nowMs, signal)
+    const waitMs = this.#bucket?.take(bytes)
+    if (waitMs) await sleep(this.#clock, waitMs, signal)
   }
 }

@@ -38,7 +38,7 @@ async function setUp() {
     transportManager: { dialTransportForMultiaddr: () => transport },
     upgrader: {},
     interfaces: () => [],
-    clock: systemClock,
+    clock: { ...systemClock, monotonicMs: () => 0 },
     log: silentLog,
   } as unknown as DialBackDeps
   const stop = await serveAutonat(deps)

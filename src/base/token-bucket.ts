@@ -1,0 +1,60 @@
+// Token buckets, for every limit on a rate of requests or relayed bytes. A bucket starts full, and needs no timer: it is refilled
+// when it is used.
+import type { Clock } from './clock.ts'
+import { Lru } from './lru.ts'
+
+export interface Rate {
+  perSecond: number
+  /** The capacity of the bucket. */
+  burst: number
+}
+
+export class TokenBucket {
+  readonly #clock: Clock
+  readonly #rate: Rate
+  #tokens: number
+  #atMs: number
+
+  constructor(clock: Clock, rate: Rate) {
+    this.#clock = clock
+    this.#rate = rate
+    this.#tokens = rate.burst
+    this.#atMs = clock.monotonicMs()
+  }
+
+  /** Takes tokens, on credit if there are too few. Returns the milliseconds until they are paid for. */
+  take(count: number): number {
+    const waitMs = this.waitMs(count)
+    this.#tokens -= count
+    return waitMs
+  }
+
+  /** The milliseconds until the bucket has that many tokens. */
+  waitMs(count: number): number {
+    const { perSecond, burst } = this.#rate
+    const nowMs = this.#clock.monotonicMs()
+    this.#tokens = Math.min(burst, this.#tokens + ((nowMs - this.#atMs) * perSecond) / 1_000)
+    this.#atMs = nowMs
+    return Math.max(0, ((count - this.#tokens) * 1_000) / perSecond)
+  }
+}
+
+/** A bucket for each client. The least recently used ones are forgotten. */
+export class RateLimiter<Client> {
+  readonly #clock: Clock
+  readonly #rate: Rate
+  readonly #buckets: Lru<Client, TokenBucket>
+
+  constructor(clock: Clock, rate: Rate, clientsMax: number) {
+    this.#clock = clock
+    this.#rate = rate
+    this.#buckets = new Lru(clientsMax)
+  }
+
+  /** Counts a request and returns 0, or refuses it and returns the milliseconds until the next one is allowed. */
+  request(client: Client): number {
+    const bucket = this.#buckets.get(client) ?? new TokenBucket(this.#clock, this.#rate)
+    this.#buckets.set(client, bucket)
+    return bucket.waitMs(1) || bucket.take(1)
+  }
+}
