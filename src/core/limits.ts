@@ -39,11 +39,6 @@ export const limits = {
   writeBytesMax: 16 * MiB,
   /** Blocks that one writer may have on their way to the disk: bounds the cost of many tiny ones. */
   writeBlocksMax: 8_192,
-  /**
-   * Kept free for the day when the disk is full: a collection writes 1,000 entries at a time, on as many pages of 4 KiB at
-   * worst, and pages come free again with the second commit after.
-   */
-  reserveBytes: 8 * MiB,
   /** Blocks in a clone whose list was lost: as the default profile cuts files. */
   clonedBlockBytes: MiB,
   /** Files of blocks written and synced at a time: keeps an SSD busy; each holds 1 MiB. */
@@ -67,8 +62,6 @@ export const limits = {
   highWaterPart: 0.9,
   /** So is one on a disk of which less than this part is free: below it file systems slow down and people worry. */
   diskFreePart: 0.05,
-  /** Folders and copies for others leave that part free, up to this much. */
-  diskReserveBytes: 1024 * MiB,
   /** After a garbage collection that frees less than 1/100 of the store, the next one waits longer. */
   collectPart: 100,
   /** Block files whose existence is checked at a time: a few show that a folder was emptied, in some milliseconds; */

@@ -5,7 +5,7 @@
 import { open, rm, stat } from 'node:fs/promises'
 import { codeOf } from '../base/errors.ts'
 import type { Random } from '../base/random.ts'
-import { limits } from '../core/limits.ts'
+import { reserves } from '../core/reserves.ts'
 import type { Roots } from '../pins/ports.ts'
 import type { Home } from './home.ts'
 
@@ -32,11 +32,11 @@ export async function makeReserve({ home, random }: { home: Home; random: Random
   const path = home.at(name)
   try {
     const present = await stat(path).catch(() => undefined)
-    if (present?.size === limits.reserveBytes) return
-    if ((await home.space()).freeBytes < 2 * limits.reserveBytes) return
+    if (present?.size === reserves.homeFileBytes) return
+    if ((await home.space()).freeBytes < 2 * reserves.homeFileBytes) return
     await using file = await open(path, 'w', 0o600)
     // Chance, since a file system that compresses keeps no room for anything else.
-    for (let at = 0; at < limits.reserveBytes; at += pieceBytes) await file.write(random.bytes(pieceBytes))
+    for (let at = 0; at < reserves.homeFileBytes; at += pieceBytes) await file.write(random.bytes(pieceBytes))
   } catch {
     await giveUp(home)
   }

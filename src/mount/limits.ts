@@ -34,9 +34,6 @@ export const mountLimits = {
   rulesMs: 5_000,
   /** Free space is checked again after this many bytes. */
   uncheckedBytesMax: 8 * MiB,
-  /** Writes leave this share of the disk free, up to that many bytes. Copies for the cluster leave twice as much. */
-  reserveShare: 0.025,
-  reserveBytesMax: 512 * MiB,
   /** Without this much room no file is created or emptied, since its first write would fail. */
   firstWriteBytes: 128 * 1024,
   /** How long a write to a full disk waits for space if nothing moves, and the same while other machines are taking copies. */

@@ -1,6 +1,7 @@
 // The files that hold written bytes until the folder has them. They are sparse: each byte has the offset that it has in the user's
 // file. Reads and writes are synchronous, since they go to the page cache and must not interleave with changes of extents.
 // A file for which the home has no room is on an added disk, and is a symbolic link here.
+import { reservedOf, reserves } from '../core/reserves.ts'
 import {
   closeSync,
   copyFileSync,
@@ -160,7 +161,7 @@ export class Staging {
     freeBytes: number
   } {
     const { blocks, bavail, bsize } = statfsSync(directory)
-    const reserveBytes = Math.min(blocks * bsize * mountLimits.reserveShare, mountLimits.reserveBytesMax)
+    const reserveBytes = reservedOf(blocks * bsize, reserves.mount)
     const promised = this.#files.values().reduce((sum, { bytes }) => sum + bytes, reserveBytes)
     return { totalBytes: blocks * bsize, freeBytes: Math.max(0, Math.floor((bavail * bsize - promised) / 2)) }
   }

@@ -2,7 +2,7 @@
 // moment; others write to the disk as well.
 import type { StatsFs } from 'node:fs'
 import { stat, statfs } from 'node:fs/promises'
-import { limits } from '../core/limits.ts'
+import { reservedOf, reserves } from '../core/reserves.ts'
 
 export interface DiskSpace {
   freeBytes: number
@@ -12,7 +12,7 @@ export interface DiskSpace {
 }
 
 export function reserveOf({ totalBytes, reserveBytes }: DiskSpace): number {
-  return reserveBytes ?? Math.min(limits.diskReserveBytes, Math.ceil(totalBytes * limits.diskFreePart))
+  return reserveBytes ?? reservedOf(totalBytes, reserves.content)
 }
 
 /** What may be used without touching the reserve. */

@@ -12,7 +12,7 @@ import { type TestContext, test } from 'node:test'
 import type { CID } from 'multiformats/cid'
 import { systemRandom } from '../../src/base/random.ts'
 import { Block, codecs } from '../../src/core/block.ts'
-import { limits } from '../../src/core/limits.ts'
+import { reserves } from '../../src/core/reserves.ts'
 import { Home } from '../../src/home/home.ts'
 import { makeReserve, removable, withReserve } from '../../src/home/reserve.ts'
 import { openPeer } from '../../src/operations/open.ts'
@@ -50,7 +50,7 @@ test('a disk without any room left still takes commands, and gc makes room', opt
       await using peer = await offline('add')
       kept = (await peer.add(Readable.from([randomBytes(3 << 20)]))).cid
       await peer.add(Readable.from([randomBytes(12 << 20)]), { pin: false })
-      assert.equal((await stat(reserve)).size, limits.reserveBytes)
+      assert.equal((await stat(reserve)).size, reserves.homeFileBytes)
     }
     await fill(join(disk, 'other'))
     {
@@ -65,7 +65,7 @@ test('a disk without any room left still takes commands, and gc makes room', opt
       await using peer = await offline('gc')
       const { bytes } = await peer.gc()
       assert.ok(bytes >= 12 << 20)
-      assert.equal((await stat(reserve)).size, limits.reserveBytes, 'made again')
+      assert.equal((await stat(reserve)).size, reserves.homeFileBytes, 'made again')
       // The same while a peer runs: here it is the commit that finds no room.
       await peer.add(Readable.from([randomBytes(2 << 20)]), { pin: false })
       await fill(join(disk, 'third'))

@@ -1,4 +1,5 @@
 // Multipart uploads on a real peer: their CIDs, restarts, garbage collection, limits and expiry.
+import { reserves } from '../../src/core/reserves.ts'
 import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { after, test } from 'node:test'
@@ -112,7 +113,7 @@ test('abandoned uploads expire with their blocks, and their number and space are
     store: folder.store,
     clock: { nowMs: () => nowMs },
     random: systemRandom,
-    space: async () => ({ freeBytes: uploadLimits.reserveBytes + 10, totalBytes: 1e12 }),
+    space: async () => ({ freeBytes: reserves.content.bytesMax + 10, totalBytes: 1e12 }),
     collectSoon() {},
   })
   await uploads.requireRoom(10)

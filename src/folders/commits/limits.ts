@@ -23,9 +23,6 @@ export const commitLimits = {
   /** Commits of each writer whose keys are listed, and the size of a key's hash. A collision only causes a retry. */
   recentMax: 4,
   keyBytes: 4,
-  /** Of a machine's space, for the map, locks and indexes of a full bucket. restic's index is far below 1% of its data. */
-  reservePart: 0.02,
-  reserveBytesMax: 256 * MiB,
   /** A lock of restic has about 150 bytes. */
   lockBytesMax: 1_024,
   /** Free space that is not used up within `roomMs`. */

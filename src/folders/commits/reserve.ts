@@ -8,11 +8,6 @@ export interface SpaceNeed {
   mayUseReserve: boolean
 }
 
-/** `spaceBytes`: what a machine holds and can still take. */
-export function reserveIn(spaceBytes: number): number {
-  return Math.min(commitLimits.reserveBytesMax, Math.floor(spaceBytes * commitLimits.reservePart))
-}
-
 /** A lock counts as a change of the map alone, because pins and other folders may have taken the reserve. */
 export function spaceNeedOf(changes: readonly Pick<Change, 'key' | 'content'>[]): SpaceNeed {
   const counted = changes

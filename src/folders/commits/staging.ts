@@ -1,6 +1,7 @@
 // Keeps the blocks of recent commits, for this machine and for others. Groups take about a second to prove a change, so a commit is
 // acknowledged once a majority has staged it. A manifest is kept for as long as the folder's register lists it.
 
+import { reservedOf, reserves } from '../../core/reserves.ts'
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { sameBytes } from '../../base/bytes.ts'
@@ -20,7 +21,6 @@ import { FoldersError } from '../errors.ts'
 import { commitLimits, commitTimes } from './limits.ts'
 import { manifestsIn, type Register, registerPrefix } from './register.ts'
 import { mentions, type RegisterDeps, readRegister } from './register-record.ts'
-import { reserveIn } from './reserve.ts'
 
 export const stagingProtocol = '/potluck/staging/1'
 
@@ -118,7 +118,7 @@ export class Staging implements Worker, Disposable {
     const { store, fetcher, membership } = this.#deps
     const { manifests, contentBytes } = asked
     const roomBytes = contentBytes > 0 ? await this.#roomFor(asked) : 0
-    const reserveBytes = asked.mayUseReserve ? 0 : reserveIn((store.heldBytes ?? 0) + roomBytes)
+    const reserveBytes = asked.mayUseReserve ? 0 : reservedOf((store.heldBytes ?? 0) + roomBytes, reserves.bucket)
     const leftBytes = Math.max(0, roomBytes - reserveBytes - this.#takenBytes())
     if (contentBytes > leftBytes) return `it needs ${formatSize(contentBytes - leftBytes)} more than is free`
     this.#comingBytes += contentBytes

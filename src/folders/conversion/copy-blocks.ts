@@ -1,5 +1,6 @@
 // Copies the blocks of a plain state into the store of a private folder. Both use the same CIDs, so the state, its versions and
 // its snapshots stay what they are. Only CIDs of the plain folder are ever asked for, which every member knows.
+import { reserves } from '../../core/reserves.ts'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -46,7 +47,7 @@ export async function copyStored(
   await using writer = target.store.writer(lease)
   const copier = new Copier(deps, target, { writer, signal })
   try {
-    using _spare = await claimRoom(deps, conversionLimits.spareBytes)
+    using _spare = await claimRoom(deps, reserves.optionalCopyBytes)
     await copier.walk(root, async (nodes, leaves) => {
       await copier.copy(copier.lacking(leaves))
       const entries = [...nodes, ...leaves].map((cid) => ({ cid, sizeBytes: 0 }))

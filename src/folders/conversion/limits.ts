@@ -6,8 +6,6 @@ export const conversionLimits = {
   blocksProbed: 1_024,
   /** Blocks that are read or fetched at a time, each of up to 2 MiB. */
   blocksAtOnce: 8,
-  /** Copies that only save traffic leave this much free, for those that are needed. */
-  spareBytes: 256 * 1024 * 1024,
   /** Between attempts. A change of the folder's heads or of the ledger ends the wait. */
   retry: { firstMs: 500, mostMs: 60_000 },
   /** Between searches for blocks that the private folder lacks. Each goes through the whole folder. */

@@ -1,5 +1,6 @@
 // Uploads in parts that have not been completed. They are local to this machine: rows of a table describe them, and a named root
 // keeps each part from garbage collection. A root is written before its row and removed after it, so a row always has its blocks.
+import { reservedOf, reserves } from '../../core/reserves.ts'
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
@@ -18,8 +19,6 @@ export const uploadLimits = {
   /** An upload that receives no part for this long is abandoned. */
   idleMs: 24 * 3_600_000,
   sweepMs: 3_600_000,
-  /** Parts leave this much of the disk free, or a twentieth of a smaller one, so that the peer can go on working. */
-  reserveBytes: 1024 ** 3,
 } as const
 
 const refuse = (what: string): Error => new NodeError('HOME_INVALID', `the record of an upload has ${what}`)
@@ -118,7 +117,7 @@ export class Uploads implements Worker {
   /** Throws UPLOADS_FULL unless the disk can take so many more bytes of parts. */
   async requireRoom(sizeBytes: number): Promise<void> {
     const { freeBytes, totalBytes } = await this.#deps.space()
-    if (freeBytes - sizeBytes < Math.min(uploadLimits.reserveBytes, totalBytes / 20))
+    if (freeBytes - sizeBytes < reservedOf(totalBytes, reserves.content))
       throw new NodeError('UPLOADS_FULL', 'the disk of the machine that runs potluck is too full for this upload')
   }
 

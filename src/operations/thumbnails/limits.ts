@@ -1,4 +1,6 @@
 // The limits of thumbnails, each with its reason: what one picture may cost, how many may wait, and how much is cached.
+import { reserves } from '../../core/reserves.ts'
+
 const MiB = 2 ** 20
 
 export const thumbnailLimits = {
@@ -24,8 +26,7 @@ export const thumbnailLimits = {
   retryMs: 600_000,
   /** The cache on disk: the small thumbnails of about 30,000 photos. */
   diskBytesMax: 512 * MiB,
-  /** Thumbnails are not written to a disk with less free space, which the store needs more. */
-  diskFreeBytesMin: 256 * MiB,
+  diskFreeBytesMin: reserves.thumbnailBytes,
   /** Thumbnails of private folders, which are kept in memory only. */
   privateBytesMax: 32 * MiB,
   /** How often those are checked for a revocation. A lookup checks at once. */

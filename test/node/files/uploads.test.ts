@@ -1,5 +1,6 @@
 // Resumable uploads through the library of a real peer.
 
+import { reserves } from '../../../src/core/reserves.ts'
 import assert from 'node:assert/strict'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import test from 'node:test'
@@ -84,7 +85,7 @@ test('a full disk and a paused or one-way folder refuse an upload; what has arri
   const full = t.mock.method(served, 'diskSpace', async () => ({ freeBytes: MiB, totalBytes: 1e12 }))
   await assert.rejects(upload(folders, 'photos', 'v', video), { code: 'UPLOADS_FULL' })
   // Enough for the rest in the store, but not for the file in the directory too.
-  full.mock.mockImplementation(async () => ({ freeBytes: uploadLimits.reserveBytes + 2 * MiB, totalBytes: 1e12 }))
+  full.mock.mockImplementation(async () => ({ freeBytes: reserves.content.bytesMax + 2 * MiB, totalBytes: 1e12 }))
   await assert.rejects(upload(folders, 'photos', 'v', video), { code: 'UPLOADS_FULL' })
   full.mock.restore()
   await folders.pause('photos')
