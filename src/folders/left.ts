@@ -149,7 +149,7 @@ export class LeftFolders implements Worker {
     })
   }
 
-  /** True if all that this machine knows of the folder is in groups with their copies, or at another that has it open. */
+  /** True if all that this machine knows of the folder is in groups with their copies, or at another that has it open and proves it. */
   async #isElsewhere(id: string, name: string, options: Abortable): Promise<boolean> {
     const { store, records, fetcher, membership, pins } = this.#deps
     const kept = keptState(store.pins, id)
@@ -163,16 +163,12 @@ export class LeftFolders implements Worker {
     const heads = (await Promise.all(ids.map((id) => records.heads(id, options)))).flat()
     for (const { peer, root, isWhole } of heads) {
       const member = membership.member(peer)
-      if (
-        peer === membership.self ||
-        !member ||
-        !(isWhole || (isGrouped && isSubject(states, root))) ||
-        pins.awayMs(peer) > 0
-      )
-        continue
+      const isInGroups = isGrouped && isSubject(states, root)
+      if (peer === membership.self || !member || !(isWhole || isInGroups) || pins.awayMs(peer) > 0) continue
       await using session = fetcher.session(root, undefined, { ...options, hints: [member] })
       const its = await readState(session, root, options).catch(() => undefined)
-      if (its && includes(its, own)) return true
+      // A head says what its machine had when it was written.
+      if (its && includes(its, own) && (isInGroups || (await pins.pool.groups.proves(peer, root, options)))) return true
     }
     return false
   }

@@ -152,14 +152,13 @@ export class OpenFolder implements AsyncDisposable {
     const keeper = selectionKeeper(deps, state, options)
     state.followsRenames = mode !== 'receive' && !options.isView
     const activity = deps.activities && scope.use(deps.activities.disks.dependent())
+    const diskParts = { shared, keeper, room, activity, passed: deps.pins.passed }
     const opened =
       path === undefined
         ? !options.only
           ? noDisk
           : scope.use(new OfflineFiles({ ...deps, state, sources, room, keeper }, options))
-        : scope.use(
-            await deps.openDisk(state, { ...options, mode, path, id: options.writer, shared, keeper, room, activity }),
-          )
+        : scope.use(await deps.openDisk(state, { ...options, ...diskParts, mode, path, id: options.writer }))
     if (path !== undefined || !options.only) await dropOfflineRoots(deps.store.pins, id)
     const disk = deps.access === 'none' ? pausedDisk(opened, revokedText) : isPaused ? pausedDisk(opened) : opened
     const parts = { state, disk, heads, arrival, writers, scope: scope.move() }

@@ -8,7 +8,7 @@ import { FoldersError } from './errors.ts'
 import type { DiskOptions } from './types.ts'
 
 /** They never change on an open folder: it is closed, and opened with the new ones. Only `only` grows when a selected path is renamed. */
-export interface OpenFolderOptions extends Omit<DiskOptions, 'id' | 'path' | 'shared' | 'keeper' | 'room'> {
+export interface OpenFolderOptions extends Omit<DiskOptions, 'id' | 'path' | 'shared' | 'keeper' | 'room' | 'passed'> {
   name: string
   /** Of the folder. */
   id: string

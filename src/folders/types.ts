@@ -7,6 +7,7 @@ import type { Activity } from '../base/activity.ts'
 import type { Worker } from '../base/worker.ts'
 import type { BlockReader, DagOptions } from '../core/ports.ts'
 import type { Capabilities } from '../files/system/capabilities.ts'
+import type { PassedTime } from '../pins/time/proven-time.ts'
 import type { StoreRoom } from './space/headroom.ts'
 
 /** What can be at a path of a folder. */
@@ -165,6 +166,8 @@ export interface DiskOptions {
   keeper?: SelectionKeeper | undefined
   /** Without it the store takes content until its disk is full. */
   room?: StoreRoom | undefined
+  /** The time by which replaced files expire. */
+  passed: Pick<PassedTime, 'expiredBeforeMs'>
 }
 
 /** How a disk is doing. */

@@ -1,7 +1,7 @@
 // The files that hold written bytes until the folder has them. They are sparse: each byte has the offset that it has in the user's
 // file. Reads and writes are synchronous, since they go to the page cache and must not interleave with changes of extents.
 // A file for which the home has no room is on an added disk, and is a symbolic link here.
-import { reservedOf, reserves } from '../core/reserves.ts'
+
 import {
   closeSync,
   copyFileSync,
@@ -21,6 +21,7 @@ import { open, readlink, rm } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { codeOf } from '../base/errors.ts'
 import { eachOf } from '../base/parallel.ts'
+import { reservedOf, reserves } from '../core/reserves.ts'
 import { errno } from './errno.ts'
 import { isStaged, stagedPrefix } from './extents.ts'
 import { mountLimits } from './limits.ts'

@@ -35,7 +35,7 @@ export async function openObjects(
   const { store, folders, components, settings } = deps
   const { records, ledger, circles, exchange, pins } = components
   const isAuthor = (id: string, peer: PeerId): boolean => !isPrivateId(id) || isAuthorIn(ledger.state, id, peer)
-  const common = { ...deps, records, isAuthor, membership: circles.readable.membership }
+  const common = { ...deps, records, isAuthor, passed: pins.passed, membership: circles.readable.membership }
   // A machine with the whole folder holds it whatever its capacity.
   const isWhole = (id: string): boolean =>
     folders.all().some(({ ids, state }) => ids.includes(id) && state.roots.keeps === 'all')
@@ -57,7 +57,6 @@ export async function openObjects(
     new ObjectFolders({
       ...{ ...common, staging, calls, table: store.table('objects'), roots: store.pins },
       copies: () => settings().copies,
-      passed: pins.passed,
       lockMaxMs: () => settings()['lock.max'],
       unlimited: new Set(),
       slowUntilMs: new Map(),

@@ -44,7 +44,7 @@ export interface PoolDeps extends Omit<UpkeepDeps, 'hooks'> {
 
 export class Pool {
   /** Which members have a block or a copy, and which are here. */
-  readonly groups: Pick<Groups, 'probe' | 'states' | 'areJustified' | 'reachable' | 'isAway'>
+  readonly groups: Pick<Groups, 'probe' | 'states' | 'areJustified' | 'proves' | 'reachable' | 'isAway'>
   readonly upgrades: Upgrades
   /** What this machine keeps because of locks. */
   readonly locks: Pick<Locks, 'now' | 'maxMs' | 'sets' | 'states' | 'entries'>

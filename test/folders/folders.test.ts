@@ -79,6 +79,7 @@ function emptyPool() {
   const worker = { name: 'groups', status: () => '', step: async () => ({ next: 'later', delayMs: 1_000 }) }
   const groups = {
     areJustified: async (cases) => cases.every(({ provers, needed }) => provers.length >= Math.max(1, needed)),
+    proves: async () => true,
   }
   return {
     groups,
@@ -233,12 +234,18 @@ test('the versions of a closed folder stay where another cluster has a folder of
   assert.equal(await staysAfterClosing(join), true)
 })
 
+function tellWhole(id: string, root: CID) {
+  const head = { root, machine: 'ben', atMs: 0, files: 0, bytes: 0, why: undefined, isWhole: true }
+  return new FolderRecords(slowRecords('B')).tell(id, { peer: 'B' as PeerId, ...head })
+}
+
 test('the versions of a closed folder go some days later if another machine has them', async () => {
-  const tell = (id: string, root: CID) => {
-    const head = { root, machine: 'ben', atMs: 0, files: 0, bytes: 0, why: undefined, isWhole: true }
-    return new FolderRecords(slowRecords('B')).tell(id, { peer: 'B' as PeerId, ...head })
-  }
-  assert.equal(await staysAfterClosing(tell), false)
+  assert.equal(await staysAfterClosing(tellWhole), false)
+})
+
+test('the versions of a closed folder stay if another machine claims to have them and fails the audit', async () => {
+  deps.pins.pool.groups.proves = async () => false
+  assert.equal(await staysAfterClosing(tellWhole), true)
 })
 
 test('what members keep of a folder that has ended goes to the trash, and what is here some days later', async () => {

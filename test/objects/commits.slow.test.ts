@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { sleep } from '../../src/base/clock.ts'
 import { silentLog } from '../../src/base/log.ts'
-import { commitLimits } from '../../src/folders/commits/limits.ts'
+import { commitLimits, commitTimes } from '../../src/folders/commits/limits.ts'
 import { manifestsIn } from '../../src/folders/commits/register.ts'
 import { Staging } from '../../src/folders/commits/staging.ts'
 import { assemble } from '../../src/node/assemble.ts'
@@ -55,6 +55,22 @@ test('a write that follows another takes one round for the register, and its cha
   }
   // The writer stores the content, the staged draft and the new state.
   assert.ok(costs.includes('get,propose,propose; 3,1'), costs.join('\n'))
+})
+
+test('a staged manifest waits for its commit although the clock jumps ahead, and goes when the time has passed', async (t) => {
+  using world = await open()
+  const { cluster, machines, buckets, call } = world
+  const kept = t.mock.method(Staging.prototype, 'keep')
+  await call(buckets[0].put('d', 'd'))
+  await cluster.time.run(120_000)
+  const [{ this: staging, arguments: given }] = kept.mock.calls
+  assert.match(staging.status(), /keeps 0 manifests/)
+  await call(staging.keep(given[0]))
+  for (const [at, { sim }] of machines.entries()) cluster.skew(sim, (at + 1) * 86_400_000)
+  await cluster.time.run(commitTimes.uncommittedMs / 2)
+  assert.match(staging.status(), /keeps 1 manifest /)
+  await cluster.time.run(commitTimes.uncommittedMs)
+  assert.match(staging.status(), /keeps 0 manifests/)
 })
 
 test('a write that follows another reports a lost majority as any other does', async () => {

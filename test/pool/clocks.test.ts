@@ -1,6 +1,7 @@
 // Versions and the trash on machines with wrong clocks. Whole peers in virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { LiveSet } from '../../src/pins/groups/live-set.ts'
 import { poolFolder } from '../../src/sim/pool/workload.ts'
 import { contentOf, dayMs, fileOf, hourMs, worldOf } from './world.ts'
 
@@ -95,6 +96,24 @@ test('the trash of a machine that is alone outlasts a clock that jumps ahead', a
   world.cluster.skew(peer, yearMs)
   await world.pass()
   assert.equal(await world.call(program.pins.restore(dag.root)), true)
+})
+
+test('a compaction waits for the state of an append for four days, whatever the clock says', async (t) => {
+  using world = await worldOf([{ role: 'bare' }, {}], { copies: 2 })
+  const [{ program, peer }] = world
+  await world.pass(5 * dayMs, 2)
+  for (const [path, file] of Object.entries({ old, letter })) await world.call(program.put(path, file.bytes))
+  await world.pass()
+  t.mock.method(LiveSet.prototype, 'basisOf', async () => undefined)
+  await world.call(program.delete('old'))
+  await world.call(program.purge('old'))
+  await world.pass()
+  world.cluster.skew(peer, yearMs)
+  await world.pass(hourMs, 4)
+  assert.equal(world.holders(old.cid), 2)
+  world.cluster.skew(peer, -yearMs)
+  await world.pass(3 * dayMs, 6)
+  assert.equal(world.holders(old.cid), 0)
 })
 
 test('undoing deletions brings back a misdated one and no renamed file, and returns when they are on the disk', async () => {

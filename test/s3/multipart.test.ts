@@ -1,11 +1,12 @@
 // Multipart uploads on a real peer: their CIDs, restarts, garbage collection, limits and expiry.
-import { reserves } from '../../src/core/reserves.ts'
+
 import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { after, test } from 'node:test'
 import { CID } from 'multiformats/cid'
 import { systemClock } from '../../src/base/clock.ts'
 import { systemRandom } from '../../src/base/random.ts'
+import { reserves } from '../../src/core/reserves.ts'
 import { Uploads, uploadLimits } from '../../src/operations/served/uploads.ts'
 import { openS3 } from '../../src/s3/server.ts'
 import { bytesOf, eventually, MiB } from '../twins/cluster.ts'

@@ -1,7 +1,6 @@
 // Keeps the blocks of recent commits, for this machine and for others. Groups take about a second to prove a change, so a commit is
 // acknowledged once a majority has staged it. A manifest is kept for as long as the folder's register lists it.
 
-import { reservedOf, reserves } from '../../core/reserves.ts'
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { sameBytes } from '../../base/bytes.ts'
@@ -13,9 +12,11 @@ import { Block, keyOfBlock } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { BlockStore, Fetcher, HeldBytes, Lease, Membership } from '../../core/ports.ts'
+import { reservedOf, reserves } from '../../core/reserves.ts'
 import { bytes, cid, count, flag, list, maybe, message, row, sentence, type TypeOf, text } from '../../core/shapes.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { hasAllListed } from '../../pins/pool.ts'
+import type { PassedTime } from '../../pins/time/proven-time.ts'
 import type { GcRoots } from '../../store/gc-roots.ts'
 import { FoldersError } from '../errors.ts'
 import { commitLimits, commitTimes } from './limits.ts'
@@ -58,6 +59,7 @@ export interface StagingDeps extends RegisterDeps {
   /** Has this machine settle the commits of a folder. False if that has been removed. */
   adopt: (id: string, register: Register, signal: AbortSignal) => Promise<boolean>
   onLetGo: () => void
+  passed: Pick<PassedTime, 'expiredBeforeMs'>
   clock: Clock
   log: Log
 }
@@ -65,7 +67,9 @@ export interface StagingDeps extends RegisterDeps {
 interface Staged {
   id: string
   manifest: CID
+  /** Wall time when it was staged, and the monotonic time since which this process has it. */
   atMs: number
+  sinceMs: number
   contentBytes: number
   /** The register has listed it. */
   isCommitted?: boolean
@@ -93,6 +97,7 @@ export class Staging implements Worker, Disposable {
         id: id.join('/'),
         manifest: CID.parse(manifest),
         atMs: Number(atMs),
+        sinceMs: deps.clock.monotonicMs(),
         contentBytes: Number(contentBytes),
       })
     }
@@ -167,9 +172,9 @@ export class Staging implements Worker, Disposable {
   /** Keeps blocks that are here, whether or not there is room for them. */
   async keep({ id, manifests, contentBytes }: StageRequest): Promise<void> {
     const { store, clock } = this.#deps
-    const atMs = Math.max(0, Math.round(clock.nowMs()))
+    const [atMs, sinceMs] = [Math.max(0, Math.round(clock.nowMs())), clock.monotonicMs()]
     const keepOne = async (root: CID, at: number): Promise<void> => {
-      const staged = { id, manifest: root, atMs, contentBytes: at === 0 ? contentBytes : 0 }
+      const staged = { id, manifest: root, atMs, sinceMs, contentBytes: at === 0 ? contentBytes : 0 }
       await store.pins.keep(nameOf(staged), root)
       if (this.#staged.add(staged).size === 1) this.#wake()
     }
@@ -211,11 +216,17 @@ export class Staging implements Worker, Disposable {
     const slowestMs = Math.max(...some.map(({ contentBytes }) => contentBytes)) / commitLimits.bytesPerMsMin
     const isOver = (staged: Staged): boolean =>
       listed.has(staged.manifest.toString())
-        ? isRemoved || (register.name === undefined && ageOf(staged) >= commitTimes.abandonedMs)
-        : committed.has(staged) || ageOf(staged) >= commitTimes.uncommittedMs + slowestMs
+        ? isRemoved || (register.name === undefined && this.#hasExpired(staged, commitTimes.abandonedMs))
+        : committed.has(staged) || this.#hasExpired(staged, commitTimes.uncommittedMs + slowestMs)
     const over = some.filter(isOver)
     await Promise.all(over.map((staged) => store.pins.keep(nameOf(staged), undefined)))
     for (const staged of over) this.#staged.delete(staged)
     if (over.some((staged) => !committed.has(staged))) onLetGo()
+  }
+
+  /** The wall clock only schedules the sweeps: a jump of it must not release a commit that is still being written. */
+  #hasExpired({ atMs, sinceMs }: Staged, periodMs: number): boolean {
+    const { clock, passed } = this.#deps
+    return clock.monotonicMs() - sinceMs >= periodMs || atMs < passed.expiredBeforeMs(periodMs)
   }
 }

@@ -1,6 +1,6 @@
 // Copies the blocks of a plain state into the store of a private folder. Both use the same CIDs, so the state, its versions and
 // its snapshots stay what they are. Only CIDs of the plain folder are ever asked for, which every member knows.
-import { reserves } from '../../core/reserves.ts'
+
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -8,6 +8,7 @@ import { eachOf } from '../../base/parallel.ts'
 import type { Block } from '../../core/block.ts'
 import type { BlockWriter, FetchSession, Lease } from '../../core/ports.ts'
 import type { Reporting } from '../../core/progress.ts'
+import { reserves } from '../../core/reserves.ts'
 import { walkBlocks } from '../../core/walk.ts'
 import type { PrivateFolder } from '../private/private-folder.ts'
 import type { ConversionDeps } from './jobs.ts'

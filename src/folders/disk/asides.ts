@@ -50,6 +50,7 @@ export interface AsidesDeps {
 export class Asides {
   readonly #deps: AsidesDeps
   readonly #mode: DiskOptions['mode']
+  readonly #passed: DiskOptions['passed']
   /** By name. */
   readonly #kept = new Map<string, { sizeBytes: number; dueAtMs: number; keys: string[] }>()
   /** The names of those that a rename may take, by `keysOf`. */
@@ -63,9 +64,10 @@ export class Asides {
   #bytes = 0
   #tidyAtMs = Number.NEGATIVE_INFINITY
 
-  constructor(deps: AsidesDeps, { mode }: Pick<DiskOptions, 'mode'>) {
+  constructor(deps: AsidesDeps, { mode, passed }: Pick<DiskOptions, 'mode' | 'passed'>) {
     this.#deps = deps
     this.#mode = mode
+    this.#passed = passed
     for (const aside of deps.memory.asides()) this.#add(aside)
     deps.memory.onWrite((change) => {
       if ('aside' in change) this.#add(change.aside)
@@ -201,8 +203,8 @@ export class Asides {
     { place, now }: { place: string; now: Seen },
     { signal, needsSpace }: Abortable & { needsSpace: boolean },
   ): Promise<boolean> {
-    const { places, memory, state, store, storage, clock, turns } = this.#deps
-    const isOld = clock.nowMs() - aside.atMs >= times.folderReplacedMs
+    const { places, memory, state, store, storage, turns } = this.#deps
+    const isOld = aside.atMs <= this.#passed.expiredBeforeMs(times.folderReplacedMs)
     const isUnneeded = isOld || (needsSpace && aside.cid !== undefined && store.has(aside.cid))
     const mayGo = (isUnneeded && !storage.mayLackCopies) || (await state.isSafe(aside.root))
     if ((!mayGo && hasSameBytes(aside.seen, now)) || (await this.#isUnrecorded(aside))) return false

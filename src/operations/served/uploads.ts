@@ -1,6 +1,6 @@
 // Uploads in parts that have not been completed. They are local to this machine: rows of a table describe them, and a named root
 // keeps each part from garbage collection. A root is written before its row and removed after it, so a row always has its blocks.
-import { reservedOf, reserves } from '../../core/reserves.ts'
+
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
@@ -8,6 +8,7 @@ import { TurnsByKey } from '../../base/turns.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import { sha256Text } from '../../core/block.ts'
 import type { Table } from '../../core/ports.ts'
+import { reservedOf, reserves } from '../../core/reserves.ts'
 import { bytes, cid, count, message, row, type TypeOf, text } from '../../core/shapes.ts'
 import type { OpenFolder } from '../../folders/open-folder.ts'
 import { NodeError } from '../../home/errors.ts'

@@ -1,5 +1,6 @@
 // The groups of the cluster as any member reaches them: their records, their drivers' reports, their manifests, and which
 // members have a block. Pins (pin-sets.ts) and folders (live-set.ts) are built on this.
+
 import { CID } from 'multiformats/cid'
 import { equals } from 'uint8arrays/equals'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
@@ -8,6 +9,7 @@ import { codeOf } from '../../base/errors.ts'
 import { chunksOf, eachOf } from '../../base/parallel.ts'
 import type { Block } from '../../core/block.ts'
 import { isSealed } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
 import type { RingMember } from '../../core/member.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { BlockReader, BlockStore, Fetcher, Lease, Membership } from '../../core/ports.ts'
@@ -17,6 +19,7 @@ import type { Probed } from '../folder-set.ts'
 import { prefixOfSet } from '../group-keys.ts'
 import { decodePinOf, encodePin, type GroupPin, isGroup, mergePins, type Pin, pinOf } from '../pin.ts'
 import type { PinRecord, PinRecords, PinsSettings } from '../ports.ts'
+import { anySample, askForProof, type ProofDeps } from '../proof.ts'
 import { isJustified, type Justification } from '../safety/deletion.ts'
 import type { GroupState } from '../safety/verdict.ts'
 import type { Sealing } from '../sealing.ts'
@@ -25,7 +28,7 @@ import { type Contents, readManifest } from './manifest.ts'
 import { groupBytesOf, initialPlaces } from './placement.ts'
 import { compareRevisions, type Placement } from './record.ts'
 
-export interface GroupsDeps extends ReportDeps {
+export interface GroupsDeps extends ReportDeps, ProofDeps {
   membership: Membership
   records: PinRecords
   store: BlockStore
@@ -159,6 +162,12 @@ export class Groups {
   async areJustified(cases: readonly Justification[], options: Abortable = {}): Promise<boolean> {
     const isPromising = cases.length > 0 && cases.every((one) => isJustified(one, new Set(one.provers)))
     return isPromising && (await this.justified(cases, options)).length === cases.length
+  }
+
+  /** True if a member passes an audit of random blocks below a root now. For content that no group lists. */
+  async proves(peer: PeerId, root: CID, { signal }: Abortable): Promise<boolean> {
+    const samples = Array.from({ length: limits.pinsAudited }, () => anySample(this.#deps, root, [peer], signal))
+    return (await askForProof(this.#deps, peer, await Promise.all(samples), signal)) === 'proven'
   }
 
   /** Asks this peer, then the members in `first`, then all others that are here, until each block is found. */

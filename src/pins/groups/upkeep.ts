@@ -225,10 +225,13 @@ export class Upkeep {
 
   /** True if the state for which a group was appended to will never arrive. */
   #isAbandoned({ label }: GroupPin): boolean {
-    const { presence, clock } = this.#deps
-    const awayMs = label ? presence.awayMs(label.by) : 0
-    const isOld = clock.nowMs() - (label?.atMs ?? 0) > times.folderAwayMs
-    return isOld && (awayMs === 0 || awayMs === Number.POSITIVE_INFINITY)
+    const awayMs = label ? this.#deps.presence.awayMs(label.by) : 0
+    return this.#isOverdue(label) && (awayMs === 0 || awayMs === Number.POSITIVE_INFINITY)
+  }
+
+  /** True if an append was so long ago, in proven time, that its writer's state is no longer waited for. */
+  #isOverdue(label: GroupPin['label']): boolean {
+    return !label || label.atMs < this.#deps.passed.expiredBeforeMs(times.folderAwayMs)
   }
 
   async #endLegacy(signal: AbortSignal): Promise<void> {
@@ -326,7 +329,7 @@ export class Upkeep {
    * then. So the rewritten groups must be with their holders first, and the records read afterwards must hold no news.
    */
   async #hasHeardWriters(signal: AbortSignal): Promise<boolean> {
-    const { presence, clock } = this.#deps
+    const { presence } = this.#deps
     const { others, state } = this.#folder
     // A machine that keeps no content of its own may be cut off together with some holders.
     const isAwaited = (peer: PeerId): boolean => presence.awayMs(peer) > 0 && presence.awayMs(peer) < times.folderAwayMs
@@ -334,7 +337,7 @@ export class Upkeep {
     if (!isSettled(await this.#set.states({ signal }))) return false
     await this.#set.refresh({ signal })
     for (const { cid, label, group } of this.#set.records.values()) {
-      if (group.kind !== 'index' || clock.nowMs() - (label?.atMs ?? 0) > times.folderAwayMs) continue
+      if (group.kind !== 'index' || this.#isOverdue(label)) continue
       const basis = await this.#set.basisOf(CID.parse(cid), { signal }).catch(() => undefined)
       if (!basis || !this.#deps.hooks.includes(state.state, basis)) return false
     }

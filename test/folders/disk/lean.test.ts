@@ -121,6 +121,21 @@ test('a replaced or deleted file stays readable until others have it, however lo
   assert.deepEqual([await lengths(), world.files.filesBelow('/home')], [[undefined, undefined], []])
 })
 
+test('without lean, a replaced file that nobody else has stays for a week of proven time', async (context) => {
+  const world = await opened(context, { lean: false })
+  world.save('photo', texts.photo)
+  await settle(world)
+  await world.saveElsewhere('photo', 'other')
+  await settle(world)
+  world.clock.jump(2 * times.folderReplacedMs)
+  world.unprovenMs = 2 * times.folderReplacedMs
+  await world.clock.advance(2 * times.folderRetryMostMs)
+  assert.equal(world.files.filesBelow('/home').length, 1)
+  world.unprovenMs = 0
+  await world.clock.advance(2 * times.folderRetryMostMs)
+  assert.deepEqual(world.files.filesBelow('/home'), [])
+})
+
 test('turning lean on lets the copies be collected, and turning it off makes them again', async (context) => {
   const world = await opened(context, { lean: false })
   for (const [path, text] of Object.entries(texts)) world.save(path, text)

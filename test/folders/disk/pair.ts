@@ -64,7 +64,8 @@ class Member {
       home: '/home',
       asides: '/home',
     }
-    this.disk = await Disk.open({ ...deps, ...ports }, { ...options, keeper })
+    const passed = { expiredBeforeMs: (periodMs) => clock.nowMs() - periodMs }
+    this.disk = await Disk.open({ ...deps, ...ports }, { ...options, keeper, passed })
     this.#loops = this.disk.workers.map((worker) => new WorkerLoop({ worker, clock, log: silentLog }))
     for (const loop of this.#loops) loop.start()
   }

@@ -37,6 +37,8 @@ export class World {
   mode: FolderMode = 'both'
   only: string[] | undefined
   lean = false
+  /** The part of the wall time that no other machine has confirmed. */
+  unprovenMs = 0
   /** Asked for each write to the table: it fails, as in a full home. */
   refuses: (operations: TableOperation[]) => boolean = () => false
   /** Writes after which the process ends by itself. */
@@ -139,7 +141,8 @@ export class World {
       }
     const deps = { state: this.state, store: this.#store, table, home: '/home', asides: '/home', log: silentLog }
     const ports = { clock: this.clock, random: this.random, files: this.files.process(gate) }
-    const options = { path: root, mode: this.mode, id: 'id', only: this.only, lean: this.lean }
+    const passed = { expiredBeforeMs: (periodMs) => this.clock.nowMs() - this.unprovenMs - periodMs }
+    const options = { path: root, mode: this.mode, id: 'id', only: this.only, lean: this.lean, passed }
     const disk = await Disk.open({ ...deps, ...ports }, options)
     const loops = disk.workers.map((worker) => new WorkerLoop({ worker, clock: this.clock, log: silentLog }))
     for (const loop of loops) loop.start()

@@ -1,11 +1,11 @@
 // Resumable uploads through the library of a real peer.
 
-import { reserves } from '../../../src/core/reserves.ts'
 import assert from 'node:assert/strict'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import test from 'node:test'
 import { systemClock } from '../../../src/base/clock.ts'
 import { uploadFile } from '../../../src/cli/upload.ts'
+import { reserves } from '../../../src/core/reserves.ts'
 import { uploadLimits } from '../../../src/operations/served/uploads.ts'
 import { Cluster } from '../../twins/cluster.ts'
 import { cidOf, MiB, namesIn, noise, streamOf, upload } from './content.ts'
