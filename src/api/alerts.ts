@@ -21,6 +21,7 @@ export const problemKinds = [
   'kit',
   'mount',
   'key',
+  'orphans',
 ] as const
 export type ProblemKind = (typeof problemKinds)[number]
 

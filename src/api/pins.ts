@@ -108,6 +108,15 @@ export const preview = object({
 })
 export type PreviewInfo = TypeOf<typeof preview>
 
+const orphan = object({
+  id: text('the same on every machine'),
+  cid: optional(text('of a pin, if this machine knows it')),
+  label: optional(text('display name; absent for a private folder')),
+  peerId: text<PeerId>('the machine that keeps it'),
+  size: count('bytes'),
+})
+export type OrphanInfo = TypeOf<typeof orphan>
+
 export const pinOperations = {
   pinAdd: operation({
     path: 'pin/add',
@@ -143,6 +152,16 @@ export const pinOperations = {
     gives: 'many',
     options: { removed: optional(flag('list removed and expired pins that can be restored instead')) },
     result: pin,
+  }),
+  pinOrphans: operation({
+    path: 'pin/orphans',
+    summary: 'List, restore or release copies that had no record when their machine returned from a long absence',
+    allows: 'manage',
+    options: {
+      restore: optional(text('the ID of an orphan to replicate again')),
+      release: optional(text('the ID of an orphan to delete on all machines that answer; cannot be undone')),
+    },
+    result: object({ orphans: list(orphan, 'those that remain on the machines that answered') }),
   }),
   gc: operation({ path: 'gc', summary: 'Delete blocks that no pin needs', allows: 'write', result: collected }),
   verify: operation({

@@ -59,6 +59,7 @@ const table = {
   removeSnapshot: { least: 'admin', text: 'remove a snapshot', writes: /^folder-snapshots\// },
   lowerSchedule: { least: 'admin', text: 'lower the number of scheduled snapshots' },
   skipTrash: { least: 'admin', text: 'remove a pin without the trash' },
+  manageOrphans: { least: 'admin', text: 'list, restore or release orphans', operation: 'pinOrphans' },
   readCustody: { least: 'admin', text: 'ask what a holder has in custody' },
   releaseCustody: { least: 'admin', text: 'release what holders have in custody', writes: /^release\// },
   writeRecords: { least: 'member', text: 'write names, pins and folders' },

@@ -44,6 +44,7 @@ import { Mounts } from './mounts/mounts.ts'
 import { requireNoMount } from './mounts/places.ts'
 import { peerNames } from './names.ts'
 import { Operations } from './operations.ts'
+import { manageOrphans } from './orphans.ts'
 import { Overview } from './overview/overview.ts'
 import { PageLinks } from './page-links.ts'
 import { calledBy, listPins, type PinningDeps, pinContent, requireWish, waitForCopies } from './pins.ts'
@@ -224,6 +225,10 @@ export class LocalPeer implements Peer {
   readonly pinRemove: Peer['pinRemove'] = (ref, options) => this.#trash.pinRemove(ref, options)
   readonly pinRestore: Peer['pinRestore'] = (ref, options) => this.#trash.pinRestore(ref, options)
   readonly pinList: Peer['pinList'] = (options) => this.#trash.pinList(options)
+  readonly pinOrphans: Peer['pinOrphans'] = (options = {}) =>
+    this.#operations.run(options, async (signal) => ({
+      orphans: await manageOrphans(this.#needMember(), { ...options, signal }),
+    }))
 
   gc(options: LongOptions = {}): Promise<Collected> {
     return this.#operations.run(options, (signal) => this.#collect({ ...options, signal, isOrdered: true }))

@@ -69,3 +69,8 @@ export function progressOf({ isHeld, sizeBytes, doneBytes, why, isFull, pin, cid
   if (why === undefined) return { state: 'fetching', doneBytes, why, root }
   return { state: isFull ? 'full' : 'failing', doneBytes, why, root }
 }
+
+/** True if all attempts to fetch it have failed so far. */
+export function isFailing({ isHeld, why }: HeldPin): boolean {
+  return !isHeld && why !== undefined
+}

@@ -124,6 +124,18 @@ const driverReport = row('status', {
 /** What a driver knows of a pin. */
 export type DriverReport = TypeOf<typeof driverReport>
 
+const orphan = row('orphan', {
+  id: key,
+  cid: maybe(text('CID', limits.cidCharactersMax)),
+  label: maybe(sentence('name', 256)),
+  sizeBytes: size,
+})
+/** A pin or folder with copies that have no record. Only some groups of a large pin know its CID. */
+export type Orphan = TypeOf<typeof orphan>
+
+const ruled = row('ruling', { id: key, action: word('action', ['restore', 'release']) })
+export type Ruled = TypeOf<typeof ruled>
+
 const request = rows('request', 'kind', {
   /** Answered with progress. */
   hold: { pins: list('list of pins', holdRequest, limits.pinsPerMessage) },
@@ -152,6 +164,8 @@ const request = rows('request', 'kind', {
   snapshots: { set: text('set', groupLimits.idCharactersMax), atMs: count('time') },
   /** Answered with whether the other has a pin, or groups of it, in custody. Only admins may ask. */
   custody: { key },
+  /** Answered with the first orphans that the other has after the ruling. Only admins may ask. Refused before 0.4.0. */
+  orphans: { ruling: maybe(ruled) },
 })
 export type Request = TypeOf<typeof request>
 
@@ -212,6 +226,7 @@ const answer = rows('answer', 'kind', {
     copies: count('number of copies'),
     label: maybe(text('name', limits.pinLabelCharactersMax)),
   },
+  orphans: { ...head, orphans: perPin(orphan) },
   noted: {
     ...head,
     // Only in the answer to `used`, and not from earlier releases.

@@ -28,7 +28,7 @@ import { pinPrefix } from './pin.ts'
 import { Pool } from './pool.ts'
 import type { PinsDeps, PinsSettings } from './ports.ts'
 import { Presence } from './presence.ts'
-import { ReconcileWorker } from './reconcile.ts'
+import { Reconciler } from './reconcile/reconciler.ts'
 import { Room } from './room.ts'
 import { act, answerCalls, type ServeDeps } from './serve.ts'
 import { ProvenTime } from './time/proven-time.ts'
@@ -52,7 +52,7 @@ export interface Parts extends PinsDeps {
   driver: DriverWorker
   holder: HolderWorker
   kept: KeptCopies
-  reconciler: ReconcileWorker
+  reconciler: Reconciler
   groups: Groups
   local: LocalGroups
   pinSets: PinSets
@@ -99,8 +99,7 @@ export async function openParts(
   const groups = new Groups({ ...common, driver, release: (keys) => reconciler.release(keys) }, options)
   const local = await LocalGroups.open({ ...common, groups, named })
   const pinSets = new PinSets({ ...common, driver, groups, local })
-  const isSetProven: PinSets['isProven'] = (set, options) => pinSets.isProven(set, options)
-  const reconciler: ReconcileWorker = new ReconcileWorker({ ...common, driver, holder, register, isSetProven })
+  const reconciler: Reconciler = new Reconciler({ ...common, driver, holder, register, pinSets })
   const serving: ServeDeps = { ...common, driver, holder, reconciler, pinSets }
   calls = scope.use(await deps.openCalls({ protocol, answer: answerCalls(serving) }))
   const history = new History({ ...common, groups, trashMs })

@@ -21,12 +21,13 @@ import type { Losses } from './folder-set.ts'
 import { groupPrefix, isGroupKey, isOfPin, pinSetPrefix, setOfKey } from './group-keys.ts'
 import { lossesOf, probedLosses } from './groups/availability.ts'
 import { infoOfSet } from './groups/set-info.ts'
-import type { DriverReport } from './messages.ts'
+import type { DriverReport, Orphan, Ruled } from './messages.ts'
 import { isPlenty, isWaitingWorthIt, lookAhead } from './outlook.ts'
 import { openParts, type Parts } from './parts.ts'
 import { decodePinOf, isTrash, isWanted, mergePins, type Pin, pinKey, pinOf, pinPrefix } from './pin.ts'
 import type { Pool } from './pool.ts'
 import type { Change, PinsDeps, PinsSettings, PinsSummary, Preview, Shortage } from './ports.ts'
+import { isSafeToDrop } from './reconcile/release-proof.ts'
 import { restore, unpin } from './removing.ts'
 import type { GroupState } from './safety/verdict.ts'
 import { waitingAnywhere } from './shortage.ts'
@@ -93,14 +94,29 @@ class OpenPins implements Pins {
     return parts.history.mayRelease ? restoreAsAdmin(parts, cid, options) : restore(parts, cid, options)
   }
 
+  orphansHere(): Orphan[] {
+    return this.#parts.reconciler.orphans.list()
+  }
+
+  async orphans(ruling: Ruled | undefined, { signal }: Abortable): Promise<Map<PeerId, readonly Orphan[]>> {
+    const { peers, groups, membership } = this.#parts
+    const found = new Map<PeerId, readonly Orphan[]>()
+    const ask = async (peer: PeerId): Promise<void> => {
+      found.set(peer, (await peers.ask(peer, { kind: 'orphans', ruling }, 'orphans', { signal })).orphans)
+    }
+    await Promise.allSettled([membership.self, ...groups.here()].map(ask))
+    signal?.throwIfAborted()
+    return found
+  }
+
   async letGo(cid: CID, { signal }: Abortable = {}): Promise<boolean> {
-    const { holdings, reconciler, local } = this.#parts
+    const { holdings, local } = this.#parts
     const key = pinKey(cid)
     const kept = holdings.ownPin(key)
     // Groups that were written here keep their blocks too.
     await local.releaseProven(local.keys(groupPrefix + pinSetPrefix), { signal })
     if (!kept) return true
-    if (!holdings.get(key) && !(await reconciler.isSafeToDrop(key, { signal }))) return false
+    if (!holdings.get(key) && !(await isSafeToDrop(this.#parts, key, { signal }))) return false
     // Pinned anew meanwhile, it stays for that.
     if (holdings.ownPin(key) !== kept) return false
     await holdings.removeOwn(key, { isVoluntary: true })
@@ -293,15 +309,15 @@ class OpenPins implements Pins {
   bytesToHandOver(): number {
     const { reconciler, local } = this.#parts
     if (!this.#isLeaving) return 0
-    return local.unproven().reduce((sum, { pin }) => sum + pin.sizeBytes, reconciler.unsafe().sizeBytes)
+    return local.unproven().reduce((sum, { pin }) => sum + pin.sizeBytes, reconciler.handover.remaining().sizeBytes)
   }
 
   drained(): boolean {
-    return this.#parts.reconciler.unsafe().keys.length === 0 && this.#parts.local.unproven().length === 0
+    return this.#parts.reconciler.handover.remaining().keys.length === 0 && this.#parts.local.unproven().length === 0
   }
 
   proveDrained({ signal }: Abortable = {}): Promise<boolean> {
-    return this.#parts.reconciler.proveAgain({ signal })
+    return this.#parts.reconciler.handover.proveAgain({ signal })
   }
 
   summary(): PinsSummary {

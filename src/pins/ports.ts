@@ -30,13 +30,13 @@ export interface PinRecord {
   context: string
 }
 
+/** The result of a read that `acks` of `wanted` owners have answered. */
+export type ReadRecord = PinRecord & { stale?: boolean; acks: number; wanted: number }
+
 /** The records of the cluster, as pins need them. */
 export interface PinRecords {
   /** `ownersOnly`: only owners count, and `stale` says that they were too few. */
-  get(
-    key: string,
-    options?: Abortable & { ownersOnly?: boolean },
-  ): Promise<PinRecord & { stale?: boolean; acks: number; wanted: number }>
+  get(key: string, options?: Abortable & { ownersOnly?: boolean }): Promise<ReadRecord>
   /** Succeeds with one durable copy. */
   put(
     key: string,

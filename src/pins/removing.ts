@@ -12,14 +12,14 @@ import type { PinSets } from './groups/pin-sets.ts'
 import type { Holdings } from './holdings.ts'
 import { encodePin, isTrash, isWanted, mergePins, type Pin, pinKey, pinOf } from './pin.ts'
 import type { PinRecord, PinRecords, PinsSettings } from './ports.ts'
-import type { ReconcileWorker } from './reconcile.ts'
+import type { Reconciler } from './reconcile/reconciler.ts'
 import { removed, removedTag, restored } from './trash.ts'
 import type { UnpinOptions } from './types.ts'
 
 export interface RemovingDeps {
   records: PinRecords
   time: ClusterTime
-  reconciler: ReconcileWorker
+  reconciler: Reconciler
   holdings: Holdings
   pinSets: Pick<PinSets, 'align'>
   options: PinsSettings

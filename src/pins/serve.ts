@@ -19,7 +19,7 @@ import { onOneSiteHere } from './one-site.ts'
 import { pinKey } from './pin.ts'
 import type { PinRecords } from './ports.ts'
 import type { Presence } from './presence.ts'
-import type { ReconcileWorker } from './reconcile.ts'
+import type { Reconciler } from './reconcile/reconciler.ts'
 import type { Room } from './room.ts'
 import { waitingHere } from './shortage.ts'
 import { poolLevel } from './upgrades.ts'
@@ -40,7 +40,7 @@ export interface ServeDeps {
   custody: Custody
   driver: DriverWorker
   holder: HolderWorker
-  reconciler: ReconcileWorker
+  reconciler: Reconciler
   pinSets: Pick<PinSets, 'untracked'>
 }
 
@@ -105,6 +105,10 @@ export async function act(deps: ServeDeps, request: Request, from: PeerId): Prom
     case 'custody':
       requireRight(deps.rights, from, 'readCustody')
       return { ...head(), kind: 'custody', ...custodyOf(deps.custody, request.key) }
+    case 'orphans':
+      requireRight(deps.rights, from, 'manageOrphans')
+      if (request.ruling) await reconciler.rule(request.ruling.id, request.ruling.action, {})
+      return { ...head(), kind: 'orphans', orphans: reconciler.orphans.list().slice(0, limits.pinsPerMessage) }
     case 'waiting': {
       const [doubt, onOneSite] = [doubtOf(deps, request.away), request.hasSites ? onOneSiteHere(deps) : undefined]
       return { ...head(), kind: 'waiting', ...waitingHere(deps, request.except), doubt, onOneSite }

@@ -10,6 +10,7 @@ import type { Reporting } from '../core/progress.ts'
 import type { History } from './custody/history.ts'
 import type { Losses as LostBlocks } from './folder-set.ts'
 import type { SetBuilder } from './groups/set-builder.ts'
+import type { Orphan, Ruled } from './messages.ts'
 import type { Pool } from './pool.ts'
 import type { Change, PinsSettings, PinsSummary, Preview, Series, Shortage } from './ports.ts'
 import type { PassedTime } from './time/proven-time.ts'
@@ -65,6 +66,10 @@ export interface Pins extends AsyncDisposable {
   isRemoved(cid: CID, options?: Abortable): Promise<boolean>
   /** Brings back what is in the trash, or on an admin in custody. False if it is not. Throws PINS_UNREACHED when that is not known. */
   restore(cid: CID, options?: Abortable): Promise<boolean>
+  /** Copies on this machine that had no record after a long absence. */
+  orphansHere(): Orphan[]
+  /** The same for each machine that answers, after it has applied the ruling. Machines of earlier releases do not answer. */
+  orphans(ruling: Ruled | undefined, options: Abortable): Promise<Map<PeerId, readonly Orphan[]>>
   /**
    * Drops the copy that `pin` keeps here; this peer may still be a holder. False if those that shall hold it could not prove
    * just now that they do: then it stays.

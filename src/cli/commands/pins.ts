@@ -1,7 +1,9 @@
 // `potluck pin`: what must be kept, and in how many copies. A pin is added only once everything below it is here, so that
 // what is listed as held was whole when it was pinned.
+
 import type { PinInfo } from '../../api/pins.ts'
 import { systemClock } from '../../base/clock.ts'
+import { formatSize } from '../../core/units.ts'
 import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { copiesText, exactPinLine, keepFlags, keepOptions, pinLine, pinValue, removedLine } from '../pin-text.ts'
@@ -51,6 +53,29 @@ export const registerPins: Register = (parent) => {
     }),
   })
   registerKept(pin)
+  registerOrphans(pin)
+}
+
+const registerOrphans: Register = (pin) => {
+  define(pin, {
+    name: 'orphans',
+    summary: 'list copies that had no record when their machine returned after more than 28 days',
+    flags: [
+      ['--restore <id>', 'replicate it again'],
+      ['--release <id>', 'delete it on all machines that answer; cannot be undone'],
+    ],
+    examples: ['potluck pin orphans', 'potluck pin orphans --restore bafy…', 'potluck pin orphans --release bafy…'],
+    action: onPeer(async ({ peer, output, signal }, _, flags) => {
+      const [restore, release] = [flags.restore, flags.release] as (string | undefined)[]
+      const result = await peer.pinOrphans({ restore, release, signal })
+      if (restore ?? release) output.say(`${oneLine(restore ?? release!)} is ${restore ? 'restored' : 'released'}`)
+      const lines = result.orphans.map(
+        ({ id, cid = '', label = cid, peerId, size }) =>
+          `${oneLine(id)}  ${formatSize(size)} on ${peerId}  ${oneLine(label)}`,
+      )
+      await output.result(result, lines.join('\n') || 'no machine that answers has an orphan')
+    }),
+  })
 }
 
 const registerKept: Register = (pin) => {

@@ -19,6 +19,7 @@ import { massChangesOf } from '../folders/snapshots.ts'
 import { spaceOf } from '../folders/space.ts'
 import type { Mounts } from '../mounts/mounts.ts'
 import { mountProblems } from '../mounts/reports.ts'
+import { orphansHere } from '../orphans.ts'
 import type { Sample } from '../overview/space-log.ts'
 import { kitProblems } from './kits.ts'
 import { problemLimits } from './limits.ts'
@@ -57,6 +58,7 @@ export async function localEvidence(deps: EvidenceDeps, options: Abortable): Pro
     ),
     unopened: online?.folders?.unopened().map((one) => ({ ...one, isPrivate: isPrivateId(one.id) })),
     hasIncompleteLocks: online && lockedHere(online.components).some(({ incomplete }) => incomplete),
+    orphans: online && orphansHere(online.components),
     disks: [
       ...(space ? [{ path: home.path, ...space, fullInMs: added ? undefined : trend }] : []),
       ...(added?.totalBytes ? [{ path: undefined, ...added, fullInMs: trend }] : []),

@@ -4,7 +4,7 @@ import { shellWord } from '../../base/shell-word.ts'
 import { limits } from '../../core/limits.ts'
 import type { Member, Trouble } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { formatSize, givenSize } from '../../core/units.ts'
+import { counted, formatSize, givenSize } from '../../core/units.ts'
 import type { Voting } from '../../records/types.ts'
 import type { DiskSpace } from '../../store/disk-space.ts'
 import type { DiskStatus } from '../../store/disks/disks.ts'
@@ -30,6 +30,8 @@ export interface Evidence {
   /** Folders that should be open here, and why they are not. */
   unopened?: readonly (FolderName & { id: string; why: string })[] | undefined
   hasIncompleteLocks?: boolean | undefined
+  /** Pins and folders of which this machine keeps copies without a record. */
+  orphans?: readonly { sizeBytes: number }[] | undefined
   /** Content that has lacked copies for too long (content.ts). */
   content: readonly Problem[]
   /** Kits that wait for this machine's confirmation. */
@@ -91,6 +93,7 @@ const rows: readonly ((evidence: Evidence) => Problem[])[] = [
   ({ folders, self }) => folders.flatMap((folder) => [...ofFolder(folder, self), ...strandedFiles(folder, self)]),
   ({ mounts = [] }) => [...mounts],
   ({ kits = [] }) => [...kits],
+  orphanedCopies,
   fullDisks,
   fullCapacity,
   reported,
@@ -267,6 +270,14 @@ function strandedFiles(folder: FolderEvidence, peer: PeerId | undefined): Proble
   return [
     { id: `stranded/${folder.id}`, kind: 'copies', peer, ...inFolder(folder, details, summary, { isHarmless: true }) },
   ]
+}
+
+function orphanedCopies({ orphans = [], self: peer }: Evidence): Problem[] {
+  if (orphans.length === 0) return []
+  const size = formatSize(orphans.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0))
+  const what = `after a long absence, the cluster has no record of ${counted(orphans.length, 'pin or folder', 'pins or folders')} kept here (${size}); these may be the last copies, or were removed on purpose`
+  const mend = "'potluck pin orphans' on an admin lists them, and can restore or release each"
+  return [{ id: 'orphans', kind: 'orphans', peer, what, mend }]
 }
 
 export function freeText({ path, freeBytes, totalBytes }: DiskEvidence): string {

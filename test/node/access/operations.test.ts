@@ -52,6 +52,7 @@ const rows: Record<string, Row> = {
   pinList: ['members'],
   pinRemove: ['members', ref],
   pinRestore: ['members', ref],
+  pinOrphans: ['admins'],
   'pinRemove without the trash': ['admins', ({ cid }) => [cid, { now: true, force: true }]],
   'names.set': ['members', (context) => [...name(context), context.cid]],
   'names.get': ['members', name],

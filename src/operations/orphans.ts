@@ -1,0 +1,60 @@
+// `pin orphans`: the copies without a record on all machines that answer, of plain and of private content, and an admin's decision
+// about one of them. src/pins/reconcile/orphans.ts explains how they arise.
+import type { OrphanInfo } from '../api/pins.ts'
+import type { Abortable } from '../base/abort.ts'
+import { NodeError } from '../home/errors.ts'
+import type { Components } from '../node/assemble.ts'
+import { PinsError } from '../pins/errors.ts'
+import type { Orphan, Ruled } from '../pins/messages.ts'
+import type { Pins } from '../pins/types.ts'
+
+type Pools = Pick<Components, 'pins' | 'vault'>
+
+export function orphansHere(components: Pools): Orphan[] {
+  return allPins(components).flatMap((pins) => pins.orphansHere())
+}
+
+/** Returns the orphans that remain. Throws REQUEST_INVALID for an unknown ID, and PINS_UNREACHED if the decision did not take effect. */
+export async function manageOrphans(
+  components: Pools,
+  { restore, release, signal }: Abortable & { restore?: string | undefined; release?: string | undefined },
+): Promise<OrphanInfo[]> {
+  if (restore !== undefined && release !== undefined)
+    throw new NodeError('REQUEST_INVALID', 'an orphan is either restored or released; give one of the two')
+  const before = infosOf(await ask(components, undefined, { signal }))
+  const id = restore ?? release
+  if (id === undefined) return before
+  if (!before.some((orphan) => orphan.id === id))
+    throw new NodeError(
+      'REQUEST_INVALID',
+      "no machine that answers has an orphan with this ID; 'potluck pin orphans' lists them",
+    )
+  const answers = await ask(components, { id, action: restore === undefined ? 'release' : 'restore' }, { signal })
+  const after = infosOf(answers)
+  const hasAnswered = ({ peerId }: OrphanInfo): boolean => answers.some((byPeer) => byPeer.has(peerId))
+  if (after.some((orphan) => orphan.id === id) || before.some((orphan) => orphan.id === id && !hasAnswered(orphan)))
+    throw new PinsError(
+      'PINS_UNREACHED',
+      `${id} is still an orphan, because too few members answer; try again when they are back`,
+      { retryable: true },
+    )
+  return after
+}
+
+function allPins({ pins, vault }: Pools): Pins[] {
+  return [pins, vault()?.pins].filter((one) => one !== undefined)
+}
+
+type Answers = Awaited<ReturnType<Pins['orphans']>>[]
+
+function ask(components: Pools, ruling: Ruled | undefined, options: Abortable): Promise<Answers> {
+  return Promise.all(allPins(components).map((pins) => pins.orphans(ruling, options)))
+}
+
+function infosOf(answers: Answers): OrphanInfo[] {
+  return answers
+    .flatMap((byPeer) => [...byPeer])
+    .flatMap(([peerId, orphans]) =>
+      orphans.map(({ id, cid, label, sizeBytes }) => ({ id, cid, label, peerId, size: sizeBytes })),
+    )
+}

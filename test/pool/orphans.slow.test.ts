@@ -1,0 +1,61 @@
+// A machine returns after a year with copies of which the cluster has no record. Whole peers in virtual time.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { seededRandom } from '../../src/base/random.ts'
+import { ContentMaker } from '../../src/sim/pins/content.ts'
+import { dayMs, hourMs, worldOf } from './world.ts'
+
+test('the last machine keeps its replicas unpublished until an admin releases or restores them', async () => {
+  using world = await worldOf([{}, {}, {}, {}, {}], { copies: 2 })
+  const { cluster, call, pass } = world
+  const [lost, away] = [world.slice(0, -1), world.at(-1)]
+  const maker = new ContentMaker(seededRandom(1))
+  const dags = Array.from({ length: 12 }, () => maker.make({ leavesMost: 16 }))
+  for (const dag of dags) await call(lost[0].program.pin(dag, { copies: 2 }))
+  await pass(0, 2)
+  const users = Map.groupBy(
+    dags.flatMap(({ blocks }) => blocks),
+    ({ cid }) => cid.toString(),
+  )
+  /** Counts only blocks that no other pin has. */
+  const blocksAt = (machine, { blocks }) =>
+    blocks.filter(({ cid }) => users.get(cid.toString()).length === 1 && machine.holds(cid)).length
+  const stored = () => dags.map((dag) => blocksAt(away, dag))
+  const before = stored()
+  await call(cluster.stop(away.peer))
+  for (const { peer } of lost) cluster.wipe(peer)
+  cluster.skip(365 * dayMs)
+  await cluster.startAll([away.peer])
+  await pass()
+  for (const { peer } of lost) await call(away.program.peer.forget(peer.peer))
+  await pass(hourMs, 3)
+  assert.deepEqual(stored(), before)
+
+  const admin = await world.add({})
+  await pass(dayMs, 2)
+  const orphansAfter = async (ruling) => (await call(admin.program.peer.pinOrphans(ruling))).orphans
+  const orphans = await orphansAfter()
+  assert.ok(orphans.length >= 2, `${orphans.length} orphans`)
+  assert.ok(orphans.every(({ peerId }) => peerId === away.peer.peer))
+  cluster.crash(away.peer, { power: true })
+  await cluster.startAll([away.peer])
+  await pass(hourMs, 3)
+  assert.deepEqual(new Set(await orphansAfter()), new Set(orphans))
+  assert.deepEqual(stored(), before)
+  for (const { program } of [away, admin])
+    assert.ok((await call(program.peer.status())).problems.some(({ kind }) => kind === 'orphans'))
+
+  const replicated = dags.map((dag) => blocksAt(admin, dag))
+  const [released, restored] = orphans.toSorted((a, b) => b.size - a.size)
+  const refused = { code: 'REQUEST_INVALID' }
+  await assert.rejects(orphansAfter({ release: 'unknown' }), refused)
+  await assert.rejects(orphansAfter({ release: released.id, restore: released.id }), refused)
+  await orphansAfter({ release: released.id })
+  assert.equal((await orphansAfter({ restore: restored.id })).length, orphans.length - 2)
+  await pass(hourMs, 3)
+  const fewer = dags.filter((dag, at) => blocksAt(away, dag) < before[at])
+  const more = dags.filter((dag, at) => blocksAt(admin, dag) > replicated[at])
+  assert.deepEqual([fewer.length, more.length], [1, 1])
+  assert.notEqual(fewer[0], more[0])
+  assert.equal(blocksAt(admin, more[0]), blocksAt(away, more[0]))
+})
