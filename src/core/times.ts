@@ -308,8 +308,6 @@ export const times = {
   removalsKeptMs: 30 * 24 * 3_600_000,
   /** Away for longer, a peer may hold what was removed and forgotten: two days less than removals are kept, for bad clocks. */
   absenceMs: 28 * 24 * 3_600_000,
-  /** After such an absence, a peer has compared its records and copies with the others within this running time. */
-  returningMs: 24 * 3_600_000,
   /** How often it is written down that this peer is not away. */
   presenceEveryMs: 3_600_000,
   /** How often removed keys are looked through. */

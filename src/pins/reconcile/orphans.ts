@@ -4,10 +4,11 @@
 // The wall clock only chooses between publishing a lost record and asking an admin. A wrong clock never deletes a copy.
 import { decode, encode } from '@ipld/dag-cbor'
 import type { Clock } from '../../base/clock.ts'
-import type { Table } from '../../core/ports.ts'
+import type { Table, TableOperation } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { isGroupKey, isOfPin, setOfKey } from '../group-keys.ts'
 import type { Holdings } from '../holdings.ts'
+import { after } from '../holdings-layout.ts'
 import type { Orphan } from '../messages.ts'
 import type { Pin } from '../pin.ts'
 import type { Presence } from '../presence.ts'
@@ -20,35 +21,53 @@ export interface OrphansDeps {
 }
 
 const seenRow = 'seen'
+const unconfirmedPrefix = 'unconfirmed/'
 
 export class Orphans {
   readonly #deps: OrphansDeps
-  readonly #keys = new Set<string>()
+  /** Keys that were here at a return, and whose record has not been read since; and those of them that have a row. */
+  readonly #unconfirmed: Set<string>
+  #stored: ReadonlySet<string>
+  /** The unconfirmed keys whose record this process has found missing. */
+  readonly #orphans = new Set<string>()
   /** Wall time when this machine was last among other members. */
   #seenMs: number | undefined
-  /** Monotonic time until which a missing record is attributed to the absence. */
-  #returningUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: OrphansDeps) {
-    const stored = deps.table.get(seenRow)
+    const seen = deps.table.get(seenRow)
+    const rows = deps.table.range({ from: unconfirmedPrefix, to: after(unconfirmedPrefix) })
     this.#deps = deps
-    this.#seenMs = stored && Number(decode(stored))
+    this.#seenMs = seen && Number(decode(seen))
+    this.#stored = new Set(Array.from(rows, ([row]) => row.slice(unconfirmedPrefix.length)))
+    this.#unconfirmed = new Set(this.#stored)
   }
 
-  /** True if a missing record of this key may have been removed during an absence. */
-  wasAway(key: string): boolean {
-    return this.#isReturning() || this.#keys.has(key)
+  get unconfirmed(): ReadonlySet<string> {
+    return this.#unconfirmed
   }
 
-  set(key: string, isOrphan: boolean): void {
-    if (isOrphan) this.#keys.add(key)
-    else this.#keys.delete(key)
+  /** After a long absence, marks every copy as unconfirmed. Call it before records are read. */
+  detectAbsence(): void {
+    const { clock, holdings } = this.#deps
+    if (clock.nowMs() - (this.#seenMs ?? Number.POSITIVE_INFINITY) <= times.absenceMs) return
+    for (const key of holdings.ownKeys()) this.#unconfirmed.add(key)
+    for (const { key } of holdings.all()) this.#unconfirmed.add(key)
+  }
+
+  add(key: string): void {
+    this.#orphans.add(key)
+  }
+
+  /** The key has a record, or no copy any more. */
+  settle(key: string): void {
+    this.#unconfirmed.delete(key)
+    this.#orphans.delete(key)
   }
 
   /** One entry for each pin or folder. */
   list(): (Orphan & { keys: string[] })[] {
     const { holdings } = this.#deps
-    const copies = [...this.#keys].flatMap((key) => {
+    const copies = [...this.#orphans].flatMap((key) => {
       const pin = holdings.get(key)?.pin ?? holdings.ownPin(key)
       return pin ? [{ key, pin }] : []
     })
@@ -65,23 +84,25 @@ export class Orphans {
     })
   }
 
-  /** The stored time stays old until the return is complete and no orphan is left, so that a restart finds the same orphans. */
-  async notePresence(): Promise<void> {
-    const { clock, presence, table } = this.#deps
-    const isUnsettled = this.#isReturning() || this.list().length > 0
+  /** Stores the unconfirmed keys, together with the time that ends the absence. */
+  async store(): Promise<void> {
+    const { clock, holdings, presence, table } = this.#deps
+    for (const key of this.#unconfirmed) if (!holdings.get(key) && !holdings.ownPin(key)) this.settle(key)
+    // The machine may have slept since the last detection.
+    this.detectAbsence()
+    const keys = new Set(this.#unconfirmed)
+    const writes: TableOperation[] = [
+      ...Array.from(keys.difference(this.#stored), (key) => ({ put: unconfirmedPrefix + key, value: encode(true) })),
+      ...Array.from(this.#stored.difference(keys), (key) => ({ delete: unconfirmedPrefix + key })),
+    ]
     const nowMs = Math.max(0, Math.round(clock.nowMs()))
     const { joined, seen } = presence.counted
-    if (this.#seenMs !== undefined && joined > 1 && seen <= 1) return
-    if (Math.abs(nowMs - (this.#seenMs ?? Number.NEGATIVE_INFINITY)) < times.presenceEveryMs) return
-    this.#seenMs = nowMs
-    if (!isUnsettled) await table.write([{ put: seenRow, value: encode(nowMs) }])
-  }
-
-  #isReturning(): boolean {
-    const { clock } = this.#deps
-    const awayMs = clock.nowMs() - (this.#seenMs ?? Number.POSITIVE_INFINITY)
-    if (awayMs > times.absenceMs) this.#returningUntilMs = clock.monotonicMs() + times.returningMs
-    return clock.monotonicMs() < this.#returningUntilMs
+    const isSeen = this.#seenMs === undefined || joined <= 1 || seen > 1
+    const isDue = isSeen && Math.abs(nowMs - (this.#seenMs ?? Number.NEGATIVE_INFINITY)) >= times.presenceEveryMs
+    if (isDue) writes.push({ put: seenRow, value: encode(nowMs) })
+    if (writes.length > 0) await table.write(writes)
+    if (isDue) this.#seenMs = nowMs
+    this.#stored = keys
   }
 }
 

@@ -102,6 +102,7 @@ export class Reconciler implements Worker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock, membership } = this.#deps
     const nowMs = clock.monotonicMs()
+    this.orphans.detectAbsence()
     await this.#checkAll(this.#takeDue(nowMs), { signal })
     const isLeaving = membership.member(membership.self)?.state === 'leaving'
     // A holder that was removed while it was offline is never notified, and leaving would wait for the periodic check.
@@ -118,7 +119,7 @@ export class Reconciler implements Worker {
       this.#lossAtMs = undefined
       await this.#checkAll(checks, { signal })
     }
-    await this.orphans.notePresence()
+    await this.orphans.store()
     if (this.#due.size > 0) return { next: 'now' }
     if (isLeaving) await this.handover.prove({ signal })
     else this.handover.reset()
@@ -142,11 +143,12 @@ export class Reconciler implements Worker {
     return due
   }
 
-  /** Checks of all own copies, and of the replicas that no coordinator has asked for since a time. */
+  /** Checks of all own and all unconfirmed copies, and of the replicas that no coordinator has asked for since a time. */
   #unaskedSince(sinceMs: number): Check[] {
     const { holdings } = this.#deps
-    // The replica beside an own copy is protected if it was asked for lately: it may not be recorded as a holder yet.
-    const checks = new Map<string, Check>(holdings.ownKeys().map((key) => [key, { key, askedAtMs: undefined }]))
+    const always = [...holdings.ownKeys(), ...this.orphans.unconfirmed]
+    // Their replicas are protected if they were asked for lately: this machine may not be recorded as a holder yet.
+    const checks = new Map<string, Check>(always.map((key) => [key, { key, askedAtMs: undefined }]))
     for (const { key, askedAtMs } of holdings.all())
       if (askedAtMs === undefined || askedAtMs < sinceMs) checks.set(key, { key, askedAtMs })
     return [...checks.values()]
@@ -201,13 +203,14 @@ export class Reconciler implements Worker {
     const copies = this.#copiesOf(key)
     const reported = report && decodePinOf(key, report.pin)
     if (reported && copies.replica) await holdings.heard(copies.replica, reported)
-    if (reported && isAccountedFor(copies, reported)) return this.orphans.set(key, false)
+    const isAccounted = reported !== undefined && isAccountedFor(copies, reported)
+    if (isAccounted && !this.orphans.unconfirmed.has(key)) return
     const record = await records.get(key, { ownersOnly: true, signal })
-    if (!isConclusive(record)) return this.#retry(check)
+    if (!isConclusive(record)) return isAccounted ? undefined : this.#retry(check)
     if (copies.own && (await this.#withdrawUnwritten(key, pinOf(record)))) return
-    if (record.siblings.length === 0) return await this.#checkWithoutRecord(check, record, { signal })
+    if (record.siblings.length === 0) return await this.#checkWithoutRecord(check, copies, record, { signal })
 
-    this.orphans.set(key, false)
+    this.orphans.settle(key)
     const isRequestedAgain = copies.replica?.askedAtMs !== check.askedAtMs
     const decision = decide(copies, record, { isReplicated: report?.enough === true, isRequestedAgain })
     if ('retries' in decision && decision.retries) this.#retry(check)
@@ -219,20 +222,19 @@ export class Reconciler implements Worker {
     await this.#release(check, copies, decision)
   }
 
-  async #checkWithoutRecord(check: Check, record: ReadRecord, { signal }: Abortable): Promise<void> {
+  async #checkWithoutRecord(check: Check, copies: Copies, record: ReadRecord, { signal }: Abortable): Promise<void> {
     const { records, clock, log } = this.#deps
     const { key, ruling } = check
+    const wasAway = this.orphans.unconfirmed.has(key)
     // A copy that was released during the read must not be published again.
-    const copies = this.#copiesOf(key)
-    const decision = decideWithoutRecord(copies, record, { wasAway: this.orphans.wasAway(key), ruling })
-    if (decision.action === 'keep') return
+    const decision = decideWithoutRecord(this.#copiesOf(key), record, { wasAway, ruling })
+    if (decision.action === 'orphan') this.orphans.add(key)
     if (decision.action === 'release') await this.#release(check, copies, decision)
-    if (decision.action === 'publish') {
-      log.warn(`the record of ${decision.pin.cid} was lost; it is written again`)
-      const pin = ruling ? restored(decision.pin, clock.nowMs()) : decision.pin
-      await records.put(key, encodePin(pin), { context: 'none', signal })
-    }
-    this.orphans.set(key, decision.action === 'orphan')
+    if (decision.action !== 'publish') return
+    log.warn(`the record of ${decision.pin.cid} was lost; it is written again`)
+    const pin = ruling ? withoutExpiry(restored(decision.pin, clock.nowMs())) : decision.pin
+    await records.put(key, encodePin(pin), { context: 'none', signal })
+    this.orphans.settle(key)
   }
 
   /** Each copy is released only if it has not been requested again since it was checked. */
@@ -265,4 +267,9 @@ export class Reconciler implements Worker {
 /** What the audit has shown, for custody. An ended pin had no audit, and the groups that a record names may be forged. */
 function provenMove({ cid, wishes, set, holders }: Pin, self: PeerId): Move | undefined {
   return wishes.length === 0 || set ? undefined : { root: cid, provers: holders.filter((peer) => peer !== self) }
+}
+
+/** A request that expired during the absence would send a restored pin straight to the trash. */
+function withoutExpiry(pin: Pin): Pin {
+  return { ...pin, wishes: pin.wishes.map((request) => ({ ...request, expiresMs: undefined })) }
 }
